@@ -5,6 +5,7 @@ mod download;
 mod error;
 mod events;
 mod retry;
+mod tls;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -17,10 +18,11 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-pub use self::download::SnapshotDownload;
+pub use self::download::{SnapshotDownload, SnapshotHead};
 pub use self::error::ClientError;
 pub use self::events::{EventStream, SILENCE_MAX, SseParser};
 use self::retry::{Backoff, Failure, Step};
+pub use self::tls::{http_builder, trusting};
 use crate::problem::Problem;
 use crate::rest::{PREFIX, header};
 
@@ -78,7 +80,7 @@ impl Client {
     /// A client that begins with these REST addresses, for example `http://localhost:8080`.
     ///
     /// # Errors
-    /// [`ClientError::InvalidAddress`] for one that is not `http://host:port`, or if there is none.
+    /// [`ClientError::InvalidAddress`] for one that is not `http://host:port` or `https://host:port`, or if there is none.
     pub fn new<I: IntoIterator<Item = S>, S: Into<String>>(nodes: I) -> Result<Self, ClientError> {
         let nodes: Vec<String> = nodes
             .into_iter()
@@ -87,7 +89,7 @@ impl Client {
         if nodes.is_empty() {
             return Err(ClientError::InvalidAddress("no address given".to_owned()));
         }
-        let http = transport().map_err(ClientError::Transport)?;
+        let http = transport(http_builder()).map_err(ClientError::Transport)?;
         let controller = Mutex::default();
         Ok(Self {
             http,
@@ -98,7 +100,14 @@ impl Client {
         })
     }
 
-    /// The same client, with the bearer token of admin routes.
+    /// The same client, with the settings for `https://` addresses: see [`trusting`].
+    pub fn with_tls(mut self, tls: rustls::ClientConfig) -> Result<Self, ClientError> {
+        let builder = http_builder().tls_backend_preconfigured(tls);
+        self.http = transport(builder).map_err(ClientError::Transport)?;
+        Ok(self)
+    }
+
+    /// The same client, with a bearer token.
     ///
     /// # Errors
     /// [`ClientError::InvalidToken`] if it cannot be sent in a header.
@@ -178,7 +187,7 @@ impl Client {
             let pause = match retry::next_step(&failure, call.may_repeat()) {
                 Step::Stop => return Err(failure.into_error()),
                 Step::Follow(leader) => {
-                    self.remember(Some(leader));
+                    self.remember(Some(as_secure_as(&node, leader)));
                     backoff.short()
                 }
                 Step::Elsewhere => {
@@ -245,15 +254,14 @@ impl Client {
 }
 
 /// Connections that find out soon when the other end is gone without a word.
-fn transport() -> reqwest::Result<reqwest::Client> {
-    let builder = reqwest::Client::builder()
+fn transport(builder: reqwest::ClientBuilder) -> reqwest::Result<reqwest::Client> {
+    let builder = builder
         .connect_timeout(CONNECT_TIMEOUT)
         .pool_idle_timeout(POOL_IDLE_TIMEOUT)
         .tcp_nodelay(true)
         .tcp_keepalive(KEEPALIVE_INTERVAL)
         .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
         .tcp_keepalive_retries(KEEPALIVE_RETRIES)
-        .no_proxy()
         .redirect(reqwest::redirect::Policy::none());
     #[cfg(target_os = "linux")]
     let builder = builder.tcp_user_timeout(UNCONFIRMED_MAX);
@@ -321,11 +329,21 @@ async fn rejected(response: reqwest::Response) -> Failure {
     }
 }
 
-/// `http://host:port` without a slash at the end.
+/// A permissive node advertises `http://`. A client that came by TLS must not send its token there in plain text.
+fn as_secure_as(asked: &str, leader: String) -> String {
+    match leader.strip_prefix("http://") {
+        Some(rest) if asked.starts_with("https://") => format!("https://{rest}"),
+        _ => leader,
+    }
+}
+
+/// `http://host:port` or `https://host:port`, without a slash at the end.
 fn address(text: &str) -> Result<String, ClientError> {
     let trimmed = text.trim_end_matches('/');
     let is_http = trimmed.parse::<http::Uri>().is_ok_and(|uri| {
-        uri.scheme_str() == Some("http") && uri.host().is_some() && uri.path() == "/"
+        matches!(uri.scheme_str(), Some("http" | "https"))
+            && uri.host().is_some()
+            && uri.path() == "/"
     });
     if is_http {
         Ok(trimmed.to_owned())

@@ -3,6 +3,7 @@
 //! Reading order: [`peer`] (what members say to each other), [`rest`] (JSON shapes), [`status`] (the one table of
 //! errors), [`problem`] (how an error looks on the wire), [`client`] (the typed REST client).
 
+pub mod accounts;
 pub mod client;
 pub mod peer;
 pub mod problem;

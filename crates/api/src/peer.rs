@@ -1,4 +1,5 @@
-//! The peer service: messages, client and server, generated from `proto/peer.proto`.
+//! The peer service: messages, client and server, generated from `proto/peer.proto` by
+//! `cargo xtask messages --write`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -9,4 +10,4 @@
     reason = "generated code; its documentation is in the .proto file"
 )]
 
-tonic::include_proto!("raft.v1");
+include!("../proto/peer.rs");

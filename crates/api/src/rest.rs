@@ -7,6 +7,7 @@ pub mod features;
 pub mod membership;
 pub mod query;
 pub mod quorum;
+pub mod security;
 pub mod topics;
 
 /// Prefix of all routes but health and metrics.
@@ -32,6 +33,8 @@ pub mod header {
     pub const METADATA_SHA256: &str = "x-metadata-sha256";
     /// Node id of the node that passed a request on: only the controller may answer it, and nobody passes it on again.
     pub const FORWARDED_BY: &str = "x-metadata-forwarded-by";
+    /// The names in the certificate that a client showed to the node that passed the request on. It counts only from a node's certificate.
+    pub const FORWARDED_FOR: &str = "x-metadata-forwarded-for";
     /// The client's key that makes a repeated write take effect once.
     pub const IDEMPOTENCY_KEY: &str = "idempotency-key";
 }

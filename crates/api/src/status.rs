@@ -76,8 +76,10 @@ table! {
     InvalidType "INVALID_TYPE" BAD_REQUEST Never "Value of the wrong type";
     InvalidParameter "INVALID_PARAMETER" BAD_REQUEST Never "Parameter cannot be read";
     InvalidHeader "INVALID_HEADER" BAD_REQUEST Never "Header cannot be read";
+    TlsRequired "TLS_REQUIRED" BAD_REQUEST Never "Port takes only TLS";
     Unauthenticated "UNAUTHENTICATED" UNAUTHORIZED Never "Token missing or wrong";
     Forbidden "FORBIDDEN" FORBIDDEN Never "Route is closed to this caller";
+    TooManyWrongTokens "TOO_MANY_WRONG_TOKENS" TOO_MANY_REQUESTS Safe "Too many wrong tokens from this address";
     NotFound "NOT_FOUND" NOT_FOUND Never "No such path";
     MethodNotAllowed "METHOD_NOT_ALLOWED" METHOD_NOT_ALLOWED Never "Method not allowed";
     RequestTimeout "REQUEST_TIMEOUT" REQUEST_TIMEOUT Safe "Request did not arrive in time";

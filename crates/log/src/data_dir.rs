@@ -8,6 +8,7 @@
 //!   pin           digest of the `quorum:initialize` body that this node agreed to
 //!   committed     how far the image was: saves a restarted node the wait for a leader
 //!   recovered     where a forced recovery took it from
+//!   restored      which backup it was restored from
 //!   log/          segments and spares
 //!   snapshots/    snapshot files
 //! ```

@@ -11,7 +11,7 @@ use crate::error::DataDirError;
 use crate::frame::{BLOCK_BYTES, ChainEnd};
 use crate::identity::{Identity, IdentityFile};
 use crate::layout::{
-    FORMATTING, IDENTITY, LOCK, LOG, ORIGIN, SNAPSHOTS, is_formatted, read_identity,
+    FORMATTING, IDENTITY, LOCK, LOG, ORIGIN, RESTORED, SNAPSHOTS, is_formatted, read_identity,
     refuse_unfinished, take_lock,
 };
 use crate::segment::{SegmentHead, SegmentHeader, SegmentName};
@@ -171,7 +171,7 @@ fn write<D: Disk>(
     disk.sync_dir(root)?;
     reach("format-marked")?;
     let (log, snapshots) = (root.join(LOG), root.join(SNAPSHOTS));
-    for name in [ORIGIN, IDENTITY] {
+    for name in [ORIGIN, RESTORED, IDENTITY] {
         disk::remove_if_exists(disk, &root.join(name))?;
     }
     for dir in [&log, &snapshots] {

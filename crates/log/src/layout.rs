@@ -16,6 +16,8 @@ pub(crate) const SNAPSHOTS: &str = "snapshots";
 pub(crate) const FORMATTING: &str = "formatting";
 /// Where a forced recovery took the directory from.
 pub(crate) const ORIGIN: &str = "recovered";
+/// Which backup the directory was restored from.
+pub(crate) const RESTORED: &str = "restored";
 /// Ends the name of a directory that is to take a place.
 pub(crate) const STAGING_SUFFIX: &str = ".recovering";
 

@@ -2,8 +2,8 @@
 //!
 //! Reading order: `disk` (what a disk promises), `record`, `frame`, `segment` (the bytes, with diagrams),
 //! `contents` (what records add up to), `plan` (decides how a group commit is written), `writer` (does it),
-//! `view` and `log` (the API), `scan` and `recovery` (reading back), `reader`, `spare`; `layout`, `data_dir`, `format` and
-//! `succession`;
+//! `view` and `log` (the API), `scan` and `recovery` (reading back), `reader`, `spare`; `layout`, `data_dir`, `format`,
+//! `succession` and `backup_note`;
 //! `snapshot_file`; `commit_note`; `verify` (offline); `crash_point` (tests only).
 //!
 //! What holds everywhere:
@@ -15,6 +15,7 @@
 //! - A failed write or sync is final. A disk without space for a new segment is not a failure.
 //! - No name and no byte is trusted that an earlier process may have left unsynced.
 
+mod backup_note;
 mod codec;
 mod commit_note;
 mod contents;

@@ -6,7 +6,7 @@ use dmq_ids::LogIndex;
 use prost::Message;
 use uuid::Uuid;
 
-/// The messages, generated from `proto/log.proto`.
+/// The messages, generated from `proto/log.proto` by `cargo xtask messages --write`.
 #[allow(
     missing_docs,
     unreachable_pub,
@@ -15,7 +15,7 @@ use uuid::Uuid;
     reason = "generated code; its documentation is in the .proto file"
 )]
 pub(crate) mod message {
-    include!(concat!(env!("OUT_DIR"), "/metadata.v1.rs"));
+    include!("../proto/log.rs");
 }
 
 /// The format of everything that this version writes and reads.

@@ -1,16 +1,65 @@
-//! Who may use admin routes: a bearer token from a file, or, where none is configured, loopback only.
+//! The gate of the REST interface. With accounts, their roles decide. Without accounts, admin routes want the token of an
+//! administrator or a caller on this machine, and all other routes are open.
+
+mod accounts;
+mod guesses;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
+pub use dmq_api::accounts::{Account, Role, hash};
+use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_metadata::Principal;
 use http::HeaderMap;
 use http::header::{AUTHORIZATION, ORIGIN};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+pub use accounts::{Accounts, UnusableAccounts};
+use guesses::{Guess, Guesses};
+
 /// Largest token file that is read, in bytes.
 const TOKEN_FILE_BYTES_MAX: usize = 64 * 1024;
+
+/// The gate of all routes.
+pub struct Gate {
+    admins: AdminAuth,
+    accounts: Accounts,
+    guesses: Mutex<Guesses>,
+}
+
+/// What a request shows at the gate.
+#[derive(Clone, Copy)]
+pub struct Credentials<'a> {
+    /// Its headers.
+    pub headers: &'a HeaderMap,
+    /// The other end of its connection.
+    pub peer: Option<SocketAddr>,
+    /// Whether a caller on this machine is an administrator, if there are neither accounts nor admin tokens.
+    pub trusts_loopback: bool,
+    /// The certificate of its connection.
+    pub certificate: Option<&'a ClientCertificate>,
+}
+
+/// A certificate from a trusted authority that a caller showed in the handshake.
+#[derive(Clone, Debug)]
+pub struct ClientCertificate {
+    /// Its DNS names and URIs, with spaces between them.
+    pub names: Arc<str>,
+    /// It names a node of this cluster.
+    pub is_of_node: bool,
+}
+
+/// The sender of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Caller {
+    /// Its name.
+    pub principal: Principal,
+    /// The only broker that it speaks for; `None`: any.
+    pub broker: Option<u32>,
+}
 
 /// The gate of admin routes.
 #[derive(Clone, Debug)]
@@ -18,15 +67,139 @@ pub struct AdminAuth {
     token_file: Option<PathBuf>,
 }
 
-/// Why a request may not use an admin route.
+/// Why a request may not use a route.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AuthError {
     /// No token, or a wrong one: 401.
     #[error("{0}")]
-    Unauthenticated(&'static str),
+    Unauthenticated(String),
     /// Nothing that the caller could send would help: 403.
     #[error("{0}")]
     Forbidden(String),
+    /// The address has sent too many wrong tokens: 429.
+    #[error(
+        "this address has sent more wrong tokens than auth.wrong-tokens-per-second allows; the token was not checked"
+    )]
+    TooManyWrongTokens,
+}
+
+impl<'a> Credentials<'a> {
+    /// The names in the client's certificate. Only a node may tell those of another connection.
+    pub fn certificate_names(self) -> Option<&'a str> {
+        let certificate = self.certificate?;
+        if certificate.is_of_node && self.headers.contains_key(FORWARDED_BY) {
+            return self.headers.get(FORWARDED_FOR)?.to_str().ok();
+        }
+        Some(&certificate.names)
+    }
+}
+
+impl Caller {
+    /// A caller without an account.
+    pub fn named(principal: Principal) -> Self {
+        Self {
+            principal,
+            broker: None,
+        }
+    }
+}
+
+impl Gate {
+    /// Takes the tokens of accounts and of administrators.
+    pub fn new(admins: AdminAuth, accounts: Accounts, wrong_tokens_per_second: u64) -> Self {
+        let guesses = Mutex::new(Guesses::new(wrong_tokens_per_second));
+        Self {
+            admins,
+            accounts,
+            guesses,
+        }
+    }
+
+    /// Fingerprint of the file of accounts in use.
+    pub fn accounts_fingerprint(&self) -> Option<String> {
+        self.accounts.fingerprint()
+    }
+
+    /// Admits a request that needs a role or says why not.
+    pub async fn admit(&self, shown: Credentials<'_>, needed: Role) -> Result<Caller, AuthError> {
+        if !self.accounts.are_needed() && needed != Role::Admin {
+            return Ok(Caller::named(Principal::anonymous()));
+        }
+        let Some((peer, token)) = shown.peer.zip(bearer(shown.headers)) else {
+            return self.check(shown, needed).await;
+        };
+        let guess = Guess::new(peer.ip(), token);
+        if !self.guesses().allow(guess, Instant::now()) {
+            return Err(AuthError::TooManyWrongTokens);
+        }
+        let checked = self.check(shown, needed).await;
+        let is_wrong = matches!(checked, Err(AuthError::Unauthenticated(_)));
+        self.guesses().note(guess, !is_wrong);
+        checked
+    }
+
+    fn guesses(&self) -> MutexGuard<'_, Guesses> {
+        self.guesses.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The account of a request without a token, or what the request lacks.
+    fn account_by_certificate(&self, shown: Credentials<'_>) -> Result<Account, String> {
+        let Some(names) = shown.certificate_names() else {
+            if shown.headers.contains_key(FORWARDED_FOR) {
+                return Err("a node passes a client's certificate on only if its own REST certificate names the node: docs/security.md".to_owned());
+            }
+            return Err("Authorization: Bearer <token>".to_owned());
+        };
+        let is_shown = |name: &String| names.split(' ').any(|shown| shown == name);
+        let accounts = self
+            .accounts
+            .select(|account| account.certificates.iter().any(is_shown));
+        match <[Account; 1]>::try_from(accounts) {
+            Ok([account]) => Ok(account),
+            Err(all) => Err(format!(
+                "the certificate's names {names:?} must belong to one account, and belong to {}",
+                all.len()
+            )),
+        }
+    }
+
+    /// A token counts before a certificate.
+    async fn check(&self, shown: Credentials<'_>, needed: Role) -> Result<Caller, AuthError> {
+        let (headers, peer) = (shown.headers, shown.peer.filter(|_| shown.trusts_loopback));
+        if !self.accounts.are_needed() {
+            return self.admins.admit(headers, peer).await.map(Caller::named);
+        }
+        let Some(token) = bearer(headers) else {
+            let account = self.account_by_certificate(shown).map_err(|lack| {
+                AuthError::Unauthenticated(format!("this route needs the role {needed}: {lack}"))
+            })?;
+            return admit_account(account, needed);
+        };
+        if let Some(account) = self.accounts.find(token) {
+            return admit_account(account, needed);
+        }
+        if self.admins.token_file.is_some()
+            && let Ok(admin) = self.admins.admit(headers, peer).await
+        {
+            return Ok(Caller::named(admin));
+        }
+        let text = format!("the bearer token is of no account; this route needs the role {needed}");
+        Err(AuthError::Unauthenticated(text))
+    }
+}
+
+fn admit_account(account: Account, needed: Role) -> Result<Caller, AuthError> {
+    let Account {
+        principal,
+        role,
+        broker,
+        ..
+    } = account;
+    if !role.covers(needed) {
+        let text = format!("`{principal}` has the role {role}, and this route needs {needed}");
+        return Err(AuthError::Forbidden(text));
+    }
+    Ok(Caller { principal, broker })
 }
 
 impl AdminAuth {
@@ -99,9 +272,10 @@ fn tokens(content: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {
-    let given = bearer(headers).ok_or(AuthError::Unauthenticated(
-        "this route needs the admin token: Authorization: Bearer <token>",
-    ))?;
+    let given = bearer(headers).ok_or_else(|| {
+        let text = "this route needs the admin token: Authorization: Bearer <token>";
+        AuthError::Unauthenticated(text.to_owned())
+    })?;
     // Digests have one length, so neither the length nor a common prefix of a guess shows in the time.
     // All lines are compared for the same reason.
     let given = Sha256::digest(given);
@@ -111,9 +285,8 @@ fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {
     if bool::from(found) {
         Ok(())
     } else {
-        Err(AuthError::Unauthenticated(
-            "the bearer token is not the admin token",
-        ))
+        let text = "the bearer token is not the admin token";
+        Err(AuthError::Unauthenticated(text.to_owned()))
     }
 }
 

@@ -32,6 +32,8 @@ pub enum CliCommand {
     Backup(BackupArgs),
     /// Begin a new quorum from a backup: make the data directory of its first node
     Restore(RestoreArgs),
+    /// Make a bearer token for a client, and the hash of it for `auth.file`
+    Token,
     /// Look at the log of a stopped node
     #[command(subcommand)]
     Log(LogCommand),
@@ -253,6 +255,10 @@ pub struct RecoverArgs {
     /// the command says what it would do, and changes nothing
     #[arg(long, value_name = "CLUSTER ID", allow_hyphen_values = true)]
     pub force_cluster_id: Option<String>,
+    /// The incarnation that begins; default: the next number with new random bits. A directory that has it already is left as
+    /// it is, so the command may be run again at any time
+    #[arg(long, value_parser = incarnation)]
+    pub incarnation: Option<Incarnation>,
 }
 
 /// `backup`.
@@ -266,6 +272,9 @@ pub struct BackupArgs {
     /// File with an admin token of the quorum, which a node on another machine wants
     #[arg(long, value_name = "FILE", value_parser = path())]
     pub token_file: Option<PathBuf>,
+    /// PEM file with the authority of the node's certificate, for an https address
+    #[arg(long, value_name = "FILE", value_parser = path())]
+    pub ca_file: Option<PathBuf>,
     /// Replace a file that exists
     #[arg(long)]
     pub force: bool,
@@ -283,6 +292,9 @@ pub struct RestoreArgs {
     /// out again
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     pub last_incarnation: Option<Incarnation>,
+    /// Also write the identity of the node as JSON into this file
+    #[arg(long, value_name = "FILE", value_parser = path())]
+    pub identity_file: Option<PathBuf>,
 }
 
 fn given(flags: &[(Setting, &Option<String>)]) -> Vec<(String, String)> {

@@ -5,6 +5,7 @@ mod dump;
 mod format;
 mod recover;
 mod restore;
+mod token;
 
 use std::io::Write;
 
@@ -13,6 +14,7 @@ pub use dump::{dump_log, dump_snapshot, verify_log};
 pub use format::{format, format_directory};
 pub use recover::recover;
 pub use restore::restore;
+pub use token::token;
 
 use dmq_log::Identity;
 

@@ -15,6 +15,7 @@ mod load_test;
 mod manual_test;
 mod paths;
 mod sources;
+mod tls;
 mod validate;
 mod values;
 
@@ -23,6 +24,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use dmq_metadata::{ClusterId, NodeId};
+
+use crate::tls::TlsFiles;
 
 pub use bind::Bind;
 pub use environment::{Ignored, ignored_variables};
@@ -51,6 +54,12 @@ pub struct Config {
     pub server: ServerConfig,
     /// `management.port`: health and metrics on a port of their own. Default: on the REST port.
     pub management_port: Option<u16>,
+    /// `tls.peers.*`: how peers speak to each other. `None`: plain text.
+    pub peer_tls: Option<TlsConfig>,
+    /// `tls.server.*`: the REST port and the controller port. `None`: plain text.
+    pub server_tls: Option<TlsConfig>,
+    /// `tls.management.*`. `None`: plain text.
+    pub management_tls: Option<TlsConfig>,
     /// `store.url`: `sqlite:` (in the node's directory), `sqlite:/path` or `postgres://...`.
     pub store_url: String,
     /// `store.user`, `store.password-file`: what `store.url` does not say, so that it may be seen by everybody.
@@ -59,6 +68,10 @@ pub struct Config {
     pub broker_session_timeout: Duration,
     /// `auth.admin-token-file`: without it, admin routes answer to loopback only.
     pub admin_token_file: Option<PathBuf>,
+    /// `auth.file`: who has which role. Without it, everybody may use all routes but those of admins.
+    pub accounts_file: Option<PathBuf>,
+    /// `auth.wrong-tokens-per-second`, from one address.
+    pub wrong_tokens_per_second: u64,
     /// `log.*`.
     pub log: LogConfig,
     /// The file that the configuration was read from; its address book is re-read when it changes.
@@ -108,13 +121,22 @@ pub struct ServerConfig {
     pub host: Bind,
     /// `server.port`: REST port.
     pub port: u16,
-    /// `server.advertised-url`: what clients are told. Default: `http://<own host>:<port>`.
+    /// `server.advertised-url`: what clients are told. Default: `http://<own host>:<port>`, with `https` where TLS is required.
     pub advertised_url: String,
     /// `server.idle-timeout-ms`: a REST connection without a request is closed after this time.
     /// Common proxies keep theirs for 60 s and must not meet a closed one.
     pub idle_timeout: Duration,
     /// `server.controller-port`: passes every request on to the present controller. Default: none.
     pub controller_port: Option<u16>,
+}
+
+/// TLS on a port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsConfig {
+    /// Whether plain text is refused.
+    pub is_required: bool,
+    /// Certificates and keys.
+    pub files: TlsFiles,
 }
 
 /// How the process reports what it does.

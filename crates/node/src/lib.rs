@@ -3,14 +3,16 @@
 //!
 //! Reading order: [`cli`], [`config`], [`node`] (the only wiring), [`threads`] (the parts and their queues),
 //! [`peers`] (the network between members), [`projector`] (the database), [`member`] (what stands behind
-//! [`handle::Handle`]), [`rest`] (HTTP), [`lifecycle`] (birth, readiness, the way out), [`dev`].
+//! [`handle::Handle`]), [`rest`] (HTTP), [`tls`], [`lifecycle`] (birth, readiness, the way out), [`dev`].
 
 pub mod auth;
 pub mod cli;
 pub mod commands;
+mod complaints;
 pub mod config;
 pub mod dev;
 pub mod exit;
+mod follow;
 pub mod handle;
 pub mod identity;
 pub mod lifecycle;
@@ -29,6 +31,7 @@ mod shell;
 pub mod shutdown;
 pub mod status;
 pub mod threads;
+pub mod tls;
 
 use std::process::ExitCode;
 
@@ -75,6 +78,7 @@ fn dispatch(command: CliCommand) -> Result<(), Failure> {
             log_warnings();
             runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::restore(&args)))
         }
+        CliCommand::Token => commands::token(),
         CliCommand::Log(LogCommand::Verify(place)) => commands::verify_log(&place.path),
         CliCommand::Log(LogCommand::Dump(place)) => commands::dump_log(&place.path),
         CliCommand::Snapshot(SnapshotCommand::Dump(place)) => commands::dump_snapshot(&place.path),

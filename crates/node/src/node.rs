@@ -15,10 +15,12 @@ use dmq_replica::{DriverInput, ExitReason};
 use tokio::runtime;
 use tokio::sync::watch;
 
+use crate::auth::Accounts;
 use crate::config::{Config, Sources};
 use crate::exit::{Exit, Failure};
 use crate::lifecycle;
 use crate::listener::Listener;
+use crate::peers::PeerTls;
 use crate::queue::Sender;
 use crate::rest::{self, Forwarding, Rest, Surface};
 use crate::shutdown::{self, Signals};
@@ -58,6 +60,8 @@ pub async fn serve(
     // that nobody handles is lost there.
     let mut signals = Signals::listen()?;
     preflight::check(&config, options.bootstrap)?;
+    let accounts = Accounts::load(config.accounts_file.as_deref())
+        .map_err(|error| Failure::new(Exit::Usage, error))?;
     warn_of_exposure(&config);
     let ports = Ports::bind(&config)?;
     let opened = tokio::select! {
@@ -72,7 +76,7 @@ pub async fn serve(
     }
     let ports = ports.listen()?;
     let mut parts = Parts::start(&config, opened)?;
-    let servers = Servers::start(&config, ports, &parts, &clients);
+    let servers = Servers::start(&config, accounts, ports, &parts, &clients);
     let background = parts.background(&config, sources, &options);
     tracing::info!(
         node = config.node_id.0,
@@ -133,13 +137,24 @@ async fn tell_when_drained(
     std::future::pending().await
 }
 
-/// There is no TLS and there are no user accounts yet.
+/// Warns of ports that are open to other machines.
 fn warn_of_exposure(config: &Config) {
-    if config.listens_beyond_loopback() {
-        tracing::warn!(
-            address = %config.server.host,
-            "listening beyond loopback without TLS: everybody who reaches the ports can read and write"
-        );
+    let address = config.server.host;
+    if !config.listens_beyond_loopback() {
+        return;
+    }
+    if config.accounts_file.is_none() {
+        tracing::warn!(%address, "every caller of the REST port can read and write: docs/security.md");
+    } else if !config
+        .server_tls
+        .as_ref()
+        .is_some_and(|tls| tls.is_required)
+    {
+        tracing::warn!(%address, "the REST port takes plain text: tokens can be read on the way");
+    }
+    if !config.peer_tls.as_ref().is_some_and(|tls| tls.is_required) {
+        let peers = "every caller of the port for peers can change everything: docs/security.md";
+        tracing::warn!(%address, "{peers}");
     }
 }
 
@@ -154,6 +169,7 @@ impl Servers {
     /// REST runs on the runtime for clients, so that none of its work delays a message of a peer.
     fn start(
         config: &Config,
+        accounts: Accounts,
         ports: Ports<Listener>,
         parts: &Parts,
         clients: &runtime::Handle,
@@ -161,6 +177,9 @@ impl Servers {
         let (stop, stopped) = watch::channel(false);
         let settings = rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
+            accounts,
+            wrong_tokens_per_second: config.wrong_tokens_per_second,
+            tls: parts.tls.clone(),
             idle_timeout: config.server.idle_timeout,
             forwarding: parts.forwarding(config),
         };
@@ -179,7 +198,13 @@ impl Servers {
                 surface,
                 stopped.clone(),
             )),
-            tokio::spawn(serve_peers(parts.service(), ports.peers, stopped.clone())),
+            tokio::spawn(serve_peers(
+                parts.service(),
+                ports.peers,
+                parts.tls.peers.clone(),
+                clients.clone(),
+                stopped.clone(),
+            )),
         ];
         let optional = [
             (ports.management, Surface::Management),
@@ -209,6 +234,8 @@ async fn serve_rest(rest: Rest, listener: Listener, surface: Surface, stop: watc
 async fn serve_peers(
     service: crate::peers::RaftService,
     listener: Listener,
+    tls: PeerTls,
+    handshakes: runtime::Handle,
     mut stop: watch::Receiver<bool>,
 ) {
     let stopped = async move {
@@ -217,7 +244,7 @@ async fn serve_peers(
     };
     // Streams of peers never end by themselves, so the server is dropped rather than drained.
     tokio::select! {
-        ended = crate::peers::serve(listener, service, std::future::pending()) => {
+        ended = crate::peers::serve(listener, service, tls, handshakes, std::future::pending()) => {
             if let Err(error) = ended {
                 tracing::error!(%error, "the peer server ended");
             }
@@ -248,6 +275,7 @@ impl Parts {
             sources,
             self.book.clone(),
         ))];
+        tasks.push(tokio::spawn(self.tls.clone().follow()));
         if self.unborn {
             let data_dir = self.data_dir.clone();
             let node = lifecycle::EmptyNode {

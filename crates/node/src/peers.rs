@@ -6,6 +6,8 @@
 //!
 //! Calls and snapshots go by gRPC, messages as frames on plain TCP. Both share one port. The first release knows gRPC
 //! alone, so its nodes send and get messages by that.
+//!
+//! With [`PeerTls`], every connection shows who is at its other end before anything is said on it.
 
 mod book;
 mod convert;
@@ -25,9 +27,13 @@ mod outbox;
 pub mod pins;
 mod reach;
 mod report;
+mod secure;
+#[cfg(test)]
+mod secure_test;
 mod server;
 mod snapshot_receive;
 pub mod snapshot_send;
+mod socket;
 
 use std::time::Duration;
 
@@ -44,6 +50,7 @@ pub use outbound::{Connection, Filler, LinkContext, PeerLink};
 pub use outbox::{Lane, Outbox};
 #[doc(hidden)]
 pub use report::{report_from_proto, report_to_proto};
+pub use secure::PeerTls;
 pub use server::serve;
 pub use snapshot_receive::Receiving;
 

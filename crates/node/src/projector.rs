@@ -179,6 +179,8 @@ impl<D: Disk> Projector<'_, D> {
                     // The first failure is news, the ones after it are not.
                     if pause == RETRY_PAUSE_MIN {
                         tracing::warn!(%error, "the database is not available; trying again");
+                        let why = StoreResult::Unavailable(error.to_string());
+                        self.tell(FeedInput::Stored(why));
                     }
                     pause = (pause * 2).min(RETRY_PAUSE_MAX);
                     sleep(pause).await;

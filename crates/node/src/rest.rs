@@ -2,14 +2,16 @@
 //!
 //! Reading order: `router` (which route leads where), `openapi` (how routes are described), one file per group of
 //! routes (`topics`, `partitions`, `brokers`, `controller`, `cluster`, `quorum`, `snapshots`, `events`, `probes`, `features`,
-//! `health`, `page`), `submit` (what all writes share), `extract`, `body`, `json`, `value` and `misfit` (what is
-//! taken from a request), `respond`, `large` and `error` (what leaves), `server` and `wire` (connections),
-//! `controller_port` and `forward` (requests that another node answers).
+//! `health`, `page`), `submit` (what all writes share), `admission` (who may use it), `extract`, `body`, `json`, `value` and `misfit` (what is
+//! taken from a request), `respond`, `large` and `error` (what leaves), `server`, `secure` and `wire` (connections),
+//! `controller_port`, `forward` and `connector` (requests that another node answers).
 
+mod admission;
 mod body;
 mod brokers;
 mod cluster;
 mod confirm;
+mod connector;
 mod controller;
 mod controller_port;
 mod convert;
@@ -32,6 +34,7 @@ mod probes;
 mod quorum;
 mod respond;
 mod router;
+mod secure;
 mod server;
 mod snapshots;
 mod state;
@@ -54,8 +57,10 @@ use tokio::sync::watch;
 use self::forward::Forwarder;
 pub use self::forward::Forwarding;
 pub use self::router::Surface;
+pub use self::secure::NodeTls;
 use self::state::App;
-use crate::auth::AdminAuth;
+use crate::auth::{Accounts, AdminAuth, Gate};
+use crate::complaints::Complaints;
 use crate::handle::Handle;
 use crate::listener::Listener;
 use crate::metrics::Metrics;
@@ -65,6 +70,12 @@ use crate::metrics::Metrics;
 pub struct Settings {
     /// See [`AdminAuth::new`].
     pub admin_token_file: Option<PathBuf>,
+    /// The accounts of the interface.
+    pub accounts: Accounts,
+    /// Wrong tokens that one address may send in a second.
+    pub wrong_tokens_per_second: u64,
+    /// TLS on the ports.
+    pub tls: NodeTls,
     /// A kept connection without a request is closed after this time.
     pub idle_timeout: Duration,
     /// The way to other nodes.
@@ -87,13 +98,23 @@ impl Rest {
     pub fn new(handle: Handle, metrics: Arc<Metrics>, settings: Settings) -> Self {
         let events = Arc::new(events::EventLog::new(&handle.status()));
         tokio::spawn(Arc::clone(&events).follow(handle.watch_status()));
-        let auth = Arc::new(AdminAuth::new(settings.admin_token_file));
+        tokio::spawn(settings.accounts.clone().follow());
+        let admins = AdminAuth::new(settings.admin_token_file);
+        let gate = Arc::new(Gate::new(
+            admins,
+            settings.accounts,
+            settings.wrong_tokens_per_second,
+        ));
         Self {
             app: App {
                 handle,
-                auth,
+                gate,
                 events,
-                forwarder: Arc::new(Forwarder::new(settings.forwarding)),
+                forwarder: Arc::new(Forwarder::new(
+                    settings.forwarding,
+                    settings.tls.server.clone(),
+                )),
+                tls: settings.tls,
                 metrics,
             },
             idle_timeout: settings.idle_timeout,
@@ -125,7 +146,14 @@ impl Rest {
                 std::future::pending::<io::Result<()>>().await
             }
         };
+        let (name, tls) = match surface {
+            Surface::Full | Surface::Api => ("the REST port", &self.app.tls.server),
+            Surface::Controller => ("the controller port", &self.app.tls.server),
+            Surface::Management => ("the management port", &self.app.tls.management),
+        };
         let server = server::Shared {
+            tls: tls.clone(),
+            complaints: Arc::new(Complaints::new(name)),
             router: router::router(self.app.clone(), surface),
             surface,
             handle: self.app.handle.clone(),

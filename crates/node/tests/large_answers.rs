@@ -109,6 +109,9 @@ async fn served(
     let handle = Handle::new(Arc::new(member), status.subscribe());
     let settings = Settings {
         admin_token_file: None,
+        accounts: dmq_node::auth::Accounts::default(),
+        wrong_tokens_per_second: 20,
+        tls: dmq_node::rest::NodeTls::default(),
         idle_timeout: Duration::from_mins(1),
         forwarding: Forwarding {
             addresses: Arc::new(|_| Vec::new()),

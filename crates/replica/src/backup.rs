@@ -3,11 +3,13 @@
 
 use std::path::{Path, PathBuf};
 
-use dmq_log::{DataDir, Disk, FormatOptions, Identity, Incarnation, SnapshotInfo, SnapshotReader};
+use dmq_log::{
+    DataDir, DataDirError, Disk, FormatOptions, Identity, Incarnation, SnapshotInfo, SnapshotReader,
+};
 use dmq_metadata::{FeatureLevel, NodeId};
 use dmq_raft::DirectoryId;
 
-use crate::recovery::{begin_anew, fill, next_life};
+use crate::recovery::{begin_anew, fill, next_life, survey};
 use crate::snapshot::{SnapshotFailure, load};
 use crate::{RecoveryError, View};
 
@@ -52,6 +54,40 @@ impl Backup {
         Ok(Self { info, sha256, view })
     }
 
+    /// The member that an earlier run of the same restore made in this place, and whether it has been used since; `None` if the
+    /// place is free. Refuses a place with anything else.
+    pub fn find_restored<D: Disk>(
+        &self,
+        disk: &D,
+        root: &Path,
+        latest: Option<Incarnation>,
+    ) -> Result<Option<(Identity, bool)>, RecoveryError> {
+        let Some(dir) = DataDir::find_restored(disk, root, &self.sha256)? else {
+            return Ok(None);
+        };
+        let identity = dir.identity().clone();
+        if identity.incarnation.number == self.ended(latest).number + 1 {
+            let was_used = survey(&dir)?.last != self.begins(&identity)?.last;
+            return Ok(Some((identity, was_used)));
+        }
+        let (path, identity) = (root.into(), Box::new(identity));
+        Err(DataDirError::AlreadyFormatted { path, identity }.into())
+    }
+
+    /// What the history of this member begins with. Each later history took the numbers behind one more gap.
+    fn begins(&self, identity: &Identity) -> Result<View, RecoveryError> {
+        let mut view = begin_anew(&self.view, self.view.last.term, identity)?;
+        for _ in self.info.meta.incarnation.number + 1..identity.incarnation.number {
+            view = begin_anew(&view, view.last.term, identity)?;
+        }
+        Ok(view)
+    }
+
+    /// The last incarnation before the one that begins with this backup.
+    fn ended(&self, latest: Option<Incarnation>) -> Incarnation {
+        self.info.meta.incarnation.max(latest.unwrap_or_default())
+    }
+
     /// The first member of the history that begins with this backup. `latest` is the last incarnation of the cluster if
     /// others came after the backup's.
     pub fn first_member<D: Disk>(
@@ -62,7 +98,7 @@ impl Backup {
     ) -> Result<Identity, RecoveryError> {
         let ended = Identity {
             cluster_id: self.info.meta.cluster_id.clone(),
-            incarnation: self.info.meta.incarnation.max(latest.unwrap_or_default()),
+            incarnation: self.ended(latest),
             node,
             directory: DirectoryId::from_u128(0),
         };
@@ -78,13 +114,10 @@ impl Backup {
         identity: &Identity,
         options: &FormatOptions,
     ) -> Result<View, RecoveryError> {
-        let mut view = self.view;
-        // Each later history took the numbers behind one more gap.
-        for _ in self.info.meta.incarnation.number..identity.incarnation.number {
-            view = begin_anew(&view, view.last.term, identity)?;
-        }
+        let view = self.begins(identity)?;
         let dir = DataDir::format_beside(disk, root, identity, options)?;
         fill(&dir, &view)?;
+        dir.note_backup(&self.sha256)?;
         dir.take_free_place()?;
         Ok(view)
     }

@@ -45,6 +45,8 @@ pub struct Survivor<D: Disk> {
     dir: DataDir<D>,
     /// What it knows.
     pub survey: Survey,
+    /// The incarnation that begins. `None`: the next number with new random bits.
+    pub next: Option<Incarnation>,
 }
 
 /// What a member can tell from its own directory.
@@ -159,7 +161,11 @@ impl<D: Disk> Recovery<D> {
         let survey = survey(&dir)?;
         match dir.origin()? {
             Some(origin) if survey.last == origin.begins => Ok(Self::Done(dir, origin)),
-            _ => Ok(Self::Needed(Survivor { dir, survey })),
+            _ => Ok(Self::Needed(Survivor {
+                dir,
+                survey,
+                next: None,
+            })),
         }
     }
 
@@ -195,9 +201,10 @@ impl<D: Disk> Recovery<D> {
 
 impl<D: Disk> Survivor<D> {
     fn recover(self) -> Result<Recovered, RecoveryError> {
-        let Self { dir, survey } = self;
+        let Self { dir, survey, next } = self;
         let old = whole_image(&dir)?;
-        let identity = next_life(dir.disk(), dir.identity())?;
+        let mut identity = next_life(dir.disk(), dir.identity())?;
+        identity.incarnation = next.unwrap_or(identity.incarnation);
         let successor = dir.format_successor(&identity)?;
         reach("recover-successor-formatted")?;
         let view = begin_anew(&old, survey.term, &identity)?;
@@ -221,7 +228,7 @@ impl<D: Disk> Survivor<D> {
 }
 
 /// Reads everything. The only change is that it removes what an interrupted snapshot left.
-fn survey<D: Disk>(dir: &DataDir<D>) -> Result<Survey, RecoveryError> {
+pub(crate) fn survey<D: Disk>(dir: &DataDir<D>) -> Result<Survey, RecoveryError> {
     let newest = SnapshotStore::open(dir)?.newest()?;
     let snapshot = newest.reader.as_ref().map(|reader| &reader.info().meta);
     let committed = snapshot.map_or(EntryId::ZERO, |meta| meta.last);

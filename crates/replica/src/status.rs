@@ -93,7 +93,7 @@ impl Status {
             start: EntryId::ZERO,
             applied: EntryId::ZERO,
             projected: LogIndex(0),
-            projection: ProjectionHealth::Down,
+            projection: ProjectionHealth::Down(None),
             projection_lags: false,
             configuration: (LogIndex(0), Arc::default()),
             committed_membership_index: LogIndex(0),
@@ -136,6 +136,15 @@ impl Status {
     /// Whether the projection stopped for good, so that an operator is needed.
     pub fn projection_has_stopped(&self) -> bool {
         matches!(self.projection, ProjectionHealth::Stopped(_))
+    }
+
+    /// Why its database is away or has stopped, as far as that is known.
+    pub fn projection_error(&self) -> Option<&str> {
+        match &self.projection {
+            ProjectionHealth::Down(why) => why.as_deref(),
+            ProjectionHealth::Stopped(why) => Some(why),
+            ProjectionHealth::Rebuilding | ProjectionHealth::Healthy => None,
+        }
     }
 
     /// Every member once: the voters, the voters that are being replaced, the learners.

@@ -19,10 +19,16 @@ pub const SPEC_CONFIG: &[Setting] = &[
     KEPT_ENTRIES,
 ];
 
-/// The first word of all environment variables of settings: `SERVER` for `server.port`.
+/// How the environment variables of settings begin: with `SERVER` for `server.port`. Other programs have variables that begin with
+/// `TLS`, so there the second word counts too.
 pub fn sections() -> Vec<String> {
-    let first = |setting: &Setting| setting.path.split('.').next().map(str::to_uppercase);
-    let mut sections: Vec<String> = SETTINGS.iter().filter_map(first).collect();
+    let section = |setting: &Setting| {
+        let variable = setting.environment_variable();
+        let words = if variable.starts_with("TLS_") { 2 } else { 1 };
+        let words: Vec<&str> = variable.split('_').take(words).collect();
+        words.join("_")
+    };
+    let mut sections: Vec<String> = SETTINGS.iter().map(section).collect();
     sections.dedup();
     sections
 }
@@ -73,13 +79,37 @@ settings! {
     SERVER_PORT = "server.port", Number(1, 65_535), "8080",
         "REST port";
     ADVERTISED_URL = "server.advertised-url", Text, "http://<own host>:<port>",
-        "REST address told to clients";
+        "REST address told to clients; the default has https if tls.server.mode is required";
     IDLE_TIMEOUT_MS = "server.idle-timeout-ms", Number(1000, 86_400_000), "75000",
         "A REST connection without a request is closed after this time, which is to be longer than that of proxies before it";
     CONTROLLER_PORT = "server.controller-port", Number(1, 65_535), "",
         "Port that passes every request of the API on to the present controller. Also read from DMQ_SERVER_CONTROLLER_PORT";
     MANAGEMENT_PORT = "management.port", Number(1, 65_535), "",
         "Health and metrics on a port of their own; if absent, on the REST port";
+    TLS_PEERS_MODE = "tls.peers.mode", OneOf(&["disabled", "permissive", "required"]), "disabled",
+        "TLS between the nodes, with certificates on both sides: disabled, required, or permissive, which takes both while a running quorum changes";
+    TLS_PEERS_CERTIFICATE_FILE = "tls.peers.certificate-file", Text, "",
+        "PEM file with the certificate of this node, which names dmq://<cluster id>/node/<node id> as a URI, and the intermediate ones; read again when it changes";
+    TLS_PEERS_KEY_FILE = "tls.peers.key-file", Text, "",
+        "PEM file with the key of the certificate, without a password; read again when it changes";
+    TLS_PEERS_CA_FILE = "tls.peers.ca-file", Text, "",
+        "PEM file with the authorities whose certificates are taken, one or more; read again when it changes";
+    TLS_SERVER_MODE = "tls.server.mode", OneOf(&["disabled", "permissive", "required"]), "disabled",
+        "TLS on the REST port and the controller port: disabled, required, or permissive, which takes both while clients change";
+    TLS_SERVER_CERTIFICATE_FILE = "tls.server.certificate-file", Text, "",
+        "PEM file with the certificate that clients see, and the intermediate ones; read again when it changes";
+    TLS_SERVER_KEY_FILE = "tls.server.key-file", Text, "",
+        "PEM file with the key of the certificate, without a password; read again when it changes";
+    TLS_SERVER_CA_FILE = "tls.server.ca-file", Text, "",
+        "PEM file with the authorities of the other nodes' REST certificates and of clients' certificates; read again when it changes";
+    TLS_MANAGEMENT_MODE = "tls.management.mode", OneOf(&["disabled", "permissive", "required"]), "disabled",
+        "TLS on management.port: disabled, required, or permissive, which takes both";
+    TLS_MANAGEMENT_CERTIFICATE_FILE = "tls.management.certificate-file", Text, "",
+        "PEM file with the certificate that probes and scrapers see, and the intermediate ones; read again when it changes";
+    TLS_MANAGEMENT_KEY_FILE = "tls.management.key-file", Text, "",
+        "PEM file with the key of the certificate, without a password; read again when it changes";
+    TLS_MANAGEMENT_CA_FILE = "tls.management.ca-file", Text, "",
+        "PEM file with authorities; if given, a caller by TLS must show a certificate from one of them; read again when it changes";
     STORE_URL = "store.url", Text, "sqlite:",
         "Database of the projection: sqlite: (in the node's directory), sqlite:/path or postgres://... (with ?sslmode=verify-full&sslrootcert=/ca.pem for TLS), {id} in it is the node id";
     STORE_USER = "store.user", Text, "",
@@ -90,6 +120,10 @@ settings! {
         "A broker silent for longer is fenced";
     ADMIN_TOKEN_FILE = "auth.admin-token-file", Text, "",
         "File with the bearer token of the admin routes; without it they answer to loopback only";
+    AUTH_FILE = "auth.file", Text, "",
+        "YAML file with the accounts of the REST interface, their roles, the hashes of their tokens and the names in their certificates; read again when it changes; without it everybody may use all but the admin routes";
+    WRONG_TOKENS_PER_SECOND = "auth.wrong-tokens-per-second", Number(1, 1_000_000), "20",
+        "Wrong tokens from one address in a second; after that, tokens that the address has not used before get 429";
     LOG_FORMAT = "log.format", OneOf(&["human", "json"]), "human",
         "human or json";
     LOG_LEVEL = "log.level", LogFilter, "info",

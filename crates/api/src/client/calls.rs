@@ -14,7 +14,7 @@ use crate::rest::brokers::{
     BrokerResponse, HeartbeatRequest, HeartbeatResponse, RegisterBrokerRequest,
 };
 use crate::rest::controller::ControllerResponse;
-use crate::rest::features::StateHashResponse;
+use crate::rest::features::{FeaturesResponse, SetFeaturesRequest, StateHashResponse};
 use crate::rest::membership::{Membership, ObserverRequest, VotersRequest};
 use crate::rest::quorum::{
     InitializeRequest, InitializeResponse, PreRestartResponse, QuorumResponse, SnapshotResponse,
@@ -148,6 +148,14 @@ impl Client {
             format!("/quorum/observers/{node}?expectedMembershipIndex={expected_membership_index}");
         let raw = self.submit(Method::DELETE, &path, None::<&()>).await?;
         Ok(raw.without_body())
+    }
+
+    /// Raises the feature level.
+    pub async fn set_features(
+        &self,
+        request: &SetFeaturesRequest,
+    ) -> Result<Answer<FeaturesResponse>, ClientError> {
+        self.write(Method::PUT, "/features", Some(request)).await
     }
 
     /// Takes a snapshot on the controller.

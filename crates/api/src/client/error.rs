@@ -6,11 +6,14 @@ use crate::problem::Problem;
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// Not an address of a node.
-    #[error("'{0}' is not an address; expected http://host:port")]
+    #[error("'{0}' is not an address; expected http://host:port or https://host:port")]
     InvalidAddress(String),
     /// The token holds characters that no header may have.
     #[error("the token holds characters that cannot be sent")]
     InvalidToken,
+    /// The file of the trusted authorities cannot be used.
+    #[error("the authorities must be certificates in PEM (-----BEGIN CERTIFICATE-----)")]
+    InvalidAuthorities,
     /// The server refused.
     #[error("{}: {}", .0.code, .0.detail)]
     Refused(Box<Problem>),

@@ -186,7 +186,7 @@ fn addresses_are_checked() {
     for wrong in [
         "",
         "localhost:8080",
-        "https://a:1",
+        "ftp://a:1",
         "http://",
         "http://a/b",
         "ftp://a",
@@ -213,4 +213,11 @@ async fn a_transfer_follows_the_controller_and_is_not_repeated_when_its_outcome_
         client.remember(Some(leader.url.clone()));
     }
     assert!(!leader.seen()[0].contains("idempotency-key"));
+}
+
+#[test]
+fn a_client_that_came_by_tls_stays_with_tls() {
+    let follow = |asked| as_secure_as(asked, "http://b:1".to_owned());
+    assert_eq!(follow("https://a:1"), "https://b:1");
+    assert_eq!(follow("http://a:1"), "http://b:1");
 }

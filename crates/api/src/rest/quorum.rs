@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 use uuid::Uuid;
 
 use super::controller::NodeState;
+use super::security::SecurityResponse;
 
 /// Answer of `GET /quorum`: the node's own view; on the controller with the progress of every member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -33,6 +34,9 @@ pub struct QuorumResponse {
     pub commit_index: u64,
     /// Last index of the node's log.
     pub last_index: u64,
+    /// Term of the entry at `lastIndex`. Of two logs, the one with the higher last term is newer, then the longer one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_term: Option<u64>,
     /// Last durable index of the node's log.
     pub durable_index: u64,
     /// Index of the node's state.
@@ -64,6 +68,9 @@ pub struct QuorumResponse {
     pub stopping: bool,
     /// Standing alarms.
     pub alarms: Vec<String>,
+    /// TLS and accounts of the node. Absent if its release has neither.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security: Option<SecurityResponse>,
 }
 
 /// A member of the quorum.
@@ -105,8 +112,11 @@ pub struct ProjectionResponse {
     pub lag: u64,
     /// It is up, neither rebuilding nor stopped, and keeps up with the log.
     pub healthy: bool,
-    /// It has stopped and does not start again by itself: the log of the node says why.
+    /// It has stopped and does not start again by itself.
     pub stopped: bool,
+    /// Why the database is away or has stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
 }
 
 /// Body of `POST /quorum:initialize`.

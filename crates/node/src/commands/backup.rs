@@ -45,7 +45,24 @@ fn refuse_existing(args: &BackupArgs) -> Result<(), Failure> {
 
 fn client(args: &BackupArgs) -> Result<Client, Failure> {
     let usage = |error: ClientError| Failure::new(Exit::Usage, error);
-    let client = Client::new([&args.url]).map_err(usage)?;
+    let mut client = Client::new([&args.url]).map_err(usage)?;
+    if let Some(file) = &args.ca_file {
+        let unusable = |reason: String| {
+            Failure::new(
+                Exit::Usage,
+                format!("--ca-file={}: {reason}", file.display()),
+            )
+        };
+        let pem = std::fs::read(file).map_err(|error| unusable(error.to_string()))?;
+        let tls = dmq_api::client::trusting(&pem).map_err(|error| unusable(error.to_string()))?;
+        client = client.with_tls(tls).map_err(usage)?;
+    } else if args.url.starts_with("https:") {
+        let message = format!(
+            "--url={}: name the authority of the node's certificate by --ca-file",
+            args.url
+        );
+        return Err(Failure::new(Exit::Usage, message));
+    }
     let Some(file) = &args.token_file else {
         return Ok(client);
     };

@@ -1,6 +1,9 @@
 //! `recover`: one survivor of a quorum begins a new log history with its own state (DESIGN 6.1).
 
-use dmq_log::{DataDir, FileDisk, Identity, Origin};
+use std::path::Path;
+
+use dmq_log::{DataDir, DataDirError, FileDisk, Identity, Origin};
+use dmq_metadata::Incarnation;
 use dmq_raft::{Configuration, MemberId};
 use dmq_replica::{INDEX_GAP, Recovered, Recovery, RecoveryError, Survey, TERM_GAP};
 
@@ -14,20 +17,70 @@ use crate::exit::{Exit, Failure};
 pub fn recover(args: &RecoverArgs) -> Result<(), Failure> {
     let sources = Sources::of_process(args.node.config.clone(), args.node.keys());
     let root = IdentityConfig::load_node_dir(&sources)?;
-    let found = Recovery::find(&FileDisk, &root).map_err(|error| refused(&error))?;
+    let mut found = Recovery::find(&FileDisk, &root).map_err(|error| refused(&error))?;
     print(format_args!("{}: {}", root.display(), found.identity()))?;
+    if let Some(next) = args.incarnation {
+        if is_begun(&found, next) {
+            return print("the directory has this incarnation already: there is nothing to do");
+        }
+        begin(&mut found, next)?;
+    }
     match &found {
         Recovery::Needed(survivor) => tell_survey(&survivor.survey)?,
         Recovery::Interrupted(dir, origin) => tell_interrupted(dir, origin)?,
         Recovery::Done(_, origin) => tell_done(origin)?,
     }
     check_force(args, found.identity())?;
-    let recovered = found.finish().map_err(|error| refused(&error))?;
+    let recovered = found.finish().map_err(|error| {
+        give_up(&root);
+        refused(&error)
+    })?;
     tell_recovered(&recovered)
+}
+
+/// Removes what an attempt left that failed, so that the node can still start with its old data.
+fn give_up(root: &Path) {
+    if let Err(DataDirError::Unfinished {
+        give_up: Some(staging),
+        command: "recover",
+        ..
+    }) = DataDir::open(&FileDisk, root)
+        && let Err(error) = std::fs::remove_dir_all(&staging)
+    {
+        tracing::warn!(%error, path = %staging.display(), "what the attempt left cannot be removed");
+    }
 }
 
 fn refused(error: &RecoveryError) -> Failure {
     Failure::new(Exit::DataDirectory, error)
+}
+
+/// An earlier run has begun this incarnation, and the node may have been used since.
+fn is_begun(found: &Recovery<FileDisk>, next: Incarnation) -> bool {
+    found.identity().incarnation == next && !matches!(found, Recovery::Interrupted(..))
+}
+
+/// Notes which incarnation is to begin.
+fn begin(found: &mut Recovery<FileDisk>, next: Incarnation) -> Result<(), Failure> {
+    if next.nonce == 0 {
+        // Two survivors that both began it would take each other for members of one quorum.
+        let rule = "a number, `-` and random hexadecimal digits that no other survivor gets";
+        let message = format!("--incarnation={next}; the rule: {rule}");
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    let present = found.identity().incarnation;
+    match found {
+        Recovery::Needed(survivor) if next.number == present.number + 1 => {
+            survivor.next = Some(next);
+        }
+        Recovery::Interrupted(..) if next == present => {}
+        _ => {
+            let rule = format!("the number after that of the directory, which is {present}");
+            let message = format!("--incarnation={next}; the rule: {rule}");
+            return Err(Failure::new(Exit::DataDirectory, message));
+        }
+    }
+    Ok(())
 }
 
 /// The cluster id is asked for so that nobody forces the wrong directory.

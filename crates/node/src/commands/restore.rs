@@ -1,10 +1,11 @@
 //! `restore`: one node begins a new log history with the state of a backup (DESIGN 6.1).
 
-use dmq_log::{DataDir, FileDisk, FormatOptions, Identity};
+use dmq_log::{FileDisk, FormatOptions, Identity};
 use dmq_metadata::{ClusterId, Incarnation, LogIndex};
 use dmq_replica::Backup;
 use dmq_settings::table::CLUSTER_ID;
 use dmq_store::{Decision, Found, LogView, Owner, StopReason};
+use serde_json::json;
 
 use super::backup::tell;
 use super::format::refuse_other_nodes;
@@ -16,7 +17,8 @@ use crate::exit::{Exit, Failure};
 /// An incarnation that is further from the backup's is a typing mistake.
 const HISTORIES_MAX: u64 = 1_000;
 
-/// Makes the data directory of the first node. Everything that can be refused is refused before anything is written.
+/// Makes the data directory of the first node. Everything that can be refused is refused before anything is written. Run again,
+/// it says the same and changes nothing.
 pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     let sources = Sources::of_process(args.node.config.clone(), args.node.keys());
     let config = RestoreConfig::load(&sources)?;
@@ -24,13 +26,27 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     if config.of_pod {
         refuse_other_nodes(&config.log_dir, config.node_id)?;
     }
-    DataDir::check_free(&FileDisk, &root).map_err(refused)?;
     let backup = Backup::read(&FileDisk, &args.file).map_err(refused)?;
     tell(&args.file, &backup)?;
     check_cluster(&config, &backup)?;
     check_latest(args.last_incarnation, &backup)?;
+    let latest = args.last_incarnation;
+    let found = backup.find_restored(&FileDisk, &root, latest);
+    if let Some((identity, was_used)) = found.map_err(refused)? {
+        let place = root.display();
+        // A program that asks for the identity only wants to know what an earlier run made.
+        if was_used && args.identity_file.is_none() {
+            return Err(refused(format!(
+                "{place} was restored from this backup before and has been used since: move it away to restore it again"
+            )));
+        }
+        print(format_args!(
+            "{place}: unchanged, it was restored before ({identity})"
+        ))?;
+        return tell_result(args, &identity);
+    }
     let identity = backup
-        .first_member(&FileDisk, config.node_id, args.last_incarnation)
+        .first_member(&FileDisk, config.node_id, latest)
         .map_err(refused)?;
     check_database(&config, &identity)?;
     let view = backup
@@ -42,7 +58,23 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         view.last,
         view.image.state_hash()
     ))?;
-    tell_next(&identity)
+    tell_result(args, &identity)
+}
+
+/// Tells people and, by the file, programs which member was made.
+fn tell_result(args: &RestoreArgs, identity: &Identity) -> Result<(), Failure> {
+    if let Some(file) = &args.identity_file {
+        let text = json!({
+            "clusterId": identity.cluster_id,
+            "incarnation": identity.incarnation.to_string(),
+            "nodeId": identity.node.0,
+            "directoryId": identity.directory.to_string(),
+        });
+        std::fs::write(file, text.to_string()).map_err(|error| {
+            Failure::failed(format!("cannot write {}: {error}", file.display()))
+        })?;
+    }
+    tell_next(identity)
 }
 
 fn refused<E: std::fmt::Display>(error: E) -> Failure {

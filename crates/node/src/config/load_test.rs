@@ -562,3 +562,23 @@ fn a_variable_that_kubernetes_makes_for_a_service_is_no_setting() {
     let config = read_with(THREE, &environment, &[]).unwrap();
     assert_eq!((config.server.port, config.management_port), (8080, None));
 }
+
+#[test]
+fn tls_between_peers_needs_its_files() {
+    let files = ["certificate-file", "key-file", "ca-file"].map(|name| format!("tls.peers.{name}"));
+    let mut flags = vec![("tls.peers.mode", "Required")];
+    for name in &files {
+        refused(&flags, &[&format!("`{name}` is not set"), "a PEM file"]);
+        flags.push((name, "/a.pem"));
+    }
+    let tls = |flags: &[_]| read(THREE, flags).unwrap().peer_tls;
+    assert!(tls(&flags).unwrap().is_required);
+    assert!(tls(&flags[1..]).is_none(), "files alone change nothing");
+    flags[0].1 = "permissive";
+    assert!(!tls(&flags).unwrap().is_required);
+    flags[0].1 = "on";
+    refused(
+        &flags,
+        &["tls.peers.mode", "`on`", "disabled or permissive"],
+    );
+}

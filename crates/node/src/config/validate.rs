@@ -5,17 +5,18 @@ use std::path::{Path, PathBuf};
 use dmq_metadata::NodeId;
 use dmq_settings::Setting;
 use dmq_settings::table::{
-    ADMIN_TOKEN_FILE, ADVERTISED_URL, BROKER_SESSION_TIMEOUT_MS, CLUSTER_NODES, CONTROLLER_PORT,
-    ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEATS_PER_ELECTION_TIMEOUT_MIN,
-    IDLE_TIMEOUT_MS, KEPT_ENTRIES, LOG_FORMAT, LOG_LEVEL, MANAGEMENT_PORT, SERVER_HOST,
-    SERVER_PORT, SNAPSHOT_BYTES, SNAPSHOT_INTERVAL_MS, STORE_PASSWORD_FILE, STORE_URL, STORE_USER,
+    ADMIN_TOKEN_FILE, ADVERTISED_URL, AUTH_FILE, BROKER_SESSION_TIMEOUT_MS, CLUSTER_NODES,
+    CONTROLLER_PORT, ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS,
+    HEARTBEATS_PER_ELECTION_TIMEOUT_MIN, IDLE_TIMEOUT_MS, KEPT_ENTRIES, LOG_FORMAT, LOG_LEVEL,
+    MANAGEMENT_PORT, SERVER_HOST, SERVER_PORT, SNAPSHOT_BYTES, SNAPSHOT_INTERVAL_MS,
+    STORE_PASSWORD_FILE, STORE_URL, STORE_USER, WRONG_TOKENS_PER_SECOND,
 };
 
 use super::sources::Table;
 use super::values::{Values, narrow};
 use super::{
     Bind, Config, ConfigError, LogConfig, LogFormat, NodeAddress, RaftConfig, ServerConfig,
-    authority, identity, level, node_dir, own_entry, paths,
+    authority, identity, level, node_dir, own_entry, paths, tls,
 };
 
 /// Checks every key alone, then the rules between keys.
@@ -33,11 +34,16 @@ pub(super) fn validate(table: &Table, file: Option<PathBuf>) -> Result<Config, C
         cluster_id: values.cluster_id()?,
         server,
         management_port,
+        peer_tls: tls::peers(&values)?,
+        server_tls: tls::server(&values)?,
+        management_tls: tls::management(&values)?,
         store_url: store_url(&values, node_id, &node_dir(&raft.log_dir, node_id))?,
         store_credentials: store_credentials(&values)?,
         raft,
         broker_session_timeout: values.millis(BROKER_SESSION_TIMEOUT_MS)?,
         admin_token_file: values.path(ADMIN_TOKEN_FILE)?,
+        accounts_file: values.path(AUTH_FILE)?,
+        wrong_tokens_per_second: values.number(WRONG_TOKENS_PER_SECOND)?,
         log: log(&values)?,
         nodes,
         file,
@@ -80,8 +86,10 @@ fn server(values: &Values<'_>, own: &NodeAddress) -> Result<ServerConfig, Config
         })?,
     };
     let port = narrow(values.number(SERVER_PORT)?);
+    let needs_tls = tls::server(values)?.is_some_and(|tls| tls.is_required);
+    let scheme = if needs_tls { "https" } else { "http" };
     let advertised_url = match values.text(ADVERTISED_URL)? {
-        None => format!("http://{}", authority(&own.host, port)),
+        None => format!("{scheme}://{}", authority(&own.host, port)),
         Some(text) => check_url(values, ADVERTISED_URL, &text, &["http", "https"])?,
     };
     Ok(ServerConfig {

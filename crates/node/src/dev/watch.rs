@@ -20,7 +20,7 @@ pub(super) struct Watcher {
 impl Watcher {
     /// A watcher of the nodes of this plan.
     pub(super) fn new(plan: &Plan) -> Result<Self, Failure> {
-        let client = reqwest::Client::builder()
+        let client = dmq_api::client::http_builder()
             .timeout(ANSWER_TIMEOUT)
             .build()
             .map_err(Failure::failed)?;

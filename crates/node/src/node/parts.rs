@@ -12,13 +12,14 @@ use tokio::task::JoinHandle;
 use super::data::Opened;
 use super::housekeeping;
 use crate::config::Config;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::handle::Handle;
 use crate::member::RunningMember;
 use crate::metrics::Metrics;
 use crate::peers::{Addressee, Inbound, LinkContext, Links, PeerBook, RaftService, Receiving};
 use crate::projector::{self, ProjectorContext};
 use crate::queue::{self, Receiver, Sender};
+use crate::rest::NodeTls;
 use crate::shell::NodeShell;
 use crate::status::StatusView;
 use crate::threads::{
@@ -33,6 +34,8 @@ pub(super) struct Parts {
     pub(super) metrics: Arc<Metrics>,
     /// Our side of every peer call.
     pub(super) own: Arc<Addressee>,
+    /// TLS on the ports.
+    pub(super) tls: NodeTls,
     /// The address book.
     pub(super) book: PeerBook,
     /// The ways to the peers.
@@ -59,6 +62,8 @@ impl Parts {
             identity,
             member,
         } = opened;
+        let tls =
+            NodeTls::new(config, &identity).map_err(|error| Failure::new(Exit::Usage, error))?;
         let (driver, inbox) = queue::bounded(DRIVER_QUEUE_MAX);
         let (ends, ended) = mpsc::unbounded_channel();
         let (exits, told) = mpsc::unbounded_channel();
@@ -98,6 +103,7 @@ impl Parts {
             handle: Handle::new(running.clone(), status),
             metrics: Arc::clone(&running.metrics),
             own: Arc::clone(&shell.own),
+            tls,
             book,
             links: Arc::clone(&shell.links),
             driver,
@@ -204,6 +210,7 @@ impl Parts {
             book: self.book.clone(),
             driver: self.driver.clone(),
             filler: Arc::new(move |message, range| dmq_replica::fill(&reader, message, range)),
+            tls: self.tls.peers.clone(),
         };
         tokio::spawn(Arc::clone(&self.links).follow(context))
     }

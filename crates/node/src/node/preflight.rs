@@ -13,6 +13,7 @@ const VOTERS: [usize; 4] = [1, 3, 5, 7];
 /// Refuses a configuration that does not fit what is there.
 pub(super) fn check(config: &Config, bootstrap: bool) -> Result<(), Failure> {
     check_token_file(config)?;
+    check_certificates(config)?;
     check_database_directory(config)?;
     if bootstrap && is_empty(&config.node_dir()) {
         check_voters(config)?;
@@ -41,6 +42,17 @@ fn check_token_file(config: &Config) -> Result<(), Failure> {
         let rule = format!("a readable file with one token a line ({reason})");
         refused("auth.admin-token-file", &file.display().to_string(), &rule)
     })
+}
+
+fn check_certificates(config: &Config) -> Result<(), Failure> {
+    let Some(tls) = &config.peer_tls else {
+        return Ok(());
+    };
+    let contents = tls.files.read();
+    let material = contents.and_then(|contents| tls.files.material(&contents));
+    material
+        .map(drop)
+        .map_err(|error| Failure::new(Exit::Usage, error))
 }
 
 /// The database file is created, its directory is not: a mistyped one would take the rows elsewhere.

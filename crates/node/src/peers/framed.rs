@@ -9,13 +9,14 @@ use bytes::{Buf, BytesMut};
 use dmq_api::peer as proto;
 use prost::Message;
 use rustix::net::sockopt;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, WriteHalf};
 use tokio::net::TcpStream;
-use tokio::net::tcp::WriteHalf;
 
 use super::journal::LinkError;
 use super::lane::Frames;
-use super::reach::connect;
+use super::reach::{Way, connect};
+use super::secure::Protocol;
+use super::socket::Socket;
 use super::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX};
 
 /// Names the protocol and its version. The first byte tells it from HTTP/2, which begins with a `P`.
@@ -32,15 +33,15 @@ const KEEPALIVE_PROBES: u32 = 5;
 /// A stream that the peer has accepted.
 #[derive(Debug)]
 pub(super) struct FramedStream {
-    socket: TcpStream,
+    socket: Socket,
     replies: FrameReader,
 }
 
 impl FramedStream {
-    /// Opens a stream to `host:port`; `first` names both sides.
-    pub(super) async fn open(at: &str, first: &proto::PeerFrame) -> Result<Self, LinkError> {
+    /// Opens a stream; `first` names both sides.
+    pub(super) async fn open(way: &Way, first: &proto::PeerFrame) -> Result<Self, LinkError> {
         let mut stream = Self {
-            socket: connect(at).await?,
+            socket: connect(way, Protocol::Framed).await?,
             replies: FrameReader::default(),
         };
         match tokio::time::timeout(CONNECT_TIMEOUT, stream.greet(first)).await {
@@ -52,20 +53,21 @@ impl FramedStream {
     }
 
     async fn greet(&mut self, first: &proto::PeerFrame) -> io::Result<proto::StreamReply> {
-        prepare(&self.socket)?;
+        prepare(self.socket.tcp())?;
         let mut greeting = PREAMBLE.to_vec();
         put(first, &mut greeting);
         self.socket.write_all(&greeting).await?;
+        self.socket.flush().await?;
         self.replies.wait(&mut self.socket).await
     }
 
     /// Sends the frames of a lane until the stream ends; returns why it did.
     pub(super) async fn carry(self, frames: Frames) -> LinkError {
         let Self {
-            mut socket,
+            socket,
             mut replies,
         } = self;
-        let (mut read, write) = socket.split();
+        let (mut read, write) = tokio::io::split(socket);
         let end = tokio::select! {
             biased;
             end = replies.wait::<proto::StreamReply>(&mut read) => end,
@@ -77,12 +79,14 @@ impl FramedStream {
 
 /// Sends each frame by one call of the system. When that fails, the stream ends for its reader too, and only the reader can
 /// learn the peer's reason.
-async fn send(mut frames: Frames, mut socket: WriteHalf<'_>) -> Infallible {
+async fn send(mut frames: Frames, mut socket: WriteHalf<Socket>) -> Infallible {
     let mut buffer = Vec::new();
     while let Some(frame) = frames.next().await {
         buffer.clear();
         put(&frame, &mut buffer);
-        if socket.write_all(&buffer).await.is_err() {
+        let written = socket.write_all(&buffer).await;
+        // TLS may keep the end of what was written.
+        if written.is_err() || socket.flush().await.is_err() {
             break;
         }
     }
@@ -133,11 +137,13 @@ impl FrameReader {
     /// At the end of the stream too.
     pub(super) async fn read(&mut self, socket: &mut (impl AsyncRead + Unpin)) -> io::Result<()> {
         self.0.reserve(READ_BYTES_MIN);
-        if socket.read_buf(&mut self.0).await? == 0 {
-            let end = io::ErrorKind::UnexpectedEof;
-            return Err(io::Error::new(end, "closed by the peer"));
+        let end = io::ErrorKind::UnexpectedEof;
+        match socket.read_buf(&mut self.0).await {
+            Ok(1..) => Ok(()),
+            // TLS has an error for a peer that ends without a word.
+            Err(error) if error.kind() != end => Err(error),
+            _ => Err(io::Error::new(end, "closed by the peer")),
         }
-        Ok(())
     }
 
     /// The next message, if all of it was read.
@@ -172,7 +178,7 @@ impl FrameReader {
     }
 
     /// The first message of a caller, behind the preamble.
-    pub(super) async fn first(&mut self, socket: &mut TcpStream) -> io::Result<proto::PeerFrame> {
+    pub(super) async fn first(&mut self, socket: &mut Socket) -> io::Result<proto::PeerFrame> {
         let mut preamble = PREAMBLE;
         socket.read_exact(&mut preamble).await?;
         if preamble != PREAMBLE {

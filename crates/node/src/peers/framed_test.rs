@@ -18,6 +18,7 @@ use proptest::prelude::*;
 use prost::Message as _;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::transport::server::TcpIncoming;
@@ -28,10 +29,11 @@ use super::framed::{FrameReader, FramedStream, PREAMBLE, put};
 use super::inbound::tests::{addressee, member, service};
 use super::journal::LinkError;
 use super::outbound::connect;
-use super::reach::{dial, within};
+use super::reach::{Way, dial, within};
 use super::server::{SILENT_MAX, identify};
 use super::{
-    LinkContext, MESSAGE_BYTES_MAX, PeerBook, PeerLink, RaftService, message_to_proto, serve,
+    LinkContext, MESSAGE_BYTES_MAX, PeerBook, PeerLink, PeerTls, RaftService, message_to_proto,
+    serve,
 };
 use crate::config::NodeAddress;
 use crate::queue::{Receiver, bounded};
@@ -40,7 +42,7 @@ use crate::queue::{Receiver, bounded};
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// Waits for something that a task or a socket brings.
-async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub(super) async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let begin = Instant::now();
     loop {
         if let Some(found) = look() {
@@ -52,8 +54,8 @@ async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 }
 
 /// Node 1 on a port of its own.
-struct Callee {
-    address: SocketAddr,
+pub(super) struct Callee {
+    pub(super) address: SocketAddr,
     inbox: Receiver<DriverInput>,
     server: JoinSet<()>,
     _root: tempfile::TempDir,
@@ -61,7 +63,7 @@ struct Callee {
 
 impl Callee {
     /// `run` serves the port.
-    async fn start<S>(run: impl FnOnce(TcpListener, RaftService) -> S) -> Self
+    pub(super) async fn start<S>(run: impl FnOnce(TcpListener, RaftService) -> S) -> Self
     where
         S: Future<Output = Result<(), tonic::transport::Error>> + Send + 'static,
     {
@@ -81,15 +83,29 @@ impl Callee {
     }
 
     async fn new() -> Self {
-        Self::start(|listener, service| serve(listener.into(), service, pending())).await
+        Self::start(|listener, service| {
+            let here = Handle::current();
+            serve(
+                listener.into(),
+                service,
+                PeerTls::default(),
+                here,
+                pending(),
+            )
+        })
+        .await
     }
 
-    fn at(&self) -> String {
-        self.address.to_string()
+    fn way(&self) -> Way {
+        Way {
+            node: NodeId(1),
+            at: self.address.to_string(),
+            tls: PeerTls::default(),
+        }
     }
 
     /// The next `count` messages.
-    async fn heard(&self, count: usize) -> Vec<MessageBody> {
+    pub(super) async fn heard(&self, count: usize) -> Vec<MessageBody> {
         let mut heard = Vec::new();
         wait_for("messages", || {
             let mut taken = Vec::new();
@@ -106,7 +122,7 @@ impl Callee {
     }
 }
 
-fn heartbeat(round: u64) -> MessageBody {
+pub(super) fn heartbeat(round: u64) -> MessageBody {
     let commit = LogIndex(0);
     MessageBody::Heartbeat { round, commit }
 }
@@ -147,7 +163,7 @@ fn message(body: MessageBody) -> Message {
     }
 }
 
-fn frame(body: MessageBody) -> proto::PeerFrame {
+pub(super) fn frame(body: MessageBody) -> proto::PeerFrame {
     proto::PeerFrame {
         messages: vec![message_to_proto(message(body))],
         ..proto::PeerFrame::default()
@@ -155,7 +171,7 @@ fn frame(body: MessageBody) -> proto::PeerFrame {
 }
 
 /// The first frame of node 2's streams to node 1.
-fn first() -> proto::PeerFrame {
+pub(super) fn first() -> proto::PeerFrame {
     proto::PeerFrame {
         address: Some(addressee(2).address(member(1))),
         ..proto::PeerFrame::default()
@@ -175,6 +191,7 @@ fn link(address: SocketAddr) -> (PeerLink, Receiver<DriverInput>) {
         book: PeerBook::new(&[node]),
         driver,
         filler: Arc::new(|message, _| Some(message)),
+        tls: PeerTls::default(),
     };
     (connect(NodeId(1), context), inbox)
 }
@@ -352,7 +369,7 @@ async fn a_peer_without_framed_streams_gets_messages_by_grpc() {
 }
 
 /// Opens a stream as the first release does.
-async fn by_grpc(
+pub(super) async fn by_grpc(
     client: &mut RaftClient<Channel>,
     frames: Vec<proto::PeerFrame>,
 ) -> Result<Streaming<proto::StreamReply>, LinkError> {
@@ -364,8 +381,8 @@ async fn by_grpc(
 #[tokio::test]
 async fn a_caller_of_the_first_release_is_heard_beside_others() {
     let callee = Callee::new().await;
-    let mut client = dial(&callee.at()).await.unwrap();
-    let _framed = FramedStream::open(&callee.at(), &first()).await.unwrap();
+    let mut client = dial(&callee.way()).await.unwrap();
+    let _framed = FramedStream::open(&callee.way(), &first()).await.unwrap();
     let frames = vec![first(), frame(heartbeat(1)), frame(heartbeat(2))];
     let _replies = by_grpc(&mut client, frames).await.unwrap();
     assert_eq!(callee.heard(2).await, [heartbeat(1), heartbeat(2)]);
@@ -374,7 +391,7 @@ async fn a_caller_of_the_first_release_is_heard_beside_others() {
 #[tokio::test]
 async fn a_refusal_has_the_same_words_by_both_ways() {
     let callee = Callee::new().await;
-    let mut client = dial(&callee.at()).await.unwrap();
+    let mut client = dial(&callee.way()).await.unwrap();
     let mut other_cluster = addressee(2);
     other_cluster.identity.cluster = ClusterId::parse("other").unwrap();
     let mut other_incarnation = addressee(2);
@@ -396,7 +413,7 @@ async fn a_refusal_has_the_same_words_by_both_ways() {
             address: Some(address),
             ..frame(heartbeat(1))
         };
-        let framed = FramedStream::open(&callee.at(), &first).await.unwrap_err();
+        let framed = FramedStream::open(&callee.way(), &first).await.unwrap_err();
         let grpc = by_grpc(&mut client, vec![first]).await.unwrap_err();
         assert!(matches!(framed, LinkError::Refused(_)), "{framed}");
         assert_eq!(framed.to_string(), grpc.to_string());
@@ -481,23 +498,29 @@ async fn callers_that_say_nothing_hold_up_nobody_and_are_given_up() {
     for _ in 1..SILENT_MAX {
         silent.push(TcpStream::connect(callee.address).await.unwrap());
     }
-    FramedStream::open(&callee.at(), &first()).await.unwrap();
-    let mut client = dial(&callee.at()).await.unwrap();
+    FramedStream::open(&callee.way(), &first()).await.unwrap();
+    let mut client = dial(&callee.way()).await.unwrap();
     client.hello(addressee(2).hello(NodeId(1))).await.unwrap();
-    // Two more are one too many, and that one is turned away before the patience with the others ends.
+    // Two more are one too many: the oldest gives way before the patience with it ends.
     for _ in 0..2 {
         silent.push(TcpStream::connect(callee.address).await.unwrap());
     }
-    let turned_away = silent.last_mut().unwrap().read(&mut [0]).await;
+    let turned_away = silent[0].read(&mut [0]).await;
     assert_eq!(turned_away.unwrap_or(0), 0);
-    let patient = silent[0].try_read(&mut [0]).unwrap_err();
+    let patient = silent[1].try_read(&mut [0]).unwrap_err();
     assert_eq!(patient.kind(), ErrorKind::WouldBlock);
 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let _caller = TcpStream::connect(listener.local_addr().unwrap()).await;
     let (socket, _) = listener.accept().await.unwrap();
-    let heard = identify(socket, Duration::from_millis(1)).await;
-    assert!(heard.is_none(), "{heard:?}");
+    let heard = identify(
+        socket,
+        Duration::from_millis(1),
+        PeerTls::default(),
+        Handle::current(),
+    )
+    .await;
+    assert_eq!(heard.unwrap_err().kind(), ErrorKind::TimedOut);
 }
 
 #[tokio::test]

@@ -46,6 +46,17 @@ pub enum Refusal {
     /// The caller claims our own node id.
     #[error("the caller says that it is node {0}, which is this node: two nodes have one id")]
     SameNode(NodeId),
+    /// The certificate of a node is that of others.
+    #[error("the certificate is that of {}, not of node {claimed}", names(.nodes))]
+    Certificate {
+        /// Those that it names.
+        nodes: Vec<NodeId>,
+        /// The node that it should name.
+        claimed: NodeId,
+    },
+    /// Plain text came where only TLS is taken.
+    #[error("this node takes peers by TLS only: set `tls.peers.mode` of the caller")]
+    PlainText,
     /// The two binaries share no feature level.
     #[error("no common feature level: this node knows {ours:?}, the caller {theirs:?}")]
     Features {
@@ -57,6 +68,11 @@ pub enum Refusal {
     /// The call cannot be read.
     #[error("{0}")]
     Malformed(#[from] ConvertError),
+}
+
+fn names(nodes: &[NodeId]) -> String {
+    let names: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
+    names.join(" and ")
 }
 
 /// The own side of every handshake.

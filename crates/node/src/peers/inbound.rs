@@ -9,8 +9,7 @@ use dmq_log::FileDisk;
 use dmq_raft::{MemberId, NodeId};
 use dmq_replica::DriverInput;
 use futures::Stream;
-use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, sink};
 use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -19,7 +18,8 @@ use super::frame::inputs_of;
 use super::framed::{FrameReader, prepare, put};
 use super::handshake::{Addressee, Refusal, check_address, check_hello};
 use super::snapshot_receive::{self, Receiving};
-use super::{ConvertError, KEEPALIVE_TIMEOUT, PeerBook, PeerInfo};
+use super::socket::{OtherEnd, Socket};
+use super::{ConvertError, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX, PeerBook, PeerInfo};
 use crate::queue::Sender;
 use crate::threads::{PEER_QUEUE_MAX, ask};
 
@@ -53,10 +53,23 @@ impl RaftService {
     }
 
     /// Takes a framed stream until it ends, and tells the caller why it did.
-    pub(super) async fn receive_framed(self, mut socket: TcpStream) {
-        let Err(end) = self.0.receive_framed(&mut socket).await;
+    pub(super) async fn receive_framed(self, mut socket: Socket) {
+        let end = if socket.end().is_stranger {
+            refused(Refusal::PlainText)
+        } else {
+            let Err(end) = self.0.receive_framed(&mut socket).await;
+            end
+        };
         let refused = end.message().to_owned();
-        let telling = answer(&mut socket, proto::StreamReply { refused });
+        let telling = async {
+            answer(&mut socket, proto::StreamReply { refused }).await?;
+            if socket.end().is_stranger {
+                // What it says is not read, and an end with something unread would take the answer with it.
+                socket.shutdown().await?;
+                tokio::io::copy(&mut socket.take(MESSAGE_BYTES_MAX as u64), &mut sink()).await?;
+            }
+            std::io::Result::Ok(())
+        };
         // The caller may be gone, or read nothing.
         drop(timeout(KEEPALIVE_TIMEOUT, telling).await);
     }
@@ -74,8 +87,10 @@ impl Raft for RaftService {
         &self,
         request: Request<proto::HelloRequest>,
     ) -> Result<Response<proto::HelloReply>, Status> {
+        let end = end_of(&request);
         let info = check_hello(&self.0.own, request.get_ref()).map_err(refused)?;
-        if let Some(source) = request.remote_addr() {
+        check_certificate(&info, &end)?;
+        if let Some(source) = end.address {
             self.0
                 .book
                 .note_source(info.member.node, source.ip().to_canonical());
@@ -92,8 +107,9 @@ impl Raft for RaftService {
         &self,
         request: Request<proto::PinRequest>,
     ) -> Result<Response<proto::PinReply>, Status> {
+        let end = end_of(&request);
         let proto::PinRequest { address, digest } = request.into_inner();
-        self.0.check(address.as_ref())?;
+        self.0.check(address.as_ref(), &end)?;
         let digest = digest.as_ref().try_into().map_err(|_| {
             malformed(ConvertError::Invalid {
                 field: "digest",
@@ -112,23 +128,26 @@ impl Raft for RaftService {
         &self,
         request: Request<Streaming<proto::PeerFrame>>,
     ) -> Result<Response<Self::ControlStream>, Status> {
-        self.0.clone().receive(request.into_inner()).await
+        let end = end_of(&request);
+        self.0.clone().receive(request.into_inner(), &end).await
     }
 
     async fn append(
         &self,
         request: Request<Streaming<proto::PeerFrame>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        self.0.clone().receive(request.into_inner()).await
+        let end = end_of(&request);
+        self.0.clone().receive(request.into_inner(), &end).await
     }
 
     async fn install_snapshot(
         &self,
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<Self::InstallSnapshotStream>, Status> {
+        let end = end_of(&request);
         let mut parts: snapshot_receive::Parts = Box::pin(request.into_inner());
         let header = snapshot_receive::header(&mut parts).await?;
-        let from = self.0.check(header.address.as_ref())?;
+        let from = self.0.check(header.address.as_ref(), &end)?;
         let install = header
             .install
             .clone()
@@ -150,10 +169,15 @@ impl Raft for RaftService {
 }
 
 impl Inbound {
-    /// Checks the address of a call; returns the caller.
-    fn check(&self, address: Option<&proto::PeerAddress>) -> Result<MemberId, Status> {
+    /// Checks the address of a call, and that its connection is the caller's; returns the caller.
+    fn check(
+        &self,
+        address: Option<&proto::PeerAddress>,
+        end: &OtherEnd,
+    ) -> Result<MemberId, Status> {
         let address = address.ok_or_else(|| malformed(ConvertError::Missing("address")))?;
         let info = check_address(&self.own, address).map_err(refused)?;
+        check_certificate(&info, end)?;
         let member = info.member;
         self.note(info);
         Ok(member)
@@ -172,12 +196,13 @@ impl Inbound {
     async fn receive(
         self: Arc<Self>,
         mut frames: Streaming<proto::PeerFrame>,
+        end: &OtherEnd,
     ) -> Result<Response<Replies<proto::StreamReply>>, Status> {
         let first = frames
             .message()
             .await?
             .ok_or_else(|| Status::cancelled("empty stream"))?;
-        let from = self.check(first.address.as_ref())?;
+        let from = self.check(first.address.as_ref(), end)?;
         self.deliver(from, &mut self.inputs(from, first)?);
         let replies = futures::stream::once(async move {
             while let Some(frame) = frames.message().await? {
@@ -189,13 +214,13 @@ impl Inbound {
     }
 
     /// As [`Inbound::receive`]; what one read brings enters the driver's queue at once.
-    async fn receive_framed(&self, socket: &mut TcpStream) -> Result<Infallible, Status> {
-        prepare(socket)?;
+    async fn receive_framed(&self, socket: &mut Socket) -> Result<Infallible, Status> {
+        prepare(socket.tcp())?;
         let mut frames = FrameReader::default();
         let first = timeout(KEEPALIVE_TIMEOUT, frames.first(socket))
             .await
             .map_err(|_| Status::deadline_exceeded("the first frame did not come in time"))??;
-        let from = self.check(first.address.as_ref())?;
+        let from = self.check(first.address.as_ref(), socket.end())?;
         let mut inputs = self.inputs(from, first)?;
         answer(socket, proto::StreamReply::default()).await?;
         loop {
@@ -237,10 +262,29 @@ impl Inbound {
     }
 }
 
-async fn answer(socket: &mut TcpStream, reply: proto::StreamReply) -> std::io::Result<()> {
+async fn answer(socket: &mut Socket, reply: proto::StreamReply) -> std::io::Result<()> {
     let mut bytes = Vec::new();
     put(&reply, &mut bytes);
-    socket.write_all(&bytes).await
+    socket.write_all(&bytes).await?;
+    socket.flush().await
+}
+
+/// A caller speaks only for the nodes that its certificate names.
+fn check_certificate(info: &PeerInfo, end: &OtherEnd) -> Result<(), Status> {
+    let claimed = info.member.node;
+    match &end.nodes {
+        Some(nodes) if !nodes.contains(&claimed) => {
+            let nodes = nodes.to_vec();
+            Err(refused(Refusal::Certificate { nodes, claimed }))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// What the connection of a call tells of its other end.
+fn end_of<T>(request: &Request<T>) -> OtherEnd {
+    let known = request.extensions().get::<OtherEnd>();
+    known.cloned().unwrap_or_default()
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "shape of map_err")]

@@ -13,7 +13,7 @@ const STEADY: Duration = Duration::from_secs(1);
 const REASONS_MAX: usize = 16;
 
 /// Why there is no connection.
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum LinkError {
     #[error("no address in `dmq.kraft.cluster.nodes`")]
     NoAddress,
@@ -24,6 +24,8 @@ pub(super) enum LinkError {
     Closed(String),
     #[error("no answer within {0:?}")]
     Silent(Duration),
+    #[error("no TLS with the peer: {0}")]
+    Tls(String),
     #[error("refused: {0}")]
     Refused(String),
     #[error("the peer is not who it should be: {0}")]
@@ -67,7 +69,7 @@ impl Journal {
 
     fn tell(peer: NodeId, error: &LinkError, reason: &str) {
         match error {
-            LinkError::Refused(_) | LinkError::Identity(_) => {
+            LinkError::Refused(_) | LinkError::Identity(_) | LinkError::Tls(_) => {
                 tracing::warn!(peer = peer.0, reason, "peer refused the connection");
             }
             _ => tracing::info!(peer = peer.0, reason, "no connection to peer"),

@@ -20,8 +20,8 @@ use super::handshake::check_hello_reply;
 use super::journal::{Journal, LinkError};
 use super::lane::Frames;
 use super::outbox::{Lane, Outbox};
-use super::reach::{dial, fallback, first_of, within};
-use super::{Addressee, PeerBook, PeerInfo, RECONNECT_PAUSE, RECONNECT_PAUSE_MAX};
+use super::reach::{Way, dial, fallback, first_of, within};
+use super::{Addressee, PeerBook, PeerInfo, PeerTls, RECONNECT_PAUSE, RECONNECT_PAUSE_MAX};
 use crate::queue::Sender;
 
 /// Completes an append from the log whose entries the driver's cache did not hold; `None` when they are
@@ -40,6 +40,8 @@ pub struct LinkContext {
     pub driver: Sender<DriverInput>,
     /// The log.
     pub filler: Filler,
+    /// How peers are called.
+    pub tls: PeerTls,
 }
 
 /// The way to one peer.
@@ -102,8 +104,7 @@ pub(super) fn connect(node: NodeId, context: LinkContext) -> PeerLink {
 /// A peer that has answered.
 struct Reached {
     client: RaftClient<Channel>,
-    /// `host:port`.
-    at: String,
+    way: Way,
     info: PeerInfo,
     /// It takes framed streams.
     framed: bool,
@@ -161,7 +162,7 @@ impl Link {
         let mut sources = self.context.book.sources();
         let source = sources.borrow_and_update().get(&self.node).copied();
         let mut peer = self.reach(&authority, source).await?;
-        let mut data = dial(&peer.at).await?;
+        let mut data = dial(&peer.way).await?;
         let member = peer.info.member;
         self.context.driver.push_always(peer.info.features_input());
         self.context.book.note(peer.info.clone());
@@ -170,7 +171,7 @@ impl Link {
             member,
             client: data,
         });
-        journal.connected(self.node, &peer.at);
+        journal.connected(self.node, &peer.way.at);
         tokio::select! {
             Some(end) = streams.join_next() => {
                 Err(end.unwrap_or_else(|error| LinkError::Broken(error.to_string())))
@@ -184,11 +185,16 @@ impl Link {
     async fn reach(&self, authority: &str, source: Option<IpAddr>) -> Result<Reached, LinkError> {
         let hello = |at: String| {
             Box::pin(async move {
-                let mut client = dial(&at).await?;
+                let way = Way {
+                    node: self.node,
+                    at,
+                    tls: self.context.tls.clone(),
+                };
+                let mut client = dial(&way).await?;
                 let (info, framed) = self.hello(&mut client).await?;
                 Ok(Reached {
                     client,
-                    at,
+                    way,
                     info,
                     framed,
                 })
@@ -225,7 +231,7 @@ impl Link {
         let append_lane = self.frames(member, Lane::Append, session);
         let mut streams = JoinSet::new();
         if peer.framed {
-            let open = || FramedStream::open(&peer.at, &first);
+            let open = || FramedStream::open(&peer.way, &first);
             match tokio::try_join!(open(), open()) {
                 Ok((control, append)) => {
                     streams.spawn(control.carry(control_lane));

@@ -7,30 +7,46 @@ use std::pin::pin;
 use std::time::Duration;
 
 use dmq_api::peer::raft_client::RaftClient;
+use dmq_raft::NodeId;
 use http::Uri;
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 use tonic::transport::{Channel, Endpoint};
-use tower::ServiceExt;
+use tower::{ServiceExt, service_fn};
 
 use super::journal::LinkError;
+use super::secure::{PeerTls, Protocol};
+use super::socket::Socket;
 use super::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX};
 
 /// The address of the book has this long for itself.
 const FALLBACK_DELAY: Duration = Duration::from_millis(100);
 
-/// Connects to `host:port`. Nothing of an earlier attempt is remembered: neither the addresses of the name nor
-/// that it had none.
-pub(super) async fn dial(authority: &str) -> Result<RaftClient<Channel>, LinkError> {
-    let endpoint = Endpoint::from_shared(format!("http://{authority}"))
+/// Where a node is to be reached, and how.
+#[derive(Clone)]
+pub(super) struct Way {
+    /// The node that must answer there, if certificates tell.
+    pub(super) node: NodeId,
+    /// `host:port`.
+    pub(super) at: String,
+    pub(super) tls: PeerTls,
+}
+
+/// Connects. Nothing of an earlier attempt is remembered: neither the addresses of the name nor that it had none.
+pub(super) async fn dial(way: &Way) -> Result<RaftClient<Channel>, LinkError> {
+    let endpoint = Endpoint::from_shared(format!("http://{}", way.at))
         .map_err(|error| LinkError::Connect(error.to_string()))?
-        .connect_timeout(CONNECT_TIMEOUT)
-        .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .keep_alive_while_idle(true);
+    let way = way.clone();
+    let connector = service_fn(move |_: Uri| {
+        let way = way.clone();
+        async move { connect(&way, Protocol::Http2).await.map(TokioIo::new) }
+    });
     let channel = endpoint
-        .connect()
+        .connect_with_connector(connector)
         .await
         .map_err(|error| cannot_connect(&error))?;
     Ok(RaftClient::new(channel)
@@ -38,12 +54,21 @@ pub(super) async fn dial(authority: &str) -> Result<RaftClient<Channel>, LinkErr
         .max_encoding_message_size(MESSAGE_BYTES_MAX))
 }
 
-/// Connects to `host:port` without gRPC, by the same rules.
-pub(super) async fn connect(authority: &str) -> Result<TcpStream, LinkError> {
+/// Connects without gRPC, by the same rules.
+pub(super) async fn connect(way: &Way, protocol: Protocol) -> Result<Socket, LinkError> {
+    let socket = connect_tcp(&way.at).await?;
+    match way.tls.call(socket, way.node, protocol).await? {
+        Some(socket) => Ok(socket),
+        None => connect_tcp(&way.at).await.map(Socket::plain),
+    }
+}
+
+async fn connect_tcp(authority: &str) -> Result<TcpStream, LinkError> {
     let address = Uri::try_from(format!("http://{authority}"))
         .map_err(|error| LinkError::Connect(error.to_string()))?;
     let mut connector = HttpConnector::new();
     connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
+    connector.set_nodelay(true);
     match connector.oneshot(address).await {
         Ok(socket) => Ok(socket.into_inner()),
         Err(error) => Err(cannot_connect(&error)),
@@ -85,8 +110,22 @@ pub(super) async fn first_of<T, E>(
     }
 }
 
+/// What lies under "transport error": a peer that takes no TLS certificate of ours says so there.
+fn last_cause(status: &tonic::Status) -> String {
+    let mut cause = status.source();
+    let mut text = status.message().to_owned();
+    while let Some(error) = cause {
+        text = error.to_string();
+        cause = error.source();
+    }
+    text
+}
+
 /// The last cause says whether the peer's machine refused, or did not answer.
 fn cannot_connect(error: &(dyn Error + 'static)) -> LinkError {
+    if let Some(known) = error.downcast_ref::<LinkError>() {
+        return known.clone();
+    }
     if let Some(cause) = error.source() {
         return cannot_connect(cause);
     }
@@ -107,7 +146,7 @@ pub(super) async fn within<T>(
         Ok(Err(status)) if status.code() == tonic::Code::FailedPrecondition => {
             Err(LinkError::Refused(status.message().to_owned()))
         }
-        Ok(Err(status)) => Err(LinkError::Broken(status.message().to_owned())),
+        Ok(Err(status)) => Err(LinkError::Broken(last_cause(&status))),
     }
 }
 

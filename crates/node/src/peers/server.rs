@@ -1,18 +1,32 @@
 //! The listening side: one port for framed streams and for the gRPC server, with their limits.
 
+use std::collections::VecDeque;
 use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_api::peer::raft_server::RaftServer;
 use futures::stream::unfold;
 use tokio::net::TcpStream;
-use tokio::task::JoinSet;
+use tokio::runtime;
+use tokio::sync::Semaphore;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::timeout;
+use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
+use tonic::{Request, Status};
 
+use crate::complaints::Complaints;
 use crate::listener::Listener;
+use crate::tls::HANDSHAKE;
 
 use super::framed::PREAMBLE;
-use super::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX, RaftService, STREAMS_MAX};
+use super::secure::{PeerTls, Protocol};
+use super::socket::{OtherEnd, Socket};
+use super::{
+    KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX, RaftService, Refusal, STREAMS_MAX,
+};
 
 /// Headers of a call are a few names; more is not a peer.
 const HEADER_BYTES_MAX: u32 = 16 << 10;
@@ -20,22 +34,35 @@ const HEADER_BYTES_MAX: u32 = 16 << 10;
 const STREAM_WINDOW_BYTES: u32 = 8 << 20;
 /// ... and for the streams of a connection together.
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
-/// Connections on which nothing was said yet, at most. A peer speaks at once.
+/// Connections on which nothing was said yet, at most: the oldest gives way. A peer speaks at once.
 pub(super) const SILENT_MAX: usize = 128;
+/// Connections without a certificate where one is needed, at most: they are only told so.
+const STRANGERS_MAX: usize = 16;
+/// Connections for gRPC, at most. A peer needs a few.
+pub(super) const GRPC_MAX: usize = 256;
 /// Pause after a failed accept (out of file descriptors): trying at once would only spin.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Serves peers until `stop` ends.
+/// Serves peers until `stop` ends. TLS handshakes run on `handshakes`: they cost much of a processor, which the messages of
+/// members need.
 pub async fn serve(
     listener: Listener,
     service: RaftService,
+    tls: PeerTls,
+    handshakes: runtime::Handle,
     stop: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
     let callers = Callers {
         listener,
         service: service.clone(),
+        tls,
+        handshakes,
         silent: JoinSet::new(),
+        order: VecDeque::new(),
         streams: JoinSet::new(),
+        strangers: Arc::new(Semaphore::new(STRANGERS_MAX)),
+        grpc: Arc::new(Semaphore::new(GRPC_MAX)),
+        complaints: Complaints::new("the port for peers"),
     };
     let service = RaftServer::new(service)
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
@@ -47,66 +74,150 @@ pub async fn serve(
         .http2_max_header_list_size(HEADER_BYTES_MAX)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .add_service(service)
+        .add_service(InterceptedService::new(service, no_strangers))
         .serve_with_incoming_shutdown(unfold(callers, Callers::next), stop)
         .await
+}
+
+/// Refuses a call before any of its message is read.
+fn no_strangers(request: Request<()>) -> Result<Request<()>, Status> {
+    match request.extensions().get::<OtherEnd>() {
+        Some(end) if !end.is_stranger => Ok(request),
+        _ => Err(Status::failed_precondition(Refusal::PlainText.to_string())),
+    }
 }
 
 /// The connections that peers open. Dropping this ends the framed streams.
 struct Callers {
     listener: Listener,
     service: RaftService,
-    /// Connections on which nothing was said yet.
-    silent: JoinSet<Option<Caller>>,
+    tls: PeerTls,
+    handshakes: runtime::Handle,
+    /// Connections on which nothing was said yet, and the order in which they came.
+    silent: JoinSet<(IpAddr, io::Result<Caller>)>,
+    order: VecDeque<AbortHandle>,
     /// Framed streams.
     streams: JoinSet<()>,
+    /// Places for those who are only told that they need a certificate.
+    strangers: Arc<Semaphore>,
+    /// Places for gRPC connections.
+    grpc: Arc<Semaphore>,
+    complaints: Complaints,
 }
 
 /// A connection whose protocol is known.
 #[derive(Debug)]
-pub(super) enum Caller {
-    Framed(TcpStream),
-    Http2(TcpStream),
+pub(super) struct Caller {
+    pub(super) socket: Socket,
+    pub(super) protocol: Protocol,
 }
 
 impl Callers {
     /// The next connection for the gRPC server. Framed streams are served meanwhile.
-    async fn next(mut self) -> Option<(io::Result<TcpStream>, Self)> {
+    async fn next(mut self) -> Option<(io::Result<Socket>, Self)> {
         loop {
             tokio::select! {
-                accepted = self.listener.accept() => match accepted {
-                    Ok((socket, _)) if self.silent.len() < SILENT_MAX => {
-                        self.silent.spawn(identify(socket, KEEPALIVE_TIMEOUT));
-                    }
-                    Ok((_, peer)) => {
-                        tracing::debug!(%peer, "too many silent connections: this one is closed");
-                    }
+                // Those that gave way hold their sockets for a moment.
+                accepted = self.listener.accept(), if self.silent.len() < 2 * SILENT_MAX => match accepted {
+                    Ok((socket, peer)) => self.listen_to(socket, peer.ip()),
                     Err(error) => {
                         tracing::warn!(%error, "cannot accept a peer");
                         tokio::time::sleep(ACCEPT_PAUSE).await;
                     }
                 },
                 Some(heard) = self.silent.join_next() => match heard {
-                    Ok(Some(Caller::Http2(socket))) => return Some((Ok(socket), self)),
-                    Ok(Some(Caller::Framed(socket))) if self.streams.len() < STREAMS_MAX as usize => {
-                        self.streams.spawn(self.service.clone().receive_framed(socket));
-                    }
-                    _ => {}
+                    Ok((peer, Ok(caller))) => if let Some(socket) = self.admit(peer, caller) {
+                        return Some((Ok(socket), self));
+                    },
+                    Ok((peer, Err(error))) => self.complaints.tell(peer, &error),
+                    // It gave way to another one.
+                    Err(_) => {}
                 },
                 Some(_) = self.streams.join_next() => {}
             }
         }
     }
+
+    /// Waits for the first words of a caller.
+    fn listen_to(&mut self, socket: TcpStream, peer: IpAddr) {
+        self.order.retain(|waiting| !waiting.is_finished());
+        if self.order.len() >= SILENT_MAX
+            && let Some(oldest) = self.order.pop_front()
+        {
+            oldest.abort();
+        }
+        let (tls, handshakes) = (self.tls.clone(), self.handshakes.clone());
+        let waiting = self.silent.spawn(async move {
+            let caller = identify(socket, KEEPALIVE_TIMEOUT, tls, handshakes).await;
+            (peer, caller)
+        });
+        self.order.push_back(waiting);
+    }
+
+    /// Serves a framed stream, or returns the connection for gRPC. Without a place, it is closed.
+    fn admit(&mut self, peer: IpAddr, caller: Caller) -> Option<Socket> {
+        let Caller {
+            mut socket,
+            protocol,
+        } = caller;
+        if socket.end().is_stranger {
+            let reason = "it speaks plain text, and `tls.peers.mode` is required";
+            self.complaints.tell(peer, &io::Error::other(reason));
+            let place = Arc::clone(&self.strangers).try_acquire_owned().ok()?;
+            socket = socket.with_place(place);
+        } else if protocol == Protocol::Http2 {
+            socket = socket.with_place(Arc::clone(&self.grpc).try_acquire_owned().ok()?);
+        } else if self.streams.len() >= STREAMS_MAX as usize {
+            return None;
+        }
+        if protocol == Protocol::Http2 {
+            return Some(socket);
+        }
+        self.streams
+            .spawn(self.service.clone().receive_framed(socket));
+        None
+    }
 }
 
-/// Tells the protocol by the first byte; `None`: the caller has hung up, or said nothing for as long as `patience`.
-pub(super) async fn identify(socket: TcpStream, patience: Duration) -> Option<Caller> {
+/// Tells the protocol by the first byte, or by the handshake that begins with it.
+///
+/// # Errors
+/// When the caller has hung up, said nothing for as long as `patience`, or showed no certificate that is taken.
+pub(super) async fn identify(
+    socket: TcpStream,
+    patience: Duration,
+    tls: PeerTls,
+    handshakes: runtime::Handle,
+) -> io::Result<Caller> {
     // Without it, HTTP/2 is slow but works.
     drop(socket.set_nodelay(true));
-    let mut first = [0];
-    match tokio::time::timeout(patience, socket.peek(&mut first)).await {
-        Ok(Ok(1)) if first[0] == PREAMBLE[0] => Some(Caller::Framed(socket)),
-        Ok(Ok(1)) => Some(Caller::Http2(socket)),
-        _ => None,
-    }
+    let heard = async {
+        let mut first = [0];
+        if socket.peek(&mut first).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        let protocol = match first[0] {
+            HANDSHAKE if tls.is_possible() => {
+                // A set ends its task when it is dropped.
+                let mut set = JoinSet::new();
+                set.spawn_on(async move { tls.accept(socket).await }, &handshakes);
+                let accepted = set.join_next().await.ok_or(io::ErrorKind::Interrupted)?;
+                let (socket, protocol) = accepted??;
+                return Ok(Caller { socket, protocol });
+            }
+            HANDSHAKE => {
+                return Err(io::Error::other(
+                    "it speaks TLS, and `tls.peers.mode` is disabled",
+                ));
+            }
+            first if first == PREAMBLE[0] => Protocol::Framed,
+            _ => Protocol::Http2,
+        };
+        let mut socket = Socket::plain(socket);
+        if tls.is_required() {
+            socket = socket.of_stranger();
+        }
+        Ok(Caller { socket, protocol })
+    };
+    timeout(patience, heard).await?
 }

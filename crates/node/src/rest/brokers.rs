@@ -8,7 +8,7 @@ use dmq_api::rest::brokers::{
 };
 use dmq_api::rest::query::{ReadQuery, WriteQuery};
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, Command, Host, LogIndex, Principal, Rack,
+    BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, Command, Host, LogIndex, Rack,
     RegisterBroker, Rejection, RejectionCode, Reply, UnregisterBroker,
 };
 use dmq_raft::EntryId;
@@ -23,6 +23,7 @@ use super::router::Routes;
 use super::submit::submit;
 use super::topics::freshness;
 use super::{convert, respond};
+use crate::auth::Caller;
 use crate::handle::Handle;
 
 /// The routes of this file.
@@ -62,8 +63,10 @@ pub(super) async fn register_broker(
     State(handle): State<Handle>,
     write: Write<WriteQuery, RegisterBrokerRequest>,
 ) -> Result<Response, ApiError> {
-    let command = Command::RegisterBroker(to_register(&write.body)?);
-    let done = submit(&handle, write.command(Principal::anonymous(), command)?).await?;
+    let register = to_register(&write.body)?;
+    write.caller.check_broker(register.broker_id.0)?;
+    let command = Command::RegisterBroker(register);
+    let done = submit(&handle, write.command(command)?).await?;
     done.answer(|reply| match reply {
         Reply::BrokerRegistered(broker) => Some(convert::broker(broker)),
         _ => None,
@@ -155,7 +158,7 @@ pub(super) async fn unregister_broker(
     let command = Command::UnregisterBroker(UnregisterBroker {
         broker_id: BrokerId(path.id),
     });
-    let done = submit(&handle, write.command(Principal::anonymous(), command)?).await?;
+    let done = submit(&handle, write.command(command)?).await?;
     Ok(respond::deleted(&done))
 }
 
@@ -173,9 +176,11 @@ pub(super) async fn unregister_broker(
 )]
 pub(super) async fn heartbeat(
     State(handle): State<Handle>,
+    caller: Caller,
     Path(path): Path<BrokerPath>,
     Json(body): Json<HeartbeatRequest>,
 ) -> Result<Response, ApiError> {
+    caller.check_broker(path.id)?;
     let epoch = required(body.broker_epoch, "brokerEpoch")?;
     let heartbeat = Heartbeat {
         broker: BrokerId(path.id),
@@ -205,8 +210,10 @@ pub(super) async fn heartbeat(
 )]
 pub(super) async fn plain_heartbeat(
     State(handle): State<Handle>,
+    caller: Caller,
     Path(path): Path<BrokerPath>,
 ) -> Result<Response, ApiError> {
+    caller.check_broker(path.id)?;
     let heartbeat = Heartbeat {
         broker: BrokerId(path.id),
         epoch: None,

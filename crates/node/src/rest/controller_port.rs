@@ -18,10 +18,10 @@ use http::request::Parts;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::admission::{admit, needed};
 use super::error::ApiError;
-use super::extract::{admit, query_pairs};
+use super::extract::query_pairs;
 use super::forward::{Sent, Whole};
-use super::router::is_for_admins;
 use super::state::App;
 use super::{body, confirm};
 use crate::status::PublishedStatus;
@@ -63,9 +63,9 @@ enum Attempt {
 async fn answer(app: &App, request: Request, next: &Next) -> Result<Response, ApiError> {
     let (mut parts, content) = request.into_parts();
     let path = parts.extensions.get::<MatchedPath>();
-    if path.is_some_and(|path| is_for_admins(&parts.method, path.as_str())) {
+    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
         // The controller may see this request come from its own machine: only a token proves who sent it.
-        admit(&parts, None, app).await?;
+        admit(&mut parts, false, needed, app).await?;
     }
     let body = body::read(&parts.headers, content).await?;
     let _held = app.forwarder.hold(&body)?;

@@ -6,16 +6,15 @@ use std::time::Duration;
 use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
 use dmq_api::rest::{header, query};
 use dmq_api::status::Code;
-use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey, LogIndex, Principal};
+use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey, LogIndex};
 use dmq_replica::{Ack, ReadRequest};
 use http::header::{CONTENT_TYPE, IF_MATCH};
 use http::request::Parts;
 use serde::de::DeserializeOwned;
 
 use super::error::ApiError;
-use super::state::App;
-use super::{body, json, value};
-use crate::auth::AuthError;
+use super::{admission, body, json, value};
+use crate::auth::Caller;
 use crate::handle::CommandRequest;
 
 /// Longest wait that a client may ask for.
@@ -34,15 +33,13 @@ pub(super) struct Params<T>(pub(super) T);
 /// A JSON body, which may not be missing.
 pub(super) struct Json<T>(pub(super) T);
 
-/// Proof that the caller may use admin routes.
-pub(super) struct Admin(pub(super) Principal);
-
 /// A write: body, query and the headers that a write may carry.
 pub(super) struct Write<Q, B> {
     pub(super) query: Q,
     pub(super) body: B,
     pub(super) idempotency: Option<Idempotency>,
     pub(super) if_match: Option<u32>,
+    pub(super) caller: Caller,
 }
 
 /// The body of a write that has none.
@@ -79,17 +76,16 @@ impl WriteParams for query::TryWriteQuery {
 }
 
 impl<Q: WriteParams, B> Write<Q, B> {
-    /// The command on behalf of `principal`, under this write's conditions.
+    /// The command on behalf of the caller, under this write's conditions.
     pub(super) fn command(
         &self,
-        principal: Principal,
         command: dmq_metadata::Command,
     ) -> Result<CommandRequest, ApiError> {
         command.check()?;
         self.check_if_match(&command)?;
         Ok(CommandRequest {
             command,
-            principal,
+            principal: self.caller.principal.clone(),
             idempotency: self.idempotency.clone(),
             ack: match self.query.ack().unwrap_or_default() {
                 query::Ack::Applied => Ack::Applied,
@@ -208,36 +204,6 @@ pub(super) fn optional<T: DeserializeOwned + Default>(
     json::read(bytes)
 }
 
-impl FromRequestParts<App> for Admin {
-    type Rejection = ApiError;
-
-    async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
-        let local = parts.extensions.get::<PeerAddr>().map(|peer| peer.0);
-        admit(parts, local, app).await.map(Self)
-    }
-}
-
-/// Admits an admin request or says why not. `local` is the other end of the connection if a client on this machine
-/// needs no token.
-pub(super) async fn admit(
-    parts: &Parts,
-    local: Option<SocketAddr>,
-    app: &App,
-) -> Result<Principal, ApiError> {
-    let admitted = app.auth.admit(&parts.headers, local).await;
-    // The log names every client that changed the quorum, or tried to.
-    let (method, path) = (&parts.method, parts.uri.path());
-    let peer = parts.extensions.get::<PeerAddr>().map(|peer| peer.0);
-    match &admitted {
-        Ok(_) => tracing::info!(%method, path, ?peer, "admin request"),
-        Err(error) => tracing::warn!(%method, path, ?peer, %error, "admin request refused"),
-    }
-    admitted.map_err(|error| match error {
-        AuthError::Unauthenticated(detail) => ApiError::new(Code::Unauthenticated, detail),
-        AuthError::Forbidden(detail) => ApiError::new(Code::Forbidden, detail),
-    })
-}
-
 impl<Q, B, S> FromRequest<S> for Write<Q, B>
 where
     Q: WriteParams,
@@ -252,6 +218,7 @@ where
         Ok(Self {
             query: params(&parts)?,
             idempotency: idempotency(&parts, &bytes)?,
+            caller: admission::of(&parts),
             if_match: if_match(&parts)?,
             body: B::read(&parts, &bytes)?,
         })

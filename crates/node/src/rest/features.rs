@@ -8,7 +8,7 @@ use dmq_metadata::{Command, FeatureLevel, LogIndex, Reply};
 use utoipa_axum::routes;
 
 use super::error::{ApiError, required};
-use super::extract::{Admin, Params, Write, timeout};
+use super::extract::{Params, Write, timeout};
 use super::openapi::{IdempotencyKey, NotAdmitted, NotCurrent, NotDone};
 use super::respond;
 use super::router::Routes;
@@ -62,12 +62,11 @@ fn features(level: FeatureLevel) -> FeaturesResponse {
     )
 )]
 pub(super) async fn set_features(
-    Admin(principal): Admin,
     State(handle): State<Handle>,
     write: Write<TryWriteQuery, SetFeaturesRequest>,
 ) -> Result<Response, ApiError> {
     let level = required(write.body.feature_level, "featureLevel")?;
-    let request = write.command(principal, Command::SetFeatureLevel(FeatureLevel(level)))?;
+    let request = write.command(Command::SetFeatureLevel(FeatureLevel(level)))?;
     let shown = |reply: &Reply| match reply {
         Reply::FeatureLevelSet(level) => Some(features(*level)),
         _ => None,

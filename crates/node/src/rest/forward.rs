@@ -20,7 +20,9 @@ use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::connector::Connector;
 use super::error::ApiError;
+use super::secure::HttpTls;
 
 /// A connection is made within this time, or the next address is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -85,12 +87,12 @@ pub(super) enum Sent {
 /// Sends requests to other nodes over connections that are kept.
 pub(super) struct Forwarder {
     forwarding: Forwarding,
-    http: Client<HttpConnector, Full<Bytes>>,
+    http: Client<Connector, Full<Bytes>>,
     held: Semaphore,
 }
 
 impl Forwarder {
-    pub(super) fn new(forwarding: Forwarding) -> Self {
+    pub(super) fn new(forwarding: Forwarding, tls: HttpTls) -> Self {
         let mut connector = HttpConnector::new();
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
         connector.set_nodelay(true);
@@ -101,7 +103,10 @@ impl Forwarder {
         let http = Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(POOL_IDLE_TIMEOUT)
-            .build(connector);
+            .build(Connector {
+                tcp: connector,
+                tls,
+            });
         Self {
             forwarding,
             http,
@@ -141,7 +146,9 @@ impl Forwarder {
                     return Sent::Answered(answer);
                 }
                 Err(error) if error.is_connect() => {
-                    reason = format!("node {to} cannot be reached at {address}");
+                    let address = address.trim_start_matches("http://");
+                    let cause = std::error::Error::source(&error).unwrap_or(&error);
+                    reason = format!("node {to} cannot be reached at {address}: {cause}");
                 }
                 Err(error) => {
                     tracing::debug!(%error, address, "no answer to a request that was passed on");
@@ -153,7 +160,7 @@ impl Forwarder {
     }
 }
 
-/// The request as it goes to `http://host:port`; `None` if that is something else.
+/// The request as it goes to `http://host:port`; `None` if that is something else. The connector decides about TLS.
 fn addressed(request: &Whole, address: &str, by: NodeId) -> Option<http::Request<Full<Bytes>>> {
     let address: Uri = address.parse().ok()?;
     if address.scheme() != Some(&Scheme::HTTP) {

@@ -11,7 +11,7 @@ use serde::Deserialize;
 use utoipa_axum::routes;
 
 use super::error::{ApiError, required};
-use super::extract::{Admin, Json, Params, Path};
+use super::extract::{Json, Params, Path};
 use super::openapi::{NotAdmitted, RuleBroken};
 use super::quorum::{to_voter, to_voters};
 use super::router::Routes;
@@ -54,7 +54,6 @@ pub(super) struct ObserverPath {
     )
 )]
 pub(super) async fn change_voters(
-    _admin: Admin,
     State(handle): State<Handle>,
     Json(body): Json<VotersRequest>,
 ) -> Result<Response, ApiError> {
@@ -79,7 +78,6 @@ pub(super) async fn change_voters(
     )
 )]
 pub(super) async fn add_observer(
-    _admin: Admin,
     State(handle): State<Handle>,
     Json(body): Json<ObserverRequest>,
 ) -> Result<Response, ApiError> {
@@ -103,7 +101,6 @@ pub(super) async fn add_observer(
     )
 )]
 pub(super) async fn remove_observer(
-    _admin: Admin,
     State(handle): State<Handle>,
     Path(path): Path<ObserverPath>,
     Params(query): Params<RemoveObserverQuery>,

@@ -1,16 +1,17 @@
 //! How routes are described: what the whole document says, and what many routes have in common.
 
 use dmq_api::problem::{self, Problem};
+use dmq_api::rest::PREFIX;
 use dmq_api::rest::controller::CompactClusterResponse;
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
-use utoipa::openapi::{Content, OpenApi as Document, Ref, RefOr};
+use utoipa::openapi::{Content, OpenApi as Document, Ref, RefOr, Response};
 use utoipa::{IntoParams, IntoResponses, Modify, OpenApi, ToSchema};
 
 #[derive(OpenApi)]
 #[openapi(
     info(
         title = "DMQ Metadata",
-        description = "The metadata quorum of DMQ: topics, partitions, brokers and the quorum itself. Every error is a problem document (RFC 9457). Writes go to the controller; others answer 503 with X-Controller-Leader and its address in the problem document.",
+        description = "The metadata quorum of DMQ: topics, partitions, brokers and the quorum itself. Every error is a problem document (RFC 9457). If the node has accounts (auth.file), every route below /api/v1/metadata wants a bearer token or the certificate of an account: 401 says which role it needs, 403 which role the account has. Writes go to the controller; others answer 503 with X-Controller-Leader and its address in the problem document.",
         license(name = "Apache-2.0", identifier = "Apache-2.0"),
     ),
     tags(
@@ -34,7 +35,7 @@ impl Modify for AdminToken {
         let scheme = HttpBuilder::new()
             .scheme(HttpAuthScheme::Bearer)
             .description(Some(
-                "A token of auth.admin-token-file; without one, loopback only",
+                "A token of an account with the role admin, or of auth.admin-token-file; without such files, loopback only",
             ))
             .build();
         let components = document.components.get_or_insert_default();
@@ -42,10 +43,17 @@ impl Modify for AdminToken {
     }
 }
 
+/// Refusals of every route below the prefix, if the node has accounts.
+const NOT_ADMITTED: [(&str, &str); 3] = [
+    ("401", "Token missing or wrong"),
+    ("403", "The account has another role"),
+    ("429", "Too many wrong tokens from this address"),
+];
+
 /// Gives every error of every route its body, a problem document. Routes describe only the reason.
 pub(super) fn describe_errors(document: &mut Document) {
     let content = Content::new(Some(Ref::from_schema_name("Problem")));
-    for path in document.paths.paths.values_mut() {
+    for (template, path) in &mut document.paths.paths {
         let methods = [
             &mut path.get,
             &mut path.put,
@@ -54,6 +62,10 @@ pub(super) fn describe_errors(document: &mut Document) {
             &mut path.delete,
         ];
         for operation in methods.into_iter().flatten() {
+            for (status, reason) in NOT_ADMITTED.iter().filter(|_| template.starts_with(PREFIX)) {
+                let described = operation.responses.responses.entry((*status).to_owned());
+                described.or_insert_with(|| Response::new(*reason).into());
+            }
             for (status, response) in &mut operation.responses.responses {
                 if let RefOr::T(response) = response
                     && !status.starts_with('2')
@@ -81,7 +93,7 @@ pub(super) enum NotAdmitted {
     Unauthenticated,
     #[response(
         status = 403,
-        description = "No token configured, and not from loopback"
+        description = "The account has another role, or no token is configured and the caller is not on this machine"
     )]
     Forbidden,
 }

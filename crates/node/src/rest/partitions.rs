@@ -10,8 +10,8 @@ use dmq_api::rest::topics::{
 use dmq_api::status::Code;
 use dmq_metadata::{
     BrokerEpoch, BrokerId, Command, Election, IsrMember, LeaderEpoch, LeaderRecovery,
-    PartitionEpoch, PartitionId, Principal, Rejection, RejectionCode, Reply, TopicRef,
-    UpdateLeader, UpdatePartition,
+    PartitionEpoch, PartitionId, Rejection, RejectionCode, Reply, TopicRef, UpdateLeader,
+    UpdatePartition,
 };
 use serde::Deserialize;
 use utoipa_axum::routes;
@@ -97,6 +97,7 @@ pub(super) async fn update_partition(
     write: Write<WriteQuery, UpdatePartitionRequest>,
 ) -> Result<Response, ApiError> {
     let update = to_update(topic_ref(&path.topic)?, path.partition, &write)?;
+    write.caller.check_broker(update.broker_id.0)?;
     change(&handle, &write, Command::UpdatePartition(update)).await
 }
 
@@ -106,7 +107,7 @@ async fn change<B>(
     write: &Write<WriteQuery, B>,
     command: Command,
 ) -> Result<Response, ApiError> {
-    let request = write.command(Principal::anonymous(), command)?;
+    let request = write.command(command)?;
     let done = submit(handle, request)
         .await
         .map_err(|error| conditional(error, write.if_match))?;

@@ -10,13 +10,14 @@ use dmq_api::rest::quorum::{
     InitializeRequest, InitializeResponse, MemberResponse, ProjectionResponse, QuorumResponse,
     TransferRequest, TransferResponse, VoterBody,
 };
+use dmq_api::rest::security::SecurityResponse;
 use dmq_metadata::{ClusterId, DirectoryId, MemberId, NodeId, Term};
 use dmq_replica::{RequestError, Status};
 use http::StatusCode;
 use utoipa_axum::routes;
 
 use super::error::{ApiError, required};
-use super::extract::{Admin, Json, Params, optional};
+use super::extract::{Json, Params, optional};
 use super::forward::{Sent, Whole};
 use super::openapi::{NotAdmitted, RuleBroken};
 use super::router::Routes;
@@ -64,6 +65,12 @@ pub(super) async fn get_quorum(
     };
     let response = respond::json(&QuorumResponse {
         controller_port: app.forwarder.controller_port(),
+        security: Some(SecurityResponse {
+            peers: app.tls.peers.report(),
+            server: app.tls.server.report(),
+            management: app.tls.management.report(),
+            accounts: app.gate.accounts_fingerprint(),
+        }),
         ..quorum(&status)
     })?;
     Ok(respond::stamped(
@@ -93,6 +100,7 @@ pub(super) fn quorum(status: &PublishedStatus) -> QuorumResponse {
         term: status.term.0,
         commit_index: status.commit.0,
         last_index: status.last.index.0,
+        last_term: Some(status.last.term.0),
         durable_index: status.durable.0,
         applied_index: status.applied.index.0,
         log_start_index: status.start.index.0,
@@ -112,6 +120,7 @@ pub(super) fn quorum(status: &PublishedStatus) -> QuorumResponse {
         ready: status.ready,
         stopping: status.stopping,
         alarms: convert::alarms(status),
+        security: None,
     }
 }
 
@@ -127,6 +136,7 @@ fn projection(status: &Status) -> ProjectionResponse {
         lag: status.applied.index.0.saturating_sub(status.projected.0),
         healthy: status.projection_is_healthy(),
         stopped: status.projection_has_stopped(),
+        error: status.projection_error().map(str::to_owned),
     }
 }
 
@@ -172,7 +182,6 @@ fn observer(status: &PublishedStatus, observer: MemberId) -> MemberResponse {
     )
 )]
 pub(super) async fn initialize_quorum(
-    _admin: Admin,
     State(handle): State<Handle>,
     Json(body): Json<InitializeRequest>,
 ) -> Result<Response, ApiError> {
@@ -257,7 +266,6 @@ fn bad_voters(value: &str, rule: &str) -> ApiError {
     )
 )]
 pub(super) async fn transfer_leadership(
-    _admin: Admin,
     State(app): State<App>,
     request: Request,
 ) -> Result<Response, ApiError> {

@@ -20,8 +20,8 @@ use super::error::ApiError;
 use super::openapi::{Description, describe_errors};
 use super::state::App;
 use super::{
-    brokers, cluster, controller, controller_port, events, features, health, membership, page,
-    partitions, probes, quorum, snapshots, topics,
+    admission, brokers, cluster, controller, controller_port, events, features, health, membership,
+    page, partitions, probes, quorum, snapshots, topics,
 };
 use crate::metrics::RouteMetrics;
 
@@ -69,7 +69,8 @@ pub(super) fn is_for_admins(method: &Method, template: &str) -> bool {
 pub(super) fn router(app: App, surface: Surface) -> Router {
     let count = {
         let app = app.clone();
-        move |routes: Routes| counted(&app, routes)
+        // Refusals are counted too.
+        move |routes: Routes| counted(&app, admitted(&app, routes))
     };
     let (mut router, _) = described(surface, &count).split_for_parts();
     if surface != Surface::Management {
@@ -150,6 +151,11 @@ fn counted(app: &App, routes: Routes) -> Routes {
     let path = routes.1.paths.keys().next().cloned().unwrap_or_default();
     let metrics = Arc::new(app.metrics.route(&path));
     routes.map(|methods| methods.layer(from_fn_with_state(metrics, observe)))
+}
+
+fn admitted(app: &App, routes: Routes) -> Routes {
+    let layer = from_fn_with_state(app.clone(), admission::admitted);
+    routes.map(|methods| methods.layer(layer))
 }
 
 async fn observe(

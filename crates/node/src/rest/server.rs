@@ -28,7 +28,9 @@ use tower::ServiceExt;
 use super::error::ApiError;
 use super::extract::PeerAddr;
 use super::router::Surface;
+use super::secure::HttpTls;
 use super::wire::Wire;
+use crate::complaints::Complaints;
 use crate::handle::Handle;
 use crate::listener::Listener;
 
@@ -81,6 +83,9 @@ pub(super) struct Shared {
     /// has one timer for both, which runs from the end of one request to the last header of the next. The bound on
     /// the number of connections holds against slow senders.
     pub(super) idle_timeout: Duration,
+    pub(super) tls: HttpTls,
+    /// Tells the log of callers that are turned away.
+    pub(super) complaints: Arc<Complaints>,
     /// Counts the connections.
     pub(super) open: Arc<AtomicUsize>,
 }
@@ -173,7 +178,18 @@ async fn connection(
         tracing::debug!(%error, %peer, "cannot set TCP_NODELAY");
     }
     let (ending, idle_timeout) = (Arc::new(Ending::new(&shared)), shared.idle_timeout);
-    let service = service_fn(move |request| {
+    let accepted = tokio::select! {
+        accepted = shared.tls.accept(stream, idle_timeout) => accepted,
+        () = told_to(&mut stop) => return,
+    };
+    let (stream, certificate) = match accepted {
+        Ok(accepted) => accepted,
+        Err(error) => return shared.complaints.tell(peer.ip(), &error),
+    };
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        if let Some(certificate) = &certificate {
+            request.extensions_mut().insert(certificate.clone());
+        }
         let (ending, answering) = (
             Arc::clone(&ending),
             answer(shared.router.clone(), peer, request),
@@ -186,7 +202,8 @@ async fn connection(
         .header_read_timeout(idle_timeout)
         .max_buf_size(HEAD_BUFFER_BYTES_MAX)
         .writev(false);
-    let mut serving = pin!(builder.serve_connection(TokioIo::new(Wire::new(stream)), service));
+    let mut serving =
+        pin!(builder.serve_connection(TokioIo::new(Wire::new(stream, idle_timeout)), service));
     let ended = tokio::select! {
         ended = serving.as_mut() => ended,
         () = told_to(&mut stop) => {

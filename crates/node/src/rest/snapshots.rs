@@ -12,7 +12,7 @@ use http::{HeaderName, HeaderValue};
 use utoipa_axum::routes;
 
 use super::error::ApiError;
-use super::extract::{Admin, Params, read_request};
+use super::extract::{Params, read_request};
 use super::large::Gone;
 use super::openapi::{FileContent, NotAdmitted};
 use super::router::Routes;
@@ -51,10 +51,7 @@ pub(super) async fn list_snapshots(State(handle): State<Handle>) -> Result<Respo
         (status = 503, description = "Not possible now"),
     )
 )]
-pub(super) async fn take_snapshot(
-    _admin: Admin,
-    State(handle): State<Handle>,
-) -> Result<Response, ApiError> {
+pub(super) async fn take_snapshot(State(handle): State<Handle>) -> Result<Response, ApiError> {
     let taken = handle.take_snapshot().await?;
     let response = respond::json(&convert::snapshot(&taken))?;
     let last = taken.meta.last;
@@ -80,7 +77,6 @@ pub(super) async fn take_snapshot(
     )
 )]
 pub(super) async fn get_latest_snapshot(
-    _admin: Admin,
     State(handle): State<Handle>,
     Params(query): Params<SnapshotQuery>,
 ) -> Result<Response, ApiError> {

@@ -6,7 +6,8 @@ use axum::extract::FromRef;
 
 use super::events::EventLog;
 use super::forward::Forwarder;
-use crate::auth::AdminAuth;
+use super::secure::NodeTls;
+use crate::auth::Gate;
 use crate::handle::Handle;
 use crate::metrics::Metrics;
 
@@ -15,12 +16,14 @@ use crate::metrics::Metrics;
 pub(super) struct App {
     /// The member behind this server.
     pub(super) handle: Handle,
-    /// The gate of admin routes.
-    pub(super) auth: Arc<AdminAuth>,
+    /// The gate of all routes.
+    pub(super) gate: Arc<Gate>,
     /// What was seen of the quorum.
     pub(super) events: Arc<EventLog>,
     /// The way to the REST interfaces of other nodes.
     pub(super) forwarder: Arc<Forwarder>,
+    /// TLS on the ports.
+    pub(super) tls: NodeTls,
     /// Where requests are counted.
     pub(super) metrics: Arc<Metrics>,
 }

@@ -1,5 +1,6 @@
 //! Tests of the REST interface against a member without a quorum: a real image, scripted refusals.
 
+mod accounts;
 mod auth;
 mod connections;
 mod controller_port;
@@ -8,5 +9,6 @@ mod events;
 mod fake;
 mod openapi;
 mod probes;
+mod secure;
 mod shapes;
 mod snapshots;

@@ -9,8 +9,8 @@ use dmq_api::rest::query::{ListTopicsQuery, ReadQuery, TryWriteQuery, WriteQuery
 use dmq_api::rest::topics::{CreateTopicRequest, TopicList, TopicResponse};
 use dmq_api::status::Code;
 use dmq_metadata::{
-    BrokerId, Command, CreateTopic, DeleteTopic, Image, Principal, Rejection, RejectionCode, Reply,
-    Topic, TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef,
+    BrokerId, Command, CreateTopic, DeleteTopic, Image, Rejection, RejectionCode, Reply, Topic,
+    TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef,
 };
 use dmq_replica::ReadRequest;
 use serde::Deserialize;
@@ -66,7 +66,7 @@ pub(super) async fn create_topic(
     write: Write<TryWriteQuery, CreateTopicRequest>,
 ) -> Result<Response, ApiError> {
     let command = Command::CreateTopic(to_create(&write.body)?);
-    let request = write.command(Principal::anonymous(), command)?;
+    let request = write.command(command)?;
     if write.query.validate_only == Some(true) {
         let configs = shown_configs(&write.body);
         return try_out(&handle, request, |reply| would_be(reply, configs)).await;
@@ -292,7 +292,7 @@ pub(super) async fn delete_topic(
     let command = Command::DeleteTopic(DeleteTopic {
         topic: topic_ref(&path.topic)?,
     });
-    let done = submit(&handle, write.command(Principal::anonymous(), command)?).await?;
+    let done = submit(&handle, write.command(command)?).await?;
     Ok(respond::deleted(&done))
 }
 

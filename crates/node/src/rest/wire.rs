@@ -1,28 +1,55 @@
 //! Gives a body to errors that no handler sees. The HTTP library itself answers a request that it cannot parse, with
 //! an empty body, and has no setting for another answer. This stream recognises the library's answer and writes a
-//! problem document instead.
+//! problem document instead. It also ends the connection of a reader that takes nothing.
 
 use std::io;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
+use bytes::Bytes;
 use dmq_api::problem::{self, Problem};
 use dmq_api::status::Code;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::time::{Sleep, sleep};
 
 /// A connection whose bare errors become problem documents.
 pub(super) struct Wire<S> {
     inner: S,
-    /// The document that replaces the library's answer, and how much of it is written.
-    document: Option<(Vec<u8>, usize)>,
+    /// The document that replaces the library's answer, as far as it is not written yet.
+    document: Option<Bytes>,
+    /// How long a write may wait for the reader.
+    patience: Duration,
+    /// The end of that time, while a write waits.
+    stalled: Option<Pin<Box<Sleep>>>,
 }
 
-impl<S> Wire<S> {
-    pub(super) fn new(inner: S) -> Self {
+impl<S: Unpin> Wire<S> {
+    pub(super) fn new(inner: S, patience: Duration) -> Self {
         Self {
             inner,
             document: None,
+            patience,
+            stalled: None,
         }
+    }
+
+    /// The result of a write, or an error if the write has waited for too long.
+    fn in_time<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        write: impl FnOnce(Pin<&mut S>, &mut Context<'_>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        let written = write(Pin::new(&mut self.inner), cx);
+        if written.is_ready() {
+            self.stalled = None;
+            return written;
+        }
+        let end = self
+            .stalled
+            .get_or_insert_with(|| Box::pin(sleep(self.patience)));
+        ready!(end.as_mut().poll(cx));
+        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
@@ -30,24 +57,26 @@ impl<S> Wire<S> {
 ///
 /// Handlers never send an error with an empty body. `tests/connections.rs` has the library write each of these.
 fn replacement(written: &[u8]) -> Option<Vec<u8>> {
-    let code = match written.get(..12)? {
-        b"HTTP/1.1 400" => Code::MalformedRequest,
-        b"HTTP/1.1 414" => Code::UriTooLong,
-        b"HTTP/1.1 431" => Code::HeadersTooLarge,
+    let (code, detail) = match written.get(..12)? {
+        b"HTTP/1.1 400" => (
+            Code::MalformedRequest,
+            "the request line or a header is not valid HTTP/1.1",
+        ),
+        b"HTTP/1.1 414" => (Code::UriTooLong, "the URI is too long"),
+        b"HTTP/1.1 431" => (
+            Code::HeadersTooLarge,
+            "the headers are too large, or too many",
+        ),
         _ => return None,
     };
     let head = std::str::from_utf8(written).ok()?;
     let ends_there = head.ends_with("\r\n\r\n") && head.matches("\r\n\r\n").count() == 1;
-    (ends_there && head.contains("\r\ncontent-length: 0\r\n")).then(|| document(code))
+    (ends_there && head.contains("\r\ncontent-length: 0\r\n")).then(|| document(code, detail))
 }
 
-fn document(code: Code) -> Vec<u8> {
+/// A whole answer with a problem document. The connection ends after it.
+pub(super) fn document(code: Code, detail: &str) -> Vec<u8> {
     let row = code.row();
-    let detail = match code {
-        Code::UriTooLong => "the URI is too long",
-        Code::HeadersTooLarge => "the headers are too large, or too many",
-        _ => "the request line or a header is not valid HTTP/1.1",
-    };
     let problem = serde_json::to_string(&Problem::new(code, detail)).unwrap_or_default();
     let body = problem + "\n";
     format!(
@@ -76,32 +105,25 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Wire<S> {
         cx: &mut Context<'_>,
         written: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let this = &mut *self;
-        if this.document.is_none() {
+        if self.document.is_none() {
             match replacement(written) {
-                None => return Pin::new(&mut this.inner).poll_write(cx, written),
-                Some(document) => this.document = Some((document, 0)),
+                None => return self.in_time(cx, |inner, cx| inner.poll_write(cx, written)),
+                Some(document) => self.document = Some(document.into()),
             }
         }
-        while let Some((document, out)) = &mut this.document {
-            match document.get(*out..) {
-                None | Some([]) => this.document = None,
-                Some(rest) => match Pin::new(&mut this.inner).poll_write(cx, rest) {
-                    Poll::Ready(Ok(count)) => *out += count,
-                    Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
-                    Poll::Pending => return Poll::Pending,
-                },
-            }
+        while let Some(rest) = self.document.clone() {
+            let count = ready!(self.in_time(cx, |inner, cx| inner.poll_write(cx, &rest)))?;
+            self.document = Some(rest.slice(count..)).filter(|rest| !rest.is_empty());
         }
         Poll::Ready(Ok(written.len()))
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_flush(cx)
+        self.in_time(cx, AsyncWrite::poll_flush)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.inner).poll_shutdown(cx)
+        self.in_time(cx, AsyncWrite::poll_shutdown)
     }
 }
 
@@ -119,7 +141,7 @@ mod tests {
     async fn a_bare_error_becomes_a_problem_document_even_if_written_in_pieces() {
         let (ours, mut theirs) = tokio::io::duplex(16);
         let writer = tokio::spawn(async move {
-            let mut wire = Wire::new(ours);
+            let mut wire = Wire::new(ours, Duration::from_mins(1));
             wire.write_all(BARE).await.unwrap();
             wire.shutdown().await.unwrap();
         });
@@ -142,6 +164,16 @@ mod tests {
         );
         let problem: Problem = serde_json::from_str(body).unwrap();
         assert_eq!(problem.code, "HEADERS_TOO_LARGE");
+    }
+
+    #[tokio::test]
+    async fn a_reader_that_takes_nothing_loses_its_connection() {
+        for answer in [&[0; 64], BARE] {
+            let (ours, _theirs) = tokio::io::duplex(16);
+            let mut wire = Wire::new(ours, Duration::from_millis(10));
+            let error = wire.write_all(answer).await.unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::TimedOut);
+        }
     }
 
     #[test]

@@ -33,7 +33,7 @@ impl Database {
     pub(super) fn new(wait_ticks: u64) -> Self {
         Self {
             index: LogIndex(0),
-            health: ProjectionHealth::Down,
+            health: ProjectionHealth::Down(None),
             lag: Lag::default(),
             waiting: VecDeque::new(),
             wait_ticks,

@@ -63,8 +63,8 @@ pub struct ProjectorFeed {
 
 #[derive(Clone, Debug)]
 enum State {
-    /// No store yet, or it is not reachable.
-    Down,
+    /// No store yet, or it is not reachable: why.
+    Down(Option<String>),
     /// Batches follow each other.
     Following,
     /// This image is copied as soon as its index is durable.
@@ -76,7 +76,7 @@ impl ProjectorFeed {
     /// A feed behind an applier that starts with this view.
     pub fn new(view: View) -> Self {
         Self {
-            state: State::Down,
+            state: State::Down(None),
             position: LogIndex(0),
             durable: LogIndex(0),
             queue: VecDeque::new(),
@@ -113,14 +113,14 @@ impl ProjectorFeed {
                 self.in_flight = Some(view.last.index);
                 Some(FeedWork::Rebuild(View::clone(view)))
             }
-            State::Copying(_) | State::Down | State::Stopped(_) => None,
+            State::Copying(_) | State::Down(_) | State::Stopped(_) => None,
         }
     }
 
     /// Position and health, if they changed since the last call.
     pub fn report(&mut self) -> Option<ProjectionReport> {
         let health = match &self.state {
-            State::Down => ProjectionHealth::Down,
+            State::Down(why) => ProjectionHealth::Down(why.clone()),
             State::Following => ProjectionHealth::Healthy,
             State::Copying(_) => ProjectionHealth::Rebuilding,
             State::Stopped(reason) => ProjectionHealth::Stopped(reason.clone()),
@@ -215,7 +215,7 @@ impl ProjectorFeed {
                     self.state = State::Following;
                 }
             }
-            StoreResult::Unavailable(_) => self.state = State::Down,
+            StoreResult::Unavailable(why) => self.state = State::Down(Some(why)),
             StoreResult::Stopped(reason) => self.stop(reason),
         }
     }

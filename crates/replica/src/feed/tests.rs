@@ -129,7 +129,8 @@ fn an_unknown_commit_is_resolved_by_the_position_that_is_found() {
         changes(&mut feed, 3..=5);
         assert_eq!(work(&mut feed), "3..=5");
         feed.handle(FeedInput::Stored(StoreResult::Unavailable("COMMIT".into())));
-        assert_eq!(feed.report().unwrap().health, ProjectionHealth::Down);
+        let down = ProjectionHealth::Down(Some("COMMIT".into()));
+        assert_eq!(feed.report().unwrap().health, down);
         assert_eq!(work(&mut feed), "nothing");
         resume(&mut feed, found);
         assert_eq!(work(&mut feed), next);
@@ -144,7 +145,8 @@ fn a_store_that_is_lost_while_idle_is_reported_and_gone_on_with() {
     assert_eq!(work(&mut feed), "nothing");
     assert_eq!(feed.report().unwrap().health, ProjectionHealth::Healthy);
     feed.handle(FeedInput::Stored(StoreResult::Unavailable("gone".into())));
-    assert_eq!(feed.report().unwrap().health, ProjectionHealth::Down);
+    let down = ProjectionHealth::Down(Some("gone".into()));
+    assert_eq!(feed.report().unwrap().health, down);
     changes(&mut feed, 1..=1);
     assert_eq!(work(&mut feed), "nothing");
     resume(&mut feed, 0);

@@ -82,11 +82,10 @@ pub struct ProjectionReport {
 }
 
 /// Whether the projection follows the image.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProjectionHealth {
-    /// Not opened yet, or not reachable.
-    #[default]
-    Down,
+    /// Not opened yet, or not reachable. The text says why, once it was tried.
+    Down(Option<String>),
     /// The image is being copied.
     Rebuilding,
     /// Batches are written.

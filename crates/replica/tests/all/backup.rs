@@ -4,10 +4,11 @@ use std::path::Path;
 
 use dmq_log::sim::{SimDisk, Survivors};
 use dmq_log::{
-    Access, DataDir, DataDirError, Disk, DiskFile, FormatOptions, Identity, Incarnation,
-    SnapshotMeta, SnapshotStore, snapshot_files,
+    Access, DataDir, DataDirError, Disk, DiskFile, FormatOptions, Identity, Incarnation, Log,
+    LogOptions, SnapshotMeta, SnapshotStore, snapshot_files,
 };
 use dmq_metadata::{Image, NodeId};
+use dmq_raft::{Entry, EntryKind, HardState, IoSeq, Persist};
 use dmq_replica::{Ack, Backup, DriverInput, INDEX_GAP, RecoveryError, TERM_GAP, View};
 
 use crate::recovery::{root, start};
@@ -159,6 +160,56 @@ fn a_place_that_is_taken_is_left_alone() {
     disk.open(&root().join("mine"), Access::Create).unwrap();
     let refused = restore(&disk, None).unwrap_err();
     assert!(refused.contains("it holds `mine`"), "{refused}");
+}
+
+/// The first entry of a controller.
+fn lead(disk: &SimDisk) {
+    let (_, view) = start(disk);
+    let dir = DataDir::open(disk, root()).unwrap();
+    let (mut log, _) = Log::open(&dir, LogOptions::default()).unwrap();
+    let first = Entry {
+        index: view.last.index.next(),
+        term: view.last.term,
+        kind: EntryKind::Noop,
+        payload: Vec::new().into(),
+    };
+    let append = Persist {
+        io: IoSeq(1),
+        hard_state: Some(HardState {
+            term: view.last.term,
+            vote: None,
+        }),
+        start: None,
+        truncate_from: None,
+        entries: vec![first],
+    };
+    log.append(&[append]).unwrap();
+    log.close().unwrap();
+}
+
+/// The end of the first run may not have been seen.
+#[test]
+fn the_same_restore_finds_its_own_work_and_another_is_refused() {
+    let (file, _) = taken();
+    let disk = machine(&file);
+    let find = |latest| {
+        let found = read(&disk)?.find_restored(&disk, root(), latest);
+        found.map_err(|error| error.to_string())
+    };
+    assert_eq!(find(None), Ok(None));
+    let (identity, _) = restore(&disk, None).unwrap();
+    let before = disk.files();
+    assert_eq!(find(None), Ok(Some((identity.clone(), false))));
+    assert_eq!(disk.files(), before);
+    lead(&disk);
+    assert_eq!(find(None), Ok(Some((identity.clone(), true))));
+
+    let refused = find(Some(identity.incarnation)).unwrap_err();
+    assert!(refused.contains("never overwritten"), "{refused}");
+    let other = newest(&disk);
+    disk.damage(Path::new(FILE), |bytes| bytes.clone_from(&other));
+    let refused = find(None).unwrap_err();
+    assert!(refused.contains("never overwritten"), "{refused}");
 }
 
 /// The power fails before every change on the disk. Nobody uses a directory that is not whole, and the next run ends.

@@ -254,7 +254,7 @@ fn a_lagging_database_moves_the_office_once_in_a_while_to_a_voter_whose_database
 
     let down = ProjectionReport {
         index: before,
-        health: ProjectionHealth::Down,
+        health: ProjectionHealth::Down(None),
     };
     shell.tell(2, DriverInput::Projection(down));
     shell.tell(0, projection(LogIndex(u64::MAX)));

@@ -182,7 +182,7 @@ fn an_answer_waits_for_a_healthy_database_and_for_no_other() {
     );
 
     let broken = shell.write(0, 5, Ack::Projected);
-    shell.tell(0, report(index, ProjectionHealth::Down));
+    shell.tell(0, report(index, ProjectionHealth::Down(None)));
     assert!(broken.is_done());
 }
 

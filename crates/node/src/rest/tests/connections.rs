@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
 use super::events::served;
-use super::fake::Rig;
+use super::fake::{Rig, http};
 use crate::handle::HandleError;
 use crate::rest::error::ApiError;
 
@@ -124,7 +124,7 @@ async fn our_own_limits_are_below_those_of_the_library() {
 async fn a_body_that_is_too_large_gets_its_answer_however_it_is_sent() {
     let rig = Rig::new();
     let (url, _stop) = served(&rig).await;
-    let client = reqwest::Client::new();
+    let client = http();
     let to = format!("{url}/api/v1/metadata/topics");
     let body = vec![b' '; 3 * 1024 * 1024];
     let announced = client
@@ -153,7 +153,7 @@ async fn a_panic_costs_one_request_and_no_connection() {
     let rig = Rig::new();
     let (url, _stop) = served(&rig).await;
     rig.member.refuse(|| -> HandleError { panic!("a defect") });
-    let client = reqwest::Client::new();
+    let client = http();
     let answer = client
         .get(format!("{url}/api/v1/metadata/brokers"))
         .send()
@@ -183,11 +183,7 @@ async fn a_java_client_that_offers_http2_is_answered_in_http1() {
 async fn a_head_request_is_a_get_without_its_body() {
     let rig = Rig::new();
     let (url, _stop) = served(&rig).await;
-    let answer = reqwest::Client::new()
-        .head(format!("{url}/readyz"))
-        .send()
-        .await
-        .unwrap();
+    let answer = http().head(format!("{url}/readyz")).send().await.unwrap();
     assert_eq!(answer.status(), 200);
     assert!(answer.bytes().await.unwrap().is_empty());
 }
@@ -196,7 +192,7 @@ async fn a_head_request_is_a_get_without_its_body() {
 async fn a_stopped_server_takes_no_connection_and_ends_what_is_open() {
     let rig = Rig::new();
     let (url, stop) = served(&rig).await;
-    let client = reqwest::Client::new();
+    let client = http();
     assert_eq!(
         client
             .get(format!("{url}/livez"))
@@ -246,7 +242,7 @@ async fn a_client_behind_a_service_finds_the_next_controller() {
         old.member.broker(101);
         let backend = watch::Sender::new(old_url.clone());
         let url = format!("{}/api/v1/metadata/{path}", service(&backend).await);
-        let client = reqwest::Client::new();
+        let client = http();
         let ask = async || {
             let request = match refused {
                 None => client.get(&url),

@@ -7,14 +7,14 @@ use dmq_api::problem::Problem;
 use dmq_metadata::NodeId;
 use dmq_raft::Role;
 use http::Method;
-use reqwest::{Client, Response};
+use reqwest::Response;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::events::served_as;
-use super::fake::{Rig, member};
+use super::fake::{Rig, http, member};
 use crate::handle::HandleError;
 use crate::rest::Surface;
 
@@ -55,7 +55,7 @@ impl Port {
     }
 }
 
-fn follows(node: &Rig, leader: Option<u32>) {
+pub(super) fn follows(node: &Rig, leader: Option<u32>) {
     node.publish(|status| {
         status.role = Role::Follower;
         status.leader = leader.map(member);
@@ -71,7 +71,7 @@ async fn send(
     headers: &[(&str, &str)],
 ) -> Response {
     let url = format!("{url}/api/v1/metadata{path}");
-    let mut request = Client::new().request(method, url).body(body.to_owned());
+    let mut request = http().request(method, url).body(body.to_owned());
     if !body.is_empty() {
         request = request.header("content-type", "application/json");
     }
@@ -170,7 +170,10 @@ async fn one_connection_survives_an_election() {
     let (new, new_url, _stop) = controller().await;
     follows(&new, Some(2));
     let port = Port::beside(&[&old_url, &new_url]).await;
-    let client = Client::builder().pool_max_idle_per_host(1).build().unwrap();
+    let client = dmq_api::client::http_builder()
+        .pool_max_idle_per_host(1)
+        .build()
+        .unwrap();
     let beat = async || {
         let url = format!("{}/api/v1/metadata/heartbeat/101", port.url);
         let answer = client.post(url).send().await.unwrap();
@@ -320,10 +323,16 @@ async fn the_port_has_the_limits_of_the_rest_port_and_only_its_api() {
     let refused = port.send(Method::POST, "/topics", &huge).await;
     assert_problem(refused, 413, "BODY_TOO_LARGE").await;
     for path in ["livez", "readyz", "metrics", "api/v1/metadata/nope"] {
-        let answer = reqwest::get(format!("{}/{path}", port.url)).await.unwrap();
+        let answer = http()
+            .get(format!("{}/{path}", port.url))
+            .send()
+            .await
+            .unwrap();
         assert_problem(answer, 404, "NOT_FOUND").await;
     }
-    let api = reqwest::get(format!("{}/openapi.json", port.url))
+    let api = http()
+        .get(format!("{}/openapi.json", port.url))
+        .send()
         .await
         .unwrap();
     assert_eq!(api.status(), 200);

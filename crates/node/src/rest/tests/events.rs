@@ -9,7 +9,7 @@ use dmq_raft::Role;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
-use super::fake::{Rig, member};
+use super::fake::{Rig, http, member};
 use crate::rest::Surface;
 
 /// More than any of these tests needs.
@@ -76,7 +76,7 @@ async fn a_silent_stream_says_that_it_lives() {
     let rig = Rig::new();
     let (url, _stop) = served(&rig).await;
     let address = format!("{url}/api/v1/metadata/quorum/events?follow=true");
-    let mut response = reqwest::get(address).await.unwrap();
+    let mut response = http().get(address).send().await.unwrap();
     let content_type = response.headers()["content-type"]
         .to_str()
         .unwrap()

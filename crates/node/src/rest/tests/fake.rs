@@ -32,6 +32,7 @@ use tokio::sync::watch;
 use tower::ServiceExt;
 use uuid::Uuid;
 
+use crate::auth::Accounts;
 use crate::handle::*;
 use crate::metrics::Metrics;
 use crate::rest::extract::PeerAddr;
@@ -418,6 +419,23 @@ impl Rig {
 
     /// With the REST addresses of the nodes 2 and up.
     pub(super) fn with_peers(token_file: Option<PathBuf>, peers: &[&str]) -> Self {
+        Self::with_all(token_file, Accounts::default(), peers)
+    }
+
+    /// With accounts too.
+    pub(super) fn with_all(
+        token_file: Option<PathBuf>,
+        accounts: Accounts,
+        peers: &[&str],
+    ) -> Self {
+        Self::with_settings(peers, |settings| {
+            settings.admin_token_file = token_file;
+            settings.accounts = accounts;
+        })
+    }
+
+    /// With any settings.
+    pub(super) fn with_settings(peers: &[&str], change: impl FnOnce(&mut Settings)) -> Self {
         let peers: Vec<String> = peers.iter().map(|&url| url.to_owned()).collect();
         let address = move |node: NodeId| peers.get(node.0.checked_sub(2)? as usize).cloned();
         let forwarding = Forwarding {
@@ -425,11 +443,15 @@ impl Rig {
             controller_port: Some(8091),
             election: Duration::from_mins(1),
         };
-        let settings = Settings {
-            admin_token_file: token_file,
+        let mut settings = Settings {
+            admin_token_file: None,
+            accounts: Accounts::default(),
+            wrong_tokens_per_second: u64::MAX,
+            tls: crate::rest::NodeTls::default(),
             idle_timeout: Duration::from_mins(1),
             forwarding,
         };
+        change(&mut settings);
         let member = Arc::new(FakeMember::new());
         let status = watch::Sender::new(Arc::new(leading()));
         let handle = Handle::new(member.clone(), status.subscribe());
@@ -481,6 +503,11 @@ impl Rig {
     pub(super) async fn json(&self, method: &str, path: &str, body: &str) -> Got {
         self.send(request(method, path, body)).await
     }
+}
+
+/// A client for plain text.
+pub(super) fn http() -> reqwest::Client {
+    dmq_api::client::http_builder().build().unwrap()
 }
 
 async fn taken_apart(response: Response) -> (HeaderMap, Bytes) {

@@ -1,0 +1,89 @@
+//! The limit on wrong tokens from one address. Many clients may share an address, so a token that was right there stays welcome.
+
+use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use sha2::{Digest as _, Sha256};
+
+/// Wrong tokens are counted for this long.
+const WINDOW: Duration = Duration::from_secs(1);
+/// Pairs of an address and a right token that are remembered: 6 MiB.
+const KNOWN_MAX: usize = 65_536;
+
+/// A token, and the address that it came from.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Guess(IpAddr, [u8; 32]);
+
+/// The tokens that were tried.
+pub(super) struct Guesses {
+    per_second: u64,
+    /// The beginning of the present second.
+    since: Instant,
+    wrong: HashMap<IpAddr, u64>,
+    known: HashSet<Guess>,
+}
+
+impl Guess {
+    pub(super) fn new(address: IpAddr, token: &[u8]) -> Self {
+        Self(address, Sha256::digest(token).into())
+    }
+}
+
+impl Guesses {
+    pub(super) fn new(per_second: u64) -> Self {
+        Self {
+            per_second,
+            since: Instant::now(),
+            wrong: HashMap::new(),
+            known: HashSet::new(),
+        }
+    }
+
+    /// Whether the token may be checked now.
+    pub(super) fn allow(&mut self, guess: Guess, now: Instant) -> bool {
+        if now.duration_since(self.since) >= WINDOW {
+            (self.since, self.wrong) = (now, HashMap::new());
+        }
+        self.wrong
+            .get(&guess.0)
+            .is_none_or(|wrong| *wrong < self.per_second)
+            || self.known.contains(&guess)
+    }
+
+    /// Notes the result of the check.
+    pub(super) fn note(&mut self, guess: Guess, is_right: bool) {
+        if !is_right {
+            self.known.remove(&guess);
+            *self.wrong.entry(guess.0).or_default() += 1;
+            return;
+        }
+        if self.known.len() >= KNOWN_MAX {
+            self.known.clear();
+        }
+        self.known.insert(guess);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_over_its_limit_keeps_only_the_tokens_that_it_used_before() {
+        let from = |last: u8, token: &str| Guess::new([127, 0, 0, last].into(), token.as_bytes());
+        let mut guesses = Guesses::new(2);
+        let now = guesses.since;
+        guesses.note(from(1, "right"), true);
+        for token in ["a", "b"] {
+            assert!(guesses.allow(from(1, token), now));
+            guesses.note(from(1, token), false);
+        }
+        assert!(!guesses.allow(from(1, "c"), now));
+        assert!(guesses.allow(from(1, "right"), now));
+        assert!(guesses.allow(from(2, "c"), now), "another address");
+        guesses.note(from(1, "right"), false);
+        assert!(!guesses.allow(from(1, "right"), now), "it was revoked");
+        assert!(guesses.allow(from(1, "c"), now + WINDOW));
+    }
+}

@@ -1,0 +1,82 @@
+//! The keys `tls.*`.
+
+use dmq_settings::{Setting, table};
+
+use super::values::Values;
+use super::{ConfigError, TlsConfig};
+use crate::tls::{TlsFile, TlsFiles};
+
+/// How peers speak to each other; `None`: plain text.
+pub(super) fn peers(values: &Values<'_>) -> Result<Option<TlsConfig>, ConfigError> {
+    let own = [table::TLS_PEERS_CERTIFICATE_FILE, table::TLS_PEERS_KEY_FILE];
+    port(
+        values,
+        table::TLS_PEERS_MODE,
+        own,
+        Some(table::TLS_PEERS_CA_FILE),
+    )
+}
+
+/// The same for clients.
+pub(super) fn server(values: &Values<'_>) -> Result<Option<TlsConfig>, ConfigError> {
+    let own = [
+        table::TLS_SERVER_CERTIFICATE_FILE,
+        table::TLS_SERVER_KEY_FILE,
+    ];
+    port(
+        values,
+        table::TLS_SERVER_MODE,
+        own,
+        Some(table::TLS_SERVER_CA_FILE),
+    )
+}
+
+/// The same for the management port, which needs no authorities.
+pub(super) fn management(values: &Values<'_>) -> Result<Option<TlsConfig>, ConfigError> {
+    let own = [
+        table::TLS_MANAGEMENT_CERTIFICATE_FILE,
+        table::TLS_MANAGEMENT_KEY_FILE,
+    ];
+    let authorities = table::TLS_MANAGEMENT_CA_FILE;
+    let authorities = values.path(authorities)?.map(|_| authorities);
+    let config = port(values, table::TLS_MANAGEMENT_MODE, own, authorities)?;
+    if config.is_some() && values.optional(table::MANAGEMENT_PORT)?.is_none() {
+        return Err(ConfigError::Missing {
+            key: table::MANAGEMENT_PORT.path,
+            rule: "a port, unless `tls.management.mode` is disabled",
+        });
+    }
+    Ok(config)
+}
+
+fn port(
+    values: &Values<'_>,
+    mode: Setting,
+    [certificate, key]: [Setting; 2],
+    authorities: Option<Setting>,
+) -> Result<Option<TlsConfig>, ConfigError> {
+    let text = values.text(mode)?;
+    let text = text.as_deref().unwrap_or(mode.default);
+    let is_required = match text.to_ascii_lowercase().as_str() {
+        "disabled" => return Ok(None),
+        "permissive" => false,
+        "required" => true,
+        _ => return Err(values.invalid(mode, text, mode.rule())),
+    };
+    let file = |setting: Setting| match values.path(setting)? {
+        Some(path) => Ok(TlsFile {
+            setting: setting.path,
+            path,
+        }),
+        None => Err(ConfigError::Missing {
+            key: setting.path,
+            rule: "the path of a PEM file, unless the port's `mode` is disabled",
+        }),
+    };
+    let files = TlsFiles {
+        certificate: file(certificate)?,
+        key: file(key)?,
+        authorities: authorities.map(file).transpose()?,
+    };
+    Ok(Some(TlsConfig { is_required, files }))
+}

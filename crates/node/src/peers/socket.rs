@@ -1,0 +1,163 @@
+//! A connection with a peer, in plain text or by TLS, and what it tells of the other end.
+
+use std::io::{self, IoSlice};
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use dmq_raft::NodeId;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
+use tokio::sync::OwnedSemaphorePermit;
+use tokio_rustls::TlsStream;
+use tonic::transport::server::Connected;
+
+/// An open connection.
+#[derive(Debug)]
+pub(super) struct Socket {
+    wire: Wire,
+    end: OtherEnd,
+    /// Given back when the connection ends.
+    _place: Option<OwnedSemaphorePermit>,
+}
+
+#[derive(Debug)]
+enum Wire {
+    Plain(TcpStream),
+    Tls(Box<TlsStream<TcpStream>>),
+}
+
+/// What a connection tells of the other end.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OtherEnd {
+    /// Its address.
+    pub(super) address: Option<SocketAddr>,
+    /// The nodes that its certificate names; `None`: it speaks plain text.
+    pub(super) nodes: Option<Arc<[NodeId]>>,
+    /// It speaks plain text where TLS is required, and is only told so.
+    pub(super) is_stranger: bool,
+}
+
+impl Socket {
+    /// In plain text.
+    pub(super) fn plain(socket: TcpStream) -> Self {
+        let end = OtherEnd {
+            address: socket.peer_addr().ok(),
+            nodes: None,
+            is_stranger: false,
+        };
+        Self {
+            wire: Wire::Plain(socket),
+            end,
+            _place: None,
+        }
+    }
+
+    /// By TLS, with a certificate that names `nodes`.
+    pub(super) fn tls(stream: TlsStream<TcpStream>, nodes: Vec<NodeId>) -> Self {
+        let end = OtherEnd {
+            address: stream.get_ref().0.peer_addr().ok(),
+            nodes: Some(nodes.into()),
+            is_stranger: false,
+        };
+        Self {
+            wire: Wire::Tls(Box::new(stream)),
+            end,
+            _place: None,
+        }
+    }
+
+    /// The same, with a place that it takes for as long as it lives.
+    pub(super) fn with_place(self, place: OwnedSemaphorePermit) -> Self {
+        Self {
+            _place: Some(place),
+            ..self
+        }
+    }
+
+    /// The same, if plain text is not enough.
+    pub(super) fn of_stranger(mut self) -> Self {
+        self.end.is_stranger = true;
+        self
+    }
+
+    /// The connection under it, for its options.
+    pub(super) fn tcp(&self) -> &TcpStream {
+        match &self.wire {
+            Wire::Plain(socket) => socket,
+            Wire::Tls(stream) => stream.get_ref().0,
+        }
+    }
+
+    /// What it tells of the other end.
+    pub(super) fn end(&self) -> &OtherEnd {
+        &self.end
+    }
+}
+
+impl Connected for Socket {
+    type ConnectInfo = OtherEnd;
+
+    fn connect_info(&self) -> OtherEnd {
+        self.end.clone()
+    }
+}
+
+impl AsyncRead for Socket {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match &mut self.wire {
+            Wire::Plain(socket) => Pin::new(socket).poll_read(context, buffer),
+            Wire::Tls(stream) => Pin::new(stream).poll_read(context, buffer),
+        }
+    }
+}
+
+impl AsyncWrite for Socket {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        match &mut self.wire {
+            Wire::Plain(socket) => Pin::new(socket).poll_write(context, bytes),
+            Wire::Tls(stream) => Pin::new(stream).poll_write(context, bytes),
+        }
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        parts: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        match &mut self.wire {
+            Wire::Plain(socket) => Pin::new(socket).poll_write_vectored(context, parts),
+            Wire::Tls(stream) => Pin::new(stream).poll_write_vectored(context, parts),
+        }
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        match &self.wire {
+            Wire::Plain(socket) => socket.is_write_vectored(),
+            Wire::Tls(stream) => stream.is_write_vectored(),
+        }
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.wire {
+            Wire::Plain(socket) => Pin::new(socket).poll_flush(context),
+            Wire::Tls(stream) => Pin::new(stream).poll_flush(context),
+        }
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match &mut self.wire {
+            Wire::Plain(socket) => Pin::new(socket).poll_shutdown(context),
+            Wire::Tls(stream) => Pin::new(stream).poll_shutdown(context),
+        }
+    }
+}

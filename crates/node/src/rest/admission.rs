@@ -1,0 +1,134 @@
+//! The role that each route needs, and the sender of each request.
+
+use std::convert::Infallible;
+
+use axum::extract::{FromRequestParts, MatchedPath, Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use dmq_api::rest::PREFIX;
+use dmq_api::rest::header::FORWARDED_FOR;
+use dmq_api::status::Code;
+use dmq_metadata::Principal;
+use http::request::Parts;
+use http::{HeaderValue, Method};
+
+use super::error::ApiError;
+use super::extract::PeerAddr;
+use super::router::is_for_admins;
+use super::state::App;
+use crate::auth::{AuthError, Caller, ClientCertificate, Credentials, Role};
+
+/// Routes that brokers use, with the method of each.
+const BROKER_ROUTES: [(&str, &str); 4] = [
+    ("POST", "/brokers"),
+    ("POST", "/brokers/{id}/heartbeat"),
+    ("POST", "/heartbeat/{id}"),
+    ("PATCH", "/topics/{topic}/partitions/{partition}"),
+];
+
+/// The role that a method of a path (as its template) needs; `None`: health and metrics are for everybody.
+pub(super) fn needed(method: &Method, template: &str) -> Option<Role> {
+    let path = template.strip_prefix(PREFIX)?;
+    Some(if is_for_admins(method, template) {
+        Role::Admin
+    } else if method.is_safe() {
+        Role::Reader
+    } else if BROKER_ROUTES.contains(&(method.as_str(), path)) {
+        Role::Broker
+    } else {
+        Role::Writer
+    })
+}
+
+/// Layer of all routes: admits the caller, and notes who it is for the handler.
+pub(super) async fn admitted(State(app): State<App>, request: Request, next: Next) -> Response {
+    let (mut parts, body) = request.into_parts();
+    let path = parts.extensions.get::<MatchedPath>();
+    let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) else {
+        return next.run(Request::from_parts(parts, body)).await;
+    };
+    match admit(&mut parts, true, needed, &app).await {
+        Ok(caller) => {
+            parts.extensions.insert(caller);
+            next.run(Request::from_parts(parts, body)).await
+        }
+        Err(error) => error.into_response(),
+    }
+}
+
+/// Admits a request or says why not. With `trusts_loopback`, a client on this machine may need no token for admin routes.
+pub(super) async fn admit(
+    parts: &mut Parts,
+    trusts_loopback: bool,
+    needed: Role,
+    app: &App,
+) -> Result<Caller, ApiError> {
+    let shown = Credentials {
+        headers: &parts.headers,
+        peer: parts.extensions.get::<PeerAddr>().map(|peer| peer.0),
+        trusts_loopback,
+        certificate: parts.extensions.get::<ClientCertificate>(),
+    };
+    let admitted = app.gate.admit(shown, needed).await;
+    if needed == Role::Admin {
+        log(parts, &admitted);
+    }
+    let caller = admitted.map_err(|error| {
+        let code = match error {
+            AuthError::Unauthenticated(_) => Code::Unauthenticated,
+            AuthError::Forbidden(_) => Code::Forbidden,
+            AuthError::TooManyWrongTokens => Code::TooManyWrongTokens,
+        };
+        ApiError::new(code, error.to_string())
+    })?;
+    // The request may be passed on, and the controller believes a node. So the client's own word must never travel with it.
+    match shown
+        .certificate_names()
+        .and_then(|names| HeaderValue::from_str(names).ok())
+    {
+        Some(names) => parts.headers.insert(FORWARDED_FOR, names),
+        None => parts.headers.remove(FORWARDED_FOR),
+    };
+    Ok(caller)
+}
+
+/// The log names every client that changed the quorum, or tried to.
+fn log(parts: &Parts, admitted: &Result<Caller, AuthError>) {
+    let (method, path) = (&parts.method, parts.uri.path());
+    let peer = parts.extensions.get::<PeerAddr>().map(|peer| peer.0);
+    match admitted {
+        Ok(Caller { principal, .. }) => {
+            tracing::info!(%method, path, ?peer, %principal, "admin request");
+        }
+        Err(AuthError::TooManyWrongTokens) => {}
+        Err(error) => tracing::warn!(%method, path, ?peer, %error, "admin request refused"),
+    }
+}
+
+impl Caller {
+    /// Refuses to let an account of one broker speak for another one.
+    pub(super) fn check_broker(&self, broker: u32) -> Result<(), ApiError> {
+        match self.broker {
+            Some(own) if own != broker => {
+                let name = &self.principal;
+                let text = format!("`{name}` speaks for broker {own}, not for broker {broker}");
+                Err(ApiError::new(Code::Forbidden, text))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl<S: Send + Sync> FromRequestParts<S> for Caller {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, Infallible> {
+        Ok(of(parts))
+    }
+}
+
+/// The sender of a request.
+pub(super) fn of(parts: &Parts) -> Caller {
+    let known = parts.extensions.get::<Caller>().cloned();
+    known.unwrap_or_else(|| Caller::named(Principal::anonymous()))
+}

@@ -1,0 +1,206 @@
+//! Accounts and their roles: every described route against every role.
+
+use std::collections::BTreeMap;
+
+use axum::body::Body;
+use http::{Method, Request};
+use serde_json::json;
+use tower::ServiceExt;
+
+use super::fake::{Got, Rig};
+use super::openapi::{described, filled};
+use crate::auth::{Accounts, Role, hash};
+use crate::rest::admission::needed;
+use crate::rest::router::{Surface, router};
+
+const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
+
+/// What changes something, and the weakest role that may. All other routes need a reader, and those in `OPEN` nobody at all.
+const CHANGES: [(&str, &str); 16] = [
+    ("DELETE /brokers/{id}", "writer"),
+    ("DELETE /quorum/observers/{id}", "admin"),
+    ("DELETE /topics/{topic}", "writer"),
+    ("GET /quorum/snapshots/latest", "admin"),
+    ("PATCH /topics/{topic}/partitions/{partition}", "broker"),
+    ("POST /brokers", "broker"),
+    ("POST /brokers/{id}/heartbeat", "broker"),
+    ("POST /heartbeat/{id}", "broker"),
+    ("POST /quorum/leader:transfer", "admin"),
+    ("POST /quorum/observers", "admin"),
+    ("POST /quorum/snapshots", "admin"),
+    ("POST /quorum:initialize", "admin"),
+    ("POST /topics", "writer"),
+    (
+        "POST /topics/{topic}/partitions/{partition}/leader",
+        "writer",
+    ),
+    ("PUT /features", "admin"),
+    ("PUT /quorum/voters", "admin"),
+];
+const OPEN: [&str; 4] = ["/livez", "/readyz", "/metrics", "/openapi.json"];
+
+/// An interface with one account of each role, whose token is the role's name, and one of broker 7.
+fn rig() -> (Rig, tempfile::TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("accounts.yaml");
+    let account =
+        |role: &str| json!({ "name": format!("a-{role}"), "role": role, "tokens": [hash(role)] });
+    let mut accounts = ROLES.map(account).to_vec();
+    accounts
+        .push(json!({ "name": "seven", "role": "broker", "broker": 7, "tokens": [hash("seven")] }));
+    std::fs::write(&file, json!({ "accounts": accounts }).to_string()).unwrap();
+    let accounts = Accounts::load(Some(&file)).unwrap();
+    (Rig::with_all(None, accounts, &[]), folder)
+}
+
+async fn send(rig: &Rig, method: &str, path: &str, token: Option<&str>, body: &str) -> Got {
+    let mut request = Request::builder()
+        .method(method)
+        .uri(path)
+        .header("content-type", "application/json")
+        .header("idempotency-key", "k1");
+    if let Some(token) = token {
+        request = request.header("authorization", format!("Bearer {token}"));
+    }
+    rig.send(request.body(Body::from(body.to_owned())).unwrap())
+        .await
+}
+
+#[tokio::test]
+async fn every_route_is_open_to_the_roles_that_the_table_says() {
+    let changes = BTreeMap::from(CHANGES);
+    let mut seen = 0;
+    let (rig, _folder) = rig();
+    for (template, methods) in described() {
+        let short = template.trim_start_matches("/api/v1/metadata");
+        for method in methods {
+            let weakest = changes.get(&*format!("{method} {short}"));
+            seen += usize::from(weakest.is_some());
+            let weakest = weakest.copied().unwrap_or("reader");
+            let path = filled(&template);
+            if OPEN.contains(&&*template) {
+                assert_eq!(needed(&method.parse().unwrap(), &template), None);
+                continue;
+            }
+            for role in ROLES {
+                let got = send(&rig, &method, &path, Some(role), "").await;
+                let may = role == weakest || role == "admin" || weakest == "reader";
+                assert_eq!(got.status != 403, may, "{role}: {method} {path}: {got:?}");
+                if !may {
+                    assert!(got.text.contains(&format!("needs {weakest}")), "{got:?}");
+                }
+            }
+            for token in [None, Some("nobody")] {
+                let got = send(&rig, &method, &path, token, "").await;
+                got.assert_problem(401, "UNAUTHENTICATED");
+                assert!(got.text.contains(&format!("the role {weakest}")), "{got:?}");
+            }
+        }
+    }
+    assert_eq!(
+        seen,
+        CHANGES.len(),
+        "the table has routes that do not exist"
+    );
+}
+
+#[tokio::test]
+async fn an_account_of_a_broker_speaks_for_no_other_one() {
+    let (rig, _folder) = rig();
+    let epoch = rig.member.broker(7);
+    rig.member.broker(8);
+    let change = |id: u32| json!({ "brokerId": id, "brokerEpoch": epoch, "leaderEpoch": 0, "partitionEpoch": 0, "isr": [id] });
+    let register =
+        |id: u32| json!({ "id": id, "host": "localhost", "port": 8_000 + id }).to_string();
+    let beat = json!({ "brokerEpoch": epoch }).to_string();
+    for (id, may) in [(7, true), (8, false)] {
+        for (path, body) in [
+            ("/brokers".to_owned(), register(id)),
+            (format!("/brokers/{id}/heartbeat"), beat.clone()),
+            (format!("/heartbeat/{id}"), String::new()),
+        ] {
+            let path = format!("/api/v1/metadata{path}");
+            let got = send(&rig, "POST", &path, Some("seven"), &body).await;
+            assert_eq!(got.status != 403, may, "{path}: {got:?}");
+        }
+        let path = "/api/v1/metadata/topics/t/partitions/0";
+        let got = send(&rig, "PATCH", path, Some("seven"), &change(id).to_string()).await;
+        assert_eq!(got.status != 403, may, "{got:?}");
+    }
+}
+
+#[tokio::test]
+async fn entries_have_the_name_of_the_account_by_which_keys_are_told_apart() {
+    let (rig, _folder) = rig();
+    rig.member.broker(7);
+    let topic = json!({ "topicName": "t", "numPartitions": 1, "replicationFactor": 1 }).to_string();
+    for token in ["writer", "admin"] {
+        send(&rig, "POST", "/api/v1/metadata/topics", Some(token), &topic).await;
+    }
+    let proposed = rig.member.proposed.lock().unwrap();
+    let names = proposed.iter().map(|request| request.principal.to_string());
+    assert_eq!(names.collect::<Vec<_>>(), ["a-writer", "a-admin"]);
+}
+
+#[tokio::test]
+async fn a_changed_file_counts_and_admin_tokens_go_on_working() {
+    let (_, folder) = rig();
+    let (file, admins) = (
+        folder.path().join("accounts.yaml"),
+        folder.path().join("token"),
+    );
+    std::fs::write(&admins, "s3cret").unwrap();
+    let accounts = Accounts::load(Some(&file)).unwrap();
+    let rig = Rig::with_all(Some(admins), accounts, &[]);
+    let topics = "/api/v1/metadata/topics";
+    for token in ["s3cret", "reader"] {
+        assert_eq!(send(&rig, "GET", topics, Some(token), "").await.status, 200);
+    }
+    let wrong = send(&rig, "GET", topics, Some("s3cre"), "").await;
+    assert!(wrong.text.contains("the role reader"), "{wrong:?}");
+    let text = std::fs::read_to_string(&file).unwrap();
+    std::fs::write(&file, text.replace(&hash("reader"), &hash("another"))).unwrap();
+    let begin = std::time::Instant::now();
+    while send(&rig, "GET", topics, Some("another"), "").await.status != 200 {
+        assert!(begin.elapsed().as_secs() < 60, "the file is not read again");
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    assert_eq!(
+        send(&rig, "GET", topics, Some("reader"), "").await.status,
+        401
+    );
+}
+
+/// Nothing waits there for a controller that has no account.
+#[tokio::test]
+async fn the_controller_port_asks_for_the_token_itself() {
+    let (rig, _folder) = rig();
+    let port = router(rig.rest.app.clone(), Surface::Controller);
+    for (method, path) in [
+        ("GET", "/topics"),
+        ("POST", "/topics"),
+        ("PUT", "/quorum/voters"),
+    ] {
+        let request = Request::builder()
+            .method(method)
+            .uri(format!("/api/v1/metadata{path}"));
+        let request = request.body(Body::empty()).unwrap();
+        assert_eq!(port.clone().oneshot(request).await.unwrap().status(), 401);
+    }
+}
+
+#[tokio::test]
+async fn refused_requests_are_counted() {
+    let (rig, _folder) = rig();
+    send(&rig, "GET", "/api/v1/metadata/topics", None, "").await;
+    let metrics = send(&rig, "GET", "/metrics", None, "").await.text;
+    let mut lines = metrics.lines();
+    let counted = |line: &str| line.starts_with("dmq_rest_requests_total") && line.contains("401");
+    assert!(lines.any(counted), "{metrics}");
+}
+
+#[test]
+fn roles_are_no_ladder() {
+    assert!(!Role::Writer.covers(Role::Broker) && !Role::Broker.covers(Role::Writer));
+    assert_eq!(needed(&Method::GET, "/metrics"), None);
+}

@@ -1,0 +1,26 @@
+//! What all ports have in common that speak TLS: their files, the keys in use, and the check of a member's certificate.
+
+mod certificates;
+mod files;
+#[cfg(test)]
+pub(crate) mod files_test;
+mod port;
+
+use std::io;
+
+pub(crate) use certificates::{Members, nodes_named};
+pub(crate) use files::Material;
+pub use files::{TlsFile, TlsFiles, Unusable};
+pub(crate) use port::{Keys, PortTls};
+
+/// First byte of a TLS connection. No other protocol of a node begins with it.
+pub(crate) const HANDSHAKE: u8 = 0x16;
+
+/// Whether a handshake may have failed because the other end speaks no TLS.
+pub(crate) fn is_plain_text(error: &io::Error) -> bool {
+    let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    match tls {
+        Some(error) => matches!(error, rustls::Error::InvalidMessage(_)),
+        None => true,
+    }
+}

@@ -1,0 +1,155 @@
+//! Which certificates the members of a quorum take from each other.
+
+use std::sync::Arc;
+
+use dmq_metadata::ClusterId;
+use dmq_raft::NodeId;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+
+/// Names in an error, at most: a certificate may have hundreds.
+const NAMES_SHOWN: usize = 3;
+
+/// Takes certificates of a trusted authority that are valid now. Their names are checked behind the handshake, by [`nodes_named`].
+/// Addresses do not count, since those of pods change.
+#[derive(Debug)]
+pub(crate) struct Members {
+    authorities: Arc<RootCertStore>,
+    callers: Arc<dyn ClientCertVerifier>,
+    provider: CryptoProvider,
+}
+
+/// The nodes of `cluster` that a certificate names, by URIs such as `dmq://<cluster id>/node/2`.
+///
+/// # Errors
+/// When there is none; the text says what the certificate names instead.
+pub(crate) fn nodes_named(
+    cluster: &ClusterId,
+    certificate: &CertificateDer<'_>,
+) -> Result<Vec<NodeId>, String> {
+    let parsed = webpki::EndEntityCert::try_from(certificate).map_err(|error| error.to_string())?;
+    let prefix = format!("dmq://{cluster}/node/");
+    let nodes = parsed
+        .valid_uri_names()
+        .filter_map(|name| name.strip_prefix(&prefix)?.parse().ok());
+    let nodes: Vec<NodeId> = nodes.map(NodeId).collect();
+    if nodes.is_empty() {
+        let names = parsed.valid_uri_names().chain(parsed.valid_dns_names());
+        let names: Vec<&str> = names.take(NAMES_SHOWN).collect();
+        let names = if names.is_empty() {
+            "nothing".to_owned()
+        } else {
+            names.join(", ")
+        };
+        return Err(format!(
+            "the certificate must name {prefix}<node id>, and names {names}"
+        ));
+    }
+    Ok(nodes)
+}
+
+impl Members {
+    /// Trusts these authorities.
+    pub(crate) fn new(authorities: Arc<RootCertStore>) -> Result<Self, String> {
+        let callers = WebPkiClientVerifier::builder(Arc::clone(&authorities));
+        Ok(Self {
+            authorities,
+            callers: callers.build().map_err(|error| error.to_string())?,
+            provider: ring::default_provider(),
+        })
+    }
+
+    /// The same for the certificates of callers.
+    pub(crate) fn callers(&self) -> Arc<dyn ClientCertVerifier> {
+        Arc::clone(&self.callers)
+    }
+
+    /// Whether nodes with the same authorities take this certificate now, from the node that they call.
+    pub(crate) fn check_as_server(&self, chain: &[CertificateDer<'static>]) -> Result<(), String> {
+        let (leaf, others) = chain.split_first().ok_or("there is none")?;
+        self.check_called(leaf, others, UnixTime::now())
+            .map_err(in_words)
+    }
+
+    /// The same, and from a caller too.
+    pub(crate) fn check(&self, chain: &[CertificateDer<'static>]) -> Result<(), String> {
+        self.check_as_server(chain)?;
+        let caller = self
+            .callers
+            .verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
+        caller.map(drop).map_err(in_words)
+    }
+
+    fn check_called(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Error> {
+        rustls::client::verify_server_cert_signed_by_trust_anchor(
+            &ParsedCertificate::try_from(leaf)?,
+            &self.authorities,
+            others,
+            now,
+            self.provider.signature_verification_algorithms.all,
+        )
+    }
+}
+
+/// The words have no present time in them, so the log can tell a lasting reason once.
+fn in_words(error: Error) -> String {
+    match error {
+        Error::InvalidCertificate(CertificateError::ExpiredContext { .. }) => {
+            "it has expired".to_owned()
+        }
+        Error::InvalidCertificate(CertificateError::NotValidYetContext { .. }) => {
+            "it is not valid yet; check the clock".to_owned()
+        }
+        Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
+            "its authority is not in the port's ca-file".to_owned()
+        }
+        other => other.to_string(),
+    }
+}
+
+impl ServerCertVerifier for Members {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        _name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        self.check_called(leaf, others, now)?;
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.callers
+            .verify_tls12_signature(message, leaf, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.callers
+            .verify_tls13_signature(message, leaf, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.callers.supported_verify_schemes()
+    }
+}
