@@ -1,11 +1,16 @@
-//! Prints the custom resource definition as YAML, one line for every text, so that a change shows as the line that it is.
+//! Prints the custom resource definition of a kind as YAML, one line for every text, so that a change shows as the line that it is.
 //! `cargo xtask crds --write` keeps it in `manifests/crds`.
 #![allow(clippy::print_stdout, reason = "printing is its job")]
 
+use dmq_crd::definition::{backup_definition, definition};
 use serde_json::Value;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let mut definition = serde_json::to_value(dmq_crd::definition::definition())?;
+    let definition = match std::env::args().nth(1).as_deref() {
+        Some("dmqmetadatabackups") => backup_definition(),
+        _ => definition(),
+    };
+    let mut definition = serde_json::to_value(definition)?;
     whole_numbers(&mut definition);
     let options = serde_yaml::ser_options! {
         prefer_block_scalars: false,

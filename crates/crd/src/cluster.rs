@@ -6,16 +6,22 @@ use kube::CustomResource;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
+use crate::auth::Auth;
+use crate::backup::BackupSettings;
+use crate::bootstrap::{Bootstrap, RestoreFrom};
 use crate::config;
 use crate::image::Image;
+use crate::names;
 use crate::pod::PodSettings;
 use crate::policy::{NetworkPolicySettings, PodDisruptionBudgetSettings, UpdateStrategy};
 use crate::raft::Raft;
+use crate::recovery::Recovery;
 use crate::rule::{Says, immutable_optional, rule};
 use crate::service::Service;
 use crate::status::DmqMetadataClusterStatus;
 use crate::storage::Storage;
 use crate::store::Store;
+use crate::tls::Tls;
 
 /// A DMQ metadata quorum: 1, 3, 5 or 7 nodes that elect a controller by Raft and keep the metadata of a DMQ cluster.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -58,8 +64,8 @@ use crate::store::Store;
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = rules)]
 pub struct DmqMetadataClusterSpec {
-    /// Number of nodes, all of them voters: 1, 3, 5 or 7. The number of a running quorum cannot be changed yet: the operator says
-    /// so in the condition `Stalled` (`ScaleRejected`) and leaves the quorum as it is.
+    /// Number of nodes, all of them voters: 1, 3, 5 or 7. It may be changed at any time, also by `kubectl scale`. New nodes get
+    /// their votes together when all of them have caught up, and a node leaves the quorum before its pod is deleted.
     #[serde(default = "three")]
     #[schemars(range(min = 1, max = 7))]
     pub replicas: i32,
@@ -68,9 +74,12 @@ pub struct DmqMetadataClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub cluster_id: Option<String>,
+    /// How the quorum begins. Left out: empty. Cannot be changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bootstrap: Option<Bootstrap>,
     /// Release of DMQ Metadata as major.minor.patch. Default: the operator's own. It goes up by at most one minor release at a
-    /// time, or to the next major's .0 (from 0.7 to 0.8 or 1.0), and never down, unless the object has the annotation
-    /// dmq.io/allow-unsafe-upgrade: "true".
+    /// time, or to the next major's .0 (from 0.7 to 0.8 or 1.0), and down only until the feature level is raised, unless the object
+    /// has the annotation dmq.io/allow-unsafe-upgrade: "true".
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub version: Option<String>,
@@ -85,6 +94,13 @@ pub struct DmqMetadataClusterSpec {
     /// The operator only observes and reports. It does not even move the label dmq.io/controller to the next leader.
     #[serde(default)]
     pub suspend: bool,
+    /// All nodes stop, the controller last, and their volumes stay. When this is false again, the quorum goes on with all its data.
+    #[serde(default)]
+    pub hibernate: bool,
+    /// The API server refuses to delete the object until this is false. That needs Kubernetes 1.30 and the operator's chart. The
+    /// volumes outlive a protected object in any case.
+    #[serde(default)]
+    pub deletion_protection: bool,
     /// Volume of the Raft log, one for each node.
     #[serde(default)]
     pub storage: Storage,
@@ -107,6 +123,9 @@ pub struct DmqMetadataClusterSpec {
     /// How pods are replaced when their template changes: one at a time, the controller's last.
     #[serde(default)]
     pub update_strategy: UpdateStrategy,
+    /// What the operator does by itself after a loss.
+    #[serde(default)]
+    pub recovery: Recovery,
     /// The PodDisruptionBudget of the pods.
     #[serde(default)]
     pub pod_disruption_budget: PodDisruptionBudgetSettings,
@@ -116,6 +135,15 @@ pub struct DmqMetadataClusterSpec {
     /// Scheduling, resources and metadata of the pods. A change restarts the nodes one by one.
     #[serde(default)]
     pub pod: PodSettings,
+    /// Backups of this quorum. Left out: only backups with a destination of their own can be made.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSettings>,
+    /// TLS between the nodes and for clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tls: Option<Tls>,
+    /// The accounts of REST. Left out: every caller may use all routes but those of administrators.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auth: Option<Auth>,
 }
 
 fn rules(schema: &mut Schema) {
@@ -137,6 +165,11 @@ fn rules(schema: &mut Schema) {
         schema,
         "clusterId",
         "clusterId cannot be changed, added or removed: brokers and volumes keep it",
+    );
+    immutable_optional(
+        schema,
+        "bootstrap",
+        "bootstrap cannot be changed, added or removed: a quorum begins once. Create another object instead",
     );
     rule(
         schema,
@@ -162,19 +195,26 @@ impl Default for DmqMetadataClusterSpec {
         Self {
             replicas: three(),
             cluster_id: None,
+            bootstrap: None,
             version: None,
             image: Image::default(),
             cluster_domain: None,
             suspend: false,
+            hibernate: false,
+            deletion_protection: false,
             storage: Storage::default(),
             store: Store::default(),
             raft: Raft::default(),
             service: Service::default(),
             config: BTreeMap::new(),
             update_strategy: UpdateStrategy::default(),
+            recovery: Recovery::default(),
             pod_disruption_budget: PodDisruptionBudgetSettings::default(),
             network_policy: NetworkPolicySettings::default(),
             pod: PodSettings::default(),
+            backup: None,
+            tls: None,
+            auth: None,
         }
     }
 }
@@ -184,6 +224,11 @@ fn three() -> i32 {
 }
 
 impl DmqMetadataCluster {
+    /// The backup that the quorum begins with, if it does not begin empty.
+    pub fn restore_from(&self) -> Option<&RestoreFrom> {
+        self.spec.bootstrap.as_ref()?.restore_from.as_ref()
+    }
+
     /// Name of the object, from which all children's names are built.
     pub fn instance(&self) -> &str {
         self.metadata.name.as_deref().unwrap_or_default()
@@ -208,6 +253,11 @@ impl DmqMetadataCluster {
     pub fn annotation(&self, key: &str) -> Option<&str> {
         let annotations = self.metadata.annotations.as_ref()?;
         annotations.get(key).map(String::as_str)
+    }
+
+    /// What a user asks for by an annotation, without the spaces and quotes that a shell or an editor left around it.
+    pub fn request(&self, key: &str) -> Option<&str> {
+        self.annotation(key).map(names::bare)
     }
 
     /// `kubectl delete` was called.

@@ -1,19 +1,37 @@
-//! The CRD as it is installed: made from the types, completed where derive macros cannot express something.
+//! The CRDs as they are installed: made from the types, completed where derive macros cannot express something.
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::{Map, Value, json};
 
 use crate::condition::{self, PENDING_MESSAGE};
-use crate::{DmqMetadataCluster, DmqMetadataClusterSpec, Reason};
+use crate::{DmqMetadataBackup, DmqMetadataCluster, DmqMetadataClusterSpec, Reason};
 
-/// The definition, ready to be installed.
+/// The definition of `DmqMetadataCluster`, ready to be installed.
 ///
 /// # Panics
 ///
 /// Never: the result depends only on the types of this crate, and tests build it.
 pub fn definition() -> CustomResourceDefinition {
-    let mut definition = DmqMetadataCluster::crd();
+    // Complete, because the API server checks a default against the rules before it fills in the defaults of the fields.
+    let spec = json!(DmqMetadataClusterSpec::default());
+    completed(DmqMetadataCluster::crd(), Some(&spec))
+}
+
+/// The definition of `DmqMetadataBackup`, ready to be installed.
+///
+/// # Panics
+///
+/// Never, as for [`definition`].
+pub fn backup_definition() -> CustomResourceDefinition {
+    completed(DmqMetadataBackup::crd(), None)
+}
+
+/// The definition with what the derive macros leave out. `spec` is that of an object without one.
+fn completed(
+    mut definition: CustomResourceDefinition,
+    spec: Option<&Value>,
+) -> CustomResourceDefinition {
     for version in &mut definition.spec.versions {
         let schema = version
             .schema
@@ -21,7 +39,7 @@ pub fn definition() -> CustomResourceDefinition {
             .and_then(|validation| validation.open_api_v3_schema.as_mut());
         if let Some(props) = schema {
             let mut schema = json!(props);
-            complete(&mut schema);
+            complete(&mut schema, spec);
             *props = serde_json::from_value(schema)
                 .expect("a schema that is changed in a few values is a schema");
         }
@@ -42,7 +60,7 @@ const EMBEDDED: &[&str] = &[
     "/properties/spec/properties/store/properties/postgres/properties/sidecar/properties/resources",
 ];
 
-fn complete(schema: &mut Value) {
+fn complete(schema: &mut Value, default_spec: Option<&Value>) {
     for field in EMBEDDED {
         if let Some(Value::Object(field)) = schema.pointer_mut(field) {
             let own = field.remove("description");
@@ -53,11 +71,7 @@ fn complete(schema: &mut Value) {
     walk(schema, &mut as_kubernetes_reads_it);
     walk(schema, &mut quantities);
     if let Some(Value::Object(spec)) = schema.pointer_mut("/properties/spec") {
-        // Complete, because the API server checks a default against the rules before it fills in the defaults of the fields.
-        spec.insert(
-            "default".to_owned(),
-            json!(DmqMetadataClusterSpec::default()),
-        );
+        spec.extend(default_spec.map(|default| ("default".to_owned(), default.clone())));
     }
     if let Some(Value::Object(status)) = schema.pointer_mut("/properties/status") {
         status.insert("default".to_owned(), json!({}));

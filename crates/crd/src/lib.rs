@@ -1,11 +1,15 @@
-//! What Kubernetes stores of a metadata quorum: the kind `DmqMetadataCluster`, its rules, and the names of what belongs to it.
+//! What Kubernetes stores of a metadata quorum: the kinds `DmqMetadataCluster` and `DmqMetadataBackup`, their rules, and the names
+//! of what belongs to a quorum.
 //!
-//! Reading order: [`cluster`] (the object), [`status`], [`names`] (children, labels, annotations), [`definition`] (the CRD as it
-//! is installed).
+//! Reading order: [`cluster`] (the object), [`status`], [`backup`], [`names`] (children, labels, annotations), [`definition`] (the
+//! CRDs as they are installed).
 //!
 //! The crate has only types, no client and no runtime. The documentation of fields becomes `kubectl explain`. The rules that the
 //! API server checks (CEL) are next to their fields.
 
+mod auth;
+pub mod backup;
+mod bootstrap;
 pub mod cluster;
 pub mod condition;
 pub mod config;
@@ -17,21 +21,30 @@ mod policy;
 pub mod quantity;
 mod raft;
 mod reason;
+mod recovery;
 mod rule;
 mod service;
 pub mod status;
 mod storage;
 mod store;
+mod tls;
+mod upgrade;
 
+pub use self::auth::{Auth, TokenRole};
+pub use self::backup::{DmqMetadataBackup, DmqMetadataBackupSpec, DmqMetadataBackupStatus};
+pub use self::bootstrap::{BackupFile, BackupRef, Bootstrap, RestoreFrom};
 pub use self::cluster::{DmqMetadataCluster, DmqMetadataClusterSpec};
 pub use self::image::{Image, PullPolicy};
 pub use self::pod::PodSettings;
 pub use self::policy::{NetworkPolicySettings, PodDisruptionBudgetSettings, UpdateStrategy};
 pub use self::raft::Raft;
 pub use self::reason::Reason;
+pub use self::recovery::{MemberReplacement, Recovery};
 pub use self::service::{Service, ServiceType};
 pub use self::status::DmqMetadataClusterStatus;
 pub use self::storage::{Retention, RetentionPolicy, Storage, StorageRequest};
 pub use self::store::{
     ExternalPostgres, Postgres, SecretRef, Sidecar, SidecarImage, Sqlite, SslMode, Store, StoreKind,
 };
+pub use self::tls::{CertificateSource, Certificates, ClientTls, IssuerRef, Port, Tls};
+pub use self::upgrade::{FeatureLevelRaise, MaintenanceWindow, UpdateType};

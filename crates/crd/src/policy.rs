@@ -5,12 +5,25 @@ use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
 use crate::rule::{Says, rule};
+use crate::upgrade::{FeatureLevelRaise, MaintenanceWindow, UpdateType};
 
 /// How pods are replaced when their template changes: one at a time, the controller's last.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
 #[schemars(transform = rules)]
 pub struct UpdateStrategy {
+    /// `RollingUpdate` replaces all pods. `Supervised` replaces one pod and asks for an approval in the condition Stalled before it
+    /// replaces the others.
+    #[serde(rename = "type")]
+    pub type_: UpdateType,
+    /// The feature level brings what is new in a release, and an older release cannot read the data any more. `Automatic` raises
+    /// it when every pod has the new release. `Manual` leaves it as it is, which keeps the way back open until you write
+    /// `Automatic`.
+    pub feature_level: FeatureLevelRaise,
+    /// When pods may be replaced for a change that you did not ask for, such as that of a new operator. A change of this object
+    /// never waits. Left out: at any time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub maintenance_window: Option<MaintenanceWindow>,
     /// How long a replaced pod must be Ready before the next one goes, in seconds; 0 to 3600.
     #[schemars(range(min = 0, max = 3600))]
     pub min_ready_seconds: i32,
@@ -35,6 +48,9 @@ fn rules(schema: &mut Schema) {
 impl Default for UpdateStrategy {
     fn default() -> Self {
         Self {
+            type_: UpdateType::default(),
+            feature_level: FeatureLevelRaise::default(),
+            maintenance_window: None,
             min_ready_seconds: 5,
             pause_on_failure: true,
             progress_deadline_seconds: 300,

@@ -39,26 +39,46 @@ reasons! {
     stalled {
         /// The spec breaks a rule that the API server cannot check. Correct the field that the message names.
         InvalidSpec,
-        /// Another number of replicas was asked for. Set `spec.replicas` back.
+        /// The certificate that `spec.tls` asks for is missing or cannot be used. Remove the cause that the message names.
+        CertificateUnusable,
+        /// The accounts of `spec.auth` cannot be used. Correct the Secret that the message names.
+        AccountsUnusable,
+        /// The number of voters cannot be lowered while a voter that stays is not healthy. Repair it, or set `spec.replicas` back.
         ScaleRejected,
-        /// Another size of volumes was asked for. Set the field that the message names back.
+        /// The quorum cannot begin with the backup of `spec.bootstrap.restoreFrom`. Do what the message says.
+        RestoreRejected,
+        /// The annotation `dmq.io/replace` names no pod, or the quorum would not survive the replacement. Do what the message says.
+        ReplaceRejected,
+        /// Volumes of this size cannot be had: they never shrink, and not every StorageClass lets them grow. Do what the message says.
         ResizeRejected,
-        /// An older version, or one that skips a release, was asked for. Ask for another version.
+        /// A volume does not grow. Remove the cause that the message names, or ask for another size.
+        ResizeFailed,
+        /// A version was asked for that may not follow the present one. Do what the message says.
         UpgradeRejected,
+        /// One pod has the new template. Run the command of the message, or take the change back.
+        ApprovalRequired,
         /// A Secret that the spec names does not exist or lacks a key. Create it.
         SecretMissing,
         /// A StorageClass that the spec names does not exist. Create it.
         StorageClassMissing,
+        /// A StatefulSet that is being deleted does not go. Remove what its finalizers wait for.
+        StatefulSetTerminating,
+        /// A claim that is being deleted does not go. Delete the pod that uses it, and remove what its finalizers wait for.
+        ClaimsTerminating,
         /// An object of another owner has a name that this quorum needs. Rename one of them.
         NameConflict,
         /// A replaced pod does not become Ready, and the other pods keep the old template. Correct the spec.
         RollPaused,
         /// A pod does not run. Remove the cause that the message names.
         PodStuck,
-        /// One member lost its data. Paste the lines of the message into a shell.
+        /// The data of one member is lost or damaged. Run the command of the message, which replaces the member.
         MemberDataLost,
-        /// A majority of voters is gone. Bring the missing pods and volumes back.
+        /// A majority of voters is gone. Bring the missing pods and volumes back, or recover the quorum from a survivor.
         QuorumLost,
+        /// The annotation `dmq.io/recover-quorum` does not fit the quorum. Do what the message says.
+        RecoveryRejected,
+        /// The volume of the survivor cannot be recovered. Remove the cause that the message names.
+        RecoveryFailed,
         /// All members lost their data. Bring the volumes back.
         DataLost,
         /// The claim of a member is being deleted, so its data goes when its pod stops. If the quorum tolerates a failure, delete the pod.
@@ -93,6 +113,8 @@ reasons! {
         NoLeader,
         /// Some voters are down or behind, and the quorum serves.
         MembersUnhealthy,
+        /// So many voters are on one machine that its loss would stop the quorum.
+        SharedMachine,
         /// Some pods are not Ready.
         PodsNotReady,
         /// Pods are being replaced.
@@ -101,15 +123,33 @@ reasons! {
         Suspended,
         /// `spec.suspend` is not set.
         NotSuspended,
+        /// `spec.hibernate` is set, and no node runs.
+        Hibernated,
+        /// `spec.hibernate` is set, and the nodes stop.
+        Hibernating,
+        /// The annotation `dmq.io/plan-only` is set.
+        PlanOnly,
+        /// A change that the user did not ask for waits for the maintenance window.
+        MaintenanceWindow,
         /// The object is being deleted.
         Deleting,
         /// A database is down, behind or being filled again.
         ProjectionBehind,
+        /// The last backup of the schedule was completed.
+        BackupCompleted,
+        /// The first backup of the schedule is still to come.
+        BackupScheduled,
+        /// The last backup of the schedule failed.
+        BackupFailed,
+        /// A backup of the schedule should have been completed by now.
+        BackupOverdue,
         /// Some members did not answer, so their state is not known.
         Unknown,
 
         /// The operator writes the ConfigMap that names the quorum.
         WritingIdentity,
+        /// A pod restores the backup that the quorum begins with.
+        RestoringBackup,
         /// The operator creates the StatefulSet.
         CreatingPods,
         /// Some nodes do not answer yet.
@@ -124,10 +164,6 @@ reasons! {
         ApplyingTemplate,
         /// Kubernetes has not processed the new pod template yet.
         WaitingForRevision,
-        /// The StatefulSet is being deleted.
-        StatefulSetTerminating,
-        /// Claims of an earlier object are being deleted.
-        ClaimsTerminating,
         /// A pod is being replaced.
         ReplacingPod,
         /// Pods are being replaced, and the last replacement has just ended.
@@ -144,10 +180,30 @@ reasons! {
         CatchingUp,
         /// A node did not answer a question that decides about the next step.
         NoAnswer,
-        /// The voters of the quorum are being changed.
+        /// The members of the quorum are being changed.
         MembershipChanging,
+        /// A member is being replaced.
+        ReplacingMember,
+        /// TLS or accounts are being switched on or off.
+        ChangingProtection,
+        /// The authority of a port is being replaced.
+        RotatingAuthority,
+        /// The nodes got a new certificate.
+        CertificateRotated,
+        /// A certificate expires soon, and the operator cannot renew it.
+        CertificateExpiring,
+        /// A certificate in use has expired.
+        CertificateExpired,
+        /// A volume grows.
+        GrowingVolume,
+        /// Claims of nodes that are no longer members are being deleted.
+        DeletingClaims,
+        /// A quorum that lost its majority is being recovered from one survivor.
+        RecoveringQuorum,
         /// Leadership moves to another member.
         TransferringLeadership,
+        /// The operator raises the feature level.
+        RaisingFeatureLevel,
         /// No replaced follower can take over leadership yet.
         NoSuccessor,
         /// One more failure would stop the quorum.
@@ -163,6 +219,14 @@ reasons! {
         LeaderLost,
         /// The operator moved leadership.
         LeadershipTransferred,
+        /// A new node follows the quorum, without a vote.
+        MemberAdded,
+        /// A member got a vote.
+        MemberPromoted,
+        /// A member is a voter again, with an empty volume that was filled by the others.
+        MemberReplaced,
+        /// A node is no longer a member.
+        MemberRemoved,
         /// The operator deleted a pod, which Kubernetes creates again from the newest template.
         PodRestarted,
         /// The operator begins to replace the pods.
@@ -171,6 +235,12 @@ reasons! {
         RollingUpdatePaused,
         /// Every pod has the newest template.
         RollingUpdateCompleted,
+        /// The operator raised the feature level.
+        FeatureLevelRaised,
+        /// The operator begins to recover the quorum from one survivor.
+        RecoveryStarted,
+        /// The survivor leads, and the quorum grows again.
+        RecoveryCompleted,
         /// The quorum tolerates a failure again.
         QuorumRecovered,
         /// A database is down or behind.
@@ -184,6 +254,10 @@ reasons! {
 
         /// The machine of a pod is not Ready.
         NodeNotReady,
+        /// The machine of a pod no longer exists.
+        NodeGone,
+        /// The data of a member cannot be used any more, also after a restart.
+        DataDamaged,
         /// A node of another quorum answers at the address of a pod.
         AnotherNodeAnswers,
         /// No machine has room for a pod.

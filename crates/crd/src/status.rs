@@ -74,12 +74,26 @@ pub struct DmqMetadataClusterStatus {
     /// The single disruptive operation, written before it begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Operation>,
+    /// The member that the annotation `dmq.io/replace` asked to replace last. It is replaced as soon as the voter of this pod has
+    /// another directory.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<Replacement>,
+    /// The member that the operator replaces without a request, because its data is lost or damaged. Present only until then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub automatic_replacement: Option<Replacement>,
+    /// uid of the pod that was made again last to bring it to another machine. It is not tried twice with one pod.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spread_pod_uid: Option<String>,
+    /// The request in the annotation `dmq.io/recover-quorum` that was carried out or refused last. The same one counts again only
+    /// after the annotation was removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_request: Option<String>,
     /// The operator that acts on this object, as namespace/name of its Lease. Others leave the object alone while that Lease is
     /// renewed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
-    /// `Ready`, `Available`, `QuorumHealthy`, `UpToDate`, `ProjectionHealthy`, `Paused`; `Reconciling` and `Stalled` only while
-    /// true.
+    /// `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`, `ProjectionHealthy`, `Paused`; `Reconciling` and `Stalled` only while
+    /// true; `BackupHealthy` only with a schedule; `CertificatesValid` only with TLS.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(transform = conditions)]
     pub conditions: Vec<Condition>,
@@ -117,12 +131,18 @@ pub enum Phase {
     Degraded,
     /// Pods are being replaced.
     Updating,
+    /// The number of voters is being changed.
+    Scaling,
     /// No controller at the moment.
     NoLeader,
     /// A majority is gone.
     QuorumLost,
+    /// A majority is gone, and the quorum is being recovered from one survivor.
+    Recovering,
     /// The spec says `suspend`.
     Suspended,
+    /// The spec says `hibernate`: no node runs, and the volumes stay.
+    Hibernated,
     /// The object is being deleted.
     Deleting,
     /// A human is needed; the condition `Stalled` says why.
@@ -168,6 +188,9 @@ pub struct Member {
     /// Revision of its pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<String>,
+    /// Kubernetes node that its pod runs on, or ran on last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
     /// What is wrong with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
@@ -195,9 +218,9 @@ pub struct Operation {
     /// What is done.
     #[serde(rename = "type")]
     pub type_: OperationType,
-    /// Pod that it is done to.
+    /// Pod that it is done to, the first one of several.
     pub pod_name: String,
-    /// uid of that pod; a restart ends when its successor has caught up or failed.
+    /// uid of that pod, empty before the pod exists; a restart ends when its successor has caught up or failed.
     pub pod_uid: String,
     /// Why.
     pub reason: String,
@@ -205,11 +228,34 @@ pub struct Operation {
     pub started_at: Time,
 }
 
+/// The member that is to go. It is written before anything is done, so that the new member of the pod is not replaced in turn.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Replacement {
+    /// Its pod.
+    pub pod_name: String,
+    /// Its data directory.
+    pub directory_id: String,
+    /// uid of the claim of its log. Absent if its disk was lost before.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub claim_uid: Option<String>,
+}
+
 /// What is done.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OperationType {
     /// A pod is replaced.
     Restart,
-    /// Leadership is moved away from a pod that is to be replaced.
+    /// A pod is made again on another machine.
+    Spread,
+    /// Leadership is moved away from a pod that is to be replaced or removed.
     TransferLeadership,
+    /// A quorum that lost its majority goes on from this pod's volume.
+    Recover,
+    /// Voters are added.
+    ScaleOut,
+    /// Voters are removed.
+    ScaleIn,
+    /// A member gets an empty volume.
+    Replace,
 }

@@ -10,8 +10,8 @@ use crate::rule::{Says, immutable_optional, rule};
 #[serde(rename_all = "camelCase", default)]
 #[schemars(transform = volume_rules)]
 pub struct Storage {
-    /// Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. Existing volumes cannot be resized yet: when this is changed,
-    /// the operator says so in the condition `Stalled` (`ResizeRejected`) until it is set back, and applies the rest of the spec.
+    /// Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. It may be raised at any time if the StorageClass lets volumes
+    /// grow (`allowVolumeExpansion`), and never lowered.
     #[schemars(length(min = 1, max = 32))]
     pub size: String,
     /// StorageClass of the volume; absent: the default class of the Kubernetes cluster. Cannot be changed, added or removed.
@@ -37,8 +37,8 @@ impl Default for Storage {
 #[serde(rename_all = "camelCase", default)]
 #[schemars(transform = volume_rules)]
 pub struct StorageRequest {
-    /// Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. Existing volumes cannot be resized yet: when this is changed,
-    /// the operator says so in the condition `Stalled` (`ResizeRejected`) until it is set back, and applies the rest of the spec.
+    /// Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. It may be raised at any time if the StorageClass lets volumes
+    /// grow (`allowVolumeExpansion`), and never lowered.
     #[schemars(length(min = 1, max = 32))]
     pub size: String,
     /// StorageClass of the volume; absent: the default class of the Kubernetes cluster. Cannot be changed, added or removed.
@@ -85,6 +85,9 @@ pub struct RetentionPolicy {
     /// When the object is deleted. `Retain` keeps the volumes: an object of the same name and namespace brings the quorum back
     /// with its data. `Delete` deletes them with all data.
     pub when_deleted: Retention,
+    /// When `replicas` is lowered. `Retain` keeps the volumes of the nodes that leave, and a node that comes back uses its old one.
+    /// `Delete` deletes the volumes of all nodes that are no longer members.
+    pub when_scaled: Retention,
 }
 
 /// Keep or delete.

@@ -29,6 +29,53 @@
   old: {}
   bad: [{clusterId: one}]
   good: [{suspend: true}]
+- at: spec
+  says: "bootstrap cannot be changed, added or removed: a quorum begins once. Create another object instead"
+  old: {bootstrap: {restoreFrom: {backup: {name: one}}}}
+  bad: [{bootstrap: {restoreFrom: {backup: {name: two}}}}, {}]
+  good: [{bootstrap: {restoreFrom: {backup: {name: one}}}, replicas: 5}]
+- at: spec
+  says: "bootstrap cannot be changed, added or removed: a quorum begins once. Create another object instead"
+  old: {}
+  bad: [{bootstrap: {restoreFrom: {backup: {name: one}}}}]
+  good: [{replicas: 5}]
+- at: spec.bootstrap.restoreFrom
+  says: "restoreFrom takes exactly one of backup and file"
+  bad:
+    - {bootstrap: {restoreFrom: {}}}
+    - bootstrap:
+        restoreFrom:
+          backup: {name: one}
+          file: {location: "s3://dmq/a", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}
+  good: [{bootstrap: {}}, {bootstrap: {restoreFrom: {backup: {name: one}}}}]
+- at: spec.bootstrap.restoreFrom.lastIncarnation
+  says: "but must be as GET /quorum shows it, such as 2-00c0ffee00c0ffee"
+  bad: [{bootstrap: {restoreFrom: {backup: {name: one}, lastIncarnation: two}}}, {bootstrap: {restoreFrom: {backup: {name: one}, lastIncarnation: "0"}}}]
+  good: [{bootstrap: {restoreFrom: {backup: {name: one}, lastIncarnation: 2-00c0ffee00c0ffee}}}, {bootstrap: {restoreFrom: {backup: {name: one}, lastIncarnation: "3"}}}]
+- at: spec.bootstrap.restoreFrom.file.location
+  says: "but must be a whole location, such as s3://my-backups/dmq/meta-1.backup"
+  bad:
+    - {bootstrap: {restoreFrom: {file: {location: meta-1.backup, destination: {gcs: {bucket: dmq, credentialsSecretRef: {name: login}}}}}}}
+    - {bootstrap: {restoreFrom: {file: {location: "s3://dmq", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}}}
+  good:
+    - {bootstrap: {restoreFrom: {file: {location: "s3://dmq/a/meta-1.backup", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}}}
+    - {bootstrap: {restoreFrom: {file: {location: "https://shop.blob.core.windows.net/dmq/meta-1.backup", destination: {azure: {account: shop, container: dmq, credentialsSecretRef: {name: login}}}}}}}
+- at: spec.bootstrap.restoreFrom.file.checksum
+  says: "but must be 64 hexadecimal digits"
+  bad:
+    - bootstrap:
+        restoreFrom:
+          file:
+            location: "s3://dmq/a"
+            checksum: sha256:2f9d1c0b5a4e3d2c1b0a99887766554433221100ffeeddccbbaa9988776655
+            destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}
+  good:
+    - bootstrap:
+        restoreFrom:
+          file:
+            location: "s3://dmq/a"
+            checksum: 2f9d1c0b5a4e3d2c1b0a99887766554433221100ffeeddccbbaa998877665544
+            destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}
 - at: spec.version
   says: "but must be major.minor.patch, such as 0.1.0, without v in front"
   bad: [{version: v1.2.3}, {version: "1.2"}, {version: latest}, {version: 01.2.3}, {version: 1.2.3+build}, {version: 1.2.3-}]
@@ -191,6 +238,10 @@
   says: "a key is a name of at most 63 of A-Z a-z 0-9 - _ . that begins and ends with a letter or digit, with an optional DNS domain and / in front"
   bad: [{service: {annotations: {"a b": c}}}]
   good: [{service: {annotations: {service.beta.kubernetes.io/aws-load-balancer-type: nlb}}}]
+- at: spec.updateStrategy.maintenanceWindow.schedule
+  says: "but must be a cron line of minute, hour, day of month, month and day of week, such as 0 3 * * SUN"
+  bad: [{updateStrategy: {maintenanceWindow: {schedule: "on Sundays"}}}, {updateStrategy: {maintenanceWindow: {schedule: "0 3 * * SUN 2027"}}}]
+  good: [{updateStrategy: {maintenanceWindow: {schedule: "0 3 * * SUN"}}}, {updateStrategy: {maintenanceWindow: {schedule: "30 22 * * SAT,SUN", durationMinutes: 240}}}]
 - at: spec.updateStrategy.progressDeadlineSeconds
   says: "progressDeadlineSeconds must be greater than minReadySeconds"
   bad: [{updateStrategy: {minReadySeconds: 300}}]
@@ -258,6 +309,48 @@
   bad: [{pod: {nodeSelector: {disk: "s s d"}}}]
   good: [{pod: {nodeSelector: {disk: ssd}}}]
 - at: spec.pod.env
-  says: "env may not set DMQ_*, SERVER_*, MANAGEMENT_*, STORE_*, BROKER_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec"
+  says: "env may not set DMQ_*, SERVER_*, MANAGEMENT_*, TLS_PEERS_*, TLS_SERVER_*, TLS_MANAGEMENT_*, STORE_*, BROKER_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec"
   bad: [{pod: {env: [{name: DMQ_KRAFT_NODE_ID, value: "1"}]}}, {pod: {env: [{name: A, value: b}, {name: LOG_LEVEL, value: debug}]}}]
   good: [{pod: {env: [{name: RUST_BACKTRACE, value: "1"}, {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]}}]
+
+# --- backup; the destinations are in backup_rules.yaml
+- at: spec.backup.schedule
+  says: "but must be a cron line of minute, hour, day of month, month and day of week, such as 0 3 * * *"
+  bad:
+    - {backup: {schedule: "every night", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}
+    - {backup: {schedule: "0 25 * * *", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}
+    - {backup: {schedule: "0 0 3 * * *", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}
+    - {backup: {schedule: "5/10 3 * * *", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}
+  good:
+    - {backup: {schedule: "0 3 * * *", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}
+    - {backup: {schedule: "*/15 8-18/2,23 1,15 JAN-JUN MON-FRI", destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}}}}
+- at: spec.backup.destination
+  says: "destination is needed for schedule: name s3, gcs or azure"
+  bad: [{backup: {schedule: "0 3 * * *"}}]
+  good: [{backup: {destination: {gcs: {bucket: dmq, credentialsSecretRef: {name: login}}}}}, {backup: {}}]
+
+# --- TLS
+- at: spec.tls.peers
+  says: "mode CertManager and issuerRef go together"
+  bad: [{tls: {peers: {mode: CertManager}}}, {tls: {peers: {issuerRef: {name: ca}}}}]
+  good: [{tls: {peers: {mode: CertManager, issuerRef: {name: ca}}}}, {tls: {peers: {mode: Disabled, issuerRef: {name: ca}}}}]
+- at: spec.tls.peers
+  says: "mode Secrets and secretRef go together"
+  bad: [{tls: {peers: {mode: Secrets}}}, {tls: {peers: {secretRef: {name: mine}}}}]
+  good: [{tls: {peers: {mode: Secrets, secretRef: {name: mine}}}}, {tls: {peers: {}}}]
+- at: spec.tls.peers.authorityDays
+  says: "authorityDays must be at least three times certificateDays: no certificate may outlive its authority"
+  bad: [{tls: {peers: {authorityDays: 269}}}]
+  good: [{tls: {peers: {authorityDays: 270}}}]
+- at: spec.tls.clients
+  says: "mode CertManager and issuerRef go together"
+  bad: [{tls: {clients: {mode: CertManager}}}, {tls: {clients: {issuerRef: {name: ca}}}}]
+  good: [{tls: {clients: {mode: CertManager, issuerRef: {name: ca}}}}, {tls: {clients: {mode: Disabled, issuerRef: {name: ca}}}}]
+- at: spec.tls.clients
+  says: "mode Secrets and secretRef go together"
+  bad: [{tls: {clients: {mode: Secrets}}}, {tls: {clients: {secretRef: {name: mine}}}}]
+  good: [{tls: {clients: {mode: Secrets, secretRef: {name: mine}}}}, {tls: {clients: {}}}]
+- at: spec.tls.clients.authorityDays
+  says: "authorityDays must be at least three times certificateDays: no certificate may outlive its authority"
+  bad: [{tls: {clients: {authorityDays: 269}}}]
+  good: [{tls: {clients: {authorityDays: 270}}}]

@@ -1,21 +1,28 @@
 //! The definition as a whole: its size, its defaults, what `kubectl explain` has to say, and the committed copy.
 
 use dmq_crd::StoreKind;
-use dmq_crd::definition::definition;
+use dmq_crd::definition::{backup_definition, definition};
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec};
 use dmq_settings::table::{
     ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, SERVER_PORT, SNAPSHOT_BYTES,
 };
 use serde_json::{Value, json};
 
-const COMMITTED: &str = include_str!("../../../manifests/crds/dmqmetadataclusters.yaml");
+const COMMITTED: [&str; 2] = [
+    include_str!("../../../manifests/crds/dmqmetadataclusters.yaml"),
+    include_str!("../../../manifests/crds/dmqmetadatabackups.yaml"),
+];
 
 fn json_of_definition() -> Value {
     serde_json::to_value(definition()).expect("a definition is JSON")
 }
 
 fn schema() -> Value {
-    json_of_definition()["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
+    schema_of(&json_of_definition())
+}
+
+fn schema_of(definition: &Value) -> Value {
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
 }
 
 /// `kubectl apply` keeps a copy in an annotation, which may have 262,144 bytes.
@@ -26,10 +33,12 @@ fn the_definition_is_small() {
 }
 
 #[test]
-fn the_committed_copy_is_current() {
-    let committed: Value = serde_yaml::from_str(COMMITTED).unwrap();
-    let now: Value = serde_json::from_str(&json_of_definition().to_string()).unwrap();
-    assert!(same(&committed, &now), "run `cargo xtask crds --write`");
+fn the_committed_copies_are_current() {
+    for (committed, now) in COMMITTED.iter().zip([definition(), backup_definition()]) {
+        let committed: Value = serde_yaml::from_str(committed).unwrap();
+        let now = serde_json::to_value(now).unwrap();
+        assert!(same(&committed, &now), "run `cargo xtask crds --write`");
+    }
 }
 
 /// Equal but for `7.0` and `7`.
@@ -55,8 +64,8 @@ fn same(left: &Value, right: &Value) -> bool {
 
 /// A Helm template would take it for its own.
 #[test]
-fn the_committed_copy_can_be_part_of_a_chart() {
-    assert!(!COMMITTED.contains("{{"));
+fn the_committed_copies_can_be_part_of_a_chart() {
+    assert!(!COMMITTED.concat().contains("{{"));
 }
 
 #[test]
@@ -89,8 +98,12 @@ fn every_object_has_conditions_from_its_first_moment() {
 #[test]
 fn every_field_of_ours_is_explained() {
     let mut silent = Vec::new();
-    explained(&schema()["properties"]["spec"], "spec", &mut silent);
-    explained(&schema()["properties"]["status"], "status", &mut silent);
+    for definition in [definition(), backup_definition()] {
+        let schema = schema_of(&serde_json::to_value(definition).unwrap());
+        for part in ["spec", "status"] {
+            explained(&schema["properties"][part], part, &mut silent);
+        }
+    }
     assert!(silent.is_empty(), "no description: {silent:#?}");
 }
 
@@ -182,6 +195,8 @@ const BOUNDED_BY_RULES: [&str; 2] = [
 fn texts_lists_and_maps_of_ours_are_bounded() {
     let mut unbounded = Vec::new();
     bounded(&schema()["properties"]["spec"], "spec", &mut unbounded);
+    let backups = schema_of(&serde_json::to_value(backup_definition()).unwrap());
+    bounded(&backups["properties"]["spec"], "spec", &mut unbounded);
     unbounded.retain(|path| {
         !path.contains("affinity.")
             && !path.contains("Constraints.")

@@ -4,17 +4,17 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use dmq_crd::definition::definition;
+use dmq_crd::definition::{backup_definition, definition};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use serde_json::Value;
 
 /// Types of Kubernetes itself: their fields are in its own manual.
-const OF_KUBERNETES: [&str; 9] = [
+const OF_KUBERNETES: [&str; 8] = [
     "resources",
     "affinity",
     "tolerations",
     "env",
     "topologySpreadConstraints",
-    "clients",
     "prometheus",
     "config",
     "conditions",
@@ -25,17 +25,24 @@ const OF_KUBERNETES: [&str; 9] = [
 fn the_manual_lists_every_field() {
     let page = Path::new("../../docs/kubernetes.md");
     let text = std::fs::read_to_string(page).unwrap();
-    let definition = serde_json::to_value(definition()).unwrap();
-    let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-    let parts = &schema["properties"];
+    let parts = parts(definition());
     let wanted = with_table(&text, "fields", &spec(&parts["spec"]));
     let wanted = with_table(&wanted, "status", &status(&parts["status"]));
+    let backup = self::parts(backup_definition());
+    let table = first_level(&backup["spec"], "| field of `spec` | what it does |\n");
+    let wanted = with_table(&wanted, "backup-fields", &table);
+    let wanted = with_table(&wanted, "backup-status", &status(&backup["status"]));
     if std::env::var_os("DMQ_WRITE").is_some() {
         std::fs::write(page, wanted).unwrap();
         return;
     }
     let command = "DMQ_WRITE=1 cargo test -p dmq-crd the_manual_lists_every_field";
     assert!(text == wanted, "{} is old: {command}", page.display());
+}
+
+fn parts(definition: CustomResourceDefinition) -> Value {
+    let definition = serde_json::to_value(definition).unwrap();
+    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"].clone()
 }
 
 /// The page with this table between the markers of that name.
@@ -68,9 +75,13 @@ fn add(schema: &Value, path: &str, table: &mut String) {
     }
 }
 
-/// One row for each field of the first level. The names of the fields below it say enough.
 fn status(schema: &Value) -> String {
-    let mut table = "| field of `status` | what it says |\n|---|---|\n".to_owned();
+    first_level(schema, "| field of `status` | what it says |\n")
+}
+
+/// One row for each field of the first level. The names of the fields below it say enough.
+fn first_level(schema: &Value, heading: &str) -> String {
+    let mut table = format!("{heading}|---|---|\n");
     for (name, field) in schema["properties"].as_object().into_iter().flatten() {
         let mut text = explained(field);
         if !OF_KUBERNETES.contains(&name.as_str()) {

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use dmq_crd::definition::definition;
+use dmq_crd::definition::{backup_definition, definition};
 use kube::core::cel::{ErrorKind, ValidationError, Validator};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -20,66 +20,105 @@ struct Case {
     good: Vec<Value>,
 }
 
-fn cases() -> Vec<Case> {
-    serde_yaml::from_str(include_str!("../testdata/rules.yaml")).expect("a table of cases")
+/// A kind with its rules.
+struct Kind {
+    name: &'static str,
+    schema: Value,
+    cases: Vec<Case>,
 }
 
-fn schema() -> Value {
-    let definition = serde_json::to_value(definition()).expect("a definition is JSON");
-    definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone()
+fn kinds() -> [Kind; 2] {
+    let kind = |name, definition, cases| {
+        let definition = serde_json::to_value(definition).expect("a definition is JSON");
+        Kind {
+            name,
+            schema: definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone(),
+            cases: serde_yaml::from_str(cases).expect("a table of cases"),
+        }
+    };
+    let clusters = include_str!("../testdata/rules.yaml");
+    let backups = include_str!("../testdata/backup_rules.yaml");
+    [
+        kind("DmqMetadataCluster", definition(), clusters),
+        kind("DmqMetadataBackup", backup_definition(), backups),
+    ]
 }
 
-/// The whole object for a spec of the table, in which `name` is the object's.
-fn object(spec: &Value) -> Value {
-    let mut spec = spec.clone();
-    let name = spec.as_object_mut().and_then(|spec| spec.remove("name"));
-    json!({
-        "apiVersion": "dmq.io/v1alpha1",
-        "kind": "DmqMetadataCluster",
-        "metadata": {"name": name.unwrap_or_else(|| json!("meta"))},
-        "spec": spec,
-    })
-}
+impl Kind {
+    /// The whole object for a spec of the table, in which `name` is the object's.
+    fn object(&self, spec: &Value) -> Value {
+        let mut spec = spec.clone();
+        let name = spec.as_object_mut().and_then(|spec| spec.remove("name"));
+        json!({
+            "apiVersion": "dmq.io/v1alpha1",
+            "kind": self.name,
+            "metadata": {"name": name.unwrap_or_else(|| json!("meta"))},
+            "spec": spec,
+        })
+    }
 
-fn errors(schema: &Value, spec: &Value, old: Option<&Value>) -> Vec<ValidationError> {
-    let old = old.map(object);
-    Validator::new()
-        .validate_with_defaults(schema, &object(spec), old.as_ref())
-        .err()
-        .map(kube::core::cel::ValidationErrors::into_vec)
-        .unwrap_or_default()
+    fn errors(&self, spec: &Value, old: Option<&Value>) -> Vec<ValidationError> {
+        let old = old.map(|old| self.object(old));
+        Validator::new()
+            .validate_with_defaults(&self.schema, &self.object(spec), old.as_ref())
+            .err()
+            .map(kube::core::cel::ValidationErrors::into_vec)
+            .unwrap_or_default()
+    }
 }
 
 #[test]
 fn every_rule_refuses_with_its_sentence_and_lets_the_rest_in() {
-    let schema = schema();
-    for case in cases() {
-        for spec in &case.bad {
-            let found = errors(&schema, spec, case.old.as_ref());
-            let told = found
-                .iter()
-                .any(|error| error.field_path == case.at && error.message.ends_with(&case.says));
-            assert!(
-                told,
-                "{spec} is to say at {}: {}\n{found:#?}",
-                case.at, case.says
-            );
-            let broken = found
-                .iter()
-                .find(|error| error.kind != ErrorKind::ValidationFailure);
-            assert!(broken.is_none(), "{spec}: {broken:?}");
+    for kind in kinds() {
+        for case in &kind.cases {
+            for spec in &case.bad {
+                let found = kind.errors(spec, case.old.as_ref());
+                let told = found.iter().any(|error| {
+                    error.field_path == case.at && error.message.ends_with(&case.says)
+                });
+                assert!(
+                    told,
+                    "{spec} is to say at {}: {}\n{found:#?}",
+                    case.at, case.says
+                );
+                let broken = found
+                    .iter()
+                    .find(|error| error.kind != ErrorKind::ValidationFailure);
+                assert!(broken.is_none(), "{spec}: {broken:?}");
+                let long = too_long(&kind.schema["properties"]["spec"], spec);
+                assert_eq!(long, None, "an API server checks lengths before the rules");
+            }
+            for spec in &case.good {
+                let found = kind.errors(spec, case.old.as_ref());
+                assert!(found.is_empty(), "{spec} is to be let in\n{found:#?}");
+            }
         }
-        for spec in &case.good {
-            let found = errors(&schema, spec, case.old.as_ref());
-            assert!(found.is_empty(), "{spec} is to be let in\n{found:#?}");
+    }
+}
+
+/// A text of `value` that is longer than its schema allows.
+fn too_long<'a>(schema: &Value, value: &'a Value) -> Option<&'a str> {
+    match value {
+        Value::String(text) => {
+            let longest = schema["maxLength"].as_u64();
+            longest
+                .is_some_and(|longest| text.len() as u64 > longest)
+                .then_some(text)
         }
+        Value::Object(fields) => fields
+            .iter()
+            .find_map(|(name, value)| too_long(&schema["properties"][name], value)),
+        Value::Array(items) => items
+            .iter()
+            .find_map(|item| too_long(&schema["items"], item)),
+        _ => None,
     }
 }
 
 /// Only the operator knows the volumes: it refuses another size than theirs, and whatever it refused can be taken back.
 #[test]
 fn a_size_can_be_changed_and_set_back() {
-    let schema = schema();
+    let [clusters, _] = kinds();
     let sized = |size: &str| {
         let request = json!({"size": size});
         [
@@ -90,7 +129,7 @@ fn a_size_can_be_changed_and_set_back() {
     };
     for (small, large) in sized("1Gi").iter().zip(&sized("2Gi")) {
         for (old, new) in [(small, large), (large, small)] {
-            let found = errors(&schema, new, Some(old));
+            let found = clusters.errors(new, Some(old));
             assert!(found.is_empty(), "{old} -> {new}\n{found:#?}");
         }
     }
@@ -98,16 +137,16 @@ fn a_size_can_be_changed_and_set_back() {
 
 #[test]
 fn every_rule_has_a_case() {
-    let schema = schema();
-    let mut broken = BTreeSet::new();
-    for case in cases() {
-        for spec in &case.bad {
-            let found = errors(&schema, spec, case.old.as_ref());
-            broken.extend(found.into_iter().map(|error| error.rule));
+    let (mut broken, mut rules) = (BTreeSet::new(), BTreeSet::new());
+    for kind in kinds() {
+        for case in &kind.cases {
+            for spec in &case.bad {
+                let found = kind.errors(spec, case.old.as_ref());
+                broken.extend(found.into_iter().map(|error| error.rule));
+            }
         }
+        collect(&kind.schema, &mut rules);
     }
-    let mut rules = BTreeSet::new();
-    collect(&schema, &mut rules);
     let never: Vec<_> = rules.difference(&broken).collect();
     assert!(never.is_empty(), "no bad object for {never:#?}");
     assert!(rules.len() > 30, "{}", rules.len());

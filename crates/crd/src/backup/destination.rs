@@ -1,0 +1,179 @@
+//! Where the files of backups go.
+
+use schemars::{JsonSchema, Schema};
+use serde::{Deserialize, Serialize};
+
+use crate::rule::{Says, rule};
+use crate::store::SecretRef;
+
+/// An object store: exactly one of `s3`, `gcs` and `azure`.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase", default)]
+#[schemars(transform = kinds)]
+pub struct Destination {
+    /// Amazon S3, or a server that speaks its protocol.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub s3: Option<S3>,
+    /// Google Cloud Storage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gcs: Option<Gcs>,
+    /// Azure Blob Storage.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub azure: Option<Azure>,
+}
+
+fn kinds(schema: &mut Schema) {
+    rule(
+        schema,
+        "",
+        "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)",
+        Says::Invalid("destination takes exactly one of s3, gcs and azure"),
+    );
+}
+
+/// The kinds of destination.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum DestinationKind<'a> {
+    /// Amazon S3, or a server that speaks its protocol.
+    S3(&'a S3),
+    /// Google Cloud Storage.
+    Gcs(&'a Gcs),
+    /// Azure Blob Storage.
+    Azure(&'a Azure),
+}
+
+impl Destination {
+    /// The kind. `None` if there is not exactly one, which the API server refuses.
+    pub fn kind(&self) -> Option<DestinationKind<'_>> {
+        match (&self.s3, &self.gcs, &self.azure) {
+            (Some(s3), None, None) => Some(DestinationKind::S3(s3)),
+            (None, Some(gcs), None) => Some(DestinationKind::Gcs(gcs)),
+            (None, None, Some(azure)) => Some(DestinationKind::Azure(azure)),
+            _ => None,
+        }
+    }
+
+    /// The Secret with the credentials.
+    pub fn credentials(&self) -> Option<&SecretRef> {
+        Some(match self.kind()? {
+            DestinationKind::S3(s3) => &s3.credentials_secret_ref,
+            DestinationKind::Gcs(gcs) => &gcs.credentials_secret_ref,
+            DestinationKind::Azure(azure) => &azure.credentials_secret_ref,
+        })
+    }
+}
+
+/// Amazon S3, or a server that speaks its protocol.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = s3_rules)]
+pub struct S3 {
+    /// Name of the bucket, which must exist.
+    #[schemars(length(min = 3, max = 63))]
+    pub bucket: String,
+    /// Folder in the bucket, such as dmq/production.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub prefix: Option<String>,
+    /// Region of the bucket. Default: us-east-1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub region: Option<String>,
+    /// Address of a server that is not Amazon's, such as `https://minio.storage:9000`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 300))]
+    pub endpoint: Option<String>,
+    /// Secret of the same namespace with the keys `accessKeyId` and `secretAccessKey`. Its key `ca.crt` may hold the CA of the
+    /// server's certificate in PEM.
+    pub credentials_secret_ref: SecretRef,
+}
+
+fn s3_rules(schema: &mut Schema) {
+    bucket_rule(schema, "bucket");
+    prefix_rule(schema);
+    rule(
+        schema,
+        "region",
+        "!has(self.region) || self.region.matches('^[a-z0-9-]+$')",
+        Says::Must("consist of a-z 0-9 -, such as eu-central-1"),
+    );
+    rule(
+        schema,
+        "endpoint",
+        r"!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\[[0-9a-fA-F:.]+\\])(:[0-9]{1,5})?$')",
+        Says::Must(
+            "be http:// or https:// with a host and maybe a port, such as https://minio.storage:9000",
+        ),
+    );
+}
+
+/// Google Cloud Storage.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = gcs_rules)]
+pub struct Gcs {
+    /// Name of the bucket, which must exist.
+    #[schemars(length(min = 3, max = 222))]
+    pub bucket: String,
+    /// Folder in the bucket, such as dmq/production.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub prefix: Option<String>,
+    /// Secret of the same namespace whose key `key.json` holds the key of a service account, as Google makes it.
+    pub credentials_secret_ref: SecretRef,
+}
+
+fn gcs_rules(schema: &mut Schema) {
+    bucket_rule(schema, "bucket");
+    prefix_rule(schema);
+}
+
+/// Azure Blob Storage.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = azure_rules)]
+pub struct Azure {
+    /// Name of the storage account.
+    #[schemars(length(min = 3, max = 24))]
+    pub account: String,
+    /// Name of the container, which must exist.
+    #[schemars(length(min = 3, max = 63))]
+    pub container: String,
+    /// Folder in the container, such as dmq/production.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub prefix: Option<String>,
+    /// Secret of the same namespace whose key `accountKey` holds an access key of the account.
+    pub credentials_secret_ref: SecretRef,
+}
+
+fn azure_rules(schema: &mut Schema) {
+    rule(
+        schema,
+        "account",
+        "self.account.matches('^[a-z0-9]+$')",
+        Says::Must("consist of a-z 0-9"),
+    );
+    bucket_rule(schema, "container");
+    prefix_rule(schema);
+}
+
+fn bucket_rule(schema: &mut Schema, field: &str) {
+    rule(
+        schema,
+        field,
+        format!("self.{field}.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')"),
+        Says::Must("consist of a-z 0-9 . _ - and begin and end with a letter or digit"),
+    );
+}
+
+fn prefix_rule(schema: &mut Schema) {
+    rule(
+        schema,
+        "prefix",
+        "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')",
+        Says::Must(
+            "consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot",
+        ),
+    );
+}
