@@ -70,6 +70,268 @@ metadata:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  name: dmqmetadatabackups.dmq.io
+spec:
+  group: dmq.io
+  names:
+    kind: DmqMetadataBackup
+    plural: dmqmetadatabackups
+    shortNames:
+    - dmqmb
+    singular: dmqmetadatabackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.clusterName
+      name: Cluster
+      type: string
+    - jsonPath: .status.phase
+      name: Phase
+      type: string
+    - format: int64
+      jsonPath: .status.index
+      name: Index
+      type: integer
+    - format: int64
+      jsonPath: .status.size
+      name: Size
+      type: integer
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.location
+      name: Location
+      priority: 1
+      type: string
+    - jsonPath: .status.error
+      name: Error
+      priority: 1
+      type: string
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: "One backup of a DMQ metadata quorum: a file with every write that was answered before it began. The file outlives this object."
+        properties:
+          spec:
+            description: "One backup of a quorum: a file with every write that was answered before it began."
+            properties:
+              clusterName:
+                description: Name of the `DmqMetadataCluster` in the same namespace. Cannot be changed.
+                maxLength: 40
+                minLength: 1
+                type: string
+              destination:
+                description: "Where the file goes. Default: `spec.backup.destination` of the `DmqMetadataCluster`. Cannot be changed."
+                properties:
+                  azure:
+                    description: Azure Blob Storage.
+                    properties:
+                      account:
+                        description: Name of the storage account.
+                        maxLength: 24
+                        minLength: 3
+                        type: string
+                      container:
+                        description: Name of the container, which must exist.
+                        maxLength: 63
+                        minLength: 3
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret of the same namespace whose key `accountKey` holds an access key of the account.
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      prefix:
+                        description: Folder in the container, such as dmq/production.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                    required:
+                    - account
+                    - container
+                    - credentialsSecretRef
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .account
+                      messageExpression: "\"account is '\" + self.account + \"', but must consist of a-z 0-9\""
+                      reason: FieldValueInvalid
+                      rule: self.account.matches('^[a-z0-9]+$')
+                    - fieldPath: .container
+                      messageExpression: "\"container is '\" + self.container + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                      reason: FieldValueInvalid
+                      rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                    - fieldPath: .prefix
+                      messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                  gcs:
+                    description: Google Cloud Storage.
+                    properties:
+                      bucket:
+                        description: Name of the bucket, which must exist.
+                        maxLength: 222
+                        minLength: 3
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret of the same namespace whose key `key.json` holds the key of a service account, as Google makes it.
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      prefix:
+                        description: Folder in the bucket, such as dmq/production.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                    required:
+                    - bucket
+                    - credentialsSecretRef
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .bucket
+                      messageExpression: "\"bucket is '\" + self.bucket + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                      reason: FieldValueInvalid
+                      rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                    - fieldPath: .prefix
+                      messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                  s3:
+                    description: Amazon S3, or a server that speaks its protocol.
+                    properties:
+                      bucket:
+                        description: Name of the bucket, which must exist.
+                        maxLength: 63
+                        minLength: 3
+                        type: string
+                      credentialsSecretRef:
+                        description: Secret of the same namespace with the keys `accessKeyId` and `secretAccessKey`. Its key `ca.crt` may hold the CA of the server's certificate in PEM.
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      endpoint:
+                        description: Address of a server that is not Amazon's, such as `https://minio.storage:9000`.
+                        maxLength: 300
+                        minLength: 1
+                        type: string
+                      prefix:
+                        description: Folder in the bucket, such as dmq/production.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      region:
+                        description: "Region of the bucket. Default: us-east-1."
+                        maxLength: 64
+                        minLength: 1
+                        type: string
+                    required:
+                    - bucket
+                    - credentialsSecretRef
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .bucket
+                      messageExpression: "\"bucket is '\" + self.bucket + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                      reason: FieldValueInvalid
+                      rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                    - fieldPath: .prefix
+                      messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                    - fieldPath: .region
+                      messageExpression: "\"region is '\" + self.region + \"', but must consist of a-z 0-9 -, such as eu-central-1\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.region) || self.region.matches('^[a-z0-9-]+$')"
+                    - fieldPath: .endpoint
+                      messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be http:// or https:// with a host and maybe a port, such as https://minio.storage:9000\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
+                type: object
+                x-kubernetes-validations:
+                - message: destination takes exactly one of s3, gcs and azure
+                  reason: FieldValueInvalid
+                  rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+            required:
+            - clusterName
+            type: object
+            x-kubernetes-validations:
+            - message: "spec of a backup cannot be changed: create another DmqMetadataBackup"
+              reason: FieldValueForbidden
+              rule: self == oldSelf
+          status:
+            default: {}
+            description: What became of the backup.
+            properties:
+              checksum:
+                description: SHA-256 of the file, as `sha256sum` shows it.
+                type: string
+              clusterId:
+                description: Name of the DMQ cluster.
+                type: string
+              completedAt:
+                description: When it was completed, or given up.
+                format: date-time
+                type: string
+              error:
+                description: Why it failed, or what it waits for.
+                type: string
+              index:
+                description: Log index of the last write in it.
+                format: int64
+                type: integer
+              location:
+                description: The file, such as `s3://bucket/prefix/name`.
+                type: string
+              phase:
+                default: Pending
+                description: How far a backup is.
+                enum:
+                - Pending
+                - Running
+                - Completed
+                - Failed
+                type: string
+              size:
+                description: Length of the file in bytes.
+                format: int64
+                type: integer
+              startedAt:
+                description: When it began.
+                format: date-time
+                type: string
+              term:
+                description: Raft term of that write.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        title: DmqMetadataBackup
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
   name: dmqmetadataclusters.dmq.io
 spec:
   group: dmq.io
@@ -137,6 +399,8 @@ spec:
         properties:
           spec:
             default:
+              deletionProtection: false
+              hibernate: false
               image:
                 pullPolicy: IfNotPresent
               networkPolicy:
@@ -149,6 +413,9 @@ spec:
                 heartbeatIntervalMs: 150
                 snapshotMegabytes: 20
                 transferTimeoutSeconds: 10
+              recovery:
+                memberReplacement: Manual
+                replaceAfterSeconds: 900
               replicas: 3
               service:
                 raftPort: 9093
@@ -157,6 +424,7 @@ spec:
               storage:
                 retentionPolicy:
                   whenDeleted: Retain
+                  whenScaled: Retain
                 size: 10Gi
               store:
                 postgres:
@@ -165,11 +433,420 @@ spec:
                       size: 10Gi
               suspend: false
               updateStrategy:
+                featureLevel: Automatic
                 minReadySeconds: 5
                 pauseOnFailure: true
                 progressDeadlineSeconds: 300
+                type: RollingUpdate
             description: "A DMQ metadata quorum: 1, 3, 5 or 7 nodes that elect a controller by Raft and keep the metadata of a DMQ cluster."
             properties:
+              auth:
+                description: "The accounts of REST. Left out: every caller may use all routes but those of administrators."
+                properties:
+                  required:
+                    default: true
+                    description: Callers need an account. With `false` the tokens are only made, so that clients can get them first. A change restarts the nodes one by one.
+                    type: boolean
+                  tokens:
+                    description: "Roles for which the operator makes a token, in the key `token` of the Secret `<name>-<role>-token`: `broker`, `writer`, `reader`."
+                    items:
+                      description: The role of a token that the operator makes.
+                      enum:
+                      - broker
+                      - writer
+                      - reader
+                      type: string
+                    maxItems: 3
+                    type: array
+                    x-kubernetes-list-type: set
+                  usersSecretRef:
+                    description: A Secret whose key `accounts.yaml` has accounts in the form of the nodes' `auth.file`. A change restarts nothing.
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                type: object
+              backup:
+                description: "Backups of this quorum. Left out: only backups with a destination of their own can be made."
+                properties:
+                  destination:
+                    description: Where the files go. `schedule` needs it.
+                    properties:
+                      azure:
+                        description: Azure Blob Storage.
+                        properties:
+                          account:
+                            description: Name of the storage account.
+                            maxLength: 24
+                            minLength: 3
+                            type: string
+                          container:
+                            description: Name of the container, which must exist.
+                            maxLength: 63
+                            minLength: 3
+                            type: string
+                          credentialsSecretRef:
+                            description: Secret of the same namespace whose key `accountKey` holds an access key of the account.
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          prefix:
+                            description: Folder in the container, such as dmq/production.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                        required:
+                        - account
+                        - container
+                        - credentialsSecretRef
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .account
+                          messageExpression: "\"account is '\" + self.account + \"', but must consist of a-z 0-9\""
+                          reason: FieldValueInvalid
+                          rule: self.account.matches('^[a-z0-9]+$')
+                        - fieldPath: .container
+                          messageExpression: "\"container is '\" + self.container + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                          reason: FieldValueInvalid
+                          rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                        - fieldPath: .prefix
+                          messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                      gcs:
+                        description: Google Cloud Storage.
+                        properties:
+                          bucket:
+                            description: Name of the bucket, which must exist.
+                            maxLength: 222
+                            minLength: 3
+                            type: string
+                          credentialsSecretRef:
+                            description: Secret of the same namespace whose key `key.json` holds the key of a service account, as Google makes it.
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          prefix:
+                            description: Folder in the bucket, such as dmq/production.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                        required:
+                        - bucket
+                        - credentialsSecretRef
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .bucket
+                          messageExpression: "\"bucket is '\" + self.bucket + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                          reason: FieldValueInvalid
+                          rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                        - fieldPath: .prefix
+                          messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                      s3:
+                        description: Amazon S3, or a server that speaks its protocol.
+                        properties:
+                          bucket:
+                            description: Name of the bucket, which must exist.
+                            maxLength: 63
+                            minLength: 3
+                            type: string
+                          credentialsSecretRef:
+                            description: Secret of the same namespace with the keys `accessKeyId` and `secretAccessKey`. Its key `ca.crt` may hold the CA of the server's certificate in PEM.
+                            properties:
+                              name:
+                                description: Name of the Secret.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                          endpoint:
+                            description: Address of a server that is not Amazon's, such as `https://minio.storage:9000`.
+                            maxLength: 300
+                            minLength: 1
+                            type: string
+                          prefix:
+                            description: Folder in the bucket, such as dmq/production.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                          region:
+                            description: "Region of the bucket. Default: us-east-1."
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                        required:
+                        - bucket
+                        - credentialsSecretRef
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .bucket
+                          messageExpression: "\"bucket is '\" + self.bucket + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                          reason: FieldValueInvalid
+                          rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                        - fieldPath: .prefix
+                          messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                        - fieldPath: .region
+                          messageExpression: "\"region is '\" + self.region + \"', but must consist of a-z 0-9 -, such as eu-central-1\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.region) || self.region.matches('^[a-z0-9-]+$')"
+                        - fieldPath: .endpoint
+                          messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be http:// or https:// with a host and maybe a port, such as https://minio.storage:9000\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
+                    type: object
+                    x-kubernetes-validations:
+                    - message: destination takes exactly one of s3, gcs and azure
+                      reason: FieldValueInvalid
+                      rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+                  retention:
+                    default: 7
+                    description: How many completed backups of the schedule are kept, 1 to 1000. The operator deletes older ones with their files. It never deletes a backup that a user made.
+                    format: int32
+                    maximum: 1000
+                    minimum: 1
+                    type: integer
+                  schedule:
+                    description: "When backups are due, in UTC, as a cron line of minute, hour, day of month, month and day of week: `0 3 * * *` is 3 o'clock each night. A time that was missed is made up once. Left out: the operator makes no backups by itself."
+                    maxLength: 100
+                    minLength: 9
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - fieldPath: .schedule
+                  messageExpression: "\"schedule is '\" + self.schedule + \"', but must be a cron line of minute, hour, day of month, month and day of week, such as 0 3 * * *\""
+                  reason: FieldValueInvalid
+                  rule: "!has(self.schedule) || self.schedule.matches('^([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?))*$')"
+                - fieldPath: .destination
+                  message: "destination is needed for schedule: name s3, gcs or azure"
+                  reason: FieldValueRequired
+                  rule: "!has(self.schedule) || has(self.destination)"
+              bootstrap:
+                description: "How the quorum begins. Left out: empty. Cannot be changed."
+                properties:
+                  restoreFrom:
+                    description: "The backup that the quorum begins with: exactly one of `backup` and `file`. It is restored once, into empty volumes."
+                    properties:
+                      backup:
+                        description: A `DmqMetadataBackup` of the same namespace that is `Completed`.
+                        properties:
+                          name:
+                            description: Name of the `DmqMetadataBackup`.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      file:
+                        description: The file of a backup that was made in another namespace or Kubernetes cluster.
+                        properties:
+                          checksum:
+                            description: "SHA-256 of the file, as `status.checksum` and `sha256sum` show it. Left out: only the checksums in the file itself are compared."
+                            maxLength: 128
+                            type: string
+                          destination:
+                            description: Where the file lies, with the credentials to read it. `prefix` does not matter.
+                            properties:
+                              azure:
+                                description: Azure Blob Storage.
+                                properties:
+                                  account:
+                                    description: Name of the storage account.
+                                    maxLength: 24
+                                    minLength: 3
+                                    type: string
+                                  container:
+                                    description: Name of the container, which must exist.
+                                    maxLength: 63
+                                    minLength: 3
+                                    type: string
+                                  credentialsSecretRef:
+                                    description: Secret of the same namespace whose key `accountKey` holds an access key of the account.
+                                    properties:
+                                      name:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - name
+                                    type: object
+                                  prefix:
+                                    description: Folder in the container, such as dmq/production.
+                                    maxLength: 256
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - account
+                                - container
+                                - credentialsSecretRef
+                                type: object
+                                x-kubernetes-validations:
+                                - fieldPath: .account
+                                  messageExpression: "\"account is '\" + self.account + \"', but must consist of a-z 0-9\""
+                                  reason: FieldValueInvalid
+                                  rule: self.account.matches('^[a-z0-9]+$')
+                                - fieldPath: .container
+                                  messageExpression: "\"container is '\" + self.container + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                                  reason: FieldValueInvalid
+                                  rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                                - fieldPath: .prefix
+                                  messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                                  reason: FieldValueInvalid
+                                  rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                              gcs:
+                                description: Google Cloud Storage.
+                                properties:
+                                  bucket:
+                                    description: Name of the bucket, which must exist.
+                                    maxLength: 222
+                                    minLength: 3
+                                    type: string
+                                  credentialsSecretRef:
+                                    description: Secret of the same namespace whose key `key.json` holds the key of a service account, as Google makes it.
+                                    properties:
+                                      name:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - name
+                                    type: object
+                                  prefix:
+                                    description: Folder in the bucket, such as dmq/production.
+                                    maxLength: 256
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - bucket
+                                - credentialsSecretRef
+                                type: object
+                                x-kubernetes-validations:
+                                - fieldPath: .bucket
+                                  messageExpression: "\"bucket is '\" + self.bucket + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                                  reason: FieldValueInvalid
+                                  rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                                - fieldPath: .prefix
+                                  messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                                  reason: FieldValueInvalid
+                                  rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                              s3:
+                                description: Amazon S3, or a server that speaks its protocol.
+                                properties:
+                                  bucket:
+                                    description: Name of the bucket, which must exist.
+                                    maxLength: 63
+                                    minLength: 3
+                                    type: string
+                                  credentialsSecretRef:
+                                    description: Secret of the same namespace with the keys `accessKeyId` and `secretAccessKey`. Its key `ca.crt` may hold the CA of the server's certificate in PEM.
+                                    properties:
+                                      name:
+                                        description: Name of the Secret.
+                                        maxLength: 253
+                                        minLength: 1
+                                        type: string
+                                    required:
+                                    - name
+                                    type: object
+                                  endpoint:
+                                    description: Address of a server that is not Amazon's, such as `https://minio.storage:9000`.
+                                    maxLength: 300
+                                    minLength: 1
+                                    type: string
+                                  prefix:
+                                    description: Folder in the bucket, such as dmq/production.
+                                    maxLength: 256
+                                    minLength: 1
+                                    type: string
+                                  region:
+                                    description: "Region of the bucket. Default: us-east-1."
+                                    maxLength: 64
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - bucket
+                                - credentialsSecretRef
+                                type: object
+                                x-kubernetes-validations:
+                                - fieldPath: .bucket
+                                  messageExpression: "\"bucket is '\" + self.bucket + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
+                                  reason: FieldValueInvalid
+                                  rule: self.bucket.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                                - fieldPath: .prefix
+                                  messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                                  reason: FieldValueInvalid
+                                  rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                                - fieldPath: .region
+                                  messageExpression: "\"region is '\" + self.region + \"', but must consist of a-z 0-9 -, such as eu-central-1\""
+                                  reason: FieldValueInvalid
+                                  rule: "!has(self.region) || self.region.matches('^[a-z0-9-]+$')"
+                                - fieldPath: .endpoint
+                                  messageExpression: "\"endpoint is '\" + self.endpoint + \"', but must be http:// or https:// with a host and maybe a port, such as https://minio.storage:9000\""
+                                  reason: FieldValueInvalid
+                                  rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
+                            type: object
+                            x-kubernetes-validations:
+                            - message: destination takes exactly one of s3, gcs and azure
+                              reason: FieldValueInvalid
+                              rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+                          location:
+                            description: The file, as `status.location` of its `DmqMetadataBackup` shows it, such as `s3://my-backups/dmq/meta-1.backup`.
+                            maxLength: 1024
+                            minLength: 1
+                            type: string
+                        required:
+                        - destination
+                        - location
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .location
+                          messageExpression: "\"location is '\" + self.location + \"', but must be a whole location, such as s3://my-backups/dmq/meta-1.backup\""
+                          reason: FieldValueInvalid
+                          rule: self.location.matches('^(s3|gs|https)://[^/ ]+/[^ ]+$')
+                        - fieldPath: .checksum
+                          messageExpression: "\"checksum is '\" + self.checksum + \"', but must be 64 hexadecimal digits\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.checksum) || self.checksum.matches('^[0-9a-fA-F]{64}$')"
+                      lastIncarnation:
+                        description: "The last `incarnation` that `GET /quorum` of the old quorum showed, such as 2-00c0ffee00c0ffee. It is needed if that quorum was restored or recovered after the backup was made: otherwise epochs that brokers still know are given out again."
+                        maxLength: 40
+                        minLength: 1
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: restoreFrom takes exactly one of backup and file
+                      reason: FieldValueInvalid
+                      rule: has(self.backup) != has(self.file)
+                    - fieldPath: .lastIncarnation
+                      messageExpression: "\"lastIncarnation is '\" + self.lastIncarnation + \"', but must be as GET /quorum shows it, such as 2-00c0ffee00c0ffee\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.lastIncarnation) || self.lastIncarnation.matches('^[1-9][0-9]{0,17}(-[0-9a-fA-F]{1,16})?$')"
+                type: object
               clusterDomain:
                 description: "DNS domain of the Kubernetes cluster, such as cluster.local. Default: the operator's own domain when it first sees this object, kept in ConfigMap `<name>-identity-1`. Cannot be changed."
                 maxLength: 96
@@ -206,6 +883,14 @@ spec:
                 - message: log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug
                   reason: FieldValueInvalid
                   rule: "!('log.level' in self) || self['log.level'].matches('^([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)(,([a-z0-9_:]+=)?(off|error|warn|info|debug|trace))*$')"
+              deletionProtection:
+                default: false
+                description: The API server refuses to delete the object until this is false. That needs Kubernetes 1.30 and the operator's chart. The volumes outlive a protected object in any case.
+                type: boolean
+              hibernate:
+                default: false
+                description: All nodes stop, the controller last, and their volumes stay. When this is false again, the quorum goes on with all its data.
+                type: boolean
               image:
                 default:
                   pullPolicy: IfNotPresent
@@ -866,9 +1551,9 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - message: env may not set DMQ_*, SERVER_*, MANAGEMENT_*, STORE_*, BROKER_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec
+                    - message: env may not set DMQ_*, SERVER_*, MANAGEMENT_*, TLS_PEERS_*, TLS_SERVER_*, TLS_MANAGEMENT_*, STORE_*, BROKER_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec
                       reason: FieldValueForbidden
-                      rule: self.all(item, !item.name.matches('^(DMQ|SERVER|MANAGEMENT|STORE|BROKER|AUTH|LOG|POD)_'))
+                      rule: self.all(item, !item.name.matches('^(DMQ|SERVER|MANAGEMENT|TLS_PEERS|TLS_SERVER|TLS_MANAGEMENT|STORE|BROKER|AUTH|LOG|POD)_'))
                   labels:
                     additionalProperties:
                       maxLength: 63
@@ -1060,9 +1745,30 @@ spec:
                   message: "transferTimeoutSeconds must be at most 10: a request to hand over is not waited for any longer"
                   reason: FieldValueInvalid
                   rule: self.transferTimeoutSeconds <= 10
+              recovery:
+                default:
+                  memberReplacement: Manual
+                  replaceAfterSeconds: 900
+                description: What the operator does by itself after a loss.
+                properties:
+                  memberReplacement:
+                    default: Manual
+                    description: When the data of a member is lost or damaged. `Manual` asks for the annotation `dmq.io/replace`. `Automatic` replaces the member by an empty one, which the others fill.
+                    enum:
+                    - Manual
+                    - Automatic
+                    type: string
+                  replaceAfterSeconds:
+                    default: 900
+                    description: How long a member must be away before `Automatic` gives up a volume that is on a lost machine, in seconds; 10 to 604800.
+                    format: int32
+                    maximum: 604800
+                    minimum: 10
+                    type: integer
+                type: object
               replicas:
                 default: 3
-                description: "Number of nodes, all of them voters: 1, 3, 5 or 7. The number of a running quorum cannot be changed yet: the operator says so in the condition `Stalled` (`ScaleRejected`) and leaves the quorum as it is."
+                description: "Number of nodes, all of them voters: 1, 3, 5 or 7. It may be changed at any time, also by `kubectl scale`. New nodes get their votes together when all of them have caught up, and a node leaves the quorum before its pod is deleted."
                 format: int32
                 maximum: 7
                 minimum: 1
@@ -1133,12 +1839,14 @@ spec:
                 default:
                   retentionPolicy:
                     whenDeleted: Retain
+                    whenScaled: Retain
                   size: 10Gi
                 description: Volume of the Raft log, one for each node.
                 properties:
                   retentionPolicy:
                     default:
                       whenDeleted: Retain
+                      whenScaled: Retain
                     description: What becomes of the volumes, those of the databases included.
                     properties:
                       whenDeleted:
@@ -1148,10 +1856,17 @@ spec:
                         - Retain
                         - Delete
                         type: string
+                      whenScaled:
+                        default: Retain
+                        description: When `replicas` is lowered. `Retain` keeps the volumes of the nodes that leave, and a node that comes back uses its old one. `Delete` deletes the volumes of all nodes that are no longer members.
+                        enum:
+                        - Retain
+                        - Delete
+                        type: string
                     type: object
                   size:
                     default: 10Gi
-                    description: "Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. Existing volumes cannot be resized yet: when this is changed, the operator says so in the condition `Stalled` (`ResizeRejected`) until it is set back, and applies the rest of the spec."
+                    description: Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. It may be raised at any time if the StorageClass lets volumes grow (`allowVolumeExpansion`), and never lowered.
                     maxLength: 32
                     minLength: 1
                     type: string
@@ -1292,7 +2007,7 @@ spec:
                             properties:
                               size:
                                 default: 10Gi
-                                description: "Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. Existing volumes cannot be resized yet: when this is changed, the operator says so in the condition `Stalled` (`ResizeRejected`) until it is set back, and applies the rest of the spec."
+                                description: Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. It may be raised at any time if the StorageClass lets volumes grow (`allowVolumeExpansion`), and never lowered.
                                 maxLength: 32
                                 minLength: 1
                                 type: string
@@ -1338,7 +2053,7 @@ spec:
                         properties:
                           size:
                             default: 10Gi
-                            description: "Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. Existing volumes cannot be resized yet: when this is changed, the operator says so in the condition `Stalled` (`ResizeRejected`) until it is set back, and applies the rest of the spec."
+                            description: Size as a Kubernetes quantity, such as 10Gi; at least 256Mi. It may be raised at any time if the StorageClass lets volumes grow (`allowVolumeExpansion`), and never lowered.
                             maxLength: 32
                             minLength: 1
                             type: string
@@ -1373,13 +2088,209 @@ spec:
                 default: false
                 description: The operator only observes and reports. It does not even move the label dmq.io/controller to the next leader.
                 type: boolean
+              tls:
+                description: TLS between the nodes and for clients.
+                properties:
+                  clients:
+                    description: "TLS for REST. The Secret `<name>-client-ca` has the authorities that clients must trust. Left out: plain text."
+                    properties:
+                      allowPlaintext:
+                        default: false
+                        description: The port takes plain text too, so that clients can change one by one.
+                        type: boolean
+                      authorityDays:
+                        default: 1825
+                        description: "For `SelfManaged`: the life of the authority in days; three times `certificateDays` to 36500. It is replaced after two thirds."
+                        format: int32
+                        maximum: 36500
+                        minimum: 3
+                        type: integer
+                      authorityNoticeSeconds:
+                        default: 604800
+                        description: How long a new authority is in `<name>-client-ca` before the nodes show its certificate, in seconds; 0 to 31536000.
+                        format: int32
+                        maximum: 31536000
+                        minimum: 0
+                        type: integer
+                      certificateDays:
+                        default: 90
+                        description: "For `SelfManaged` and `CertManager`: the life of the certificate in days; 1 to 3650. It is renewed after two thirds."
+                        format: int32
+                        maximum: 3650
+                        minimum: 1
+                        type: integer
+                      dnsNames:
+                        description: Further DNS names of the certificate, such as that of a load balancer. The Services and the pods are always named.
+                        items:
+                          maxLength: 253
+                          pattern: ^([*][.])?([a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?[.])*[a-z]([-a-z0-9]{0,61}[a-z0-9])?$
+                          type: string
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: set
+                      issuerRef:
+                        description: "For `CertManager`: the issuer. It must put its authority into `ca.crt`."
+                        properties:
+                          group:
+                            description: "Its API group. Default: `cert-manager.io`."
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          kind:
+                            description: "Its kind. Default: `Issuer`."
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the issuer.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      mode:
+                        default: SelfManaged
+                        description: "The source of the certificate: the operator, cert-manager, or a Secret of yours. A change to or from `Disabled` restarts the nodes one by one, twice. Other changes restart nothing."
+                        enum:
+                        - SelfManaged
+                        - CertManager
+                        - Secrets
+                        - Disabled
+                        type: string
+                      secretRef:
+                        description: "For `Secrets`: a Secret with `tls.crt`, `tls.key` and `ca.crt`."
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: mode CertManager and issuerRef go together
+                      reason: FieldValueInvalid
+                      rule: self.mode == 'Disabled' || has(self.issuerRef) == (self.mode == 'CertManager')
+                    - message: mode Secrets and secretRef go together
+                      reason: FieldValueInvalid
+                      rule: self.mode == 'Disabled' || has(self.secretRef) == (self.mode == 'Secrets')
+                    - fieldPath: .authorityDays
+                      message: "authorityDays must be at least three times certificateDays: no certificate may outlive its authority"
+                      reason: FieldValueInvalid
+                      rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
+                  peers:
+                    description: "TLS between the nodes. Left out: `SelfManaged`, but a quorum that runs without TLS stays so."
+                    properties:
+                      authorityDays:
+                        default: 1825
+                        description: "For `SelfManaged`: the life of the authority in days; three times `certificateDays` to 36500. It is replaced after two thirds."
+                        format: int32
+                        maximum: 36500
+                        minimum: 3
+                        type: integer
+                      certificateDays:
+                        default: 90
+                        description: "For `SelfManaged` and `CertManager`: the life of the certificate in days; 1 to 3650. It is renewed after two thirds."
+                        format: int32
+                        maximum: 3650
+                        minimum: 1
+                        type: integer
+                      issuerRef:
+                        description: "For `CertManager`: the issuer. It must put its authority into `ca.crt`."
+                        properties:
+                          group:
+                            description: "Its API group. Default: `cert-manager.io`."
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          kind:
+                            description: "Its kind. Default: `Issuer`."
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            description: Name of the issuer.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      mode:
+                        default: SelfManaged
+                        description: "The source of the certificate: the operator, cert-manager, or a Secret of yours. A change to or from `Disabled` restarts the nodes one by one, twice. Other changes restart nothing."
+                        enum:
+                        - SelfManaged
+                        - CertManager
+                        - Secrets
+                        - Disabled
+                        type: string
+                      secretRef:
+                        description: "For `Secrets`: a Secret with `tls.crt`, `tls.key` and `ca.crt`."
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: mode CertManager and issuerRef go together
+                      reason: FieldValueInvalid
+                      rule: self.mode == 'Disabled' || has(self.issuerRef) == (self.mode == 'CertManager')
+                    - message: mode Secrets and secretRef go together
+                      reason: FieldValueInvalid
+                      rule: self.mode == 'Disabled' || has(self.secretRef) == (self.mode == 'Secrets')
+                    - fieldPath: .authorityDays
+                      message: "authorityDays must be at least three times certificateDays: no certificate may outlive its authority"
+                      reason: FieldValueInvalid
+                      rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
+                type: object
               updateStrategy:
                 default:
+                  featureLevel: Automatic
                   minReadySeconds: 5
                   pauseOnFailure: true
                   progressDeadlineSeconds: 300
+                  type: RollingUpdate
                 description: "How pods are replaced when their template changes: one at a time, the controller's last."
                 properties:
+                  featureLevel:
+                    default: Automatic
+                    description: The feature level brings what is new in a release, and an older release cannot read the data any more. `Automatic` raises it when every pod has the new release. `Manual` leaves it as it is, which keeps the way back open until you write `Automatic`.
+                    enum:
+                    - Automatic
+                    - Manual
+                    type: string
+                  maintenanceWindow:
+                    description: "When pods may be replaced for a change that you did not ask for, such as that of a new operator. A change of this object never waits. Left out: at any time."
+                    properties:
+                      durationMinutes:
+                        default: 60
+                        description: How long it lasts, in minutes; 1 to 10080, which is a week. A roll that has begun goes on after it.
+                        format: int32
+                        maximum: 10080
+                        minimum: 1
+                        type: integer
+                      schedule:
+                        description: "When it begins, in UTC, as a cron line of minute, hour, day of month, month and day of week: `0 3 * * SUN` is 3 o'clock each Sunday."
+                        maxLength: 100
+                        minLength: 9
+                        type: string
+                    required:
+                    - schedule
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .schedule
+                      messageExpression: "\"schedule is '\" + self.schedule + \"', but must be a cron line of minute, hour, day of month, month and day of week, such as 0 3 * * SUN\""
+                      reason: FieldValueInvalid
+                      rule: self.schedule.matches('^([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|[0-5]?[0-9](-[0-5]?[0-9](/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(0?[1-9]|1[0-2]|JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/[1-9][0-9]?)?)?))* +([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?)(,([*](/[1-9][0-9]?)?|([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(-([0-7]|SUN|MON|TUE|WED|THU|FRI|SAT)(/[1-9][0-9]?)?)?))*$')
                   minReadySeconds:
                     default: 5
                     description: How long a replaced pod must be Ready before the next one goes, in seconds; 0 to 3600.
@@ -1398,6 +2309,13 @@ spec:
                     maximum: 86400
                     minimum: 10
                     type: integer
+                  type:
+                    default: RollingUpdate
+                    description: "`RollingUpdate` replaces all pods. `Supervised` replaces one pod and asks for an approval in the condition Stalled before it replaces the others."
+                    enum:
+                    - RollingUpdate
+                    - Supervised
+                    type: string
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .progressDeadlineSeconds
@@ -1405,7 +2323,7 @@ spec:
                   reason: FieldValueInvalid
                   rule: self.progressDeadlineSeconds > self.minReadySeconds
               version:
-                description: "Release of DMQ Metadata as major.minor.patch. Default: the operator's own. It goes up by at most one minor release at a time, or to the next major's .0 (from 0.7 to 0.8 or 1.0), and never down, unless the object has the annotation dmq.io/allow-unsafe-upgrade: \"true\"."
+                description: "Release of DMQ Metadata as major.minor.patch. Default: the operator's own. It goes up by at most one minor release at a time, or to the next major's .0 (from 0.7 to 0.8 or 1.0), and down only until the feature level is raised, unless the object has the annotation dmq.io/allow-unsafe-upgrade: \"true\"."
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -1422,6 +2340,9 @@ spec:
             - message: "clusterId cannot be changed, added or removed: brokers and volumes keep it"
               reason: FieldValueForbidden
               rule: has(self.clusterId) == has(oldSelf.clusterId) && (!has(self.clusterId) || self.clusterId == oldSelf.clusterId)
+            - message: "bootstrap cannot be changed, added or removed: a quorum begins once. Create another object instead"
+              reason: FieldValueForbidden
+              rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap == oldSelf.bootstrap)
             - fieldPath: .version
               messageExpression: "\"version is '\" + self.version + \"', but must be major.minor.patch, such as 0.1.0, without v in front\""
               reason: FieldValueInvalid
@@ -1437,6 +2358,22 @@ spec:
             default: {}
             description: What the operator saw last. Written only when something in it differs.
             properties:
+              automaticReplacement:
+                description: The member that the operator replaces without a request, because its data is lost or damaged. Present only until then.
+                properties:
+                  claimUid:
+                    description: uid of the claim of its log. Absent if its disk was lost before.
+                    type: string
+                  directoryId:
+                    description: Its data directory.
+                    type: string
+                  podName:
+                    description: Its pod.
+                    type: string
+                required:
+                - directoryId
+                - podName
+                type: object
               clusterId:
                 description: "Name of the DMQ cluster: a copy of the one in ConfigMap `<name>-identity-1`."
                 type: string
@@ -1447,7 +2384,7 @@ spec:
                   reason: Pending
                   status: Unknown
                   type: Ready
-                description: "`Ready`, `Available`, `QuorumHealthy`, `UpToDate`, `ProjectionHealthy`, `Paused`; `Reconciling` and `Stalled` only while true."
+                description: "`Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`, `ProjectionHealthy`, `Paused`; `Reconciling` and `Stalled` only while true; `BackupHealthy` only with a schedule; `CertificatesValid` only with TLS."
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -1537,6 +2474,9 @@ spec:
                       description: Node id.
                       format: int32
                       type: integer
+                    machine:
+                      description: Kubernetes node that its pod runs on, or ran on last.
+                      type: string
                     message:
                       description: What is wrong with it.
                       type: string
@@ -1584,10 +2524,10 @@ spec:
                 description: The single disruptive operation, written before it begins.
                 properties:
                   podName:
-                    description: Pod that it is done to.
+                    description: Pod that it is done to, the first one of several.
                     type: string
                   podUid:
-                    description: uid of that pod; a restart ends when its successor has caught up or failed.
+                    description: uid of that pod, empty before the pod exists; a restart ends when its successor has caught up or failed.
                     type: string
                   reason:
                     description: Why.
@@ -1600,7 +2540,12 @@ spec:
                     description: What is done.
                     enum:
                     - Restart
+                    - Spread
                     - TransferLeadership
+                    - Recover
+                    - ScaleOut
+                    - ScaleIn
+                    - Replace
                     type: string
                 required:
                 - podName
@@ -1621,9 +2566,12 @@ spec:
                 - Running
                 - Degraded
                 - Updating
+                - Scaling
                 - NoLeader
                 - QuorumLost
+                - Recovering
                 - Suspended
+                - Hibernated
                 - Deleting
                 - Failed
                 type: string
@@ -1636,6 +2584,25 @@ spec:
                 description: Pods that are Ready.
                 format: int32
                 type: integer
+              recoveryRequest:
+                description: The request in the annotation `dmq.io/recover-quorum` that was carried out or refused last. The same one counts again only after the annotation was removed.
+                type: string
+              replacement:
+                description: The member that the annotation `dmq.io/replace` asked to replace last. It is replaced as soon as the voter of this pod has another directory.
+                properties:
+                  claimUid:
+                    description: uid of the claim of its log. Absent if its disk was lost before.
+                    type: string
+                  directoryId:
+                    description: Its data directory.
+                    type: string
+                  podName:
+                    description: Its pod.
+                    type: string
+                required:
+                - directoryId
+                - podName
+                type: object
               replicas:
                 default: 0
                 description: Number of pods.
@@ -1643,6 +2610,9 @@ spec:
                 type: integer
               selector:
                 description: Label selector of the pods, for the scale subresource.
+                type: string
+              spreadPodUid:
+                description: uid of the pod that was made again last to bring it to another machine. It is not tried twice with one pod.
                 type: string
               targetVersion:
                 description: Version that the spec asks for, while it differs.
@@ -1704,10 +2674,14 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get]
-  # Whether the machine of a silent member is Ready.
+  # Whether a volume is tied to one machine.
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get]
+  # Whether the machine of a member runs, is being drained, or is gone.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get]
+    verbs: [get, list, watch]
   # The objects themselves: read, and their status written. The spec belongs to the user.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters]
@@ -1715,17 +2689,29 @@ rules:
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/status]
     verbs: [get, patch]
+  # Backups: the schedule makes them and deletes old ones. Their spec belongs to whoever made them.
+  - apiGroups: [dmq.io]
+    resources: [dmqmetadatabackups]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [dmq.io]
+    resources: [dmqmetadatabackups/status]
+    verbs: [patch]
   # Children name their object as the owner that blocks its deletion.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/finalizers]
     verbs: [update]
-  # Children by server-side apply.
+  # Children by server-side apply. A StatefulSet is deleted without its pods and made again when volumes grow, because its claim
+  # templates cannot change.
   - apiGroups: [apps]
     resources: [statefulsets]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
-    resources: [services, configmaps, serviceaccounts]
+    resources: [services, serviceaccounts]
     verbs: [get, list, watch, create, patch]
+  # Each configuration of the nodes has a ConfigMap, which goes when no pod needs it.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, list, watch, create, patch, delete]
   # Children that can be switched off.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
@@ -1733,18 +2719,23 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # The operator's token is created once; Secrets that a spec names are read.
+  # Tokens, certificates and accounts are written; Secrets that a spec names are read.
   - apiGroups: [""]
     resources: [secrets]
-    verbs: [get, create]
-  # Pods are watched, labelled as controller, and deleted to be replaced.
+    verbs: [get, create, update]
+  # For `spec.tls` with the mode CertManager.
+  - apiGroups: [cert-manager.io]
+    resources: [certificates]
+    verbs: [list, create, patch]
+  # Pods are watched, labelled as controller, and deleted to be replaced. Those that the operator creates do one task.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, patch, delete]
-  # Claims hold the data. They are made with the quorum, say whose they are, and are never deleted.
+    verbs: [get, list, watch, create, patch, delete]
+  # Claims hold the data. They are made with their pods, say whose they are, and grow. Those of a member
+  # that is replaced are deleted, and with `retentionPolicy.whenScaled: Delete` those of nodes that have left the quorum.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, create, patch]
+    verbs: [list, create, patch, delete]
   # Its own Events are written; those of Kubernetes say why pods are not created or do not start.
   - apiGroups: [events.k8s.io]
     resources: [events]
@@ -1766,7 +2757,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [dmq.io]
-    resources: [dmqmetadataclusters, dmqmetadataclusters/status]
+    resources: [dmqmetadataclusters, dmqmetadataclusters/status, dmqmetadatabackups, dmqmetadatabackups/status]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -1783,7 +2774,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [dmq.io]
-    resources: [dmqmetadataclusters]
+    resources: [dmqmetadataclusters, dmqmetadatabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/scale]
@@ -1931,6 +2922,9 @@ spec:
             - --log-format=json
             - --health-port=8081
           env:
+            # An operator of an earlier release does not know it, and would refuse a flag.
+            - name: DMQ_OPERATOR_IMAGE
+              value: "ghcr.io/dmq-io/dmq-operator:0.1.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:

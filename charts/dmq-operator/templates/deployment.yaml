@@ -60,6 +60,9 @@ spec:
             - --cluster-domain={{ . }}
             {{- end }}
           env:
+            # An operator of an earlier release does not know it, and would refuse a flag.
+            - name: DMQ_OPERATOR_IMAGE
+              value: {{ include "dmq-operator.image" . | quote }}
             - name: POD_NAME
               valueFrom:
                 fieldRef:

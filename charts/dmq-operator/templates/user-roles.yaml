@@ -12,7 +12,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [dmq.io]
-    resources: [dmqmetadataclusters, dmqmetadataclusters/status]
+    resources: [dmqmetadataclusters, dmqmetadataclusters/status, dmqmetadatabackups, dmqmetadatabackups/status]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -25,7 +25,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [dmq.io]
-    resources: [dmqmetadataclusters]
+    resources: [dmqmetadataclusters, dmqmetadatabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/scale]

@@ -1,27 +1,35 @@
-//! Carries out a plan, action by action. The first action that fails ends the pass, and the next pass observes again.
+//! Carries out a plan, action by action. The first action that fails ends the pass, unless it writes a Secret, and the next pass observes again.
 //!
-//! Reading order: [`Actor`], `apply` (children), `create` (objects that are created once), `pods` (label, deletion), `quorum`
-//! (requests to nodes), `status` (writes to the object).
+//! Reading order: [`Actor`], `apply` (children), `configs` (files of earlier configurations), `create` (objects that are created
+//! once), `pods` (label, deletion), `secrets`, `task`, `claims`, `volumes` (their growth), `quorum` (requests to nodes), `status` (writes to
+//! the object).
 
 pub mod applied;
 mod apply;
+mod claims;
+mod configs;
 mod create;
 mod pods;
 mod quorum;
+mod restore;
+mod secrets;
 pub mod status;
+mod task;
+mod volumes;
 
 use std::time::Duration;
 
+use dmq_crd::names::annotation;
 use dmq_crd::status::Operation;
 use kube::ResourceExt;
-use kube::api::PostParams;
+use kube::api::{DeleteParams, PatchParams, PostParams, Preconditions};
 
 use crate::context::Context;
 use crate::desired::Desired;
 use crate::error::Error;
 use crate::key::Key;
 use crate::observe::Seen;
-use crate::plan::Action;
+use crate::plan::{Action, MemberChange};
 
 /// Carries out one plan.
 #[derive(Debug)]
@@ -44,8 +52,12 @@ impl<'a> Actor<'a> {
         cluster_id: &'a str,
         version: String,
     ) -> Self {
-        let desired = Desired::new(&seen.effective, &seen.observed.settings, cluster_id)
-            .with_forwarding(seen.all_forward);
+        let observed = &seen.observed;
+        let desired = Desired::new(&observed.cluster, &observed.settings, cluster_id)
+            .with_incarnation(seen.incarnation())
+            .with_size(seen.size)
+            .with_forwarding(seen.all_forward)
+            .with_protection(crate::plan::protection(observed));
         Self {
             context,
             key,
@@ -57,7 +69,7 @@ impl<'a> Actor<'a> {
 
     /// Carries out the actions in their order. Returns those that changed something, also if a later one fails.
     pub async fn act(&mut self, actions: &[Action]) -> (Vec<Action>, Result<(), Error>) {
-        let mut done = Vec::new();
+        let (mut done, mut outcome) = (Vec::new(), Ok(()));
         for action in actions {
             // The plan was made before this change, so the next pass has to observe its effect first.
             if needs_fresh_plan(action) && done.iter().any(is_apply) {
@@ -70,18 +82,43 @@ impl<'a> Actor<'a> {
                     done.push(action.clone());
                 }
                 Ok(false) => {}
+                // No later action of a plan needs this Secret, and a repair must not wait for cert-manager or a quota.
+                Err(error) if matches!(action, Action::ChangeSecret(_)) => outcome = Err(error),
                 Err(error) => return (done, Err(error)),
             }
         }
-        (done, Ok(()))
+        (done, outcome)
     }
 
     /// Returns whether the action changed anything.
     async fn act_once(&mut self, action: &Action) -> Result<bool, Error> {
         match action {
             Action::CreateIdentity(identity) => self.create_identity(identity).await,
+            Action::BeginIncarnation(identity, recovery) => {
+                self.begin_incarnation(identity, recovery).await
+            }
             Action::CreateToken => self.create_token().await,
             Action::CreateVoters(voters) => self.create_voters(voters).await,
+            Action::ChangeMembers {
+                controller,
+                change,
+                expected_index,
+            } => {
+                self.change_members(*controller, change, *expected_index)
+                    .await
+            }
+            Action::TellAddresses { pods, value } => {
+                self.tell(pods, annotation::ADDRESSES, value).await
+            }
+            Action::TellSecrets { pods } => {
+                let now = self.seen.observed.now.to_string();
+                self.tell(pods, annotation::CHANGED_AT, &now).await
+            }
+            Action::ChangeSecret(change) => self.change_secret(change).await,
+            Action::DeleteClaims { claims } => self.delete_claims(claims).await,
+            Action::GrowClaim { claim, uid, size } => self.grow_claim(claim, uid, size).await,
+            Action::DeleteStatefulSet { uid } => self.delete_stateful_set(uid).await,
+            Action::ScaleStatefulSet { replicas } => self.scale_stateful_set(*replicas).await,
             Action::ApplyChildren => self.apply_children().await,
             Action::ApplyStatefulSet {
                 replicas,
@@ -96,15 +133,21 @@ impl<'a> Actor<'a> {
                 self.initialize(*ordinal, cluster_id, incarnation, voters)
                     .await
             }
+            Action::CreateTask(task) => self.create_task(task).await,
+            Action::RestoreBackup(file) => self.restore_backup(file).await,
+            Action::DeleteTask { pod, uid } => self.delete_task(pod, uid).await,
             Action::UnlabelController { pods } => self.unlabel(pods).await,
             Action::LabelController { pod, uid } => self.label(pod, uid).await,
             Action::BeginOperation(operation) => self.begin(operation).await,
-            Action::EndOperation => self.end().await,
+            Action::EndOperation(_) => self.end().await,
             Action::Transfer {
                 from,
                 target,
                 expected_term,
             } => self.transfer(*from, *target, *expected_term).await,
+            Action::RaiseFeatureLevel { controller, level } => {
+                self.raise_feature_level(*controller, *level).await
+            }
             Action::DeletePod {
                 pod,
                 uid,
@@ -151,7 +194,10 @@ fn needs_fresh_plan(action: &Action) -> bool {
 fn is_apply(action: &Action) -> bool {
     matches!(
         action,
-        Action::ApplyChildren | Action::ApplyStatefulSet { .. }
+        Action::ApplyChildren
+            | Action::ApplyStatefulSet { .. }
+            | Action::TellAddresses { .. }
+            | Action::TellSecrets { .. }
     )
 }
 
@@ -159,13 +205,35 @@ fn is_apply(action: &Action) -> bool {
 fn described(action: &Action) -> (&'static str, String) {
     match action {
         Action::CreateIdentity(identity) => ("CreateIdentity", identity.cluster_id.clone()),
+        Action::BeginIncarnation(identity, _) => ("BeginIncarnation", identity.incarnation.clone()),
         Action::CreateToken => ("CreateToken", String::new()),
+        Action::ChangeSecret(change) => ("ChangeSecret", change.to_string()),
+        Action::TellSecrets { pods } => ("TellSecrets", pods.join(", ")),
         Action::ApplyChildren => ("ApplyChildren", String::new()),
         Action::ApplyStatefulSet { replicas, .. } => {
             ("ApplyStatefulSet", format!("{replicas} pods"))
         }
         Action::CreateVoters(voters) => ("CreateVoters", format!("{} voters", voters.len())),
         Action::Initialize { ordinal, .. } => ("Initialize", format!("asked pod {ordinal}")),
+        Action::TellAddresses { pods, .. } => ("TellAddresses", pods.join(", ")),
+        Action::ChangeMembers { change, .. } => match change {
+            MemberChange::AddObserver(member) => ("AddObserver", format!("node {}", member.id)),
+            MemberChange::RemoveObserver(id) => ("RemoveObserver", format!("node {id}")),
+            MemberChange::Voters { voters, .. } => {
+                let ids: Vec<String> = voters.iter().map(|voter| voter.id.to_string()).collect();
+                ("ChangeVoters", format!("to nodes {}", ids.join(", ")))
+            }
+        },
+        Action::DeleteClaims { claims } => ("DeleteClaims", claims.join(", ")),
+        Action::GrowClaim { claim, size, .. } => ("GrowClaim", format!("{claim} to {size}")),
+        Action::DeleteStatefulSet { uid } => ("DeleteStatefulSet", uid.clone()),
+        Action::ScaleStatefulSet { replicas } => ("ScaleStatefulSet", format!("{replicas} pods")),
+        Action::CreateTask(task) => (
+            "CreateTask",
+            format!("{}: {}", task.name, task.command.join(" ")),
+        ),
+        Action::RestoreBackup(file) => ("RestoreBackup", file.location.clone()),
+        Action::DeleteTask { pod, .. } => ("DeleteTask", pod.clone()),
         Action::UnlabelController { pods } => ("UnlabelController", pods.join(", ")),
         Action::LabelController { pod, .. } => ("LabelController", pod.clone()),
         Action::BeginOperation(operation) => (
@@ -175,10 +243,11 @@ fn described(action: &Action) -> (&'static str, String) {
                 operation.type_, operation.pod_name, operation.reason
             ),
         ),
-        Action::EndOperation => ("EndOperation", String::new()),
+        Action::EndOperation(why) => ("EndOperation", (*why).to_owned()),
         Action::Transfer { from, target, .. } => {
             ("Transfer", format!("from pod {from} to node {target}"))
         }
+        Action::RaiseFeatureLevel { level, .. } => ("RaiseFeatureLevel", format!("to {level}")),
         Action::DeletePod { pod, reason, .. } => ("DeletePod", format!("{pod}: {reason}")),
     }
 }
@@ -188,6 +257,25 @@ fn creating() -> PostParams {
     PostParams {
         field_manager: Some(dmq_crd::names::FIELD_MANAGER.to_owned()),
         ..PostParams::default()
+    }
+}
+
+/// Parameters for a change of single fields.
+fn patching() -> PatchParams {
+    PatchParams {
+        field_manager: Some(dmq_crd::names::FIELD_MANAGER.to_owned()),
+        ..PatchParams::default()
+    }
+}
+
+/// Parameters for the deletion of the object with this uid, and of no later one of its name.
+fn deleting(uid: Option<&str>) -> DeleteParams {
+    DeleteParams {
+        preconditions: Some(Preconditions {
+            uid: uid.map(str::to_owned),
+            resource_version: None,
+        }),
+        ..DeleteParams::default()
     }
 }
 

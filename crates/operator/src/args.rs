@@ -1,5 +1,6 @@
 //! The command line. Every flag has an environment variable.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgAction, Parser, Subcommand, ValueEnum};
@@ -35,6 +36,13 @@ pub struct Args {
         default_value = "docker.io/library/postgres:15"
     )]
     pub postgres_image: String,
+    /// The operator's own image, with a tag. It fetches backups that quorums begin with.
+    #[arg(
+        long,
+        env = "DMQ_OPERATOR_IMAGE",
+        default_value = concat!("ghcr.io/dmq-io/dmq-operator:", env!("CARGO_PKG_VERSION"))
+    )]
+    pub operator_image: String,
     /// DNS domain of the Kubernetes cluster. Default: the one in /etc/resolv.conf.
     #[arg(long, env = "DMQ_OPERATOR_CLUSTER_DOMAIN")]
     pub cluster_domain: Option<String>,
@@ -92,7 +100,7 @@ pub struct Args {
 }
 
 /// Modules that the log filter may name without a level: the operator's own, and libraries that log.
-const MODULES: [&str; 14] = [
+const MODULES: [&str; 15] = [
     "dmq_api",
     "dmq_crd",
     "dmq_operator",
@@ -103,6 +111,7 @@ const MODULES: [&str; 14] = [
     "kube_client",
     "kube_lease_manager",
     "kube_runtime",
+    "object_store",
     "reqwest",
     "rustls",
     "tokio",
@@ -114,10 +123,33 @@ fn log_filter(text: &str) -> Result<String, &'static str> {
 }
 
 /// Commands.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
+#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum Command {
     /// Checks that the CRD is installed and that a replica holds the Lease.
     Check,
+    /// Fetches the file of a backup. The operator runs this in a pod that restores a quorum.
+    #[command(hide = true)]
+    Fetch(FetchArgs),
+}
+
+/// `fetch`.
+#[derive(Clone, Debug, PartialEq, Eq, clap::Args)]
+pub struct FetchArgs {
+    /// The destination of the backup as JSON.
+    #[arg(long)]
+    pub destination: String,
+    /// The file in it, as `status.location` names it.
+    #[arg(long)]
+    pub location: String,
+    /// SHA-256 that the file must have.
+    #[arg(long)]
+    pub checksum: Option<String>,
+    /// Folder with a file for each key of the Secret that the destination names.
+    #[arg(long)]
+    pub credentials: PathBuf,
+    /// Where the file goes.
+    #[arg(long)]
+    pub file: PathBuf,
 }
 
 /// Format of the log.
@@ -166,6 +198,7 @@ impl Args {
         Settings {
             image_repository: self.image_repository.clone(),
             postgres_image: self.postgres_image.clone(),
+            operator_image: self.operator_image.clone(),
             cluster_domain: self
                 .cluster_domain
                 .clone()

@@ -9,6 +9,7 @@ use tokio::sync::mpsc;
 use crate::act::applied::Applied;
 use crate::key::Key;
 use crate::nodes::Nodes;
+use crate::places::Places;
 use crate::process::backoff::Backoff;
 use crate::process::failures::Failures;
 use crate::process::metrics::Metrics;
@@ -29,6 +30,8 @@ pub struct Context {
     pub nodes: Arc<Nodes>,
     /// The events of the nodes.
     pub streams: Streams,
+    /// The machines of the pods.
+    pub places: Arc<Places>,
     /// The children that were applied last.
     pub applied: Applied,
     /// Publishes Events.
@@ -63,6 +66,7 @@ impl Context {
             settings,
             nodes,
             streams,
+            places: Arc::default(),
             applied: Applied::default(),
             metrics,
             release,
@@ -82,6 +86,7 @@ impl Context {
     /// Forgets everything about an object except the operator that acts on it.
     pub fn leave(&self, key: &Key) {
         self.streams.forget(key);
+        self.places.forget(key);
         self.applied.forget(key);
         self.metrics.forget(key);
         self.failures.forget(key);

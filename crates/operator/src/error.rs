@@ -34,6 +34,9 @@ pub enum Error {
     /// A required object is missing or cannot be read.
     #[error("{0}")]
     Unusable(String),
+    /// A backup broke off. It is tried again.
+    #[error("{0}")]
+    BrokeOff(String),
     /// A pass took too long.
     #[error("the pass did not end within {0:?}")]
     TimedOut(Duration),
@@ -55,6 +58,7 @@ impl Error {
             Self::Changed(_) => "changed",
             Self::CreateOnce(_) => "latch",
             Self::Unusable(_) => "unusable",
+            Self::BrokeOff(_) => "backup",
             Self::TimedOut(_) => "timeout",
         }
     }

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use crate::context::Context;
+use crate::desired::Size;
 use crate::key::Key;
 use crate::nodes::Nodes;
 use crate::observe::{Children, Seen, live_pods};
@@ -115,10 +116,17 @@ pub(crate) fn pod(ordinal: usize, ready: bool) -> Value {
     })
 }
 
+/// A Secret with these texts.
+pub(crate) fn secret(data: &[(&str, &str)]) -> k8s_openapi::api::core::v1::Secret {
+    let (cluster, settings) = (dmq_crd::DmqMetadataCluster::default(), settings());
+    crate::desired::Desired::new(&cluster, &settings, "").secret("mine".to_owned(), data)
+}
+
 fn settings() -> Settings {
     Settings {
         image_repository: "registry.example/dmq-metadata".to_owned(),
         postgres_image: "postgres:15".to_owned(),
+        operator_image: "registry.example/dmq-operator:0.1.0".to_owned(),
         cluster_domain: "cluster.local".to_owned(),
         version: "0.1.0".to_owned(),
         operator_namespace: "dmq-system".to_owned(),
@@ -143,7 +151,9 @@ pub(crate) fn seen(ready: [bool; 3]) -> Seen {
         now: "2026-11-23T08:00:00Z".parse().unwrap(),
         identity: CreateOnce::Absent,
         voters: CreateOnce::Absent,
+        recovery: None,
         token: true,
+        security: crate::observed::Security::default(),
         stateful_set: Some(StatefulSet {
             uid: "set".to_owned(),
             replicas: 3,
@@ -153,10 +163,14 @@ pub(crate) fn seen(ready: [bool; 3]) -> Seen {
             claim_sizes: BTreeMap::new(),
             terminating: false,
             applied: true,
+            template_change: None,
         }),
         pods: live_pods(&pods, "set"),
+        machines: BTreeMap::new(),
+        tasks: BTreeMap::new(),
         refused: BTreeMap::new(),
         claims: BTreeMap::new(),
+        restore_from: None,
         invalid: Vec::new(),
         conflicts: Vec::new(),
         missing: Vec::new(),
@@ -164,12 +178,17 @@ pub(crate) fn seen(ready: [bool; 3]) -> Seen {
         leader: None,
     };
     Seen {
-        effective: Arc::clone(&observed.cluster),
+        size: Size::of_voters(3),
         observed,
         children: Children::default(),
         claims: Vec::new(),
+        mounted: std::collections::BTreeSet::new(),
+        forgotten_restart: None,
         all_forward: false,
         token: None,
+        secrets: crate::observe::Secrets::default(),
+        access: crate::access::Access::default(),
+        nodes: Arc::new(Nodes::new().unwrap()),
         urls: BTreeMap::new(),
     }
 }

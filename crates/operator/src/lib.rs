@@ -3,22 +3,27 @@
 //! Every pass has the same steps: [`observe`] (live reads) -> [`plan`] (pure) -> [`act`] (at most one disruptive action) ->
 //! [`report`].
 //!
-//! Without I/O: [`observed`], [`plan`], [`desired`] (the children as they should be), [`report`] (status and Events). With I/O:
-//! [`observe`], [`act`], [`nodes`] (REST of the members), [`streams`] (their events), [`process`] (lease, health, metrics).
+//! The crate `dmq-planner` decides: [`observed`], [`plan`], [`desired`] (the children as they should be), [`report`] (status and Events).
+//! This one does: [`observe`], [`act`], [`nodes`] (REST of the members, with [`access`]), [`certificates`],
+//! [`streams`] (their events), [`places`] (their machines), [`process`] (lease,
+//! health, metrics).
+//!
+//! [`backup`] is apart from all that: it has passes of its own.
 
+pub mod access;
 pub mod act;
 pub mod args;
+pub mod backup;
+pub mod certificates;
 pub mod context;
-pub mod desired;
 pub mod error;
 #[cfg(test)]
 mod fixture;
 pub mod key;
 pub mod nodes;
 pub mod observe;
-pub mod observed;
-pub mod plan;
+pub mod places;
 pub mod process;
-pub mod report;
-pub mod settings;
 pub mod streams;
+
+pub use dmq_planner::{desired, observed, plan, report, settings};

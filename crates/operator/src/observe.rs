@@ -1,22 +1,28 @@
 //! Observes one quorum with live reads that run in parallel, never from a cache.
 //!
-//! Reading order: [`observe`], `reads` (Kubernetes), `members` (the nodes), `pods` and `problem` (the parts that plans need),
-//! `causes` (why members are missing).
+//! Reading order: [`observe`], `reads` (Kubernetes), `members` (the nodes), `pods`, `tasks` and `problem` (the parts that plans need),
+//! `machines` (where the pods run), `volumes` (where they are tied to), `security` (certificates and accounts), `causes` (why members are missing).
 
+mod backup;
 mod causes;
 pub mod children;
+mod growth;
+mod machines;
 pub mod members;
 mod pods;
 mod problem;
 mod reads;
-mod secrets;
+pub(crate) mod secrets;
+mod security;
+mod tasks;
 mod token;
+mod volumes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dmq_crd::names::{self, annotation};
-use dmq_crd::{DmqMetadataCluster, Reason};
+use dmq_crd::{BackupFile, DmqMetadataCluster, MemberReplacement, Reason};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -27,12 +33,14 @@ pub use self::children::{Children, Fingerprint, instance};
 use self::members::{Question, Target};
 pub use self::pods::pods as live_pods;
 use self::reads::{FirstReads, Reader};
+pub use self::security::{Secrets, source_name};
 pub use self::token::Token;
+use crate::access::{Access, pods_with_tls};
 use crate::context::Context;
-use crate::desired::{self, Desired, MarkedStatefulSet};
-use crate::error::Error;
+use crate::desired::{self, Desired, MarkedStatefulSet, Size};
+use crate::error::{Doing as _, Error};
 use crate::key::Key;
-use crate::nodes;
+use crate::nodes::{self, Nodes};
 use crate::observed::{CreateOnce, Observed, Pod, Problem};
 use crate::plan;
 use crate::streams::Followed;
@@ -46,15 +54,24 @@ pub struct Seen {
     pub children: Children,
     /// The live claims that are not being deleted.
     pub claims: Vec<ObjectMeta>,
+    /// The ConfigMaps that a pod mounts, or that a new pod would.
+    pub mounted: BTreeSet<String>,
+    /// When `kubectl rollout restart` was used last, if the StatefulSet was made again since then and does not say so.
+    pub forgotten_restart: Option<String>,
     /// Every node forwards requests to the controller.
     pub all_forward: bool,
     /// The token of admin routes, if there is one.
     pub token: Option<Token>,
+    /// The Secrets for TLS and accounts.
+    pub secrets: Secrets,
+    /// The way into the nodes.
+    pub access: Access,
+    /// Connections that were made with it.
+    pub nodes: Arc<Nodes>,
     /// REST address of each pod's node, by ordinal.
     pub urls: BTreeMap<i32, String>,
-    /// The object from which the children are made. Its number of replicas is the number of voters: one that is refused must not
-    /// reach the address book or the PodDisruptionBudget.
-    pub effective: Arc<DmqMetadataCluster>,
+    /// The numbers of pods and members now, which may differ from the spec's.
+    pub size: Size,
 }
 
 impl Seen {
@@ -66,12 +83,21 @@ impl Seen {
         }
     }
 
+    /// The incarnation that is written down.
+    pub fn incarnation(&self) -> &str {
+        match &self.observed.identity {
+            CreateOnce::Set(identity) => &identity.incarnation,
+            _ => desired::FIRST_INCARNATION,
+        }
+    }
+
     /// The pods whose nodes' events the operator follows.
     pub fn followed(&self) -> Vec<Followed> {
         let pods = self.observed.pods.iter();
         pods.filter_map(|(ordinal, pod)| {
             Some(Followed {
                 pod_uid: pod.uid.clone(),
+                access: self.access.clone(),
                 url: self.urls.get(ordinal)?.clone(),
             })
         })
@@ -82,50 +108,83 @@ impl Seen {
 /// Observes the object with this key and everything that belongs to it. `None` if the object does not exist.
 pub async fn observe(context: &Context, key: &Key) -> Result<Option<Seen>, Error> {
     let reader = Reader::new(&context.client, key);
-    let Some(first) = reader.first().await? else {
+    let Some(first) = Box::pin(reader.first()).await? else {
         return Ok(None);
     };
-    let (mut seen, targets) = seen(first, context);
-    let cluster = Arc::clone(&seen.observed.cluster);
-    let (effective, cluster_id) = (Arc::clone(&seen.effective), seen.cluster_id());
+    let access = Access::read(
+        &context.client,
+        &first.cluster,
+        &first.pods,
+        first.token.as_ref(),
+    )
+    .await?;
+    let nodes = context
+        .nodes
+        .with(&access)
+        .doing("preparing requests to the nodes")?;
+    let (mut seen, targets) = seen(first, context, access, nodes);
+    let (cluster, cluster_id) = (Arc::clone(&seen.observed.cluster), seen.cluster_id());
+    let incarnation = seen.incarnation().to_owned();
     let settings = Arc::clone(&seen.observed.settings);
-    let desired = Desired::new(&effective, &settings, &cluster_id);
+    let desired = Desired::new(&cluster, &settings, &cluster_id).with_incarnation(&incarnation);
     let wanted = desired.children();
     let has_identity = matches!(seen.observed.identity, CreateOnce::Set(_));
+    if has_identity {
+        security::note(&reader, &mut seen, &desired).await?;
+    }
     let question = Question {
         cluster_id: has_identity.then_some(&*cluster_id),
         may_restart: may_restart(&seen.observed),
     };
-    let (answers, children, claims, missing) = tokio::join!(
-        members::ask(&context.nodes, &targets, question),
+    let machines = machines::wanted(&seen.observed);
+    let has_begun =
+        seen.observed.identity != CreateOnce::Absent || seen.observed.stateful_set.is_some();
+    let (answers, machines, children, claims, missing, restore_from) = tokio::join!(
+        members::ask(&seen.nodes, &targets, question),
+        machines::read(&context.client, machines),
         reader.with_unlisted(seen.children, &wanted),
-        reader.with_classes(seen.observed.claims),
+        reader.with_classes(seen.observed.claims, &cluster.spec),
         reader.missing_secrets(&cluster.spec),
+        restore_from(&reader, &cluster, has_begun),
     );
+    seen.observed.restore_from = restore_from?;
     seen.children = children?;
     seen.observed.claims = claims;
     seen.observed.missing = missing?;
     seen.observed.members = answers.members;
     seen.observed.leader = answers.leader;
+    seen.size = plan::size(&seen.observed);
+    machines::note(&mut seen.observed, &machines);
+    volumes::note(&context.client, &mut seen.observed).await;
     note_foreign_nodes(&mut seen.observed, answers.foreign_nodes);
     explain(&reader, &mut seen).await;
     seen.observed.conflicts = seen.children.conflicts(&key.name, cluster.object_uid());
     seen.all_forward = plan::all_forward(&seen.observed, forwarded_before(&seen.children, key));
-    let desired = desired.with_forwarding(seen.all_forward);
+    let desired = desired
+        .with_size(seen.size)
+        .with_forwarding(seen.all_forward)
+        .with_protection(plan::protection(&seen.observed));
     note_applied(&mut seen, &desired);
     Ok(Some(seen))
 }
 
 /// The result of the first reads, and the nodes that can be asked.
-fn seen(first: FirstReads, context: &Context) -> (Seen, Vec<Target>) {
+fn seen(
+    first: FirstReads,
+    context: &Context,
+    access: Access,
+    nodes: Arc<Nodes>,
+) -> (Seen, Vec<Target>) {
     let cluster = Arc::new(first.cluster);
     let port = cluster.spec.service.rest_port;
     let set = first.stateful_set.as_ref();
     let owner = set.and_then(ResourceExt::uid);
-    let pods = owner.map_or_else(BTreeMap::new, |uid| pods::pods(&first.pods, &uid));
+    let pods = pods::pods(&first.pods, owner.as_deref().unwrap_or_default());
+    let with_tls = pods_with_tls(&first.pods);
+    let url = |pod: &Pod| nodes::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
     let urls: BTreeMap<i32, String> = pods
         .iter()
-        .filter_map(|(ordinal, pod)| Some((*ordinal, nodes::url(pod.ip.as_deref()?, port)?)))
+        .filter_map(|(ordinal, pod)| Some((*ordinal, url(pod)?)))
         .collect();
     let targets = urls.iter().map(|(ordinal, url)| Target {
         ordinal: *ordinal,
@@ -138,17 +197,27 @@ fn seen(first: FirstReads, context: &Context) -> (Seen, Vec<Target>) {
     let owners: Vec<String> = owners.into_iter().flatten().collect();
     let claims = pods::claims(&first.claims, cluster.instance(), &owners);
     let settings = desired::kept_settings(first.identity.as_ref(), &context.settings);
+    let mut invalid = desired::invalid(&cluster, &settings);
+    invalid.extend(desired::other_beginning(first.identity.as_ref(), &cluster));
+    let all_pods = first.pods.iter().chain(&first.tasks);
+    let mounted = pods::mounted_config_maps(all_pods, set);
+    let forgotten_restart = pods::forgotten_restart(&first.pods, set);
     let observed = Observed {
-        invalid: desired::invalid(&cluster, &settings),
+        invalid,
         settings,
         now: Timestamp::now(),
         identity: desired::parse_identity(first.identity.as_ref()),
+        recovery: desired::parse_recovery(first.identity.as_ref()),
         voters: desired::parse_voters(first.voters.as_ref()),
         token: first.token.is_some(),
+        security: security::of_pods(set, &first.pods, &pods),
         stateful_set: set.map(pods::stateful_set),
         claims,
+        tasks: tasks::tasks(&first.tasks, cluster.object_uid()),
         pods,
+        machines: BTreeMap::new(),
         refused: BTreeMap::new(),
+        restore_from: None,
         conflicts: Vec::new(),
         missing: Vec::new(),
         members: BTreeMap::new(),
@@ -156,15 +225,32 @@ fn seen(first: FirstReads, context: &Context) -> (Seen, Vec<Target>) {
         cluster,
     };
     let seen = Seen {
-        effective: effective(&observed),
+        size: plan::size(&observed),
+        mounted,
+        forgotten_restart,
         claims: staying(first.claims, &observed),
         all_forward: false,
         observed,
         children: first.children,
         token: first.token,
+        secrets: Secrets::default(),
+        access,
+        nodes,
         urls,
     };
     (seen, targets)
+}
+
+/// The backup that the quorum begins with, as long as it has not begun.
+async fn restore_from(
+    reader: &Reader<'_>,
+    cluster: &DmqMetadataCluster,
+    has_begun: bool,
+) -> Result<Option<Result<BackupFile, String>>, Error> {
+    match cluster.restore_from().filter(|_| !has_begun) {
+        Some(from) => reader.backup_file(cluster, from).await.map(Some),
+        None => Ok(None),
+    }
 }
 
 fn staying(live: Vec<PersistentVolumeClaim>, observed: &Observed) -> Vec<ObjectMeta> {
@@ -178,18 +264,12 @@ fn staying(live: Vec<PersistentVolumeClaim>, observed: &Observed) -> Vec<ObjectM
 
 /// Finds out why members are missing, if some are.
 async fn explain(reader: &Reader<'_>, seen: &mut Seen) {
-    let replicas = seen.effective.spec.replicas;
+    let replicas = seen.size.pods;
     let questions = causes::questions(&seen.observed, replicas);
     if questions != Questions::default() {
         let causes = reader.causes(&questions).await;
         causes::note(&mut seen.observed, replicas, &causes);
     }
-}
-
-fn effective(observed: &Observed) -> Arc<DmqMetadataCluster> {
-    let mut cluster = Arc::clone(&observed.cluster);
-    Arc::make_mut(&mut cluster).spec.replicas = plan::replicas(observed);
-    cluster
 }
 
 fn note_foreign_nodes(observed: &mut Observed, foreign_nodes: BTreeMap<i32, String>) {
@@ -202,7 +282,8 @@ fn note_foreign_nodes(observed: &mut Observed, foreign_nodes: BTreeMap<i32, Stri
     }
 }
 
-/// Whether a plan may stop a member: a pod is outdated, or an operation is running.
+/// Whether a plan may stop or remove a member: a pod is outdated, an operation is running, there are too many voters, pods share a
+/// machine, a member is to be replaced, a volume waits for a restart, or all nodes are to stop.
 fn may_restart(observed: &Observed) -> bool {
     let Some(set) = &observed.stateful_set else {
         return false;
@@ -210,8 +291,19 @@ fn may_restart(observed: &Observed) -> bool {
     let target = set.target_revision();
     let is_outdated = |pod: &Pod| pod.revision.as_deref() != target;
     let status = observed.cluster.status.as_ref();
+    let recovery = &observed.cluster.spec.recovery;
+    let is_automatic = recovery.member_replacement == MemberReplacement::Automatic;
     status.is_some_and(|status| status.operation.is_some())
+        || observed.cluster.spec.hibernate
         || observed.pods.values().any(is_outdated)
+        || is_automatic && observed.pods.values().any(|pod| !pod.ready)
+        || machines::pods_share_a_machine(observed)
+        || observed.cluster.spec.replicas < plan::size(observed).voters
+        || observed.cluster.annotation(annotation::REPLACE).is_some()
+        || observed
+            .claims
+            .values()
+            .any(|claim| claim.growth.pending_since.is_some())
 }
 
 /// Whether the Service `<name>-controller` leads to every node now.
@@ -223,12 +315,12 @@ fn forwarded_before(children: &Children, key: &Key) -> bool {
 
 /// Notes whether the live StatefulSet is exactly the one that would be applied now.
 fn note_applied(seen: &mut Seen, desired: &Desired<'_>) {
-    let name = names::stateful_set(seen.effective.instance());
+    let name = names::stateful_set(seen.observed.cluster.instance());
     let Some(set) = &mut seen.observed.stateful_set else {
         return;
     };
-    let replicas = seen.effective.spec.replicas;
-    let wanted = MarkedStatefulSet::new(desired, replicas, &set.claim_sizes);
+    let wanted = MarkedStatefulSet::new(desired, seen.size.pods, &set.claim_sizes);
     let live = seen.children.get("StatefulSet", &name);
     set.applied = live.is_some_and(|live| wanted.is_applied(live));
+    set.template_change = live.and_then(|live| wanted.template_change(live));
 }

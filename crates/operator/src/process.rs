@@ -17,24 +17,30 @@ pub mod metrics;
 pub mod ownership;
 mod reconcile;
 
+use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use futures::future::{FutureExt as _, Shared, join_all};
+use futures::future::{FutureExt as _, Shared, join, join_all};
 use kube::Client;
 use kube::runtime::reflector::Store;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 use uuid::Uuid;
 
+pub(crate) use self::client::connector;
 use self::controller::Scoped;
+pub(crate) use self::controller::api;
+pub(crate) use self::definition::is_served;
 use self::health::Readiness;
 use self::lease::Lease;
 use self::metrics::Metrics;
-use crate::args::{Args, Command};
+use crate::args::{Args, Command, FetchArgs};
+use crate::backup;
 use crate::context::Context;
+use crate::error::Error;
 use crate::nodes::Nodes;
 
 /// Time for running passes to end when the process stops.
@@ -46,6 +52,9 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 
 /// Runs the command line.
 pub fn main(args: &Args) -> ExitCode {
+    if let Some(Command::Fetch(fetch)) = &args.command {
+        return fetch_backup(fetch);
+    }
     let runtime = logging::start(args).and_then(|()| {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .enable_all()
@@ -56,7 +65,7 @@ pub fn main(args: &Args) -> ExitCode {
         let result = runtime.block_on(async {
             match args.command {
                 Some(Command::Check) => check::check(args).await,
-                None => run(args).await,
+                _ => run(args).await,
             }
         });
         runtime.shutdown_timeout(EXIT);
@@ -66,6 +75,19 @@ pub fn main(args: &Args) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!(error = format!("{error:#}"), "the operator failed");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Runs in a pod of a quorum, whose status quotes the last words of this program. So they are plain text.
+fn fetch_backup(args: &FetchArgs) -> ExitCode {
+    let runtime = tokio::runtime::Runtime::new();
+    let runtime = runtime.map_err(|error| Error::BrokeOff(error.to_string()));
+    match runtime.and_then(|runtime| runtime.block_on(backup::fetch::fetch(args))) {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            let _ = writeln!(std::io::stderr(), "{error}");
             ExitCode::FAILURE
         }
     }
@@ -134,6 +156,9 @@ impl Process<'_> {
                 .into_iter()
                 .map(|controller| controller.run(stop.clone())),
         );
+        let (client, release) = (self.client.clone(), self.args.release());
+        let backups = backup::run(client, self.args.namespaces(), release, stop.clone());
+        let working = join(working, backups);
         let known = async {
             self.readiness.wait_for("the first list of objects");
             join_all(stores.iter().map(Store::wait_until_ready)).await;
@@ -192,7 +217,7 @@ impl Process<'_> {
 }
 
 /// Completes when the process is told to stop.
-type Stop = Shared<futures::future::BoxFuture<'static, ()>>;
+pub(crate) type Stop = Shared<futures::future::BoxFuture<'static, ()>>;
 
 fn stop_signal() -> anyhow::Result<Stop> {
     let mut terminate = signal(SignalKind::terminate()).context("SIGTERM")?;

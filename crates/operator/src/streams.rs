@@ -14,6 +14,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 
+use crate::access::Access;
 use crate::key::Key;
 use crate::nodes::Nodes;
 
@@ -27,6 +28,8 @@ pub struct Followed {
     pub pod_uid: String,
     /// REST address of its node.
     pub url: String,
+    /// The way into that node.
+    pub access: Access,
 }
 
 /// The streams of all objects.
@@ -96,9 +99,11 @@ impl Streams {
     }
 
     fn start(&self, key: &Key, pod: &Followed) -> Follower {
-        let (nodes, triggers) = (Arc::clone(&self.nodes), self.triggers.clone());
+        let (nodes, triggers) = (self.nodes.with(&pod.access), self.triggers.clone());
         let (key, url) = (key.clone(), pod.url.clone());
         let task = tokio::spawn(async move {
+            // The pass that asked for this stream has made the same client.
+            let Ok(nodes) = nodes else { return };
             let changed = || {
                 let (triggers, key) = (triggers.clone(), key.clone());
                 async move {

@@ -1,5 +1,7 @@
 //! Objects that are created once: the identity of the quorum, its first voters, the token, the claims.
 
+use std::collections::BTreeMap;
+
 use futures::future::try_join_all;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Secret};
 use kube::api::Api;
@@ -10,7 +12,7 @@ use super::{Actor, creating};
 use crate::desired::{parse_identity, parse_voters};
 use crate::error::{Doing as _, Error};
 use crate::observe::Token;
-use crate::observed::{CreateOnce, Identity, Voter};
+use crate::observed::{CreateOnce, Identity, Recovery, Voter};
 
 impl Actor<'_> {
     pub(super) async fn create_identity(&self, identity: &Identity) -> Result<bool, Error> {
@@ -19,8 +21,19 @@ impl Actor<'_> {
         same_content(&found, &parse_identity(Some(&found)), identity)
     }
 
+    pub(super) async fn begin_incarnation(
+        &self,
+        identity: &Identity,
+        recovery: &Recovery,
+    ) -> Result<bool, Error> {
+        let wanted = self.desired.recovery_config_map(identity, recovery);
+        let found = self.create_or_read(&wanted).await?;
+        same_content(&found, &parse_identity(Some(&found)), identity)
+    }
+
     pub(super) async fn create_voters(&self, voters: &[Voter]) -> Result<bool, Error> {
-        let wanted = self.desired.voters_config_map(voters);
+        let number = self.seen.observed.incarnation_number();
+        let wanted = self.desired.voters_config_map(number, voters);
         let found = self.create_or_read(&wanted).await?;
         same_content(&found, &parse_voters(Some(&found)), &voters.to_vec())
     }
@@ -39,14 +52,18 @@ impl Actor<'_> {
     }
 
     /// Claims that exist already stay as they are, because they may have the quorum's data.
-    pub(super) async fn create_claims(&self, replicas: i32) -> Result<(), Error> {
+    pub(super) async fn create_claims(
+        &self,
+        replicas: i32,
+        sizes: &BTreeMap<String, String>,
+    ) -> Result<(), Error> {
         let api: Api<PersistentVolumeClaim> =
             Api::namespaced(self.context.client.clone(), &self.key.namespace);
         let exists = |claim: &PersistentVolumeClaim| {
             let live = &self.seen.claims;
             live.iter().any(|live| live.name == claim.metadata.name)
         };
-        let claims = self.desired.claims(replicas);
+        let claims = self.desired.claims(replicas, sizes);
         let missing = claims.iter().filter(|claim| !exists(claim));
         let api = &api;
         let made = missing.map(|claim| async move {
@@ -95,6 +112,6 @@ fn same_content<T: PartialEq>(
 }
 
 /// 244 random bits from the operating system.
-fn random_token() -> String {
+pub(super) fn random_token() -> String {
     format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple())
 }

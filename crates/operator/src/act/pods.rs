@@ -1,12 +1,14 @@
-//! Changes to pods: the controller's label, and the deletion of a pod.
+//! Changes to pods: the controller's label, the news of changed files, their number, and the deletion of a pod.
 
 use dmq_api::rest::controller::NodeState;
-use dmq_crd::names::{self, FIELD_MANAGER, label};
+use dmq_crd::names::{self, label};
+use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod;
-use kube::api::{Api, DeleteParams, ListParams, Patch, PatchParams, Preconditions};
+use kube::Resource as _;
+use kube::api::{Api, DeleteParams, ListParams, Patch, Preconditions};
 use serde_json::{Value, json};
 
-use super::Actor;
+use super::{Actor, patching};
 use crate::error::{Doing as _, Error};
 use crate::observe::live_pods;
 
@@ -31,13 +33,59 @@ impl Actor<'_> {
         Ok(true)
     }
 
-    async fn patch_pod(&self, pod: &str, patch: &Value) -> Result<(), kube::Error> {
-        let how = PatchParams {
-            field_manager: Some(FIELD_MANAGER.to_owned()),
-            ..PatchParams::default()
+    /// Changes an annotation of pods, so that Kubernetes renews their files.
+    pub(super) async fn tell(
+        &self,
+        pods: &[String],
+        annotation: &str,
+        value: &str,
+    ) -> Result<bool, Error> {
+        for pod in pods {
+            let patch = json!({"metadata": {"annotations": {annotation: value}}});
+            match self.patch_pod(pod, &patch).await {
+                // The next pod of this name starts with the present files.
+                Err(kube::Error::Api(status)) if status.is_not_found() => {}
+                result => result.doing(format!("telling pod {pod} of changed files"))?,
+            }
+        }
+        Ok(true)
+    }
+
+    /// Lets Kubernetes delete a pod together with the object, also while no StatefulSet controls it.
+    pub(super) async fn own_pod(&self, pod: &str) -> Result<(), Error> {
+        let Some(owner) = self.seen.observed.cluster.owner_ref(&()) else {
+            return Ok(());
         };
+        // Other owners stay.
+        let patch = Patch::Strategic(json!({"metadata": {"ownerReferences": [owner]}}));
+        let how = patching();
+        match self.pods().patch_metadata(pod, &how, &patch).await {
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
+            result => result
+                .map(drop)
+                .doing(format!("making pod {pod} a part of the object")),
+        }
+    }
+
+    async fn patch_pod(&self, pod: &str, patch: &Value) -> Result<(), kube::Error> {
+        let how = patching();
         let (pods, patch) = (self.pods(), Patch::Merge(patch));
         pods.patch_metadata(pod, &how, &patch).await.map(|_| ())
+    }
+
+    /// Changes the number of pods, provided that the StatefulSet has not changed since it was observed.
+    pub(super) async fn scale_stateful_set(&self, replicas: i32) -> Result<bool, Error> {
+        let name = names::stateful_set(&self.key.name);
+        let seen = self.seen.children.get("StatefulSet", &name);
+        let version = seen.and_then(|seen| seen.resource_version.as_deref());
+        let patch =
+            json!({"metadata": {"resourceVersion": version}, "spec": {"replicas": replicas}});
+        let how = patching();
+        let sets: Api<StatefulSet> =
+            Api::namespaced(self.context.client.clone(), &self.key.namespace);
+        let scaled = sets.patch(&name, &how, &Patch::Merge(&patch)).await;
+        scaled.doing(format!("scaling StatefulSet {name} to {replicas} pods"))?;
+        Ok(true)
     }
 
     /// Deletes a pod, provided that it has not changed since the plan was made, and that every other pod is still Ready.
@@ -82,7 +130,7 @@ impl Actor<'_> {
         let Some(url) = self.seen.urls.get(ordinal).filter(|_| !planned) else {
             return Ok(());
         };
-        match self.context.nodes.quorum(url).await {
+        match self.seen.nodes.quorum(url).await {
             Ok(quorum) if quorum.state == NodeState::Leader => Err(Error::Changed(format!(
                 "pod {candidate} has been elected since its replacement was planned"
             ))),
@@ -119,7 +167,7 @@ impl Actor<'_> {
         Ok(())
     }
 
-    fn pods(&self) -> Api<Pod> {
+    pub(super) fn pods(&self) -> Api<Pod> {
         Api::namespaced(self.context.client.clone(), &self.key.namespace)
     }
 }

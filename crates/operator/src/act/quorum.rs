@@ -1,12 +1,15 @@
-//! Requests that change the quorum: its initialization, and a transfer of leadership.
+//! Requests that change the quorum: its initialization, changes of its members, and a transfer of leadership.
 
 use std::time::Duration;
+
+use dmq_api::client::Client;
 
 use super::Actor;
 use crate::error::{Doing as _, Error};
 use crate::nodes;
 use crate::observe::Token;
 use crate::observed::Voter;
+use crate::plan::MemberChange;
 
 /// The longest time that the CRD allows. An object that is older than this rule may have a longer one, which must not block a
 /// pass either.
@@ -20,8 +23,8 @@ impl Actor<'_> {
         incarnation: &str,
         voters: &[Voter],
     ) -> Result<bool, Error> {
-        let (url, token) = (self.url(ordinal)?, self.token()?);
-        nodes::initialize(url, token, cluster_id, incarnation, voters)
+        let (client, url) = (self.admin(ordinal)?, self.url(ordinal)?);
+        nodes::initialize(client, url, cluster_id, incarnation, voters)
             .await
             .doing(format!("initializing the quorum at pod {ordinal}"))?;
         Ok(true)
@@ -33,7 +36,7 @@ impl Actor<'_> {
         target: u32,
         expected_term: u64,
     ) -> Result<bool, Error> {
-        let (url, token) = (self.url(from)?, self.token()?);
+        let client = self.admin(from)?;
         let seconds = self
             .seen
             .observed
@@ -42,13 +45,86 @@ impl Actor<'_> {
             .raft
             .transfer_timeout_seconds;
         let within = Duration::from_secs(u64::try_from(seconds).unwrap_or(1)).min(TRANSFER_MAX);
-        let now = nodes::transfer(url, token, target, expected_term, within)
+        let now = nodes::transfer(client, target, expected_term, within)
             .await
             .doing(format!(
                 "moving leadership from pod {from} to node {target}"
             ))?;
         tracing::debug!(leader = now.leader_id, term = now.term, "leadership moved");
         Ok(true)
+    }
+
+    /// A refusal because of other members, or of a member that fell behind, is a race: the next pass plans with what is true then.
+    pub(super) async fn change_members(
+        &self,
+        controller: i32,
+        change: &MemberChange,
+        expected_index: u64,
+    ) -> Result<bool, Error> {
+        let client = self.admin(controller)?;
+        let changed = nodes::change_members(client, change, expected_index).await;
+        if let Err(error) = &changed
+            && let Some(problem) = error.problem()
+            && [404, 409].contains(&problem.status)
+        {
+            return Err(Error::Changed(format!(
+                "the controller refuses to change the members: {}",
+                problem.detail
+            )));
+        }
+        changed.doing("changing the members of the quorum")?;
+        Ok(true)
+    }
+
+    /// The controller waits until every voter supports the level. Without one of them the next pass tries again.
+    pub(super) async fn raise_feature_level(
+        &self,
+        controller: i32,
+        level: u32,
+    ) -> Result<bool, Error> {
+        let client = self.admin(controller)?;
+        let raised = nodes::raise_feature_level(client, level).await;
+        if let Err(error) = &raised
+            && let Some(problem) = error.problem()
+            && [409, 503].contains(&problem.status)
+        {
+            return Err(Error::Changed(format!(
+                "the controller does not raise the feature level to {level} yet: {}",
+                problem.detail
+            )));
+        }
+        raised.doing(format!("raising the feature level to {level}"))?;
+        Ok(true)
+    }
+
+    /// Checks that the members are still those that the plan was made for. Then a pod or claim that the plan found without a member
+    /// still is.
+    pub(super) async fn members_are_unchanged(&self) -> Result<(), Error> {
+        let Some(planned) = &self.seen.observed.leader else {
+            return Ok(());
+        };
+        let url = self.url(planned.ordinal())?;
+        let index = planned.quorum.committed_membership_index;
+        match self.seen.nodes.confirmed_quorum(url).await {
+            Ok(now) if now.membership_index == index && now.committed_membership_index == index => {
+                Ok(())
+            }
+            _ => Err(Error::Changed(
+                "the members may have changed since the removal of a pod or claim was planned"
+                    .to_owned(),
+            )),
+        }
+    }
+
+    /// A client with the operator's token that begins with this pod.
+    fn admin(&self, ordinal: i32) -> Result<Client, Error> {
+        let (url, token) = (self.url(ordinal)?, self.token()?);
+        let client = self
+            .seen
+            .access
+            .client(url)
+            .and_then(|client| client.with_token(token));
+        client.doing(format!("preparing a request to pod {ordinal}"))
     }
 
     fn url(&self, ordinal: i32) -> Result<&str, Error> {

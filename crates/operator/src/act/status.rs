@@ -23,12 +23,11 @@ pub async fn write(
     if stored.status.as_ref() == Some(next) {
         return Ok(version);
     }
-    let mut written = apply(context, key, &version, next).await;
-    if written.as_ref().is_err_and(is_of_earlier_definition) {
-        let known = DmqMetadataClusterStatus {
-            operator: None,
-            ..next.clone()
-        };
+    let mut known = json!(next);
+    let mut written = apply(context, key, &version, &known).await;
+    while let Err(error) = &written
+        && leave_out_what_is_refused(&mut known, error)
+    {
         written = apply(context, key, &version, &known).await;
     }
     context.metrics.status_written();
@@ -39,18 +38,49 @@ async fn apply(
     context: &Context,
     key: &Key,
     version: &str,
-    status: &DmqMetadataClusterStatus,
+    status: &Value,
 ) -> kube::Result<DmqMetadataCluster> {
-    let body = document(key, version, &json!(status));
+    let body = document(key, version, status);
     let how = PatchParams::apply(STATUS_FIELD_MANAGER).force();
     api(context, key)
         .patch_status(&key.name, &how, &Patch::Apply(&body))
         .await
 }
 
-/// The CRD may be upgraded later than the operator. Kubernetes refuses the whole status if the earlier CRD lacks one field.
-fn is_of_earlier_definition(error: &kube::Error) -> bool {
-    matches!(error, kube::Error::Api(status) if status.message.contains(".status.operator: field not declared"))
+/// The CRD may be upgraded later than the operator. Kubernetes refuses the whole status if the earlier CRD lacks one field or value.
+/// Returns whether the error was about one, which is left out now.
+fn leave_out_what_is_refused(status: &mut Value, error: &kube::Error) -> bool {
+    let kube::Error::Api(refusal) = error else {
+        return false;
+    };
+    if refusal.message.contains("status.phase: Unsupported value") {
+        let earlier = match status["phase"].as_str() {
+            Some("Scaling") => "Updating",
+            Some("Recovering") => "QuorumLost",
+            Some("Hibernated") => "Suspended",
+            _ => return false,
+        };
+        status["phase"] = earlier.into();
+        return true;
+    }
+    let unknown = refusal.message.split_once(": field not declared");
+    let path = unknown.and_then(|(before, _)| before.rsplit_once(".status."));
+    path.is_some_and(|(_, path)| leave_out(status, path))
+}
+
+/// Removes `name`, or `field` of all rows of `name[key].field`.
+fn leave_out(status: &mut Value, path: &str) -> bool {
+    let (name, field) = match path.split_once('[') {
+        Some((name, rest)) => (name, rest.rsplit_once('.').map(|(_, field)| field)),
+        None => (path, None),
+    };
+    let Some(field) = field else {
+        let fields = status.as_object_mut();
+        return fields.is_some_and(|fields| fields.remove(name).is_some());
+    };
+    let rows = status[name].as_array_mut().into_iter().flatten();
+    let fields = rows.filter_map(Value::as_object_mut);
+    fields.fold(false, |found, row| row.remove(field).is_some() | found)
 }
 
 /// Writes or removes `status.operation`, provided that the object has not changed since `version`. Returns the resourceVersion

@@ -1,7 +1,12 @@
 //! The requests to Kubernetes for each action, and the reactions to the answers.
 
+mod configs;
+mod scaling;
+mod task;
+mod volumes;
+
 use dmq_crd::DmqMetadataClusterStatus;
-use dmq_crd::status::{Operation, OperationType};
+use dmq_crd::status::{Member, Operation, OperationType, Phase};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
 
@@ -237,28 +242,53 @@ fn object(version: &str) -> Value {
     })
 }
 
+fn refusal(message: &str) -> (u16, Value) {
+    let (code, mut refusal) = failure(500, "");
+    refusal["message"] = json!(message);
+    (code, refusal)
+}
+
 /// The operator was upgraded before the CRD.
 #[tokio::test]
 async fn a_field_that_an_earlier_definition_lacks_does_not_prevent_the_status() {
     let api = Api::new(|sent| {
-        if sent.body["status"]["operator"].is_null() {
+        let status = &sent.body["status"];
+        let unknown = if !status["operator"].is_null() {
+            "operator"
+        } else if !status["members"][1]["machine"].is_null() {
+            r#"members[podName="meta-1"].machine"#
+        } else if status["phase"] == "Hibernated" {
+            return refusal("status.phase: Unsupported value: \"Hibernated\"");
+        } else {
             return (200, object("101"));
-        }
-        let (code, mut refusal) = failure(500, "");
-        let words =
-            "failed to create typed patch object: .status.operator: field not declared in schema";
-        refusal["message"] = json!(words);
-        (code, refusal)
+        };
+        let words = "failed to create typed patch object";
+        refusal(&format!(
+            "{words}: .status.{unknown}: field not declared in schema"
+        ))
     });
     let (context, _triggers) = api.context();
     let stored = seen([true; 3]).observed.cluster.clone();
+    let member = |machine: Option<&str>| Member {
+        machine: machine.map(str::to_owned),
+        ..serde_json::from_value(
+            json!({"id": 1, "podName": "meta", "role": "Follower", "directoryId": ""}),
+        )
+        .expect("a member")
+    };
     let next = DmqMetadataClusterStatus {
         operator: Some("n/l".to_owned()),
+        members: vec![member(None), member(Some("a"))],
+        phase: Some(Phase::Hibernated),
         ..DmqMetadataClusterStatus::default()
     };
     let written = status::write(&context, &key(), &stored, &next).await;
     assert_eq!(written.unwrap(), "101");
-    assert_eq!(api.sent().len(), 2);
+    let sent = api.sent();
+    let last = &sent.last().expect("a write").body["status"];
+    assert_eq!(last["phase"], "Suspended");
+    assert_eq!(last["members"][1]["podName"], "meta");
+    assert_eq!(sent.len(), 4);
 }
 
 #[tokio::test]
@@ -271,7 +301,10 @@ async fn an_operation_is_written_with_the_version_that_was_seen_last() {
         };
         (200, object(next))
     });
-    let actions = [Action::EndOperation, Action::BeginOperation(operation())];
+    let actions = [
+        Action::EndOperation("done"),
+        Action::BeginOperation(operation()),
+    ];
     act(&api, &seen([true; 3]), &actions).await.1.unwrap();
     let sent = api.sent();
     let path = "/apis/dmq.io/v1alpha1/namespaces/n/dmqmetadataclusters/meta/status";
@@ -394,4 +427,26 @@ async fn a_claim_is_labelled_once() {
     let mut actor = Actor::new(&context, &key, &seen, "orders", String::new());
     actor.act(&[Action::ApplyChildren]).await.1.unwrap();
     assert!(!api.sent().iter().any(|sent| sent.is("PATCH", path)));
+}
+
+#[tokio::test]
+async fn a_refused_secret_holds_up_no_other_action() {
+    let api = Api::new(|sent| match &*sent.method {
+        "POST" => failure(403, "Forbidden"),
+        _ => (200, pod(0, true)),
+    });
+    let ((context, _triggers), seen) = (api.context(), seen([true; 3]));
+    let key = key();
+    let token = crate::plan::SecretChange::CreateToken(dmq_crd::TokenRole::Reader);
+    let next = Action::UnlabelController {
+        pods: vec!["meta-0".to_owned()],
+    };
+    let mut actor = Actor::new(&context, &key, &seen, "orders", "100".to_owned());
+    let (done, outcome) = actor
+        .act(&[Action::ChangeSecret(token), next.clone()])
+        .await;
+    assert_eq!(
+        (done, outcome.unwrap_err().reason()),
+        (vec![next], "forbidden")
+    );
 }

@@ -1,11 +1,10 @@
-//! Causes that the pods themselves do not show: their machine is gone, a volume cannot be attached, Kubernetes refuses to create
-//! them. The operator reads them only if a member is missing.
+//! Causes that the pods themselves do not show: a volume cannot be attached, Kubernetes refuses to create them. The operator reads
+//! them only if a member is missing.
 
 use std::collections::BTreeMap;
 
 use dmq_crd::{Reason, names};
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::api::events::v1::Event;
 
 use super::problem::in_one_line;
@@ -19,8 +18,6 @@ const STARTING: SignedDuration = SignedDuration::from_secs(10);
 pub(super) struct Questions {
     /// uid of the StatefulSet, if pods are missing.
     pub(super) set: Option<String>,
-    /// Kubernetes nodes of pods that are not Ready or do not answer.
-    pub(super) machines: Vec<String>,
     /// uids of pods that have been starting for long and show no problem.
     pub(super) pods: Vec<String>,
 }
@@ -30,8 +27,6 @@ pub(super) struct Questions {
 pub(super) struct Causes {
     /// Events of the StatefulSet.
     pub(super) set: Vec<Event>,
-    /// Kubernetes nodes by name.
-    pub(super) machines: BTreeMap<String, Node>,
     /// Events of pods, by uid.
     pub(super) pods: BTreeMap<String, Vec<Event>>,
 }
@@ -41,16 +36,6 @@ pub(super) fn questions(observed: &Observed, replicas: i32) -> Questions {
     let is_missing = |ordinal: i32| !observed.pods.contains_key(&ordinal);
     let set = observed.stateful_set.as_ref();
     let set = set.filter(|_| (0..replicas).any(is_missing));
-    let absent =
-        |(ordinal, pod): &(&i32, &Pod)| !pod.ready || !observed.members.contains_key(*ordinal);
-    let mut machines: Vec<String> = observed
-        .pods
-        .iter()
-        .filter(absent)
-        .filter_map(|(_, pod)| pod.node.clone())
-        .collect();
-    machines.sort_unstable();
-    machines.dedup();
     let is_unexplained = |pod: &&Pod| {
         let is_new = observed.now.duration_since(pod.created) < STARTING;
         !pod.ready && !pod.terminating && !is_new && pod.problem.is_none()
@@ -58,12 +43,11 @@ pub(super) fn questions(observed: &Observed, replicas: i32) -> Questions {
     let pods = observed.pods.values().filter(is_unexplained);
     Questions {
         set: set.map(|set| set.uid.clone()),
-        machines,
         pods: pods.map(|pod| pod.uid.clone()).collect(),
     }
 }
 
-/// Adds the results to the observation. If a machine is gone, that replaces the problem of its pods.
+/// Adds the results to the observation.
 pub(super) fn note(observed: &mut Observed, replicas: i32, causes: &Causes) {
     for ordinal in (0..replicas).filter(|ordinal| !observed.pods.contains_key(ordinal)) {
         let pod = names::pod(observed.cluster.instance(), ordinal);
@@ -72,26 +56,10 @@ pub(super) fn note(observed: &mut Observed, replicas: i32, causes: &Causes) {
         }
     }
     for pod in observed.pods.values_mut() {
-        let machine = pod.node.as_ref().and_then(|node| causes.machines.get(node));
-        if let Some(problem) = machine.and_then(of_machine) {
-            pod.problem = Some(problem);
-        } else if let Some(events) = causes.pods.get(&pod.uid) {
+        if let Some(events) = causes.pods.get(&pod.uid) {
             pod.problem = pod.problem.take().or_else(|| of_start(events));
         }
     }
-}
-
-/// What is wrong with a Kubernetes node, if it is not Ready.
-fn of_machine(node: &Node) -> Option<Problem> {
-    let conditions = node.status.as_ref()?.conditions.as_ref()?;
-    let ready = conditions.iter().find(|one| one.type_ == "Ready")?;
-    if ready.status == "True" {
-        return None;
-    }
-    let name = node.metadata.name.as_deref().unwrap_or_default();
-    let why = ready.message.as_deref().unwrap_or_default();
-    let message = format!("the Kubernetes node {name} is NotReady: {why}");
-    Some(in_one_line(Reason::NodeNotReady, &message))
 }
 
 /// Why Kubernetes refuses to create this pod, unless it has created the pod since.

@@ -49,6 +49,12 @@ impl Children {
         self.0.get(&(kind.to_owned(), name.to_owned()))
     }
 
+    /// The names of the children of a kind.
+    pub fn names<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a str> {
+        let of_kind = self.0.keys().filter(move |(found, _)| found == kind);
+        of_kind.map(|(_, name)| name.as_str())
+    }
+
     /// The fingerprint of a child, if it exists and is not being deleted.
     pub fn fingerprint(&self, kind: &str, name: &str) -> Option<Fingerprint> {
         self.get(kind, name)

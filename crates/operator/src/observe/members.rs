@@ -8,7 +8,7 @@ use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::names;
 use futures::StreamExt as _;
-use futures::future::join_all;
+use futures::future::{OptionFuture, join_all};
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 
@@ -181,6 +181,7 @@ fn leader(quorum: QuorumResponse) -> Leader {
         id: quorum.node_id,
         term: quorum.term,
         quorum,
+        features: None,
         pre_restart: BTreeMap::new(),
     }
 }
@@ -207,7 +208,10 @@ async fn second_round(
             .map_or("", |target| target.url.as_str())
     };
     let index = leader.quorum.commit_index;
-    let caught_up = join_all(members.keys().map(|&ordinal| async move {
+    // The others never get there, and each question would wait for that.
+    let is_member = |ordinal: &&i32| leader.has_member(names::node_id(**ordinal));
+    let asked = members.keys().filter(is_member);
+    let caught_up = join_all(asked.map(|&ordinal| async move {
         let answer = nodes.post_restart(url_of(ordinal), index).await;
         (ordinal, answer.ok())
     }));
@@ -218,7 +222,10 @@ async fn second_round(
         let answer = nodes.pre_restart(leader_url, id).await;
         (id, answer.ok())
     }));
-    let (caught_up, stoppable) = tokio::join!(caught_up, stoppable);
+    let answers = members.contains_key(&leader.ordinal());
+    let features = OptionFuture::from(answers.then(|| nodes.features(leader_url)));
+    let (caught_up, stoppable, features) = tokio::join!(caught_up, stoppable, features);
+    leader.features = features.and_then(Result::ok);
     for (ordinal, answer) in caught_up {
         if let Some(member) = members.get_mut(&ordinal) {
             member.post_restart = answer;

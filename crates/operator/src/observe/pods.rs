@@ -1,13 +1,15 @@
 //! The parts of Kubernetes' pods, claims and StatefulSet that plans need.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use dmq_crd::names::{annotation, label};
+use dmq_crd::names::{self, annotation, label};
 use k8s_openapi::api::apps::v1 as apps;
 use k8s_openapi::api::core::v1 as core;
 use kube::ResourceExt;
 
+use super::growth::growth;
 use super::problem::problem;
+use crate::desired::{KUBECTL_RESTARTED_AT, NODE};
 use crate::observed::{Claim, Pod, StatefulSet};
 
 /// The StatefulSet. `applied` is false until the wanted one is known.
@@ -30,10 +32,39 @@ pub(super) fn stateful_set(live: &apps::StatefulSet) -> StatefulSet {
             .collect(),
         terminating: live.metadata.deletion_timestamp.is_some(),
         applied: false,
+        template_change: None,
     }
 }
 
-/// The pods that this StatefulSet controls, by ordinal.
+/// The ConfigMaps that pods mount, or that a new pod of the StatefulSet would.
+pub(super) fn mounted_config_maps<'a>(
+    live: impl Iterator<Item = &'a core::Pod>,
+    set: Option<&'a apps::StatefulSet>,
+) -> BTreeSet<String> {
+    let template = set.and_then(|set| set.spec.as_ref()?.template.spec.as_ref());
+    let pods = live.filter_map(|pod| pod.spec.as_ref()).chain(template);
+    let volumes = pods.flat_map(|pod| pod.volumes.iter().flatten());
+    let sources = volumes.filter_map(|volume| volume.config_map.as_ref());
+    sources.map(|source| source.name.clone()).collect()
+}
+
+/// When `kubectl rollout restart` was used last, by the pods that it made. `None`: the StatefulSet says it too.
+pub(super) fn forgotten_restart(
+    live: &[core::Pod],
+    set: Option<&apps::StatefulSet>,
+) -> Option<String> {
+    let template = set.and_then(|set| set.spec.as_ref()?.template.metadata.as_ref());
+    let annotations = template.and_then(|meta| meta.annotations.as_ref());
+    if annotations.is_some_and(|all| all.contains_key(KUBECTL_RESTARTED_AT)) {
+        return None;
+    }
+    let pods = live.iter();
+    let restarts = pods.filter_map(|pod| pod.annotations().get(KUBECTL_RESTARTED_AT));
+    restarts.max().cloned()
+}
+
+/// The pods that this StatefulSet controls, by ordinal. Pods without a controller are left from an earlier one that was deleted
+/// without them, and Kubernetes gives them to the next. `owner` is empty while there is none.
 pub fn pods(live: &[core::Pod], owner: &str) -> BTreeMap<i32, Pod> {
     live.iter()
         .filter(|pod| is_controlled(pod, owner))
@@ -42,9 +73,15 @@ pub fn pods(live: &[core::Pod], owner: &str) -> BTreeMap<i32, Pod> {
 }
 
 fn is_controlled(pod: &core::Pod, owner: &str) -> bool {
-    pod.owner_references()
-        .iter()
-        .any(|reference| reference.controller == Some(true) && reference.uid == owner)
+    let mut owners = pod.owner_references().iter();
+    let controller = owners.find(|reference| reference.controller == Some(true));
+    match controller {
+        Some(controller) => controller.uid == owner,
+        None => ordinal(pod).is_some_and(|ordinal| {
+            let instance = pod.labels().get(label::INSTANCE);
+            instance.is_some_and(|instance| names::pod(instance, ordinal) == pod.name_any())
+        }),
+    }
 }
 
 /// The number at the end of the name, which Kubernetes gives to a StatefulSet's pods.
@@ -76,6 +113,7 @@ fn pod(live: &core::Pod) -> Option<Pod> {
             .as_ref()
             .and_then(|spec| spec.node_name.clone())
             .filter(|node| !node.is_empty()),
+        image: image(live),
         revision: labels.get(label::REVISION).cloned(),
         ready,
         ready_since: since.filter(|_| ready),
@@ -85,8 +123,14 @@ fn pod(live: &core::Pod) -> Option<Pod> {
         labelled_controller: labels
             .get(label::CONTROLLER)
             .is_some_and(|value| value == "true"),
+        addresses: live.annotations().get(annotation::ADDRESSES).cloned(),
         problem: problem(live),
     })
+}
+
+fn image(live: &core::Pod) -> Option<String> {
+    let mut containers = live.spec.iter().flat_map(|spec| &spec.containers);
+    containers.find(|one| one.name == NODE)?.image.clone()
 }
 
 /// The address of a pod that has not ended. The address of one that has may belong to another pod by now.
@@ -122,6 +166,7 @@ fn claim(live: &core::PersistentVolumeClaim, owners: &[String]) -> Claim {
         .and_then(|status| status.phase.as_deref());
     Claim {
         name: live.name_any(),
+        uid: live.uid().unwrap_or_default(),
         size: requested(live),
         bound: phase == Some("Bound"),
         storage_class: live
@@ -129,9 +174,12 @@ fn claim(live: &core::PersistentVolumeClaim, owners: &[String]) -> Claim {
             .as_ref()
             .and_then(|spec| spec.storage_class_name.clone()),
         class_missing: false,
+        volume: live.spec.as_ref().and_then(|spec| spec.volume_name.clone()),
+        tied_to: Vec::new(),
         terminating: live.metadata.deletion_timestamp.is_some()
             || has_only_earlier_owners(live, owners),
         cluster_id: live.annotations().get(annotation::CLUSTER_ID).cloned(),
+        growth: growth(live),
     }
 }
 

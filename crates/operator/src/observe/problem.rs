@@ -1,12 +1,16 @@
 //! Why a pod does not run, in Kubernetes' words if possible.
 
 use dmq_crd::Reason;
+use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Pod};
 
+use crate::desired;
 use crate::observed::Problem;
 
 /// Longest quotation of a container's last output, in characters.
 const QUOTE_MAX: usize = 300;
+/// Kubernetes forgets earlier failures of a container that has run for this time.
+const FORGOTTEN: SignedDuration = SignedDuration::from_mins(10);
 
 /// Why this pod does not run. `None` while it runs or starts normally.
 pub(super) fn problem(pod: &Pod) -> Option<Problem> {
@@ -51,18 +55,49 @@ fn of_container(container: &ContainerStatus) -> Option<Problem> {
             Some(_) if ended.is_some() && reason == Reason::CrashLoopBackOff => "",
             message => message.as_deref().unwrap_or_default(),
         };
+        let reason = match ended {
+            Some(ended) if reason == Reason::CrashLoopBackOff && is_damaged(container, ended) => {
+                Reason::DataDamaged
+            }
+            _ => reason,
+        };
         return Some(in_one_line(reason, &sentence(container, words, ended)));
     }
     let ended = state.terminated.as_ref()?;
-    if ended.exit_code == 0 {
+    if ended.exit_code == 0 || is_single_crash(container, ended) {
         return None;
     }
     let reason = match Reason::from(ended.reason.as_deref().unwrap_or("Error")) {
+        _ if is_damaged(container, ended) => Reason::DataDamaged,
         // Between two starts a crash loop looks like a single failure.
         Reason::Error if container.restart_count > 0 => Reason::CrashLoopBackOff,
         reason => reason,
     };
     Some(in_one_line(reason, &sentence(container, "", Some(ended))))
+}
+
+/// A node says by its exit code that its data is of no use, also after a restart: committed entries were lost (5), the majority has
+/// another state (7), or the data directory cannot be used (3), of which only damage counts here.
+fn is_damaged(container: &ContainerStatus, ended: &ContainerStateTerminated) -> bool {
+    // Only the nodes' program says so. A container that others add may end with the same codes.
+    if ![desired::NODE, desired::FORMAT].contains(&container.name.as_str()) {
+        return false;
+    }
+    let words = ended.message.as_deref().unwrap_or_default();
+    let is_damaged = match ended.exit_code {
+        3 => words.contains("corrupt: ") || words.contains(" is damaged"),
+        code => [5, 7].contains(&code),
+    };
+    is_damaged && container.restart_count > 0
+}
+
+/// Kubernetes starts a container again at once if it has not failed shortly before. Only another crash makes a failure of it.
+fn is_single_crash(container: &ContainerStatus, ended: &ContainerStateTerminated) -> bool {
+    let (started, finished) = (ended.started_at.as_ref(), ended.finished_at.as_ref());
+    let ran = started
+        .zip(finished)
+        .map(|(started, finished)| finished.0.duration_since(started.0));
+    container.restart_count == 0 || ran.is_some_and(|ran| ran >= FORGOTTEN)
 }
 
 fn sentence(

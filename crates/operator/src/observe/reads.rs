@@ -6,7 +6,7 @@ use dmq_crd::names::{self, APP, label};
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec};
 use futures::future::{join_all, try_join_all};
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, Node, PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::api::storage::v1::StorageClass;
 use kube::api::{DynamicObject, ListParams};
@@ -22,6 +22,7 @@ use crate::desired::Child;
 use crate::error::{Doing as _, Error, kubernetes};
 use crate::key::Key;
 use crate::observed::Claim;
+use crate::plan;
 
 /// Reads everything that belongs to one object.
 pub(super) struct Reader<'a> {
@@ -38,8 +39,19 @@ pub(super) struct FirstReads {
     pub(super) token: Option<Token>,
     pub(super) stateful_set: Option<StatefulSet>,
     pub(super) pods: Vec<Pod>,
+    pub(super) tasks: Vec<Pod>,
     pub(super) claims: Vec<PersistentVolumeClaim>,
     pub(super) children: Children,
+}
+
+/// The ConfigMaps of identity and voters.
+#[derive(Debug)]
+struct Incarnations {
+    /// Of the newest incarnation.
+    identity: Option<ConfigMap>,
+    voters: Option<ConfigMap>,
+    /// Of the others.
+    earlier: Vec<ConfigMap>,
 }
 
 impl<'a> Reader<'a> {
@@ -50,23 +62,27 @@ impl<'a> Reader<'a> {
     /// Reads the object, and the other objects by its name and labels. `None` if the object does not exist.
     pub(super) async fn first(&self) -> Result<Option<FirstReads>, Error> {
         let name = &self.key.name;
-        let (identity, voters) = (names::identity(name), names::voters(name));
         let (set, token) = (names::stateful_set(name), names::operator_token(name));
-        let ours = self.ours();
-        let (cluster, identity, voters, token, stateful_set, pods, claims, mut children) = tokio::try_join!(
+        let (ours, kept) = (self.ours(), self.kept());
+        let (cluster, incarnations, token, stateful_set, pods, tasks, claims, mut children) = tokio::try_join!(
             self.get::<DmqMetadataCluster>(name),
-            self.get::<ConfigMap>(&identity),
-            self.get::<ConfigMap>(&voters),
+            self.incarnations(),
             self.get::<Secret>(&token),
             self.get::<StatefulSet>(&set),
             self.list::<Pod>(&ours),
+            self.list::<Pod>(&kept),
             self.claims(),
             self.listed_children(),
         )?;
         let Some(cluster) = cluster else {
             return Ok(None);
         };
-        let create_once = [&identity, &voters].into_iter().flatten();
+        let Incarnations {
+            identity,
+            voters,
+            earlier,
+        } = incarnations;
+        let create_once = identity.iter().chain(&voters).chain(&earlier);
         for config_map in create_once.filter(|config_map| self.is_ours(*config_map)) {
             children.insert("ConfigMap", config_map.metadata.clone());
         }
@@ -83,6 +99,7 @@ impl<'a> Reader<'a> {
             token: token.as_ref().and_then(Token::of),
             stateful_set,
             pods,
+            tasks,
             claims,
             children,
         }))
@@ -112,28 +129,37 @@ impl<'a> Reader<'a> {
         Ok(children)
     }
 
-    /// Notes whether the StorageClass of each claim that is not bound exists. A class that the operator may not read counts as
-    /// existing.
+    /// Notes whether the StorageClass of each claim that is not bound exists, and whether that of a claim that is to grow allows it.
+    /// A class that the operator may not read counts as existing, and as one that does.
     pub(super) async fn with_classes(
         &self,
         mut claims: BTreeMap<(String, i32), Claim>,
+        spec: &DmqMetadataClusterSpec,
     ) -> BTreeMap<(String, i32), Claim> {
         let classes: Api<StorageClass> = Api::all(self.client.clone());
-        let mut known: BTreeMap<String, bool> = BTreeMap::new();
-        for claim in claims.values_mut().filter(|claim| !claim.bound) {
-            let Some(class) = claim
-                .storage_class
-                .clone()
-                .filter(|class| !class.is_empty())
-            else {
+        // Whether a class is missing, and whether it lets no volume grow.
+        let mut known: BTreeMap<String, (bool, bool)> = BTreeMap::new();
+        for ((template, _), claim) in &mut claims {
+            let is_to_grow = plan::is_to_grow(spec, template, claim);
+            if claim.bound && !is_to_grow {
+                continue;
+            }
+            let class = claim.storage_class.clone();
+            let Some(class) = class.filter(|class| !class.is_empty()) else {
+                claim.growth.refused_by_class = is_to_grow;
                 continue;
             };
-            let missing = match known.get(&class) {
-                Some(missing) => *missing,
-                None => matches!(classes.get_metadata_opt(&class).await, Ok(None)),
+            let (is_missing, is_fixed) = match known.get(&class) {
+                Some(known) => *known,
+                None => match classes.get_opt(&class).await {
+                    Ok(None) => (true, true),
+                    Ok(Some(class)) => (false, class.allow_volume_expansion != Some(true)),
+                    Err(_) => (false, false),
+                },
             };
-            known.insert(class, missing);
-            claim.class_missing = missing;
+            known.insert(class, (is_missing, is_fixed));
+            claim.class_missing = is_missing && !claim.bound;
+            claim.growth.refused_by_class = is_fixed && is_to_grow;
         }
         claims
     }
@@ -153,12 +179,6 @@ impl<'a> Reader<'a> {
 
     /// Reads the causes. One that cannot be read is left out, because it only explains a problem.
     pub(super) async fn causes(&self, questions: &Questions) -> Causes {
-        let nodes: &Api<Node> = &Api::all(self.client.clone());
-        let machines = join_all(questions.machines.iter().map(|name| async move {
-            let found = nodes.get_opt(name).await;
-            let found = found.inspect_err(|error| unexplained(name, error));
-            Some((name.clone(), found.ok()??))
-        }));
         let pods = join_all(questions.pods.iter().map(|uid| async move {
             let events = self.events(uid).await;
             (uid.clone(), events)
@@ -169,10 +189,9 @@ impl<'a> Reader<'a> {
                 None => Vec::new(),
             }
         };
-        let (machines, pods, set) = tokio::join!(machines, pods, set);
+        let (pods, set) = tokio::join!(pods, set);
         Causes {
             set,
-            machines: machines.into_iter().flatten().collect(),
             pods: pods.into_iter().collect(),
         }
     }
@@ -183,6 +202,35 @@ impl<'a> Reader<'a> {
         let found = self.api::<Event>().list(&about).await;
         let found = found.inspect_err(|error| unexplained(uid, error));
         found.map(|found| found.items).unwrap_or_default()
+    }
+
+    /// The ConfigMaps that are created once. Each forced recovery adds the next number.
+    async fn incarnations(&self) -> Result<Incarnations, Error> {
+        let name = &self.key.name;
+        let of = |number| {
+            (
+                names::identity_of(name, number),
+                names::voters_of(name, number),
+            )
+        };
+        let ((identity, voters), (next, _)) = (of(1), of(2));
+        let (mut identity, mut voters, mut next) = tokio::try_join!(
+            self.get::<ConfigMap>(&identity),
+            self.get::<ConfigMap>(&voters),
+            self.get::<ConfigMap>(&next),
+        )?;
+        let (mut earlier, mut number) = (Vec::new(), 2);
+        while let Some(newer) = next {
+            earlier.extend(identity.replace(newer).into_iter().chain(voters));
+            let (names, later) = (of(number), of(number + 1));
+            (voters, next) = tokio::try_join!(self.get(&names.1), self.get(&later.0))?;
+            number += 1;
+        }
+        Ok(Incarnations {
+            identity,
+            voters,
+            earlier,
+        })
     }
 
     async fn listed_children(&self) -> Result<Children, Error> {
@@ -201,11 +249,16 @@ impl<'a> Reader<'a> {
         Ok(children)
     }
 
-    async fn get<K>(&self, name: &str) -> Result<Option<K>, Error>
+    pub(super) async fn get<K>(&self, name: &str) -> Result<Option<K>, Error>
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
         K: Clone + DeserializeOwned + std::fmt::Debug,
     {
+        // The name may come from the spec. With a slash or a space in it, the request would fail the whole pass.
+        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-.".contains(letter);
+        if name.starts_with('.') || !name.chars().all(is_allowed) {
+            return Ok(None);
+        }
         let found = self.api::<K>().get_opt(name).await;
         found.doing(format!("reading {} {name}", K::kind(&())))
     }
@@ -239,8 +292,14 @@ impl<'a> Reader<'a> {
         Api::namespaced(self.client.clone(), &self.key.namespace)
     }
 
-    fn dynamic(&self, kind: &ApiResource) -> Api<DynamicObject> {
+    pub(super) fn dynamic(&self, kind: &ApiResource) -> Api<DynamicObject> {
         Api::namespaced_with(self.client.clone(), &self.key.namespace, kind)
+    }
+
+    /// What no selector of the members finds.
+    fn kept(&self) -> ListParams {
+        let labels = format!("{}={APP},{}={}", label::NAME, label::CLUSTER, self.key.name);
+        ListParams::default().labels(&labels)
     }
 
     fn ours(&self) -> ListParams {
@@ -250,4 +309,21 @@ impl<'a> Reader<'a> {
 
 fn unexplained(what: &str, error: &kube::Error) {
     tracing::debug!(what, error = kubernetes(error), "a cause cannot be read");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Api, failure, seen};
+
+    #[tokio::test]
+    async fn an_impossible_name_is_a_missing_object() {
+        let (context, _triggers) = Api::new(|_| failure(403, "Forbidden")).context();
+        let key = Key::of(&*seen([true; 3]).observed.cluster);
+        let reader = Reader::new(&context.client, &key);
+        for name in ["default/users", "A b", "..", "a?b"] {
+            assert_eq!(reader.get::<Secret>(name).await.unwrap(), None);
+        }
+        assert!(reader.get::<Secret>("my.users-1").await.is_err());
+    }
 }

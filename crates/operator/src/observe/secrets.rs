@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::Secret;
 
 /// A Secret that a spec names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(crate) struct Wanted {
     /// Where the spec names it.
     pub field: &'static str,
     /// Its name.
@@ -33,7 +33,7 @@ pub(super) fn wanted(spec: &DmqMetadataClusterSpec) -> Vec<Wanted> {
 }
 
 /// What is wrong with a Secret, if anything is.
-pub(super) fn problem(wanted: &Wanted, found: Option<&Secret>) -> Option<String> {
+pub(crate) fn problem(wanted: &Wanted, found: Option<&Secret>) -> Option<String> {
     let Some(found) = found else {
         return Some(format!("Secret {} does not exist", wanted.name));
     };

@@ -2,19 +2,17 @@
 
 use std::fmt;
 
+use dmq_crd::names::key;
 use k8s_openapi::api::core::v1::Secret;
 
-/// Key of the token in its Secret.
-const KEY: &str = "token";
-
 /// The token of admin routes.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Token(String);
 
 impl Token {
     /// The token in a Secret, if there is one.
     pub fn of(secret: &Secret) -> Option<Self> {
-        let bytes = secret.data.as_ref()?.get(KEY)?;
+        let bytes = secret.data.as_ref()?.get(key::TOKEN)?;
         let text = std::str::from_utf8(&bytes.0).ok()?.trim();
         (!text.is_empty()).then(|| Self(text.to_owned()))
     }

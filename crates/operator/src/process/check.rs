@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
+use dmq_crd::DmqMetadataCluster;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 
@@ -13,7 +14,7 @@ use crate::args::Args;
 /// Succeeds if the CRD is installed and a replica holds the Lease.
 pub(super) async fn check(args: &Args) -> anyhow::Result<()> {
     let client = client::connect(&Arc::new(Metrics::default())).await?;
-    if !definition::is_served(&client).await? {
+    if !definition::is_served::<DmqMetadataCluster>(&client).await? {
         bail!("the CustomResourceDefinition of DmqMetadataCluster is not installed");
     }
     let (namespace, name) = (args.lease_namespace(), &args.lease_name);

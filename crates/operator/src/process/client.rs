@@ -58,7 +58,7 @@ fn client(config: &Config, metrics: &Arc<Metrics>, answer: Duration) -> anyhow::
     Ok(Client::new(service, config.default_namespace.clone()))
 }
 
-fn connector() -> HttpConnector {
+pub(crate) fn connector() -> HttpConnector {
     let mut connector = HttpConnector::new();
     // TLS uses this connector too, so it must accept https.
     connector.enforce_http(false);

@@ -1,6 +1,6 @@
 //! The watches that trigger passes.
 
-use std::future::Future;
+use std::future::{Future, ready};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{APP, FIELD_MANAGER, label};
 use futures::StreamExt as _;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Service, ServiceAccount};
+use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::{DeserializeGuard, NamespaceResourceScope, PartialObjectMeta};
@@ -24,6 +24,7 @@ use super::reconcile::{on_error, reconcile};
 use crate::context::Context;
 use crate::key::Key;
 use crate::observe::instance;
+use crate::places::Places;
 use crate::streams;
 
 /// The watched type. The guard lets the watch continue if an object cannot be read.
@@ -68,6 +69,7 @@ impl Scoped {
             .with_config(config)
             .reconcile_on(streams::triggers(triggers));
         let controller = with_children(controller, &client, namespace);
+        let controller = with_machines(controller, &client, Arc::clone(&context.places));
         Self {
             context: Arc::new(context),
             controller,
@@ -88,7 +90,7 @@ impl Scoped {
             .run(reconcile, on_error, self.context)
             .for_each(|result| {
                 handle(&context, result.err());
-                std::future::ready(())
+                ready(())
             })
             .await;
     }
@@ -132,6 +134,33 @@ fn with_children(
     watch::<Pod>(controller, client, namespace, &pods)
 }
 
+/// Adds the watch of the Kubernetes nodes, so that a drain or the loss of a machine triggers a pass at once. Without the right to it,
+/// the next pass notices the same.
+fn with_machines(
+    controller: Controller<Guarded>,
+    client: &Client,
+    places: Arc<Places>,
+) -> Controller<Guarded> {
+    let nodes: Api<PartialObjectMeta<Node>> = Api::all(client.clone());
+    let changed = watcher(nodes, watcher::Config::default())
+        .default_backoff()
+        .touched_objects()
+        .filter(|change| ready(!change.as_ref().is_err_and(is_forbidden)));
+    controller.watches_stream(changed, move |node: PartialObjectMeta<Node>| {
+        let keys = places.on(&node.name_any()).into_iter();
+        keys.map(|key| ObjectRef::new(&key.name).within(&key.namespace))
+    })
+}
+
+fn is_forbidden(error: &watcher::Error) -> bool {
+    let (watcher::Error::InitialListFailed(error) | watcher::Error::WatchStartFailed(error)) =
+        error
+    else {
+        return false;
+    };
+    matches!(error, kube::Error::Api(status) if status.is_forbidden())
+}
+
 /// Watches only metadata, because a pass reads the rest.
 fn watch<K>(
     controller: Controller<Guarded>,
@@ -155,7 +184,8 @@ where
     })
 }
 
-fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
+/// Objects of one namespace, or of all.
+pub(crate) fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
 {

@@ -18,7 +18,7 @@ const CHECK: Duration = Duration::from_secs(10);
 pub(super) async fn wait(client: &Client, readiness: &Readiness) {
     let mut logged = String::new();
     loop {
-        let missing = match timeout(CHECK, is_served(client)).await {
+        let missing = match timeout(CHECK, is_served::<DmqMetadataCluster>(client)).await {
             Ok(Ok(true)) => return,
             Ok(Ok(false)) => {
                 "the CustomResourceDefinition of DmqMetadataCluster, dmq.io/v1alpha1: install it"
@@ -36,10 +36,13 @@ pub(super) async fn wait(client: &Client, readiness: &Readiness) {
     }
 }
 
-/// Whether Kubernetes serves the kind of the CRD.
-pub(super) async fn is_served(client: &Client) -> Result<bool, kube::Error> {
-    let version = DmqMetadataCluster::api_version(&());
-    let plural = DmqMetadataCluster::plural(&());
+/// Whether Kubernetes serves a kind of ours.
+pub(crate) async fn is_served<K>(client: &Client) -> Result<bool, kube::Error>
+where
+    K: Resource<DynamicType = ()>,
+{
+    let version = K::api_version(&());
+    let plural = K::plural(&());
     match client.list_api_group_resources(&version).await {
         Ok(found) => Ok(found
             .resources

@@ -25,7 +25,12 @@ pub(super) async fn publish(context: &Context, cluster: &DmqMetadataCluster, not
             name: Some(pod.clone()),
             ..ObjectReference::default()
         });
-        let event = event(note.type_, &note.reason, &note.note, pod);
+        let type_ = if note.is_warning {
+            EventType::Warning
+        } else {
+            EventType::Normal
+        };
+        let event = event(type_, &note.reason, &note.note, pod);
         send(context, &event, &cluster.object_ref(&())).await;
     }
 }

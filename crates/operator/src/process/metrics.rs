@@ -1,12 +1,14 @@
 //! The metrics of the operator, in the text format of Prometheus.
 
+mod certificates;
+
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use dmq_crd::DmqMetadataClusterStatus;
 use dmq_crd::condition::{AVAILABLE, QUORUM_HEALTHY};
-use dmq_crd::status::OperationType;
+use dmq_crd::status::{OperationType, Phase};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::metrics::counter::Counter;
@@ -15,6 +17,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
+pub use self::certificates::CertificateMetrics;
 use crate::key::Key;
 
 /// One label each.
@@ -86,6 +89,8 @@ impl MetricConstructor<Histogram> for OperationSeconds {
 /// All metrics.
 #[derive(Debug)]
 pub struct Metrics {
+    /// The metrics of certificates.
+    pub certificates: CertificateMetrics,
     registry: Registry,
     reconciles: Family<Result, Counter>,
     seconds: Histogram,
@@ -105,6 +110,7 @@ pub struct Metrics {
 impl Default for Metrics {
     fn default() -> Self {
         let mut metrics = Self {
+            certificates: CertificateMetrics::default(),
             registry: Registry::default(),
             reconciles: Family::default(),
             seconds: PassSeconds.new_metric(),
@@ -180,6 +186,7 @@ impl Metrics {
 
     fn register_quorums(&mut self) {
         let registry = &mut self.registry;
+        self.certificates.register(registry);
         registry.register(
             "dmq_cluster_info",
             "Leader, term, phase and version of a quorum",
@@ -257,6 +264,12 @@ impl Metrics {
             let condition = status.condition(type_);
             i64::from(condition.is_some_and(|condition| condition.status == "True"))
         };
+        if status.phase == Some(Phase::Hibernated) {
+            // An alarm would take a 0 for a failure.
+            self.healthy.remove(&object(key));
+            self.available.remove(&object(key));
+            return;
+        }
         let healthy = self.healthy.get_or_create_owned(&object(key));
         healthy.set(is_true(QUORUM_HEALTHY));
         let available = self.available.get_or_create_owned(&object(key));
@@ -265,6 +278,7 @@ impl Metrics {
 
     /// Removes the metrics of an object.
     pub fn forget(&self, key: &Key) {
+        self.certificates.forget(key);
         let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(info) = shown.remove(key) {
             self.info.remove(&info);

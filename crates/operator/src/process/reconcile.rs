@@ -87,6 +87,7 @@ async fn pass(context: &Context, key: &Key) -> Result<Next, Error> {
         return Ok(Next::requeue(IDLE));
     }
     context.streams.follow(key, &seen.followed());
+    context.places.note(key, &seen.observed.machines);
     let mut plan = plan(&seen.observed);
     let strategy = &seen.observed.cluster.spec.update_strategy;
     let seconds = u64::try_from(strategy.progress_deadline_seconds).unwrap_or_default();
@@ -94,6 +95,8 @@ async fn pass(context: &Context, key: &Key) -> Result<Next, Error> {
     let had_failed = context.failures.add_to(&mut plan.report, key, deadline);
     let (next, outcome) = carry_out(context, key, &seen, &plan).await?;
     context.metrics.show(key, &next);
+    let security = &seen.observed.security;
+    context.metrics.certificates.show(key, security, &next);
     context.failures.note(key, &outcome);
     // The status still has the failure, so if this pass succeeded the next one corrects the status at once.
     let when = if had_failed {

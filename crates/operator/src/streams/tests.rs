@@ -70,6 +70,7 @@ fn key() -> Key {
 
 fn pod(uid: &str, url: &str) -> Followed {
     Followed {
+        access: Access::default(),
         pod_uid: uid.to_owned(),
         url: url.to_owned(),
     }

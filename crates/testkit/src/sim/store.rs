@@ -28,7 +28,8 @@ impl World {
             process.feed.handle(input);
         }
         let report = process.feed.report();
-        let closed = matches!(&report, Some(report) if report.health == ProjectionHealth::Down);
+        let closed =
+            matches!(&report, Some(report) if matches!(report.health, ProjectionHealth::Down(_)));
         process.store_open &= !closed;
         if process.store_work.is_none() {
             process.store_work = process.feed.next_work();

@@ -1,6 +1,6 @@
-//! Causes from stored Events and Kubernetes nodes.
+//! Causes from stored Events.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::*;
 use crate::fixture::seen;
@@ -19,13 +19,6 @@ fn failed(pod: &str, minute: u8) -> Event {
         "create Pod {pod} in StatefulSet meta failed error: pods \"{pod}\" is forbidden: exceeded quota"
     );
     event("FailedCreate", minute, &note)
-}
-
-fn machine(ready: &str) -> Node {
-    let node: Value = json!({"metadata": {"name": "worker-1"}, "status": {"conditions": [
-        {"type": "Ready", "status": ready, "message": "Kubelet stopped posting node status."},
-    ]}});
-    serde_json::from_value(node).unwrap()
 }
 
 #[test]
@@ -67,30 +60,20 @@ fn the_newest_event_about_a_delayed_start_is_the_cause() {
 }
 
 #[test]
-fn the_machine_and_the_events_of_a_missing_member_are_read() {
+fn the_events_of_a_missing_member_are_read() {
     let mut observed = seen([true, true, false]).observed;
-    for pod in observed.pods.values_mut() {
-        pod.node = Some("worker-1".to_owned());
-    }
     let asked = questions(&observed, 4);
     assert_eq!(asked.set.as_deref(), Some("set"), "the fourth is missing");
-    assert_eq!(asked.machines, ["worker-1"]);
     assert_eq!(asked.pods, ["uid-2"]);
-    for (ready, reason) in [("True", None), ("Unknown", Some("NodeNotReady"))] {
-        let machines = BTreeMap::from([("worker-1".to_owned(), machine(ready))]);
-        let causes = Causes {
-            set: vec![failed("meta-3", 3)],
-            machines,
-            pods: BTreeMap::new(),
-        };
-        note(&mut observed, 4, &causes);
-        let problem = observed.pods[&2].problem.as_ref();
-        assert_eq!(problem.map(|problem| problem.reason.as_str()), reason);
-        assert!(observed.refused.contains_key(&3));
-    }
-    let said = &observed.pods[&2].problem.as_ref().unwrap().message;
-    assert!(
-        said.starts_with("the Kubernetes node worker-1 is NotReady: Kubelet stopped"),
-        "{said}"
-    );
+    let causes = Causes {
+        set: vec![failed("meta-3", 3)],
+        pods: BTreeMap::from([(
+            "uid-2".to_owned(),
+            vec![event("FailedMount", 4, "no device")],
+        )]),
+    };
+    note(&mut observed, 4, &causes);
+    let problem = observed.pods[&2].problem.as_ref().unwrap();
+    assert_eq!(problem.reason, Reason::FailedMount);
+    assert!(observed.refused.contains_key(&3));
 }

@@ -43,6 +43,26 @@ fn only_pods_that_the_stateful_set_controls_count() {
 }
 
 #[test]
+fn pods_that_a_deleted_stateful_set_left_count_like_its_own() {
+    let left = |name: &str| {
+        let mut pod = live_pod(name, "", &json!({}));
+        pod.metadata.owner_references = None;
+        let labels = pod.metadata.labels.get_or_insert_default();
+        labels.insert(label::INSTANCE.to_owned(), "meta".to_owned());
+        pod
+    };
+    let live = [
+        left("meta-1"),
+        left("shell-2"),
+        live_pod("meta-0", "before", &json!({})),
+    ];
+    for owner in ["", "next"] {
+        let found = pods(&live, owner);
+        assert_eq!(found.keys().copied().collect::<Vec<_>>(), [1]);
+    }
+}
+
+#[test]
 fn a_pod_without_an_address_or_readiness_says_so() {
     let fresh = live_pod(
         "meta-0",
@@ -147,4 +167,36 @@ fn a_pod_that_has_ended_has_no_address() {
         &json!({"status": {"phase": "Failed", "podIP": "10.1.0.7"}}),
     );
     assert_eq!(pods(&[ended], "set")[&0].ip, None);
+}
+
+#[test]
+fn a_config_map_counts_as_mounted_by_pods_and_by_the_template() {
+    let mounting = |name: &str| json!({"volumes": [{"name": "config", "configMap": {"name": name}}], "containers": []});
+    let old = live_pod("meta-0", "set", &json!({"spec": mounting("old")}));
+    let task = live_pod("meta-task", "", &json!({"spec": mounting("of-a-task")}));
+    let set = json!({"spec": {"selector": {}, "serviceName": "meta", "template": {"spec": mounting("new")}}});
+    let set = serde_json::from_value(set).unwrap();
+    let found = mounted_config_maps([&old, &task].into_iter(), Some(&set));
+    assert_eq!(Vec::from_iter(found), ["new", "of-a-task", "old"]);
+}
+
+#[test]
+fn a_restart_is_forgotten_if_pods_know_it_and_the_template_does_not() {
+    let annotated = |at: &str| json!({"annotations": {KUBECTL_RESTARTED_AT: at}});
+    let pod = |at: &str| {
+        let mut pod = live_pod("meta-0", "set", &json!({}));
+        pod.metadata.annotations = Some([(KUBECTL_RESTARTED_AT.to_owned(), at.to_owned())].into());
+        pod
+    };
+    let set = |meta: Value| {
+        let template = json!({"metadata": meta, "spec": {"containers": []}});
+        let set = json!({"spec": {"selector": {}, "serviceName": "meta", "template": template}});
+        serde_json::from_value::<apps::StatefulSet>(set).unwrap()
+    };
+    let pods = [pod("2026-12-20"), pod("2026-12-21")];
+    let last = Some("2026-12-21".to_owned());
+    assert_eq!(forgotten_restart(&pods, None), last);
+    assert_eq!(forgotten_restart(&pods, Some(&set(json!({})))), last);
+    let newer = set(annotated("2026-12-22"));
+    assert_eq!(forgotten_restart(&pods, Some(&newer)), None);
 }

@@ -63,6 +63,40 @@ fn a_crash_loop_quotes_the_last_words() {
 }
 
 #[test]
+fn damage_is_told_from_other_ends_by_exit_code_and_words() {
+    let reason = |restarts: i32, code: i32, words: &str| {
+        let ended = json!({"terminated": {"exitCode": code, "reason": "Error", "message": words}});
+        let waiting = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+        let of = |state: &Value, last: &Value| {
+            let mut container = container("dmq-metadata", state, last);
+            container["restartCount"] = restarts.into();
+            of(&json!({"containerStatuses": [container]})).map(|(reason, _)| reason)
+        };
+        let between = of(&ended, &json!({}));
+        assert!(restarts == 0 || between == of(&waiting, &ended));
+        between.unwrap_or_default()
+    };
+    let other_state = "this node's state differs from the majority's at 4096";
+    assert_eq!(reason(1, 7, other_state), "DataDamaged");
+    assert_eq!(reason(0, 7, other_state), "", "a restart may help");
+    assert_eq!(reason(2, 5, "entries were lost"), "DataDamaged");
+    let damage = "corrupt: /data/log/1-0.log at offset 512: the checksum is wrong";
+    assert_eq!(reason(1, 3, damage), "DataDamaged");
+    let foreign = "`cluster.id` = `a`; the rule: must be that of the data directory";
+    assert_eq!(reason(1, 3, foreign), "CrashLoopBackOff");
+}
+
+/// A webhook may add a container whose program has exit codes of its own.
+#[test]
+fn another_container_says_nothing_about_the_data() {
+    let waiting = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    let ended = json!({"terminated": {"exitCode": 7, "reason": "Error"}});
+    let of = |name: &str| of(&json!({"containerStatuses": [container(name, &waiting, &ended)]}));
+    assert_eq!(of("proxy").unwrap().0, "CrashLoopBackOff");
+    assert_eq!(of("dmq-metadata").unwrap().0, "DataDamaged");
+}
+
+#[test]
 fn between_two_starts_the_last_end_is_reported() {
     let killed = json!({"terminated": {"exitCode": 137, "reason": "OOMKilled"}});
     let (reason, message) = main_container(&killed, &json!({})).unwrap();
@@ -75,6 +109,20 @@ fn between_two_starts_the_last_end_is_reported() {
     let (reason, message) = main_container(&signal, &json!({})).unwrap();
     assert_eq!(reason, "CrashLoopBackOff");
     assert_eq!(message, "container dmq-metadata was ended by signal 11");
+}
+
+#[test]
+fn one_crash_is_not_yet_a_failure() {
+    let after = |restarts: i32, started: &str| {
+        let ended = json!({"exitCode": 1, "reason": "Error", "startedAt": started, "finishedAt": "2026-11-23T08:00:00Z"});
+        let mut container = container("dmq-metadata", &json!({"terminated": ended}), &json!({}));
+        container["restartCount"] = json!(restarts);
+        of(&json!({"phase": "Running", "containerStatuses": [container]})).map(|(reason, _)| reason)
+    };
+    let soon = "2026-11-23T07:59:58Z";
+    assert_eq!(after(0, soon), None, "the first one");
+    assert_eq!(after(3, "2026-11-23T07:50:00Z"), None, "it ran for long");
+    assert_eq!(after(1, soon).as_deref(), Some("CrashLoopBackOff"));
 }
 
 #[test]

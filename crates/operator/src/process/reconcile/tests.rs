@@ -67,13 +67,23 @@ async fn a_new_object_gets_its_status_then_its_identity_then_the_rest() {
 
 #[tokio::test]
 async fn an_unchanged_status_is_not_written() {
-    let api = empty_but_for(object(&json!({})));
+    let backed_up = |status: &Value| {
+        let mut object = object(status);
+        object["spec"] = json!({"backup": {}});
+        object
+    };
+    let new = backed_up(&json!({}));
+    let api = empty_but_for(new.clone());
     let (context, _triggers) = api.context();
     let context = Arc::new(context);
-    reconcile(guarded(object(&json!({}))), Arc::clone(&context))
-        .await
-        .unwrap();
-    let stored = object(&writes(&api)[0].body["status"]);
+    reconcile(guarded(new), Arc::clone(&context)).await.unwrap();
+    let mut stored = backed_up(&writes(&api)[0].body["status"]);
+    // The passes of the backups wrote their condition meanwhile.
+    let conditions = stored["status"]["conditions"].as_array_mut().unwrap();
+    conditions.push(json!({
+        "type": "BackupHealthy", "status": "True", "reason": "BackupCompleted", "message": "",
+        "lastTransitionTime": "2026-11-23T07:00:00Z",
+    }));
     let api = empty_but_for(stored.clone());
     let (context, _triggers) = api.context();
     reconcile(guarded(stored), Arc::new(context)).await.unwrap();
@@ -114,7 +124,7 @@ async fn an_operator_with_another_domain_does_not_change_host_names() {
     let writes = writes(&api);
     let file = writes
         .iter()
-        .find(|sent| sent.path.ends_with("/configmaps/meta-config"))
+        .find(|sent| sent.path.contains("/configmaps/meta-config-"))
         .and_then(|sent| sent.body["data"]["node.yaml"].as_str());
     let file = file.unwrap_or_else(|| panic!("{writes:?}"));
     assert!(

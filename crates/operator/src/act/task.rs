@@ -1,0 +1,54 @@
+//! Pods for one task.
+
+use dmq_crd::names::{FIELD_MANAGER, annotation};
+use k8s_openapi::api::core::v1::Pod;
+use kube::ResourceExt;
+use serde_json::json;
+
+use super::{Actor, creating, deleting};
+use crate::desired::{self, Task};
+use crate::error::{Doing as _, Error};
+
+impl Actor<'_> {
+    /// Creates the pod of a task. One that the spec would not make now is deleted, and a later pass creates the next one.
+    pub(super) async fn create_task(&self, task: &Task) -> Result<bool, Error> {
+        self.create_task_pod(&self.desired.task_pod(task)).await
+    }
+
+    /// The same for a pod that is made already.
+    pub(super) async fn create_task_pod(&self, pod: &Pod) -> Result<bool, Error> {
+        let (name, pods) = (&pod.name_any(), self.pods());
+        let digest = desired::digest(&json!(pod.spec));
+        let mut pod = pod.clone();
+        pod.annotations_mut()
+            .insert(annotation::TASK.to_owned(), digest.clone());
+        match pods.create(&creating(), &pod).await {
+            Err(kube::Error::Api(status)) if status.is_already_exists() => {}
+            created => return created.map(|_| true).doing(format!("creating pod {name}")),
+        }
+        let live = pods.get_metadata(name).await;
+        let live = live.doing(format!("reading pod {name}, which exists already"))?;
+        let ours = self.seen.observed.cluster.object_uid();
+        let mut owners = live.owner_references().iter();
+        if owners.any(|owner| owner.uid == ours) {
+            let is_same = live.annotations().get(annotation::TASK) == Some(&digest);
+            return match live.uid() {
+                Some(uid) if !is_same => self.delete_task(name, &uid).await,
+                _ => Ok(false),
+            };
+        }
+        Err(Error::Unusable(format!(
+            "pod {name} exists and does not belong to this object: delete it, and {FIELD_MANAGER} creates its own"
+        )))
+    }
+
+    /// Deletes the pod of a task.
+    pub(super) async fn delete_task(&self, pod: &str, uid: &str) -> Result<bool, Error> {
+        match self.pods().delete(pod, &deleting(Some(uid))).await {
+            Err(kube::Error::Api(status)) if status.is_not_found() || status.is_conflict() => {
+                Ok(false)
+            }
+            result => result.map(|_| true).doing(format!("deleting pod {pod}")),
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! The files of earlier configurations.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::{Actor, act, key};
+use crate::fixture::{Api, failure, seen};
+use crate::observe::Seen;
+use crate::plan::Action;
+
+const EARLIER: &str = "meta-config-0000000000000000";
+const FILE: &str = "# Written\ndmq:\n  kraft:\n    cluster:\n      nodes:\n      - id: 1\n        host: a\n        port: 1\n\
+                    log:\n  level: debug\n";
+
+/// A quorum with the ConfigMaps of an earlier release, of an earlier configuration, and of another purpose.
+fn with_earlier(mounted: &[&str]) -> Seen {
+    let mut seen = seen([true; 3]);
+    for name in ["meta-config", EARLIER, "meta-trust"] {
+        let meta = json!({"name": name, "uid": format!("uid-of-{name}")});
+        let meta = serde_json::from_value(meta).unwrap();
+        seen.children.insert("ConfigMap", meta);
+    }
+    let set = seen.observed.stateful_set.as_mut().unwrap();
+    set.update_revision = Some("new".to_owned());
+    seen.mounted = mounted.iter().map(|name| (*name).to_owned()).collect();
+    seen
+}
+
+fn api() -> Api {
+    Api::new(|sent| match sent.method.as_str() {
+        "GET" => (
+            200,
+            json!({"metadata": {"name": EARLIER}, "data": {"node.yaml": FILE}}),
+        ),
+        _ => (200, sent.body.clone()),
+    })
+}
+
+#[tokio::test]
+async fn a_file_that_a_pod_has_gets_the_present_addresses_and_keeps_the_rest() {
+    let (api, mut seen) = (api(), with_earlier(&["meta-config", EARLIER]));
+    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    let sent = api.sent();
+    assert!(!sent.iter().any(|sent| sent.method == "DELETE"), "{sent:?}");
+    for name in ["meta-config", EARLIER] {
+        let path = format!("/api/v1/namespaces/n/configmaps/{name}");
+        let patch = sent.iter().find(|sent| sent.is("PATCH", &path)).unwrap();
+        let file = patch.body["data"]["node.yaml"].as_str().unwrap();
+        assert!(file.contains("level: debug"), "{file}");
+        assert!(file.contains("meta-2.meta-raft") && !file.contains("host: a"));
+    }
+    // The second time, the addresses are known.
+    let (context, _triggers) = api.context();
+    let key = key();
+    let addresses = Actor::new(&context, &key, &seen, "c", String::new())
+        .desired
+        .addresses();
+    let book = BTreeMap::from([("dmq.io/addresses".to_owned(), addresses)]);
+    for name in ["meta-config", EARLIER] {
+        let mut meta = seen.children.get("ConfigMap", name).unwrap().clone();
+        meta.annotations = Some(book.clone());
+        seen.children.insert("ConfigMap", meta);
+    }
+    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    assert!(!api.sent().iter().any(|sent| sent.method == "GET"));
+}
+
+/// A pod would wait for it for ever.
+#[tokio::test]
+async fn a_file_that_a_pod_needs_is_made_again() {
+    let (api, mut seen) = (api(), with_earlier(&[]));
+    let missing = "meta-config-1111111111111111";
+    seen.mounted.insert(missing.to_owned());
+    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    let path = format!("/api/v1/namespaces/n/configmaps/{missing}");
+    let sent = api.sent();
+    let made = sent.iter().find(|sent| sent.is("PATCH", &path)).unwrap();
+    assert!(made.is_forced_apply());
+    assert!(made.body["data"]["node.yaml"].is_string());
+}
+
+#[tokio::test]
+async fn nothing_waits_for_the_deletion_of_a_file() {
+    let api = Api::new(|sent| match sent.method.as_str() {
+        "DELETE" => failure(403, "Forbidden"),
+        _ => (200, sent.body.clone()),
+    });
+    let seen = with_earlier(&[]);
+    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+}
+
+#[tokio::test]
+async fn a_file_that_no_pod_has_goes_once_the_template_is_known() {
+    let deleted = async |seen: &Seen| {
+        let api = api();
+        act(&api, seen, &[Action::ApplyChildren]).await.1.unwrap();
+        let mut sent = api.sent();
+        sent.retain(|sent| sent.method == "DELETE");
+        sent
+    };
+    let mut seen = with_earlier(&["meta-config"]);
+    let gone = deleted(&seen).await;
+    assert_eq!(gone.len(), 1, "{gone:?}");
+    let path = format!("/api/v1/namespaces/n/configmaps/{EARLIER}");
+    assert!(gone[0].is("DELETE", &path));
+    let uid = format!("uid-of-{EARLIER}");
+    assert_eq!(gone[0].body["preconditions"]["uid"], uid.as_str());
+    // Kubernetes may still make a pod of the template before.
+    seen.observed.stateful_set.as_mut().unwrap().generation += 1;
+    assert!(deleted(&seen).await.is_empty());
+}

@@ -1,0 +1,100 @@
+//! Pods and claims go only if nothing has changed since that was planned.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use super::act;
+use crate::error::Error;
+use crate::fixture::{Api, seen};
+use crate::observe::Seen;
+use crate::observed::Leader;
+use crate::plan::Action;
+
+/// A quorum whose controller does not answer any more.
+fn led() -> Seen {
+    let projection = json!({"index": 0, "lag": 0, "healthy": true, "stopped": false});
+    let quorum = json!({
+        "clusterId": "c", "incarnation": "1", "nodeId": 1, "directoryId": "0195d1a2-0000-4000-8000-000000000001",
+        "state": "LEADER", "leaderId": 1, "leaderUrl": null, "term": 2, "commitIndex": 9, "lastIndex": 9, "durableIndex": 9,
+        "appliedIndex": 9, "logStartIndex": 0, "projection": projection, "membershipIndex": 7, "committedMembershipIndex": 7,
+        "voters": [], "outgoingVoters": null, "observers": [], "maxFollowerLag": null, "maxFollowerLagTimeMs": null,
+        "transferringTo": null, "ready": true, "stopping": false, "alarms": [],
+    });
+    let mut seen = seen([true; 3]);
+    seen.observed.leader = Some(Leader {
+        id: 1,
+        term: 2,
+        quorum: serde_json::from_value(quorum).unwrap(),
+        features: None,
+        pre_restart: BTreeMap::new(),
+    });
+    seen.urls.insert(0, "http://127.0.0.1:1".to_owned());
+    seen
+}
+
+fn apply(replicas: i32) -> Action {
+    Action::ApplyStatefulSet {
+        replicas,
+        claim_sizes: BTreeMap::new(),
+    }
+}
+
+#[tokio::test]
+async fn no_pod_goes_unless_the_controller_confirms_the_members_again() {
+    let api = Api::new(|sent| (200, sent.body.clone()));
+    let (_, result) = act(&api, &led(), &[apply(1)]).await;
+    assert!(matches!(result, Err(Error::Changed(_))), "{result:?}");
+    assert!(api.sent().is_empty());
+    act(&api, &led(), &[apply(3)]).await.1.unwrap();
+    assert_eq!(api.sent().len(), 1);
+}
+
+#[tokio::test]
+async fn the_number_of_pods_is_applied_to_the_stateful_set_that_was_seen() {
+    let api = Api::new(|sent| (200, sent.body.clone()));
+    let mut seen = seen([true; 3]);
+    let live = json!({"name": "meta", "resourceVersion": "41"});
+    let live = serde_json::from_value(live).unwrap();
+    seen.children.insert("StatefulSet", live);
+    act(&api, &seen, &[apply(5)]).await.1.unwrap();
+    let sent = api.sent();
+    let set = sent.last().unwrap();
+    assert_eq!(set.body["metadata"]["resourceVersion"], "41");
+    assert_eq!(set.body["spec"]["replicas"], 5);
+    assert_eq!(sent.len(), 1 + 10, "two claims for each pod");
+}
+
+#[tokio::test]
+async fn claims_are_deleted_with_their_uid_while_the_stateful_set_is_the_same() {
+    let claims = || Action::DeleteClaims {
+        claims: vec!["log-meta-3".to_owned()],
+    };
+    for (generation, deletions) in [(1, 1), (2, 0)] {
+        let api = Api::new(move |sent| match sent.method.as_str() {
+            "GET" => {
+                let metadata = json!({"name": "meta", "uid": "set", "generation": generation});
+                let set = json!({"apiVersion": "meta.k8s.io/v1", "kind": "PartialObjectMetadata", "metadata": metadata});
+                (200, set)
+            }
+            _ => (
+                200,
+                json!({"kind": "Status", "apiVersion": "v1", "status": "Success"}),
+            ),
+        });
+        let mut seen = seen([true; 3]);
+        for name in ["log-meta-3", "log-meta-2"] {
+            let meta = json!({"name": name, "uid": name});
+            seen.claims.push(serde_json::from_value(meta).unwrap());
+        }
+        let (_, result) = act(&api, &seen, &[claims()]).await;
+        assert_eq!(result.is_ok(), deletions == 1, "{result:?}");
+        let mut sent = api.sent();
+        sent.retain(|sent| sent.method == "DELETE");
+        assert_eq!(sent.len(), deletions);
+        if let Some(deleted) = sent.first() {
+            assert!(deleted.path.ends_with("/persistentvolumeclaims/log-meta-3"));
+            assert_eq!(deleted.body["preconditions"]["uid"], "log-meta-3");
+        }
+    }
+}

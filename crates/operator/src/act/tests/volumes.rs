@@ -1,0 +1,93 @@
+//! What Kubernetes is asked for when volumes grow.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::act;
+use crate::error::Error;
+use crate::fixture::{Api, Sent, failure, seen};
+use crate::plan::Action;
+
+fn renewal() -> Action {
+    Action::DeleteStatefulSet {
+        uid: "set".to_owned(),
+    }
+}
+
+#[tokio::test]
+async fn a_claim_is_asked_for_more_by_its_uid() {
+    let api = Api::new(|_| (200, json!({"metadata": {"name": "log-meta-0"}})));
+    let grow = Action::GrowClaim {
+        claim: "log-meta-0".to_owned(),
+        uid: "c0".to_owned(),
+        size: "20Gi".to_owned(),
+    };
+    act(&api, &seen([true; 3]), &[grow]).await.1.unwrap();
+    let sent = api.sent();
+    let path = "/api/v1/namespaces/n/persistentvolumeclaims/log-meta-0";
+    assert!(sent.len() == 1 && sent[0].is("PATCH", path), "{sent:?}");
+    let wanted = json!({
+        "metadata": {"uid": "c0"}, "spec": {"resources": {"requests": {"storage": "20Gi"}}},
+    });
+    assert_eq!(sent[0].body, wanted);
+}
+
+#[tokio::test]
+async fn a_stateful_set_is_deleted_without_its_pods() {
+    let api = Api::new(|_| (200, json!({"metadata": {"name": "meta"}})));
+    act(&api, &seen([true; 3]), &[renewal()]).await.1.unwrap();
+    let sent = api.sent();
+    let (deletion, owned) = sent.split_last().unwrap();
+    assert!(deletion.is("DELETE", "/apis/apps/v1/namespaces/n/statefulsets/meta"));
+    assert_eq!(deletion.body["propagationPolicy"], "Orphan");
+    assert_eq!(deletion.body["preconditions"]["uid"], "set");
+    assert_eq!(owned.len(), 3, "no pod outlives the object: {owned:?}");
+    for (ordinal, sent) in owned.iter().enumerate() {
+        assert!(sent.is(
+            "PATCH",
+            &format!("/api/v1/namespaces/n/pods/meta-{ordinal}")
+        ));
+        let owner = &sent.body["metadata"]["ownerReferences"][0];
+        assert_eq!(owner["kind"], "DmqMetadataCluster");
+        assert_eq!(owner["controller"], Value::Null, "a StatefulSet adopts it");
+    }
+}
+
+#[tokio::test]
+async fn a_stateful_set_that_was_made_again_repeats_the_last_restart() {
+    for forgotten in [None, Some("2026-12-21T08:00:00Z".to_owned())] {
+        let api = Api::new(|sent| (200, sent.body.clone()));
+        let mut seen = seen([true; 3]);
+        seen.forgotten_restart.clone_from(&forgotten);
+        let apply = Action::ApplyStatefulSet {
+            replicas: 3,
+            claim_sizes: BTreeMap::new(),
+        };
+        act(&api, &seen, &[apply]).await.1.unwrap();
+        let mut sent = api.sent();
+        sent.retain(|sent| sent.is("PATCH", "/apis/apps/v1/namespaces/n/statefulsets/meta"));
+        let annotation = |sent: &Sent| {
+            let template = &sent.body["spec"]["template"]["metadata"];
+            template["annotations"]["kubectl.kubernetes.io/restartedAt"].clone()
+        };
+        assert_eq!(
+            annotation(&sent[0]),
+            Value::Null,
+            "it is no part of an apply"
+        );
+        let repeated = sent.get(1).map(annotation);
+        assert_eq!(repeated, forgotten.map(Value::String));
+    }
+}
+
+#[tokio::test]
+async fn another_stateful_set_of_that_name_stays() {
+    let api = Api::new(|sent| match sent.method.as_str() {
+        "DELETE" => failure(409, "Conflict"),
+        _ => (200, sent.body.clone()),
+    });
+    let (done, result) = act(&api, &seen([true; 3]), &[renewal()]).await;
+    assert!(matches!(result, Err(Error::Changed(_))), "{result:?}");
+    assert!(done.is_empty());
+}

@@ -1,0 +1,63 @@
+//! Copies from a node that a test plays into a store in memory. `tests/s3_backup.rs` has a real node and a real store.
+
+use axum::Router;
+use axum::http::HeaderMap;
+use axum::routing::get;
+use dmq_api::client::Client;
+use dmq_api::rest::{PREFIX, header};
+use object_store::memory::InMemory;
+use tokio::net::TcpListener;
+
+use super::*;
+
+/// The file that the node sends: more than two parts.
+fn file() -> Vec<u8> {
+    let numbers = 0..u32::try_from((2 * PART_BYTES + 1000) / 4).unwrap();
+    numbers.flat_map(u32::to_le_bytes).collect()
+}
+
+/// A node that says `sha256` of the file and sends it. Returns its answer.
+async fn download(sha256: Option<String>) -> SnapshotDownload {
+    let answer = async move || {
+        let mut headers = HeaderMap::new();
+        let hash = sha256.unwrap_or_else(|| format!("{:x}", Sha256::digest(file())));
+        for (name, value) in [
+            (header::METADATA_SHA256, hash.as_str()),
+            (header::METADATA_INDEX, "42"),
+            (header::METADATA_TERM, "7"),
+            (header::METADATA_CLUSTER_ID, "shop"),
+        ] {
+            headers.insert(name, value.parse().unwrap());
+        }
+        (headers, file())
+    };
+    let path = format!("{PREFIX}/quorum/snapshots/latest");
+    let node = Router::new().route(&path, get(answer));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, node).await });
+    let client = Client::new([&url]).unwrap();
+    client.snapshot_of(&url).await.unwrap()
+}
+
+#[tokio::test]
+async fn a_copy_is_whole() {
+    let place = Place::in_memory(InMemory::new());
+    let head = copy(download(None).await, &place).await.unwrap();
+    assert_eq!((head.index, head.term), (42, 7));
+    assert_eq!(head.cluster_id, "shop");
+    let stored = place.store().get(place.path()).await.unwrap();
+    assert!(stored.bytes().await.unwrap() == file());
+    assert_eq!(head.bytes, file().len() as u64);
+}
+
+#[tokio::test]
+async fn a_file_with_another_checksum_never_becomes_an_object() {
+    let place = Place::in_memory(InMemory::new());
+    let wrong = download(Some("0".repeat(64))).await;
+    let error = copy(wrong, &place).await.unwrap_err();
+    assert!(!error.is_lasting());
+    assert!(error.to_string().contains("the member sent"), "{error}");
+    let found = place.store().get(place.path()).await;
+    assert!(matches!(found, Err(object_store::Error::NotFound { .. })));
+}

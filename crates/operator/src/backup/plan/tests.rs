@@ -1,0 +1,213 @@
+//! What is due, what goes, and what the condition says.
+
+use serde_json::{Value, json};
+
+use super::*;
+
+const NOW: &str = "2026-12-21T12:00:00Z";
+
+fn at(text: &str) -> Timestamp {
+    text.parse().unwrap()
+}
+
+/// A quorum that was made in November, with these settings of its backups.
+fn quorum(backup: &Value) -> DmqMetadataCluster {
+    let object = json!({
+        "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster",
+        "metadata": {"name": "meta", "namespace": "n", "creationTimestamp": "2026-11-23T07:00:00Z"},
+        "spec": {"backup": backup},
+    });
+    serde_json::from_value(object).unwrap()
+}
+
+fn nightly() -> DmqMetadataCluster {
+    quorum(&json!({"schedule": "0 3 * * *", "retention": 2}))
+}
+
+fn suspended() -> DmqMetadataCluster {
+    let mut quorum = nightly();
+    quorum.spec.suspend = true;
+    quorum
+}
+
+/// A backup that was due at 3 o'clock on this day of December.
+fn backup(day: u32, phase: &str) -> DmqMetadataBackup {
+    let due = format!("2026-12-{day:02}T03:00:00Z");
+    let object = json!({
+        "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataBackup",
+        "metadata": {
+            "name": format!("b{day}"), "namespace": "n", "creationTimestamp": due,
+            "annotations": {"dmq.io/scheduled-for": due},
+        },
+        "spec": {"clusterName": "meta"},
+        "status": {"phase": phase, "error": (phase == "Failed").then_some("no bucket")},
+    });
+    serde_json::from_value(object).unwrap()
+}
+
+/// What is made, the names of what is deleted, and the status and reason of the condition.
+fn planned(
+    quorum: &DmqMetadataCluster,
+    backups: &[DmqMetadataBackup],
+) -> (Option<String>, Vec<String>, String) {
+    let plan = plan(quorum, backups, at(NOW)).unwrap();
+    let deleted = plan.delete.iter().map(|backup| backup.name_any());
+    let health = format!("{} {}", plan.health.status, plan.health.reason);
+    (
+        plan.create.map(|due| due.to_string()),
+        deleted.collect(),
+        health,
+    )
+}
+
+#[test]
+fn without_a_schedule_there_is_nothing_to_plan() {
+    let destination = json!({"s3": {"bucket": "b-1", "credentialsSecretRef": {"name": "s"}}});
+    let only_destination = quorum(&json!({"destination": destination}));
+    assert_eq!(plan(&only_destination, &[], at(NOW)), None);
+    assert_eq!(plan(&quorum(&Value::Null), &[], at(NOW)), None);
+}
+
+#[test]
+fn many_missed_times_are_made_up_once() {
+    let due = Some("2026-12-21T03:00:00Z".to_owned());
+    let (create, ..) = planned(&nightly(), &[backup(3, "Completed")]);
+    assert_eq!(create, due);
+    let (create, ..) = planned(&nightly(), &[backup(3, "Completed"), backup(21, "Pending")]);
+    assert_eq!(create, None);
+}
+
+#[test]
+fn a_quorum_without_backups_gets_one_only_if_a_time_has_come_since_it_exists() {
+    let (create, _, health) = planned(&nightly(), &[]);
+    assert!(create.is_some());
+    assert_eq!(health, "Unknown BackupScheduled");
+    let mut young = nightly();
+    young.metadata.creation_timestamp =
+        serde_json::from_value(json!("2026-12-21T11:00:00Z")).unwrap();
+    assert_eq!(planned(&young, &[]).0, None);
+}
+
+#[test]
+fn the_next_one_waits_for_the_one_that_runs() {
+    let (create, ..) = planned(&nightly(), &[backup(20, "Running")]);
+    assert_eq!(create, None);
+    let (create, ..) = planned(&nightly(), &[backup(20, "Failed")]);
+    assert!(create.is_some());
+}
+
+#[test]
+fn failures_never_push_out_a_backup_that_can_be_used() {
+    let days = [
+        (15, "Completed"),
+        (16, "Completed"),
+        (17, "Completed"),
+        (18, "Failed"),
+        (19, "Failed"),
+        (20, "Failed"),
+        (21, "Failed"),
+    ];
+    let backups = days.map(|(day, phase)| backup(day, phase));
+    let (_, deleted, health) = planned(&nightly(), &backups);
+    assert_eq!(deleted, ["b15", "b19", "b18"]);
+    assert_eq!(health, "False BackupFailed");
+}
+
+#[test]
+fn backups_of_users_are_never_deleted() {
+    let mut backups = [15, 16, 17, 18, 21].map(|day| backup(day, "Completed"));
+    backups[0].metadata.annotations = None;
+    assert_eq!(planned(&nightly(), &backups).1, ["b17", "b16"]);
+}
+
+#[test]
+fn the_condition_says_what_was_last_and_what_is_next() {
+    let said = |backups: &[DmqMetadataBackup]| {
+        let plan = plan(&nightly(), backups, at(NOW)).unwrap();
+        (plan.health.status, plan.health.message)
+    };
+    let (status, message) = said(&[backup(21, "Completed")]);
+    assert_eq!(status, "True");
+    assert_eq!(
+        message,
+        "Backup b21 was completed. The next one is due at 2026-12-22T03:00:00Z."
+    );
+    let (status, message) = said(&[backup(20, "Completed"), backup(21, "Failed")]);
+    assert_eq!(status, "False");
+    assert_eq!(
+        message,
+        "Backup b21 failed: no bucket. Backup b20 was completed. The next one is due at 2026-12-22T03:00:00Z."
+    );
+    let (status, message) = said(&[backup(20, "Completed"), backup(21, "Running")]);
+    assert_eq!(status, "False");
+    assert!(message.starts_with("Backup b21 was made at"), "{message}");
+}
+
+#[test]
+fn a_suspended_quorum_gets_no_backup_and_says_so() {
+    let backups = [17, 18, 19, 20].map(|day| backup(day, "Completed"));
+    let (create, deleted, health) = planned(&suspended(), &backups);
+    assert_eq!((create, deleted), (None, Vec::new()));
+    assert_eq!(health, "False BackupOverdue");
+    let backups = [backup(21, "Completed")];
+    assert_eq!(planned(&suspended(), &backups).2, "True BackupCompleted");
+}
+
+#[test]
+fn a_schedule_that_cannot_be_followed_is_named() {
+    for (line, why) in [
+        ("0 9-3 * * *", "cannot be read"),
+        ("0 0 30 2 *", "never comes"),
+    ] {
+        let quorum = quorum(&json!({"schedule": line}));
+        let plan = plan(&quorum, &[], at(NOW)).unwrap();
+        assert_eq!((plan.create, plan.next), (None, None));
+        assert_eq!(plan.health.reason, Reason::InvalidSpec);
+        let message = plan.health.message;
+        let expected = format!("spec.backup.schedule is '{line}', which {why}");
+        assert!(message.starts_with(&expected), "{message}");
+    }
+}
+
+/// The next step of a backup with this status.
+fn next_step(quorum: &DmqMetadataCluster, status: Value) -> Step {
+    let mut backup = backup(21, "Pending");
+    backup.status = serde_json::from_value(status).unwrap();
+    step(&backup, Some(quorum), at(NOW))
+}
+
+#[test]
+fn a_backup_begins_again_until_it_is_given_up() {
+    let running = |began: &str, error: Option<&str>| {
+        let status = json!({"phase": "Running", "startedAt": began, "error": error});
+        next_step(&nightly(), status)
+    };
+    assert_eq!(next_step(&nightly(), json!({})), Step::Begin(at(NOW)));
+    // Its operator died.
+    let began = "2026-12-21T11:30:00Z";
+    assert_eq!(running(began, None), Step::Begin(at(began)));
+    assert_eq!(
+        running(began, Some("busy")),
+        Step::GiveUp("busy".to_owned())
+    );
+    let began = "2026-12-21T11:58:00Z";
+    assert_eq!(running(began, Some("busy")), Step::Begin(at(began)));
+    // Every operator died over it.
+    let given_up = running("2026-12-21T10:59:00Z", None);
+    assert!(matches!(given_up, Step::GiveUp(why) if why.contains("60 minutes")));
+    for phase in ["Completed", "Failed"] {
+        assert_eq!(
+            next_step(&nightly(), json!({"phase": phase})),
+            Step::Nothing
+        );
+    }
+}
+
+#[test]
+fn a_suspended_quorum_lets_only_running_backups_go_on() {
+    let waiting = next_step(&suspended(), json!({"phase": "Pending"}));
+    assert!(matches!(waiting, Step::Wait(why) if why.contains("spec.suspend")));
+    let began = "2026-12-21T11:59:00Z";
+    let running = json!({"phase": "Running", "startedAt": began});
+    assert_eq!(next_step(&suspended(), running), Step::Begin(at(began)));
+}

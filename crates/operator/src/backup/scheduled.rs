@@ -1,0 +1,183 @@
+//! One pass over the schedule of one quorum: makes the backup that is due, writes the condition `BackupHealthy`, and deletes what is
+//! past the retention.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_crd::condition::BACKUP_HEALTHY;
+use dmq_crd::names::{self, BACKUP_FIELD_MANAGER, FIELD_MANAGER, annotation, label};
+use dmq_crd::{DmqMetadataBackup, DmqMetadataBackupSpec, DmqMetadataCluster};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::core::PartialObjectMeta;
+use kube::runtime::controller::Action as Next;
+use kube::{Resource as _, ResourceExt as _};
+use serde_json::json;
+
+use super::plan::{Health, plan};
+use super::single::now;
+use super::store::Place;
+use super::{Backups, PAUSE};
+use crate::error::{Doing as _, Error};
+use crate::key::Key;
+
+/// Longest pause between two passes: a backup may become overdue meanwhile.
+const PAUSE_MAX: Duration = Duration::from_mins(10);
+
+/// One pass.
+pub(super) async fn reconcile(
+    object: Arc<PartialObjectMeta<DmqMetadataCluster>>,
+    backups: Arc<Backups>,
+) -> Result<Next, Error> {
+    let key = Key::of(object.as_ref());
+    let found = backups.namespaced::<DmqMetadataCluster>(&key);
+    let found = found.get_opt(&key.name).await;
+    let Some(cluster) = found.doing(format!("reading DmqMetadataCluster {}", key.name))? else {
+        return Ok(Next::await_change());
+    };
+    let status = cluster.status.as_ref();
+    // The first status of the object is the other passes'.
+    let is_known = status.is_some_and(|status| status.observed_generation.is_some());
+    if !is_known || cluster.is_deleted() || backups.is_of_another(&cluster) {
+        return Ok(Next::requeue(PAUSE));
+    }
+    let made = ListParams::default().labels(&format!("{}={}", label::CLUSTER, key.name));
+    let made = backups
+        .namespaced::<DmqMetadataBackup>(&key)
+        .list(&made)
+        .await;
+    let made = made.doing("listing dmqmetadatabackups")?.items;
+    let now = now();
+    let pass = Pass {
+        backups: &backups,
+        key: &key,
+        cluster: &cluster,
+    };
+    let Some(mut plan) = plan(&cluster, &made, now) else {
+        pass.show(None).await?;
+        return Ok(Next::await_change());
+    };
+    if let Some(due) = plan.create {
+        pass.create(due).await?;
+    }
+    for backup in plan.delete {
+        if let Err(error) = pass.delete(backup).await {
+            let name = backup.name_any();
+            let kept = format!(" Backup {name} cannot be deleted: {error}.");
+            plan.health.message.push_str(&kept);
+        }
+    }
+    pass.show(Some(&plan.health)).await?;
+    Ok(Next::requeue(pause(now, plan.next)))
+}
+
+fn pause(now: Timestamp, next: Option<Timestamp>) -> Duration {
+    let left = next.map(|next| next.duration_since(now));
+    let left = left.and_then(|left| Duration::try_from(left).ok());
+    left.map_or(PAUSE_MAX, |left| {
+        left.clamp(Duration::from_secs(1), PAUSE_MAX)
+    })
+}
+
+struct Pass<'a> {
+    backups: &'a Backups,
+    key: &'a Key,
+    cluster: &'a DmqMetadataCluster,
+}
+
+impl Pass<'_> {
+    /// Makes the object. Its name tells the time for which it was due, so it is made only once.
+    async fn create(&self, due: Timestamp) -> Result<(), Error> {
+        let settings = self.cluster.spec.backup.as_ref();
+        let name = names::scheduled_backup(&self.key.name, due);
+        let spec = DmqMetadataBackupSpec {
+            cluster_name: self.key.name.clone(),
+            // The file is found there again when it is past the retention.
+            destination: settings.and_then(|settings| settings.destination.clone()),
+        };
+        let mut backup = DmqMetadataBackup::new(&name, spec);
+        backup.metadata.labels = Some(BTreeMap::from([
+            (label::MANAGED_BY.to_owned(), FIELD_MANAGER.to_owned()),
+            (label::CLUSTER.to_owned(), self.key.name.clone()),
+        ]));
+        let due = (annotation::SCHEDULED_FOR.to_owned(), due.to_string());
+        backup.metadata.annotations = Some(BTreeMap::from([due]));
+        let how = PostParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PostParams::default()
+        };
+        let objects = self.backups.namespaced::<DmqMetadataBackup>(self.key);
+        match objects.create(&how, &backup).await {
+            Err(kube::Error::Api(status)) if status.is_already_exists() => Ok(()),
+            result => result
+                .map(drop)
+                .doing(format!("creating DmqMetadataBackup {name}")),
+        }
+    }
+
+    /// Deletes the file first: an object that is still there names it.
+    async fn delete(&self, backup: &DmqMetadataBackup) -> Result<(), Error> {
+        if let Some(destination) = &backup.spec.destination {
+            let place = Place::of(&self.backups.client, backup, destination).await?;
+            place.delete().await?;
+        }
+        let name = backup.name_any();
+        let how = DeleteParams {
+            preconditions: Some(Preconditions {
+                uid: backup.uid(),
+                resource_version: None,
+            }),
+            ..DeleteParams::default()
+        };
+        let objects = self.backups.namespaced::<DmqMetadataBackup>(self.key);
+        match objects.delete(&name, &how).await {
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
+            result => result
+                .map(drop)
+                .doing(format!("deleting DmqMetadataBackup {name}")),
+        }
+    }
+
+    /// Writes the condition if it differs from the stored one. `None` removes it.
+    async fn show(&self, health: Option<&Health>) -> Result<(), Error> {
+        let status = self.cluster.status.as_ref();
+        let stored = status.and_then(|status| status.condition(BACKUP_HEALTHY));
+        let next = health.map(|health| self.condition(health, stored));
+        if next.as_ref() == stored {
+            return Ok(());
+        }
+        let conditions: Vec<Condition> = next.into_iter().collect();
+        let body = json!({
+            "apiVersion": DmqMetadataCluster::api_version(&()),
+            "kind": DmqMetadataCluster::kind(&()),
+            "metadata": {"name": self.key.name, "uid": self.cluster.metadata.uid},
+            "status": {"conditions": conditions},
+        });
+        let how = PatchParams::apply(BACKUP_FIELD_MANAGER).force();
+        let objects = self.backups.namespaced::<DmqMetadataCluster>(self.key);
+        let written = objects
+            .patch_status(&self.key.name, &how, &Patch::Apply(&body))
+            .await;
+        written
+            .doing("writing the condition BackupHealthy")
+            .map(drop)
+    }
+
+    fn condition(&self, health: &Health, stored: Option<&Condition>) -> Condition {
+        let same = stored.filter(|stored| stored.status == health.status);
+        Condition {
+            type_: BACKUP_HEALTHY.to_owned(),
+            status: health.status.to_owned(),
+            reason: health.reason.to_string(),
+            message: health.message.clone(),
+            observed_generation: self.cluster.metadata.generation,
+            last_transition_time: same
+                .map_or_else(|| Time(now()), |stored| stored.last_transition_time.clone()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

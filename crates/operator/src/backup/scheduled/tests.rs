@@ -1,0 +1,138 @@
+//! Whole passes over a schedule against an API that the test controls.
+
+use std::future::pending;
+
+use futures::FutureExt as _;
+use serde_json::Value;
+
+use super::*;
+use crate::fixture::{Api, Sent, failure};
+
+const OBJECTS: &str = "/apis/dmq.io/v1alpha1/namespaces/n";
+
+fn quorum(spec: &Value, conditions: &Value) -> Value {
+    json!({
+        "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster",
+        "metadata": {"name": "meta", "namespace": "n", "uid": "u", "generation": 3, "creationTimestamp": "2026-01-01T00:00:00Z"},
+        "spec": spec,
+        "status": {"observedGeneration": 3, "operator": "dmq-system/dmq-operator", "conditions": conditions},
+    })
+}
+
+/// Kubernetes with this quorum and these backups. Returns what a pass writes.
+async fn writes(quorum: Value, backups: Value) -> Vec<Sent> {
+    let object = serde_json::from_value(quorum.clone()).unwrap();
+    let api = Api::new(
+        move |sent| match (sent.method.as_str(), sent.path.as_str()) {
+            ("GET", path) if path.ends_with("/dmqmetadataclusters/meta") => (200, quorum.clone()),
+            ("GET", path) if path.ends_with("/dmqmetadatabackups") => {
+                assert!(
+                    sent.query.contains("dmq.io%2Fcluster%3Dmeta"),
+                    "{}",
+                    sent.query
+                );
+                let list =
+                    json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": backups});
+                (200, list)
+            }
+            ("GET", _) => failure(404, "NotFound"),
+            ("PATCH", _) => (200, quorum.clone()),
+            _ => (201, sent.body.clone()),
+        },
+    );
+    let (context, _triggers) = api.context();
+    let release = "dmq-system/dmq-operator".to_owned();
+    let stop = pending().boxed().shared();
+    let backups = Backups::new(context.client.clone(), release, stop);
+    reconcile(Arc::new(object), Arc::new(backups))
+        .await
+        .unwrap();
+    let mut sent = api.sent();
+    sent.retain(|sent| sent.method != "GET");
+    sent
+}
+
+fn yearly() -> Value {
+    let destination = json!({"s3": {"bucket": "dmq", "credentialsSecretRef": {"name": "login"}}});
+    json!({"backup": {"schedule": "0 0 1 1 *", "destination": destination, "retention": 1}})
+}
+
+fn completed(year: u32) -> Value {
+    let due = format!("{year}-01-01T00:00:00Z");
+    json!({
+        "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataBackup",
+        "metadata": {"name": format!("b{year}"), "namespace": "n", "uid": "u", "annotations": {"dmq.io/scheduled-for": due}},
+        "spec": {"clusterName": "meta"}, "status": {"phase": "Completed"},
+    })
+}
+
+#[tokio::test]
+async fn a_due_backup_is_made_with_the_destination_of_today() {
+    let writes = writes(quorum(&yearly(), &json!([])), json!([completed(2020)])).await;
+    assert!(writes[0].is("POST", &format!("{OBJECTS}/dmqmetadatabackups")));
+    let made = &writes[0].body;
+    let name = made["metadata"]["name"].as_str().unwrap();
+    assert!(
+        name.starts_with("meta-2") && name.ends_with("0101-0000"),
+        "{name}"
+    );
+    assert_eq!(made["metadata"]["labels"]["dmq.io/cluster"], "meta");
+    assert_eq!(made["spec"]["clusterName"], "meta");
+    assert_eq!(
+        made["spec"]["destination"],
+        yearly()["backup"]["destination"]
+    );
+    assert!(writes[1].is(
+        "PATCH",
+        &format!("{OBJECTS}/dmqmetadataclusters/meta/status")
+    ));
+    let condition = &writes[1].body["status"]["conditions"][0];
+    assert_eq!(condition["type"], "BackupHealthy");
+    assert_eq!(condition["observedGeneration"], 3);
+    assert_eq!(writes.len(), 2, "{writes:?}");
+}
+
+#[tokio::test]
+async fn a_backup_past_the_retention_goes() {
+    let backups = json!([completed(3000), completed(2999)]);
+    let writes = writes(quorum(&yearly(), &json!([])), backups).await;
+    assert!(writes[0].is("DELETE", &format!("{OBJECTS}/dmqmetadatabackups/b2999")));
+    assert_eq!(writes[0].body["preconditions"]["uid"], "u");
+    assert_eq!(writes.len(), 2, "{writes:?}");
+}
+
+#[tokio::test]
+async fn the_object_of_a_file_that_cannot_be_deleted_stays_and_the_condition_says_why() {
+    let mut old = completed(2999);
+    old["spec"]["destination"] = yearly()["backup"]["destination"].clone();
+    let writes = writes(quorum(&yearly(), &json!([])), json!([completed(3000), old])).await;
+    assert_eq!(writes.len(), 1, "{writes:?}");
+    let message = writes[0].body["status"]["conditions"][0]["message"].to_string();
+    assert!(
+        message.contains("Backup b2999 cannot be deleted: destination.s3.credentialsSecretRef: Secret login does not exist."),
+        "{message}"
+    );
+}
+
+#[tokio::test]
+async fn without_a_schedule_the_condition_is_removed() {
+    let stored = json!([{
+        "type": "BackupHealthy", "status": "True", "reason": "BackupCompleted", "message": "",
+        "lastTransitionTime": "2026-12-21T00:00:00Z",
+    }]);
+    let spec = json!({});
+    let removed = writes(quorum(&spec, &stored), json!([])).await;
+    assert_eq!(removed[0].body["status"], json!({"conditions": []}));
+    assert!(
+        writes(quorum(&spec, &json!([])), json!([]))
+            .await
+            .is_empty()
+    );
+}
+
+#[tokio::test]
+async fn the_quorum_of_another_operator_is_left_alone() {
+    let mut theirs = quorum(&yearly(), &json!([]));
+    theirs["status"]["operator"] = json!("other/dmq-operator");
+    assert!(writes(theirs, json!([])).await.is_empty());
+}

@@ -1,0 +1,195 @@
+//! One pass over one backup, from the first question to a member until the file was read back.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_api::client::SnapshotHead;
+use dmq_crd::backup::BackupPhase;
+use dmq_crd::names::BACKUP_FIELD_MANAGER;
+use dmq_crd::{DmqMetadataBackup, DmqMetadataBackupStatus, DmqMetadataCluster};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::Resource as _;
+use kube::api::{Patch, PatchParams};
+use kube::core::PartialObjectMeta;
+use kube::runtime::controller::Action as Next;
+use serde_json::json;
+
+use super::plan::{Step, step};
+use super::store::Place;
+use super::{Backups, PAUSE, copy, source};
+use crate::error::{Doing as _, Error};
+use crate::key::Key;
+
+/// Pause before a backup that broke off begins again.
+const AGAIN: Duration = Duration::from_secs(15);
+
+/// One pass.
+pub(super) async fn reconcile(
+    object: Arc<PartialObjectMeta<DmqMetadataBackup>>,
+    backups: Arc<Backups>,
+) -> Result<Next, Error> {
+    let key = Key::of(object.as_ref());
+    let _place = backups.places.acquire().await;
+    let found = backups.namespaced::<DmqMetadataBackup>(&key);
+    let found = found.get_opt(&key.name).await;
+    let Some(backup) = found.doing(format!("reading DmqMetadataBackup {}", key.name))? else {
+        return Ok(Next::await_change());
+    };
+    let quorum = &backup.spec.cluster_name;
+    let cluster = backups.namespaced::<DmqMetadataCluster>(&key);
+    let cluster = cluster.get_opt(quorum).await;
+    let cluster = cluster.doing(format!("reading DmqMetadataCluster {quorum}"))?;
+    if cluster.as_ref().is_some_and(|it| backups.is_of_another(it)) {
+        return Ok(Next::requeue(PAUSE));
+    }
+    let pass = Pass {
+        backups: &backups,
+        key: &key,
+        backup: &backup,
+    };
+    match step(&backup, cluster.as_ref(), now()) {
+        Step::Nothing => Ok(Next::await_change()),
+        Step::Wait(why) => {
+            let status = DmqMetadataBackupStatus {
+                phase: Some(BackupPhase::Pending),
+                error: Some(why),
+                ..DmqMetadataBackupStatus::default()
+            };
+            if backup.status.as_ref() != Some(&status) {
+                pass.write(&status).await?;
+            }
+            Ok(Next::requeue(PAUSE))
+        }
+        Step::GiveUp(why) => {
+            let status = backup.status.as_ref();
+            let began = status.and_then(|status| status.started_at.clone());
+            pass.fail(why, began).await
+        }
+        Step::Begin(began) => pass.attempt(cluster.as_ref(), began).await,
+    }
+}
+
+struct Pass<'a> {
+    backups: &'a Backups,
+    key: &'a Key,
+    backup: &'a DmqMetadataBackup,
+}
+
+impl Pass<'_> {
+    /// Writes the file, and what became of it.
+    async fn attempt(
+        &self,
+        cluster: Option<&DmqMetadataCluster>,
+        began: Timestamp,
+    ) -> Result<Next, Error> {
+        let running = DmqMetadataBackupStatus {
+            phase: Some(BackupPhase::Running),
+            started_at: Some(Time(began)),
+            ..DmqMetadataBackupStatus::default()
+        };
+        self.write(&running).await?;
+        let made = tokio::select! {
+            made = self.make(cluster) => made,
+            // The next operator begins again.
+            () = self.backups.stop.clone() => return Ok(Next::await_change()),
+        };
+        let (namespace, name) = (self.key.namespace.as_str(), self.key.name.as_str());
+        match made {
+            Ok((head, location)) => {
+                tracing::info!(namespace, name, location, "the backup is complete");
+                self.write(&completed(&head, location, began)).await?;
+                Ok(Next::await_change())
+            }
+            Err(error) if error.is_lasting() => {
+                self.fail(error.to_string(), running.started_at).await
+            }
+            Err(error) => {
+                tracing::warn!(namespace, name, %error, again_in = ?AGAIN, "the backup broke off");
+                let error = Some(error.to_string());
+                self.write(&DmqMetadataBackupStatus { error, ..running })
+                    .await?;
+                Ok(Next::requeue(AGAIN))
+            }
+        }
+    }
+
+    async fn make(
+        &self,
+        cluster: Option<&DmqMetadataCluster>,
+    ) -> Result<(SnapshotHead, String), Error> {
+        let Some(cluster) = cluster else {
+            let name = &self.backup.spec.cluster_name;
+            return Err(Error::BrokeOff(format!(
+                "spec.clusterName is '{name}', but this namespace has no DmqMetadataCluster of that name"
+            )));
+        };
+        let own = self.backup.spec.destination.as_ref();
+        let settings = cluster.spec.backup.as_ref();
+        let default = settings.and_then(|settings| settings.destination.as_ref());
+        let Some(destination) = own.or(default) else {
+            return Err(Error::Unusable(
+                "there is no destination: write spec.destination here, or spec.backup.destination of the DmqMetadataCluster"
+                    .to_owned(),
+            ));
+        };
+        let place = Place::of(&self.backups.client, self.backup, destination).await?;
+        let download = source::download(&self.backups.client, cluster).await?;
+        let head = copy::copy(download, &place).await?;
+        Ok((head, place.location().to_owned()))
+    }
+
+    async fn fail(&self, why: String, started_at: Option<Time>) -> Result<Next, Error> {
+        let (namespace, name) = (self.key.namespace.as_str(), self.key.name.as_str());
+        tracing::warn!(namespace, name, why, "the backup failed");
+        let failed = DmqMetadataBackupStatus {
+            phase: Some(BackupPhase::Failed),
+            started_at,
+            completed_at: Some(Time(now())),
+            error: Some(why),
+            ..DmqMetadataBackupStatus::default()
+        };
+        self.write(&failed).await?;
+        Ok(Next::await_change())
+    }
+
+    /// Kubernetes refuses the status if the object of this name has another uid by now.
+    async fn write(&self, status: &DmqMetadataBackupStatus) -> Result<(), Error> {
+        let body = json!({
+            "apiVersion": DmqMetadataBackup::api_version(&()),
+            "kind": DmqMetadataBackup::kind(&()),
+            "metadata": {"name": self.key.name, "uid": self.backup.metadata.uid},
+            "status": status,
+        });
+        let how = PatchParams::apply(BACKUP_FIELD_MANAGER).force();
+        let objects = self.backups.namespaced::<DmqMetadataBackup>(self.key);
+        let written = objects
+            .patch_status(&self.key.name, &how, &Patch::Apply(&body))
+            .await;
+        written.doing("writing the status").map(drop)
+    }
+}
+
+fn completed(head: &SnapshotHead, location: String, began: Timestamp) -> DmqMetadataBackupStatus {
+    DmqMetadataBackupStatus {
+        phase: Some(BackupPhase::Completed),
+        size: i64::try_from(head.bytes).ok(),
+        index: i64::try_from(head.index).ok(),
+        term: i64::try_from(head.term).ok(),
+        cluster_id: Some(head.cluster_id.clone()),
+        checksum: Some(head.sha256.clone()),
+        location: Some(location),
+        started_at: Some(Time(began)),
+        completed_at: Some(Time(now())),
+        error: None,
+    }
+}
+
+/// Now in whole seconds: Kubernetes stores nothing finer.
+pub(super) fn now() -> Timestamp {
+    let now = Timestamp::now();
+    Timestamp::from_second(now.as_second()).unwrap_or(now)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,102 @@
+//! Whole passes over one backup against an API that the test controls. `tests/s3_backup.rs` has the copy itself.
+
+use std::future::pending;
+
+use futures::FutureExt as _;
+use serde_json::Value;
+
+use super::*;
+use crate::fixture::{Api, failure};
+
+/// The statuses that a pass writes, and its answer. `quorum`: the spec of the quorum, if it exists.
+async fn statuses(quorum: Option<Value>, status: Value) -> (Vec<Value>, Next) {
+    let backup = json!({
+        "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataBackup",
+        "metadata": {"name": "now", "namespace": "n", "uid": "u"},
+        "spec": {"clusterName": "meta"}, "status": status,
+    });
+    let object = serde_json::from_value(backup.clone()).unwrap();
+    let quorum = quorum.map(|spec| {
+        json!({
+            "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster",
+            "metadata": {"name": "meta", "namespace": "n"}, "spec": spec,
+        })
+    });
+    let api = Api::new(move |sent| match (sent.method.as_str(), &quorum) {
+        ("GET", _) if sent.path.ends_with("/dmqmetadatabackups/now") => (200, backup.clone()),
+        ("GET", Some(quorum)) if sent.path.ends_with("/dmqmetadataclusters/meta") => {
+            (200, quorum.clone())
+        }
+        ("GET", _) => failure(404, "NotFound"),
+        _ => (200, backup.clone()),
+    });
+    let (context, _triggers) = api.context();
+    let release = "dmq-system/dmq-operator".to_owned();
+    let stop = pending().boxed().shared();
+    let backups = Backups::new(context.client.clone(), release, stop);
+    let next = reconcile(Arc::new(object), Arc::new(backups)).await;
+    let mut sent = api.sent();
+    sent.retain(|sent| sent.method != "GET");
+    for sent in &sent {
+        let path = "/apis/dmq.io/v1alpha1/namespaces/n/dmqmetadatabackups/now/status";
+        assert!(sent.is("PATCH", path), "{sent:?}");
+        assert_eq!(sent.body["metadata"]["uid"], "u");
+    }
+    let statuses = sent.into_iter().map(|sent| sent.body["status"].clone());
+    (statuses.collect(), next.unwrap())
+}
+
+#[tokio::test]
+async fn what_only_a_user_can_mend_fails_at_once() {
+    let s3 = json!({"s3": {"bucket": "dmq", "credentialsSecretRef": {"name": "login"}}});
+    for (spec, expected) in [
+        (json!({}), "there is no destination"),
+        (
+            json!({"backup": {"destination": s3}}),
+            "Secret login does not exist",
+        ),
+    ] {
+        let (written, next) = statuses(Some(spec), json!({})).await;
+        let phases: Vec<_> = written.iter().map(|status| &status["phase"]).collect();
+        assert_eq!(phases, ["Running", "Failed"]);
+        assert_eq!(written[0]["startedAt"], written[1]["startedAt"]);
+        let error = written[1]["error"].as_str().unwrap();
+        assert!(error.contains(expected), "{error}");
+        assert_eq!(next, Next::await_change());
+    }
+}
+
+#[tokio::test]
+async fn a_quorum_that_does_not_exist_yet_is_waited_for() {
+    let (written, next) = statuses(None, json!({})).await;
+    assert_eq!(written[1]["phase"], "Running");
+    let error = written[1]["error"].as_str().unwrap();
+    assert!(
+        error.starts_with("spec.clusterName is 'meta', but"),
+        "{error}"
+    );
+    assert_eq!(next, Next::requeue(AGAIN));
+    // The next pass begins with the same time, so the backup is given up in the end.
+    let began = json!({"phase": "Running", "startedAt": "2026-12-21T03:00:00Z", "error": "no"});
+    let (written, _) = statuses(None, began).await;
+    assert_eq!(written.len(), 1);
+    assert_eq!(written[0]["phase"], "Failed");
+    assert_eq!(written[0]["startedAt"], "2026-12-21T03:00:00Z");
+}
+
+#[tokio::test]
+async fn a_backup_of_a_suspended_quorum_says_that_it_waits() {
+    let suspended = || Some(json!({"suspend": true}));
+    let (written, next) = statuses(suspended(), json!({"phase": "Pending"})).await;
+    assert_eq!(written[0]["phase"], "Pending");
+    assert_eq!(next, Next::requeue(PAUSE));
+    let (again, _) = statuses(suspended(), written[0].clone()).await;
+    assert!(again.is_empty(), "{again:?}");
+}
+
+#[tokio::test]
+async fn a_backup_that_has_ended_is_left_alone() {
+    let (written, next) = statuses(None, json!({"phase": "Completed"})).await;
+    assert!(written.is_empty(), "{written:?}");
+    assert_eq!(next, Next::await_change());
+}

@@ -1,0 +1,95 @@
+//! The member that a backup is fetched from.
+
+use dmq_api::client::{ClientError, SnapshotDownload};
+use dmq_crd::{DmqMetadataCluster, names};
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt as _};
+
+use crate::access::{Access, pods_with_tls};
+use crate::error::{Doing as _, Error};
+use crate::nodes::url;
+use crate::observe::{Token, live_pods};
+
+/// Asks the ready members one after the other for a new snapshot, until one begins to send it.
+pub(super) async fn download(
+    client: &Client,
+    cluster: &DmqMetadataCluster,
+) -> Result<SnapshotDownload, Error> {
+    let token = token(client, cluster).await?;
+    let mut last = Error::BrokeOff(format!(
+        "no member of DmqMetadataCluster {} is Ready",
+        cluster.instance()
+    ));
+    let ours = ListParams::default().labels(&names::selector(cluster.instance()));
+    let pods: Api<Pod> = Api::namespaced(client.clone(), cluster.in_namespace());
+    let pods = pods.list(&ours).await.doing("listing pods")?.items;
+    let access = Access::read(client, cluster, &pods, None).await?;
+    for (pod, address) in members(client, cluster, &pods).await? {
+        let asked = ask(&access, &address, &token).await;
+        match asked.doing(format!("asking pod {pod} for a snapshot")) {
+            Ok(download) => match foreign(&download, cluster) {
+                None => return Ok(download),
+                Some(other) => last = Error::BrokeOff(format!("pod {pod} sent {other}")),
+            },
+            Err(error) => last = error,
+        }
+    }
+    Err(last)
+}
+
+async fn ask(
+    access: &Access,
+    address: &str,
+    token: &Token,
+) -> Result<SnapshotDownload, ClientError> {
+    let nodes = access.client(address)?.with_token(token.reveal())?;
+    nodes.snapshot_of(address).await
+}
+
+/// The ready pods and the addresses of their nodes. The controller, which has more to do than the others, comes last.
+async fn members(
+    client: &Client,
+    cluster: &DmqMetadataCluster,
+    live: &[Pod],
+) -> Result<Vec<(String, String)>, Error> {
+    let (namespace, name) = (cluster.in_namespace(), cluster.instance());
+    let sets: Api<StatefulSet> = Api::namespaced(client.clone(), namespace);
+    let set = sets.get_opt(&names::stateful_set(name)).await;
+    let Some(owner) = set
+        .doing("reading the StatefulSet")?
+        .and_then(|set| set.uid())
+    else {
+        return Ok(Vec::new());
+    };
+    let mut pods = live_pods(live, &owner);
+    pods.retain(|_, pod| pod.ready && !pod.terminating);
+    let mut pods: Vec<_> = pods.into_values().collect();
+    pods.sort_by_key(|pod| pod.labelled_controller);
+    let port = cluster.spec.service.rest_port;
+    let with_tls = pods_with_tls(live);
+    Ok(pods
+        .into_iter()
+        .filter_map(|pod| {
+            let address = url(&pod.ip?, port, with_tls.contains(&pod.name))?;
+            Some((pod.name, address))
+        })
+        .collect())
+}
+
+async fn token(client: &Client, cluster: &DmqMetadataCluster) -> Result<Token, Error> {
+    let secrets: Api<Secret> = Api::namespaced(client.clone(), cluster.in_namespace());
+    let name = names::operator_token(cluster.instance());
+    let secret = secrets.get_opt(&name).await;
+    let secret = secret.doing(format!("reading Secret {name}"))?;
+    let token = secret.as_ref().and_then(Token::of);
+    token.ok_or_else(|| Error::BrokeOff(format!("Secret {name} does not exist yet")))
+}
+
+/// What another quorum sent: the address of a pod that is gone may be a foreign node's by now.
+fn foreign(download: &SnapshotDownload, cluster: &DmqMetadataCluster) -> Option<String> {
+    let ours = cluster.status.as_ref()?.cluster_id.as_ref()?;
+    let theirs = download.head()?.cluster_id;
+    (theirs != *ours).then(|| format!("a snapshot of DMQ cluster {theirs}, not of {ours}"))
+}

@@ -1,0 +1,104 @@
+//! What a destination needs, and where its files lie. No request is sent.
+
+use serde_json::{Value, json};
+
+use super::*;
+
+/// An RSA key that was made for this test.
+const KEY: &str = include_str!("../../../testdata/service-account.pem");
+
+fn open(destination: &Value, secret: Option<&[(&str, &str)]>) -> Result<Place, String> {
+    let destination = serde_json::from_value(destination.clone()).unwrap();
+    let secret = secret.map(|values| {
+        let data = values.iter().map(|(key, value)| {
+            let value = k8s_openapi::ByteString(value.as_bytes().to_vec());
+            ((*key).to_owned(), value)
+        });
+        Secret {
+            data: Some(data.collect()),
+            ..Secret::default()
+        }
+    });
+    let opened = Place::open(&destination, secret.as_ref(), "meta-1.backup");
+    opened.map_err(|error| {
+        assert!(error.is_lasting(), "{error}");
+        error.to_string()
+    })
+}
+
+fn s3() -> Value {
+    json!({"s3": {"bucket": "dmq", "prefix": "a/b", "credentialsSecretRef": {"name": "login"}}})
+}
+
+fn gcs() -> Value {
+    json!({"gcs": {"bucket": "dmq", "credentialsSecretRef": {"name": "login"}}})
+}
+
+fn azure() -> Value {
+    json!({"azure": {"account": "shop", "container": "dmq", "credentialsSecretRef": {"name": "login"}}})
+}
+
+#[tokio::test]
+async fn a_file_lies_where_users_look_for_it() {
+    let account = json!({"private_key": KEY, "private_key_id": "1", "client_email": "a@b"});
+    let account = account.to_string();
+    let place = |destination, secret: &[(&str, &str)]| open(&destination, Some(secret)).unwrap();
+    let keys = [("accessKeyId", "id\n"), ("secretAccessKey", "key\n")];
+    assert_eq!(place(s3(), &keys).location(), "s3://dmq/a/b/meta-1.backup");
+    let google = place(gcs(), &[("key.json", &account)]);
+    assert_eq!(google.location(), "gs://dmq/meta-1.backup");
+    assert_eq!(
+        place(azure(), &[("accountKey", "c2VjcmV0")]).location(),
+        "https://shop.blob.core.windows.net/dmq/meta-1.backup"
+    );
+}
+
+#[tokio::test]
+async fn a_missing_secret_or_key_is_named() {
+    for (destination, secret, expected) in [
+        (
+            s3(),
+            None,
+            "destination.s3.credentialsSecretRef: Secret login does not exist",
+        ),
+        (
+            s3(),
+            Some(&[("accessKeyId", "id")][..]),
+            "destination.s3.credentialsSecretRef: Secret login has no value for secretAccessKey",
+        ),
+        (
+            gcs(),
+            Some(&[]),
+            "destination.gcs.credentialsSecretRef: Secret login has no value for key.json",
+        ),
+        (
+            azure(),
+            Some(&[]),
+            "destination.azure.credentialsSecretRef: Secret login has no value for accountKey",
+        ),
+        (
+            json!({}),
+            None,
+            "destination takes exactly one of s3, gcs and azure",
+        ),
+    ] {
+        assert_eq!(open(&destination, secret).unwrap_err(), expected);
+    }
+}
+
+#[tokio::test]
+async fn what_a_secret_holds_is_never_printed() {
+    for (destination, key, expected) in [
+        (gcs(), "key.json", "not the key of a service account"),
+        (azure(), "accountKey", "not an access key"),
+    ] {
+        for value in ["t0p-secret!", "{\"private_key\": \"t0p-secret!\"}"] {
+            let error = open(&destination, Some(&[(key, value)])).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+            assert!(!error.contains("t0p"), "{error}");
+        }
+    }
+    let keys = [("accessKeyId", "id"), ("secretAccessKey", "t0p-secret!")];
+    let place = open(&s3(), Some(&keys)).unwrap();
+    assert!(!format!("{place:?}").contains("t0p"), "{place:?}");
+}

@@ -1,0 +1,123 @@
+//! HTTP and TLS for object stores, by the libraries that also connect the operator to Kubernetes.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use http::Uri;
+use http_body_util::{BodyExt as _, Limited};
+use hyper_util::client::legacy::connect::HttpConnector as Tcp;
+use hyper_util::client::legacy::{Client, Error as ClientError};
+use hyper_util::rt::TokioExecutor;
+use kube::Config;
+use kube::client::ConfigExt as _;
+use object_store::ClientOptions;
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+    HttpResponse, HttpResponseBody, HttpService,
+};
+use tokio::time::timeout;
+use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
+
+use crate::error::Error;
+use crate::process::connector;
+
+/// Limit for sending a request, parts of files included, and for the beginning of its answer.
+const ANSWER: Duration = Duration::from_mins(1);
+/// Bytes of a refusal that are read.
+const REFUSAL_MAX: usize = 64 << 10;
+
+/// Connections to one object store.
+#[derive(Clone, Debug)]
+pub(super) struct Transport(Client<hyper_rustls::HttpsConnector<Tcp>, HttpRequestBody>);
+
+impl Transport {
+    /// Trusts the authorities that browsers trust, and those in `authorities`, which is PEM. The operator's image has no list of
+    /// authorities.
+    pub(super) fn new(authorities: &str) -> Result<Self, Error> {
+        let known = TLS_SERVER_ROOT_CERTS.iter();
+        let mut trusted: Vec<Vec<u8>> = known.map(|known| known.to_vec()).collect();
+        let unusable = |error: &dyn std::fmt::Display| {
+            Error::Unusable(format!(
+                "ca.crt of the destination's Secret holds no certificates in PEM: {error}"
+            ))
+        };
+        let given = pem::parse_many(authorities).map_err(|error| unusable(&error))?;
+        trusted.extend(given.into_iter().map(pem::Pem::into_contents));
+        let mut config = Config::new(Uri::default());
+        config.root_cert = Some(trusted);
+        let tls = config.rustls_https_connector_with_connector(connector());
+        let tls = tls.map_err(|error| unusable(&error))?;
+        Ok(Self(Client::builder(TokioExecutor::new()).build(tls)))
+    }
+}
+
+impl HttpConnector for Transport {
+    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
+        Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[async_trait]
+impl HttpService for Transport {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let answer = timeout(ANSWER, self.0.request(request)).await;
+        let answer = answer.map_err(|_| {
+            let silent = std::io::Error::other(format!("no answer within {ANSWER:?}"));
+            HttpError::new(HttpErrorKind::Timeout, silent)
+        })?;
+        let answer = answer.map_err(|error| HttpError::new(kind(&error), error))?;
+        let interrupted = |error| HttpError::new(HttpErrorKind::Interrupted, error);
+        let (head, body) = answer.into_parts();
+        if head.status.is_success() {
+            let body = HttpResponseBody::new(body.map_err(interrupted));
+            return Ok(HttpResponse::from_parts(head, body));
+        }
+        let text = Limited::new(body, REFUSAL_MAX).collect().await;
+        let text = text.map_or_else(|_| Vec::new(), |text| text.to_bytes().to_vec());
+        let word = error_code(&String::from_utf8_lossy(&text)).to_owned();
+        Ok(HttpResponse::from_parts(head, word.into()))
+    }
+}
+
+/// Whether the request may be sent again.
+fn kind(error: &ClientError) -> HttpErrorKind {
+    if error.is_connect() {
+        HttpErrorKind::Connect
+    } else {
+        HttpErrorKind::Interrupted
+    }
+}
+
+/// The one word by which a store says why it refuses. The rest of its answer may name the key that signed the request, and what was
+/// signed, so nothing else of it reaches logs and statuses.
+fn error_code(answer: &str) -> &str {
+    let code = answer
+        .split_once("<Code>")
+        .and_then(|(_, rest)| rest.split_once("</Code>"));
+    let code = code.map_or("", |(code, _)| code);
+    let is_word = code.len() <= 64 && code.bytes().all(|byte| byte.is_ascii_alphanumeric());
+    if is_word { code } else { "" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_word_of_a_refusal_is_kept() {
+        let answer = "<?xml version=\"1.0\"?><Error><Code>SignatureDoesNotMatch</Code>\
+            <AWSAccessKeyId>AKIA</AWSAccessKeyId><StringToSign>secret</StringToSign></Error>";
+        assert_eq!(error_code(answer), "SignatureDoesNotMatch");
+        for other in ["", "secret", "<Code>a secret</Code>", "<Code>cut"] {
+            assert_eq!(error_code(other), "");
+        }
+    }
+
+    #[tokio::test]
+    async fn authorities_are_read_or_refused() {
+        assert!(Transport::new("").is_ok());
+        let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+        let error = Transport::new(broken).unwrap_err().to_string();
+        assert!(error.contains("ca.crt"), "{error}");
+    }
+}

@@ -1,0 +1,219 @@
+//! Reads and checks the certificates in Secrets. `authority` makes new ones.
+
+mod authority;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_api::rest::security::{clean_pem, fingerprint};
+use dmq_crd::Port;
+use dmq_crd::names::key;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Secret;
+use rustls::RootCertStore;
+use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use rustls::crypto::ring;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::sign::CertifiedKey;
+use x509_parser::extensions::GeneralName;
+
+pub use self::authority::{Pair, authority_of, issue, new_authority};
+use crate::observed::{Bundle, Certificate};
+
+/// Certificates in DER, by their fingerprints.
+pub type Authorities = BTreeMap<String, CertificateDer<'static>>;
+
+/// The bundle in a Secret, if a node could load it. It may have expired.
+///
+/// # Errors
+/// Names the key of the Secret and what is wrong, and shows none of its content.
+pub fn bundle(secret: &Secret) -> Result<Bundle, String> {
+    let chain = chain_with_key(secret)?;
+    let mut leaf = describe(&chain[0])?;
+    for intermediate in &chain[1..] {
+        let other = describe(intermediate)?;
+        leaf.not_before = leaf.not_before.max(other.not_before);
+        leaf.not_after = leaf.not_after.min(other.not_after);
+    }
+    let authorities = authorities(secret)?;
+    let (mut signers, mut refusal) = (Vec::new(), None);
+    for authority in authorities.values() {
+        match verify(
+            &chain[0],
+            &chain[1..],
+            &store([authority])?,
+            unix_time(leaf.not_before),
+        ) {
+            Ok(()) => signers.push(describe(authority)?),
+            Err(error) => refusal = Some(error),
+        }
+    }
+    // An authority that was renewed with its key may be there twice.
+    let signer = signers
+        .into_iter()
+        .max_by_key(|signer| signer.not_after)
+        .ok_or_else(|| {
+            let why = refusal.map(|error| error.to_string()).unwrap_or_default();
+            format!("tls.crt is not a server certificate from an authority in ca.crt ({why})")
+        })?;
+    Ok(Bundle {
+        leaf,
+        signer,
+        authorities: authorities.into_keys().collect(),
+    })
+}
+
+/// The same, if the nodes could use it on this port now.
+pub fn usable_bundle(
+    secret: &Secret,
+    port: Port,
+    needed: &BTreeSet<String>,
+    now: Timestamp,
+) -> Result<Bundle, String> {
+    let (bundle, chain) = (bundle(secret)?, certificates(secret, key::CERTIFICATE)?);
+    let (from, until) = (bundle.leaf.not_before, bundle.leaf.not_after);
+    if !(from..until).contains(&now) {
+        return Err(format!("tls.crt is valid only from {from} until {until}"));
+    }
+    let is_named =
+        |name: &&str| bundle.leaf.names.contains(*name) || verify_host(&chain[0], name).is_ok();
+    let lacking: Vec<&str> = needed
+        .iter()
+        .map(String::as_str)
+        .filter(|name| !is_named(name))
+        .collect();
+    if !lacking.is_empty() {
+        return Err(format!(
+            "tls.crt lacks the subject alternative names {}",
+            lacking.join(", ")
+        ));
+    }
+    if port == Port::Peers {
+        let trusted = Arc::new(store(authorities(secret)?.values())?);
+        let callers = WebPkiClientVerifier::builder(trusted)
+            .build()
+            .map_err(|error| error.to_string())?;
+        let checked = callers.verify_client_cert(&chain[0], &chain[1..], unix_time(now));
+        checked
+            .map_err(|error| format!("tls.crt must allow client authentication too ({error})"))?;
+    }
+    Ok(bundle)
+}
+
+/// The authorities that a Secret trusts.
+pub fn authorities(secret: &Secret) -> Result<Authorities, String> {
+    let all = certificates(secret, key::AUTHORITIES)?.into_iter();
+    Ok(all.map(|one| (fingerprint(&one), one)).collect())
+}
+
+/// The certificates under a key of a Secret: at least one.
+pub fn certificates(secret: &Secret, key: &str) -> Result<Vec<CertificateDer<'static>>, String> {
+    let read: Result<Vec<_>, _> =
+        CertificateDer::pem_slice_iter(&clean_pem(text(secret, key)?.as_bytes())).collect();
+    // The reader's own error shows the line, which may be that of a key.
+    let read = read.ok().filter(|all| !all.is_empty());
+    read.ok_or_else(|| format!("{key} must have certificates in PEM (-----BEGIN CERTIFICATE-----)"))
+}
+
+/// The text under a key of a Secret, without the mark that some editors put before it.
+pub fn text<'a>(secret: &'a Secret, key: &str) -> Result<&'a str, String> {
+    let value = secret.data.as_ref().and_then(|data| data.get(key));
+    let value = value.ok_or_else(|| format!("it has no key {key}"))?;
+    let text = std::str::from_utf8(&value.0)
+        .ok()
+        .filter(|text| !text.contains('\0'));
+    let text = text.ok_or_else(|| format!("{key} must be text in UTF-8"))?;
+    Ok(text.trim_start_matches('\u{feff}'))
+}
+
+/// Certificates as the text of a PEM file.
+pub fn to_pem<'a>(certificates: impl IntoIterator<Item = &'a CertificateDer<'static>>) -> String {
+    let form = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    let each = certificates
+        .into_iter()
+        .map(|one| pem::encode_config(&pem::Pem::new("CERTIFICATE", one.to_vec()), form));
+    each.collect()
+}
+
+/// These authorities in the form that checks need.
+pub(crate) fn store<'a>(
+    authorities: impl IntoIterator<Item = &'a CertificateDer<'static>>,
+) -> Result<RootCertStore, String> {
+    let mut store = RootCertStore::empty();
+    for authority in authorities {
+        store
+            .add(authority.clone())
+            .map_err(|error| format!("ca.crt: {error}"))?;
+    }
+    Ok(store)
+}
+
+/// Checks that a server certificate comes from one of the authorities.
+pub(crate) fn verify(
+    leaf: &CertificateDer<'_>,
+    intermediates: &[CertificateDer<'_>],
+    authorities: &RootCertStore,
+    at: UnixTime,
+) -> Result<(), rustls::Error> {
+    let algorithms = ring::default_provider()
+        .signature_verification_algorithms
+        .all;
+    verify_server_cert_signed_by_trust_anchor(
+        &ParsedCertificate::try_from(leaf)?,
+        authorities,
+        intermediates,
+        at,
+        algorithms,
+    )
+}
+
+/// Checks that a certificate names a host, also by a wildcard.
+pub(crate) fn verify_host(leaf: &CertificateDer<'_>, host: &str) -> Result<(), rustls::Error> {
+    let host = ServerName::try_from(host).map_err(|_| rustls::Error::UnsupportedNameType)?;
+    verify_server_name(&ParsedCertificate::try_from(leaf)?, &host)
+}
+
+/// The certificates of a Secret, if the Secret has the key of the first.
+fn chain_with_key(secret: &Secret) -> Result<Vec<CertificateDer<'static>>, String> {
+    let chain = certificates(secret, key::CERTIFICATE)?;
+    let key = PrivateKeyDer::from_pem_slice(text(secret, key::PRIVATE_KEY)?.as_bytes());
+    let key = key.map_err(|_| "tls.key must be a key in PEM without a password")?;
+    let both = CertifiedKey::from_der(chain, key, &ring::default_provider());
+    Ok(both
+        .map_err(|error| format!("tls.key does not fit tls.crt ({error})"))?
+        .cert)
+}
+
+fn describe(certificate: &CertificateDer<'_>) -> Result<Certificate, String> {
+    let parsed = x509_parser::parse_x509_certificate(certificate);
+    let (_, parsed) = parsed.map_err(|error| format!("a certificate cannot be read ({error})"))?;
+    let alternatives = parsed.subject_alternative_name().ok().flatten();
+    let names = alternatives
+        .iter()
+        .flat_map(|extension| &extension.value.general_names);
+    let names = names.filter_map(|name| match name {
+        GeneralName::DNSName(name) | GeneralName::URI(name) => Some((*name).to_owned()),
+        _ => None,
+    });
+    // A certificate without an end names the last second of the year 9999, which is beyond our times.
+    let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
+    Ok(Certificate {
+        fingerprint: fingerprint(certificate),
+        not_before: time(parsed.validity().not_before.timestamp()),
+        not_after: time(parsed.validity().not_after.timestamp()),
+        names: names.collect(),
+    })
+}
+
+fn unix_time(at: Timestamp) -> UnixTime {
+    UnixTime::since_unix_epoch(since_epoch(at))
+}
+
+fn since_epoch(at: Timestamp) -> Duration {
+    Duration::from_secs(u64::try_from(at.as_second()).unwrap_or_default())
+}

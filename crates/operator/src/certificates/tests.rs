@@ -1,0 +1,138 @@
+//! Certificates as the operator makes them, and as users bring them.
+
+use jiff::SignedDuration;
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, Issuer, KeyPair};
+
+use super::*;
+use crate::fixture::secret;
+
+const NODE: &str = "dmq://orders/node/1";
+
+fn at(hours: i64) -> Timestamp {
+    "2027-01-01T00:00:00Z".parse::<Timestamp>().unwrap() + SignedDuration::from_hours(hours)
+}
+
+fn names(all: &[&str]) -> BTreeSet<String> {
+    all.iter().map(|name| (*name).to_owned()).collect()
+}
+
+/// An authority, and a certificate for one day.
+fn made() -> (Pair, Pair) {
+    let authority = new_authority("meta", 3, at(0)).unwrap();
+    let pair = issue(&authority, &names(&[NODE, "*.meta.svc"]), 1, at(0)).unwrap();
+    (authority, pair)
+}
+
+#[test]
+fn a_new_certificate_is_valid_for_a_clock_that_is_wrong_by_an_hour() {
+    let (authority, pair) = made();
+    let own = authority_of(&secret(&authority.with(&authority.certificate))).unwrap();
+    let mounted = secret(&pair.with(&authority.certificate));
+    let usable = |hours| {
+        usable_bundle(
+            &mounted,
+            Port::Peers,
+            &names(&[NODE, "a.meta.svc"]),
+            at(hours),
+        )
+    };
+    for hours in [-1, 0, 1, 23] {
+        let bundle = usable(hours).unwrap();
+        assert_eq!((bundle.leaf.not_after, &bundle.signer), (at(24), &own));
+    }
+    for hours in [-3, 25] {
+        assert!(usable(hours).unwrap_err().contains("valid only from"));
+    }
+}
+
+#[test]
+fn files_are_read_as_people_save_them() {
+    let (authority, pair) = made();
+    let saved = |text: &str| format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let other = Pair {
+        certificate: saved(&pair.certificate),
+        key: saved(&pair.key),
+    };
+    let clean = bundle(&secret(&pair.with(&authority.certificate))).unwrap();
+    assert_eq!(
+        bundle(&secret(&other.with(&saved(&authority.certificate)))),
+        Ok(clean)
+    );
+}
+
+#[test]
+fn what_a_node_could_not_use_is_named_without_the_key() {
+    let ((authority, pair), (stranger, other)) = (made(), made());
+    let (certificate, key, ca) = (&*pair.certificate, &*pair.key, &*authority.certificate);
+    let one_line = key.replace('\n', " ");
+    for (certificate, key, ca, needed, words) in [
+        (certificate, &*other.key, ca, NODE, "tls.key does not fit"),
+        (certificate, &one_line, ca, NODE, "tls.key must be"),
+        (&one_line, key, ca, NODE, "tls.crt must have"),
+        (certificate, key, "", NODE, "ca.crt must have"),
+        (certificate, key, "-\0-\0", NODE, "UTF-8"),
+        (
+            certificate,
+            key,
+            &stranger.certificate,
+            NODE,
+            "from an authority in ca.crt",
+        ),
+        (
+            certificate,
+            key,
+            ca,
+            "dmq://other/node/1",
+            "names dmq://other/node/1",
+        ),
+    ] {
+        let given = secret(&[("tls.crt", certificate), ("tls.key", key), ("ca.crt", ca)]);
+        let error = usable_bundle(&given, Port::Peers, &names(&[needed]), at(0)).unwrap_err();
+        assert!(error.contains(words), "{error}");
+        assert!(!error.contains(pair.key.lines().nth(1).unwrap()), "{error}");
+    }
+}
+
+#[test]
+fn a_certificate_for_servers_only_does_for_clients_and_not_for_peers() {
+    let (authority, _) = made();
+    let issuer = Issuer::from_ca_cert_pem(
+        &authority.certificate,
+        KeyPair::from_pem(&authority.key).unwrap(),
+    )
+    .unwrap();
+    let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
+    let pair = Pair {
+        certificate: params.signed_by(&key, &issuer).unwrap().pem(),
+        key: key.serialize_pem(),
+    };
+    let usable = |port| {
+        usable_bundle(
+            &secret(&pair.with(&authority.certificate)),
+            port,
+            &names(&[]),
+            at(0),
+        )
+    };
+    usable(Port::Clients).unwrap();
+    assert!(
+        usable(Port::Peers)
+            .unwrap_err()
+            .contains("client authentication")
+    );
+}
+
+#[test]
+fn joined_files_lose_no_authority() {
+    let (one, two) = (made().0.certificate, made().0.certificate);
+    for joined in [
+        format!("\u{feff}{one}\u{feff}{two}"),
+        format!("{}{two}", one.trim_end()),
+    ] {
+        assert_eq!(
+            authorities(&secret(&[("ca.crt", &joined)])).unwrap().len(),
+            2
+        );
+    }
+}

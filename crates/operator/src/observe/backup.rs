@@ -1,0 +1,142 @@
+//! The backup that a new quorum begins with (`spec.bootstrap.restoreFrom`): its file, and whether that can be fetched.
+
+use dmq_crd::backup::{BackupPhase, Destination};
+use dmq_crd::{BackupFile, DmqMetadataBackup, DmqMetadataCluster, RestoreFrom};
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt as _;
+
+use super::reads::Reader;
+use super::secrets::problem;
+use crate::backup::store;
+use crate::error::Error;
+
+impl Reader<'_> {
+    /// The file, or why there is none. The operator reads no file itself, so it may still be damaged.
+    pub(super) async fn backup_file(
+        &self,
+        cluster: &DmqMetadataCluster,
+        from: &RestoreFrom,
+    ) -> Result<Result<BackupFile, String>, Error> {
+        let file = match (&from.backup, &from.file) {
+            (Some(backup), None) => self.file_of(cluster, &backup.name).await?,
+            (None, Some(file)) => Ok(file.clone()),
+            _ => Err("spec.bootstrap.restoreFrom takes exactly one of backup and file".to_owned()),
+        };
+        let Ok(file) = file else {
+            return Ok(file);
+        };
+        let wanted = match store::secret(&file.destination) {
+            Ok(wanted) => wanted,
+            Err(error) => return Ok(Err(error.to_string())),
+        };
+        let found = self.get::<Secret>(&wanted.name).await?;
+        Ok(match problem(&wanted, found.as_ref()) {
+            Some(problem) => Err(format!("{}: {problem}", wanted.field)),
+            None if store::path_in(&file.destination, &file.location).is_none() => {
+                Err(elsewhere(&file.location))
+            }
+            None => Ok(file),
+        })
+    }
+
+    async fn file_of(
+        &self,
+        cluster: &DmqMetadataCluster,
+        name: &str,
+    ) -> Result<Result<BackupFile, String>, Error> {
+        let Some(backup) = self.get::<DmqMetadataBackup>(name).await? else {
+            return Ok(Err(format!(
+                "spec.bootstrap.restoreFrom.backup.name is '{name}', but this namespace has no DmqMetadataBackup of that name: create this \
+                 object again with the name of one, or with restoreFrom.file"
+            )));
+        };
+        let quorum = &backup.spec.cluster_name;
+        let quorum = self.get::<DmqMetadataCluster>(quorum).await?;
+        Ok(file(&backup, quorum.as_ref(), cluster))
+    }
+}
+
+/// The file of a backup. A backup without a destination of its own went to that of its quorum, which may be gone. Then the new
+/// quorum's counts.
+fn file(
+    backup: &DmqMetadataBackup,
+    quorum: Option<&DmqMetadataCluster>,
+    new: &DmqMetadataCluster,
+) -> Result<BackupFile, String> {
+    let name = backup.name_any();
+    let status = backup.status.as_ref();
+    let location = status.and_then(|status| status.location.clone());
+    let Some(location) = location.filter(|_| backup.phase() == BackupPhase::Completed) else {
+        let phase = backup.phase();
+        return Err(format!(
+            "DmqMetadataBackup {name} is {phase:?}, and only a Completed one can be restored"
+        ));
+    };
+    let of = |cluster: &'_ DmqMetadataCluster| -> Option<Destination> {
+        cluster.spec.backup.as_ref()?.destination.clone()
+    };
+    let known = [
+        backup.spec.destination.clone(),
+        quorum.and_then(of),
+        of(new),
+    ];
+    let mut known = known.into_iter().flatten();
+    let destination = known.find(|known| store::path_in(known, &location).is_some());
+    Ok(BackupFile {
+        destination: destination.ok_or_else(|| elsewhere(&location))?,
+        checksum: status.and_then(|status| status.checksum.clone()),
+        location,
+    })
+}
+
+fn elsewhere(location: &str) -> String {
+    format!(
+        "the backup {location} does not lie in the destination that is known: create this object again with restoreFrom.file, which names both"
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn quorum(bucket: &str) -> DmqMetadataCluster {
+        let destination =
+            json!({"s3": {"bucket": bucket, "credentialsSecretRef": {"name": bucket}}});
+        let spec = json!({"backup": {"destination": destination}});
+        serde_json::from_value(json!({"metadata": {"name": "meta"}, "spec": spec})).unwrap()
+    }
+
+    fn backup(status: &Value) -> DmqMetadataBackup {
+        let spec = json!({"clusterName": "meta"});
+        let backup = json!({
+            "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataBackup", "metadata": {"name": "now"}, "spec": spec, "status": status,
+        });
+        serde_json::from_value(backup).unwrap()
+    }
+
+    #[test]
+    fn the_file_lies_in_the_first_destination_that_fits() {
+        let status =
+            json!({"phase": "Completed", "location": "s3://old/a/now.backup", "checksum": "12"});
+        let backup = backup(&status);
+        let (old, new) = (quorum("old"), quorum("new"));
+        for (quorum, cluster) in [(Some(&old), &new), (None, &old), (Some(&new), &old)] {
+            let found = file(&backup, quorum, cluster).unwrap();
+            assert_eq!(found.destination.credentials().unwrap().name, "old");
+            assert_eq!(found.location, "s3://old/a/now.backup");
+            assert_eq!(found.checksum.as_deref(), Some("12"));
+        }
+        let lost = file(&backup, None, &new).unwrap_err();
+        assert!(lost.contains("restoreFrom.file"), "{lost}");
+    }
+
+    #[test]
+    fn only_a_completed_backup_has_a_file() {
+        for phase in ["Running", "Failed"] {
+            let why = file(&backup(&json!({"phase": phase})), None, &quorum("a")).unwrap_err();
+            assert!(why.contains(phase), "{why}");
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! The machines (Kubernetes nodes) of the pods: whether they run, and whether they take pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dmq_crd::{PodSettings, Reason};
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::{Node, Taint, Toleration};
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt as _};
+
+use super::problem::in_one_line;
+use crate::error::kubernetes;
+use crate::observed::{Machine, Observed, Problem};
+
+/// A user gives this taint to a machine that is gone for good. Kubernetes then removes its pods and detaches its volumes.
+const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+/// Every cordoned machine has this taint. It is ignored here, because `spec.unschedulable` says the same.
+const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
+/// At most this number of machines is read. One machine that takes a pod is enough.
+const LISTED_MAX: u32 = 200;
+
+/// Machines by name; `None`: Kubernetes no longer has this one.
+pub(super) type Found = BTreeMap<String, Option<Node>>;
+
+/// What to read.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Wanted {
+    /// The machines of the pods.
+    names: BTreeSet<String>,
+    /// Other machines too, because pods share one.
+    others: bool,
+}
+
+/// What to read about the pods of a quorum.
+pub(super) fn wanted(observed: &Observed) -> Wanted {
+    let names = observed.pods.keys();
+    let names = names.filter_map(|ordinal| observed.machine_name(*ordinal));
+    Wanted {
+        names: names.map(str::to_owned).collect(),
+        others: pods_share_a_machine(observed),
+    }
+}
+
+/// At least two pods are on one machine.
+pub(super) fn pods_share_a_machine(observed: &Observed) -> bool {
+    let mut seen = BTreeSet::new();
+    let mut machines = observed.pods.values().filter_map(|pod| pod.node.as_ref());
+    !machines.all(|machine| seen.insert(machine))
+}
+
+/// Reads the machines. One that cannot be read is left out: a role may lack the right to see it.
+pub(super) async fn read(client: &Client, wanted: Wanted) -> Found {
+    let api: &Api<Node> = &Api::all(client.clone());
+    let by_name = join_all(wanted.names.into_iter().map(|name| async move {
+        let found = api.get_opt(&name).await;
+        let found = found.inspect_err(|error| unread(&name, error));
+        Some((name, found.ok()?))
+    }));
+    let others = async {
+        if !wanted.others {
+            return Vec::new();
+        }
+        // Also those that take no pods now, so that a change of theirs triggers a pass.
+        let some = ListParams::default().limit(LISTED_MAX);
+        let listed = api.list(&some).await;
+        let listed = listed.inspect_err(|error| unread("all", error));
+        listed.map(|listed| listed.items).unwrap_or_default()
+    };
+    let (by_name, others) = tokio::join!(by_name, others);
+    let others = others.into_iter().map(|node| (node.name_any(), Some(node)));
+    others.chain(by_name.into_iter().flatten()).collect()
+}
+
+fn unread(name: &str, error: &kube::Error) {
+    tracing::debug!(
+        name,
+        error = kubernetes(error),
+        "a Kubernetes node cannot be read"
+    );
+}
+
+/// Adds the machines to the observation. If a machine is silent or gone, that is the problem of its pods that are not Ready or do
+/// not answer.
+pub(super) fn note(observed: &mut Observed, found: &Found) {
+    let pod = &observed.cluster.spec.pod;
+    let states = found.iter();
+    let states = states.map(|(name, node)| (name.clone(), state(node.as_ref(), pod)));
+    observed.machines = states.collect();
+    for (ordinal, pod) in &mut observed.pods {
+        let is_absent = !pod.ready || !observed.members.contains_key(ordinal);
+        let machine = pod.node.as_ref().filter(|_| is_absent);
+        let problem = machine.and_then(|name| problem_of(name, found.get(name)?.as_ref()));
+        pod.problem = problem.or(pod.problem.take());
+    }
+}
+
+fn state(node: Option<&Node>, pod: &PodSettings) -> Machine {
+    let Some(node) = node else {
+        return Machine::Gone;
+    };
+    let spec = node.spec.as_ref();
+    let taints = spec.and_then(|spec| spec.taints.as_deref());
+    let taints = taints.unwrap_or_default();
+    let repels = |taint: &Taint| {
+        let is_strict = ["NoSchedule", "NoExecute"].contains(&taint.effect.as_str());
+        let mut tolerations = pod.tolerations.iter();
+        is_strict
+            && taint.key != UNSCHEDULABLE
+            && !tolerations.any(|toleration| tolerates(toleration, taint))
+    };
+    let is_cordoned = spec.is_some_and(|spec| spec.unschedulable == Some(true));
+    let labels = node.labels();
+    let mut selector = pod.node_selector.iter();
+    let is_selected = selector.all(|(key, value)| labels.get(key) == Some(value));
+    if taints.iter().any(|taint| taint.key == OUT_OF_SERVICE) {
+        Machine::Gone
+    } else if why_not_ready(node).is_some() {
+        Machine::Silent
+    } else if is_cordoned || !is_selected || taints.iter().any(repels) {
+        Machine::Closed
+    } else {
+        Machine::Open
+    }
+}
+
+/// The rule of Kubernetes: what a toleration leaves out, it tolerates.
+fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
+    let is_open = |text: &Option<String>| text.as_ref().is_none_or(String::is_empty);
+    let has_key = is_open(&toleration.key) || toleration.key.as_ref() == Some(&taint.key);
+    let has_effect =
+        is_open(&toleration.effect) || toleration.effect.as_ref() == Some(&taint.effect);
+    let is_any = toleration.operator.as_deref() == Some("Exists");
+    let value = |text: &Option<String>| text.clone().unwrap_or_default();
+    has_key && has_effect && (is_any || value(&toleration.value) == value(&taint.value))
+}
+
+/// Why a machine is not Ready, in Kubernetes' words.
+fn why_not_ready(node: &Node) -> Option<&str> {
+    let conditions = node.status.as_ref()?.conditions.as_ref()?;
+    let ready = conditions.iter().find(|one| one.type_ == "Ready")?;
+    (ready.status != "True").then(|| ready.message.as_deref().unwrap_or_default())
+}
+
+fn problem_of(name: &str, node: Option<&Node>) -> Option<Problem> {
+    let Some(node) = node else {
+        let message = format!("the Kubernetes node {name} no longer exists");
+        return Some(Problem::new(Reason::NodeGone, message));
+    };
+    let why = why_not_ready(node)?;
+    let message = format!("the Kubernetes node {name} is NotReady: {why}");
+    Some(in_one_line(Reason::NodeNotReady, &message))
+}
+
+#[cfg(test)]
+mod tests;

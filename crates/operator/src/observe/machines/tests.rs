@@ -1,0 +1,115 @@
+//! Machines as Kubernetes shows them.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::fixture::seen;
+
+fn machine(ready: &str, spec: &Value) -> Node {
+    let node: Value = json!({
+        "metadata": {"name": "worker-1", "labels": {"disk": "ssd"}},
+        "spec": spec,
+        "status": {"conditions": [
+            {"type": "Ready", "status": ready, "message": "Kubelet stopped posting node status."},
+        ]},
+    });
+    serde_json::from_value(node).unwrap()
+}
+
+fn tainted(key: &str, effect: &str) -> Node {
+    let taint = json!({"key": key, "value": "yes", "effect": effect});
+    machine("True", &json!({"taints": [taint]}))
+}
+
+fn pod(settings: Value) -> PodSettings {
+    serde_json::from_value(settings).unwrap()
+}
+
+#[test]
+fn a_machine_takes_pods_unless_it_is_cordoned_tainted_silent_or_gone() {
+    let any = pod(json!({}));
+    let state = |node: &Node| state(Some(node), &any);
+    assert_eq!(state(&machine("True", &json!({}))), Machine::Open);
+    let cordoned = machine("True", &json!({"unschedulable": true}));
+    assert_eq!(state(&cordoned), Machine::Closed);
+    assert_eq!(state(&machine("Unknown", &json!({}))), Machine::Silent);
+    let drained = tainted("ToBeDeletedByClusterAutoscaler", "NoSchedule");
+    assert_eq!(state(&drained), Machine::Closed);
+    let avoided = tainted("busy", "PreferNoSchedule");
+    assert_eq!(state(&avoided), Machine::Open);
+    assert_eq!(state(&tainted(OUT_OF_SERVICE, "NoExecute")), Machine::Gone);
+    assert_eq!(super::state(None, &any), Machine::Gone);
+}
+
+#[test]
+fn a_machine_that_the_pods_tolerate_or_do_not_select_is_judged_by_their_spec() {
+    let ours = tainted("dedicated", "NoSchedule");
+    for toleration in [
+        json!({"operator": "Exists"}),
+        json!({"key": "dedicated", "operator": "Exists"}),
+        json!({"key": "dedicated", "value": "yes", "effect": "NoSchedule"}),
+    ] {
+        let pod = pod(json!({"tolerations": [toleration]}));
+        assert_eq!(state(Some(&ours), &pod), Machine::Open, "{pod:?}");
+    }
+    for toleration in [
+        json!({"key": "dedicated"}),
+        json!({"key": "other", "operator": "Exists"}),
+        json!({"key": "dedicated", "value": "yes", "effect": "NoExecute"}),
+    ] {
+        let pod = pod(json!({"tolerations": [toleration]}));
+        assert_eq!(state(Some(&ours), &pod), Machine::Closed, "{pod:?}");
+    }
+    let node = machine("True", &json!({}));
+    let selecting = |disk: &str| pod(json!({"nodeSelector": {"disk": disk}}));
+    assert_eq!(state(Some(&node), &selecting("ssd")), Machine::Open);
+    assert_eq!(state(Some(&node), &selecting("hdd")), Machine::Closed);
+}
+
+#[test]
+fn the_machine_is_the_problem_of_a_pod_that_does_not_answer() {
+    let words = |node: Option<Node>| {
+        let mut observed = seen([true, true, false]).observed;
+        for pod in observed.pods.values_mut() {
+            pod.node = Some("worker-1".to_owned());
+        }
+        assert!(wanted(&observed).others, "all pods are on one machine");
+        note(
+            &mut observed,
+            &BTreeMap::from([("worker-1".to_owned(), node)]),
+        );
+        let problem = observed.pods[&2].problem.as_ref();
+        problem.map(|problem| format!("{}: {}", problem.reason, problem.message))
+    };
+    assert_eq!(words(Some(machine("True", &json!({})))), None);
+    let silent = words(Some(machine("Unknown", &json!({})))).unwrap();
+    let expected = "NodeNotReady: the Kubernetes node worker-1 is NotReady: Kubelet stopped";
+    assert!(silent.starts_with(expected), "{silent}");
+    let gone = words(None).unwrap();
+    assert_eq!(
+        gone,
+        "NodeGone: the Kubernetes node worker-1 no longer exists"
+    );
+}
+
+#[test]
+fn a_pod_without_a_machine_is_asked_about_the_last_one() {
+    let mut observed = seen([true, true, false]).observed;
+    assert_eq!(wanted(&observed).names, BTreeSet::new());
+    let status = json!({"members": [
+        {"id": 3, "directoryId": "d", "podName": "meta-2", "role": "Follower", "machine": "worker-3"},
+    ]});
+    let mut cluster = dmq_crd::DmqMetadataCluster::clone(&observed.cluster);
+    cluster.status = Some(serde_json::from_value(status).unwrap());
+    observed.cluster = std::sync::Arc::new(cluster);
+    assert_eq!(
+        wanted(&observed).names,
+        BTreeSet::from(["worker-3".to_owned()])
+    );
+    note(
+        &mut observed,
+        &BTreeMap::from([("worker-3".to_owned(), None)]),
+    );
+    assert_eq!(observed.machine(2), Some(Machine::Gone));
+    assert_eq!(observed.machine(1), None);
+}

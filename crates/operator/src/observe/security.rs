@@ -1,0 +1,285 @@
+//! Reads the Secrets for TLS and accounts, and tells the planner what they hold.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use dmq_api::accounts::{self, Account};
+use dmq_api::rest::security::fingerprint;
+use dmq_crd::names::{self, annotation, key};
+use dmq_crd::{Auth, CertificateSource, Certificates, Port};
+use futures::future::try_join_all;
+use jiff::Timestamp;
+use k8s_openapi::api::apps::v1::StatefulSet;
+use k8s_openapi::api::core::v1 as core;
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt;
+use kube::api::ListParams;
+use serde_json::json;
+
+use super::reads::Reader;
+use super::{Seen, Token};
+use crate::certificates::{authorities, authority_of, bundle, text, usable_bundle};
+use crate::desired::{APPLIED, Child, Desired};
+use crate::error::{Doing as _, Error};
+use crate::observed::{AccountSecrets, Pod, PortSecrets, Protection, Security, Source};
+use crate::plan;
+
+/// The accounts of the tokens that the operator makes.
+const TOKEN_ACCOUNTS: [&str; 3] = ["broker-token", "writer-token", "reader-token"];
+
+/// The Secrets that were read, by name. They never appear in logs.
+#[derive(Default)]
+pub struct Secrets(BTreeMap<String, Secret>);
+
+impl Secrets {
+    /// A Secret that was read.
+    pub fn get(&self, name: &str) -> Result<&Secret, String> {
+        self.0
+            .get(name)
+            .ok_or_else(|| "it does not exist".to_owned())
+    }
+
+    /// The nodes' `auth.file`. While the user's accounts cannot be used, it has the earlier ones: a leaked token must still be replaced.
+    pub fn accounts_file(&self, name: &str, auth: &Auth) -> Result<String, String> {
+        self.asked_file(name, auth).or_else(|_| {
+            let mut earlier = self.accounts(&names::mounted_accounts(name))?;
+            earlier.retain(|account| !TOKEN_ACCOUNTS.contains(&&*account.principal.to_string()));
+            self.file_with(earlier, name, auth)
+        })
+    }
+
+    /// The file that the spec asks for.
+    fn asked_file(&self, name: &str, auth: &Auth) -> Result<String, String> {
+        let users = auth.users_secret_ref.as_ref().map(|users| {
+            self.accounts(&users.name)
+                .map_err(|why| format!("spec.auth.usersSecretRef: Secret {}: {why}", users.name))
+        });
+        let file = self.file_with(users.transpose()?.unwrap_or_default(), name, auth);
+        file.map_err(|why| format!("spec.auth: {why}"))
+    }
+
+    fn accounts(&self, secret: &str) -> Result<Vec<Account>, String> {
+        accounts::parse(text(self.get(secret)?, key::ACCOUNTS)?.as_bytes())
+    }
+
+    /// A file that a node can read, with these accounts and one for each token of the operator.
+    fn file_with(&self, mut all: Vec<Account>, name: &str, auth: &Auth) -> Result<String, String> {
+        let made = auth.tokens.iter().filter_map(|role| {
+            let token = Token::of(self.0.get(&names::token(name, *role))?)?;
+            let role = role.as_str();
+            Some(json!({"name": format!("{role}-token"), "role": role, "tokens": [accounts::hash(token.reveal())]}))
+        });
+        let made = json!({"accounts": made.collect::<Vec<_>>()}).to_string();
+        all.extend(accounts::parse(made.as_bytes())?);
+        let file = accounts::write(&all);
+        accounts::parse(file.as_bytes())?;
+        Ok(file)
+    }
+}
+
+impl fmt::Debug for Secrets {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.0.keys()).finish()
+    }
+}
+
+/// The Secret that the next certificate of a port comes from.
+pub fn source_name(name: &str, port: Port, spec: &Certificates) -> String {
+    match (spec.mode, &spec.secret_ref) {
+        (CertificateSource::Secrets, Some(given)) => given.name.clone(),
+        (CertificateSource::CertManager, _) => names::issued(name, port),
+        _ => names::authority(name, port),
+    }
+}
+
+/// What the annotations of the template and the pods say.
+pub(super) fn of_pods(
+    set: Option<&StatefulSet>,
+    live: &[core::Pod],
+    pods: &BTreeMap<i32, Pod>,
+) -> Security {
+    let live = pods.iter().filter_map(|(ordinal, pod)| {
+        Some((
+            *ordinal,
+            live.iter().find(|live| live.name_any() == pod.name)?,
+        ))
+    });
+    Security {
+        template: set
+            .and_then(|set| set.spec.as_ref()?.template.metadata.as_ref())
+            .map(Protection::of),
+        pods: live
+            .clone()
+            .map(|(ordinal, pod)| (ordinal, Protection::of(&pod.metadata)))
+            .collect(),
+        told: live
+            .filter_map(|(ordinal, pod)| Some((ordinal, changed_at(pod)?)))
+            .collect(),
+        ..Security::default()
+    }
+}
+
+/// Adds the Secrets to an observation. It must come before the nodes are asked: their answers confirm what was read here.
+pub(super) async fn note(
+    reader: &Reader<'_>,
+    seen: &mut Seen,
+    desired: &Desired<'_>,
+) -> Result<(), Error> {
+    let ports = Port::ALL
+        .into_iter()
+        .filter_map(|port| Some((port, plan::certificates(&seen.observed, port)?)));
+    let ports: Vec<(Port, Certificates)> = ports.collect();
+    let cluster = std::sync::Arc::clone(&seen.observed.cluster);
+    let (name, auth) = (cluster.instance(), cluster.spec.auth.as_ref());
+    let (written, given) = secret_names(name, &ports, auth);
+    let found = try_join_all(
+        written
+            .iter()
+            .chain(&given)
+            .map(|name| reader.get::<Secret>(name)),
+    )
+    .await?;
+    for secret in found.into_iter().flatten() {
+        if written.contains(&secret.name_any()) {
+            // A Secret of another owner is a conflict, and is never overwritten.
+            seen.children.insert("Secret", secret.metadata.clone());
+        }
+        seen.secrets.0.insert(secret.name_any(), secret);
+    }
+    for (port, spec) in ports {
+        let mut secrets = of_port(seen, desired, port, spec);
+        if secrets.spec.mode == CertificateSource::CertManager {
+            let wanted = desired.certificate_request(port, &secrets.spec);
+            match is_requested(reader, seen, &wanted).await? {
+                Some(is_requested) => secrets.needs_request = !is_requested,
+                None => {
+                    secrets.source = Source::Given(Err(format!(
+                        "spec.tls.{port}: cert-manager is not installed, or the operator may not list its Certificates"
+                    )));
+                }
+            }
+        }
+        seen.observed.security.ports.insert(port, secrets);
+    }
+    seen.observed.security.accounts = auth.map(|auth| of_accounts(&seen.secrets, name, auth));
+    Ok(())
+}
+
+/// The Secrets that the operator writes, and those that it only reads.
+fn secret_names(
+    name: &str,
+    ports: &[(Port, Certificates)],
+    auth: Option<&Auth>,
+) -> (Vec<String>, Vec<String>) {
+    let (mut written, mut given) = (Vec::new(), Vec::new());
+    for (port, spec) in ports {
+        written.push(names::mounted_certificate(name, *port));
+        written.extend((*port == Port::Clients).then(|| names::client_ca(name)));
+        let list = if is_given(spec) {
+            &mut given
+        } else {
+            &mut written
+        };
+        list.push(source_name(name, *port, spec));
+    }
+    if let Some(auth) = auth {
+        written.push(names::mounted_accounts(name));
+        written.extend(auth.tokens.iter().map(|role| names::token(name, *role)));
+        given.extend(auth.users_secret_ref.iter().map(|users| users.name.clone()));
+    }
+    (written, given)
+}
+
+fn is_given(spec: &Certificates) -> bool {
+    matches!(
+        spec.mode,
+        CertificateSource::CertManager | CertificateSource::Secrets
+    )
+}
+
+fn of_port(seen: &Seen, desired: &Desired<'_>, port: Port, spec: Certificates) -> PortSecrets {
+    let (secrets, name) = (&seen.secrets, seen.observed.cluster.instance());
+    let from = source_name(name, port, &spec);
+    let source = if is_given(&spec) {
+        let usable =
+            |secret| usable_bundle(secret, port, &desired.needed_names(port), seen.observed.now);
+        let given = secrets.get(&from).and_then(usable);
+        Source::Given(given.map_err(|why| format!("spec.tls.{port}: Secret {from}: {why}")))
+    } else {
+        Source::Own(secrets.get(&from).ok().and_then(authority_of))
+    };
+    let published = secrets
+        .get(&names::client_ca(name))
+        .ok()
+        .filter(|_| port == Port::Clients);
+    PortSecrets {
+        spec,
+        names: desired.certificate_names(port),
+        source,
+        needs_request: false,
+        mounted: secrets
+            .get(&names::mounted_certificate(name, port))
+            .and_then(bundle)
+            .ok(),
+        published: published.and_then(|secret| {
+            Some((
+                authorities(secret).ok()?.into_keys().collect(),
+                changed_at(secret)?,
+            ))
+        }),
+    }
+}
+
+fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
+    let token = |role| {
+        secrets
+            .get(&names::token(name, role))
+            .ok()
+            .and_then(Token::of)
+    };
+    let mounted = secrets
+        .get(&names::mounted_accounts(name))
+        .and_then(|secret| text(secret, key::ACCOUNTS));
+    AccountSecrets {
+        missing_tokens: auth
+            .tokens
+            .iter()
+            .copied()
+            .filter(|role| token(*role).is_none())
+            .collect(),
+        wanted: secrets
+            .accounts_file(name, auth)
+            .ok()
+            .map(|file| fingerprint(file.as_bytes())),
+        problem: secrets.asked_file(name, auth).err(),
+        mounted: mounted.ok().map(|file| fingerprint(file.as_bytes())),
+    }
+}
+
+/// Whether cert-manager has this Certificate. `None`: the kind cannot be read. Only a list tells that from a missing object.
+async fn is_requested(
+    reader: &Reader<'_>,
+    seen: &mut Seen,
+    wanted: &Child,
+) -> Result<Option<bool>, Error> {
+    let only = ListParams::default().fields(&format!("metadata.name={}", wanted.name));
+    let found = match reader.dynamic(&wanted.resource).list_metadata(&only).await {
+        Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => return Ok(None),
+        found => found.doing(format!("reading Certificate {}", wanted.name))?,
+    };
+    let Some(live) = found.items.into_iter().next() else {
+        return Ok(Some(false));
+    };
+    let mark = wanted.body["metadata"]["annotations"][APPLIED].as_str();
+    let is_current = live.annotations().get(APPLIED).map(String::as_str) == mark;
+    seen.children.insert(&wanted.resource.kind, live.metadata);
+    Ok(Some(is_current))
+}
+
+fn changed_at(object: &impl ResourceExt) -> Option<Timestamp> {
+    object
+        .annotations()
+        .get(annotation::CHANGED_AT)?
+        .parse()
+        .ok()
+}

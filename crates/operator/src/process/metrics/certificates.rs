@@ -1,0 +1,88 @@
+//! The metrics of certificates.
+
+use dmq_crd::condition::CERTIFICATES_VALID;
+use dmq_crd::{DmqMetadataClusterStatus, Port};
+use jiff::Timestamp;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+use crate::key::Key;
+use crate::observed::Security;
+use crate::report::Dates;
+
+type Labels = Vec<(&'static str, String)>;
+
+/// Whether the certificates of each quorum are valid, and their next dates.
+#[derive(Debug, Default)]
+pub struct CertificateMetrics {
+    valid: Family<Labels, Gauge>,
+    expires: Family<Labels, Gauge>,
+    renews: Family<Labels, Gauge>,
+}
+
+impl CertificateMetrics {
+    /// Shows the certificates of an object. An object without TLS has none of these metrics.
+    pub fn show(&self, key: &Key, security: &Security, status: &DmqMetadataClusterStatus) {
+        let object = vec![
+            ("namespace", key.namespace.clone()),
+            ("name", key.name.clone()),
+        ];
+        let condition = status.condition(CERTIFICATES_VALID);
+        set(
+            &self.valid,
+            &object,
+            condition.map(|one| (one.status == "True").into()),
+        );
+        for port in Port::ALL {
+            let labels = [&object[..], &[("port", port.to_string())]].concat();
+            let dates = security.ports.get(&port).and_then(Dates::of);
+            set(
+                &self.expires,
+                &labels,
+                dates.map(|dates| dates.expires.as_second()),
+            );
+            set(
+                &self.renews,
+                &labels,
+                dates
+                    .and_then(|dates| dates.renews)
+                    .map(Timestamp::as_second),
+            );
+        }
+    }
+
+    pub(super) fn forget(&self, key: &Key) {
+        self.show(
+            key,
+            &Security::default(),
+            &DmqMetadataClusterStatus::default(),
+        );
+    }
+
+    pub(super) fn register(&self, registry: &mut Registry) {
+        registry.register(
+            "dmq_certificates_valid",
+            "1 if the condition CertificatesValid is true",
+            self.valid.clone(),
+        );
+        registry.register(
+            "dmq_certificate_expiry_timestamp_seconds",
+            "When the certificate of a port or its authority expires",
+            self.expires.clone(),
+        );
+        registry.register(
+            "dmq_certificate_renewal_timestamp_seconds",
+            "When the certificate is renewed; absent if only the user can renew it",
+            self.renews.clone(),
+        );
+    }
+}
+
+fn set(family: &Family<Labels, Gauge>, labels: &Labels, value: Option<i64>) {
+    if let Some(value) = value {
+        family.get_or_create(labels).set(value);
+    } else {
+        family.remove(labels);
+    }
+}

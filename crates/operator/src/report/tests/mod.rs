@@ -1,7 +1,0 @@
-//! Tests of the status and of the Events.
-
-mod always;
-mod conditions;
-mod events;
-mod fixture;
-mod members;

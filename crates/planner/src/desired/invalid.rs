@@ -1,0 +1,211 @@
+//! Rules for the spec that the API server cannot check. Without these checks a wrong value would show only in a pod that does not
+//! start.
+
+use std::collections::BTreeSet;
+
+use dmq_crd::quantity::Quantity;
+use dmq_crd::{DmqMetadataCluster, ExternalPostgres, StoreKind};
+use dmq_settings::table;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::ResourceRequirements;
+
+use super::effective;
+use super::format::{
+    is_cluster_id, is_database_name, is_domain, is_image, is_label_key, is_label_value,
+    is_service_name, is_version,
+};
+use super::meta::Desired;
+use super::{config, pod};
+use crate::schedule::Schedule;
+use crate::settings::Settings;
+
+/// Highest node id of a quorum, which makes the longest database name.
+const ID_MAX: &str = "7";
+
+/// Everything that is wrong with the spec. Each message names the field, the value and the rule.
+pub fn invalid(cluster: &DmqMetadataCluster, settings: &Settings) -> Vec<String> {
+    let mut found = Found::default();
+    names(cluster, settings, &mut found);
+    images(cluster, settings, &mut found);
+    volumes(cluster, &mut found);
+    let store = cluster.spec.store.kind();
+    let rule = "takes exactly one of postgres.sidecar, postgres.external and sqlite";
+    found.unless(store.is_some(), "spec.store", "", rule);
+    if let StoreKind::External(external) = effective::store(cluster) {
+        external_postgres(cluster, settings, external, &mut found);
+    }
+    configuration(cluster, &mut found);
+    window(cluster, &mut found);
+    pods(cluster, &mut found);
+    found.0
+}
+
+#[derive(Default)]
+struct Found(Vec<String>);
+
+impl Found {
+    /// Adds a message if the rule does not hold.
+    fn unless(&mut self, holds: bool, field: &str, value: &str, rule: &str) {
+        if !holds {
+            self.0.push(format!("{field} is '{value}': {rule}"));
+        }
+    }
+}
+
+fn names(cluster: &DmqMetadataCluster, settings: &Settings, found: &mut Found) {
+    let name = cluster.instance();
+    found.unless(
+        is_service_name(name),
+        "metadata.name",
+        name,
+        "its Services have the same name, so it begins with a letter and has only a-z, 0-9 and '-'",
+    );
+    let domain = effective::cluster_domain(cluster, settings);
+    let last = cluster.spec.replicas - 1;
+    found.unless(
+        is_domain(domain) && effective::host(cluster, settings, last).len() <= 253,
+        "spec.clusterDomain",
+        domain,
+        "must be a DNS domain such as cluster.local, and a pod's host name in it has at most 253 characters",
+    );
+    let id = cluster.spec.cluster_id.as_deref();
+    let id = id.filter(|id| !is_cluster_id(id));
+    found.unless(
+        id.is_none(),
+        "spec.clusterId",
+        id.unwrap_or_default(),
+        "must be 1 to 64 characters of A-Z a-z 0-9 _ -",
+    );
+}
+
+fn images(cluster: &DmqMetadataCluster, settings: &Settings, found: &mut Found) {
+    let version = effective::version(cluster, settings);
+    let rule = "must be a release such as 0.1.0";
+    found.unless(is_version(version), "spec.version", version, rule);
+    let image = effective::image(cluster, settings);
+    let rule = "repository, tag and digest are not a valid image name";
+    found.unless(is_image(&image), "spec.image", &image, rule);
+    if let StoreKind::Sidecar(sidecar) = effective::store(cluster) {
+        let image = sidecar.image.as_ref().unwrap_or(&settings.postgres_image);
+        let field = "spec.store.postgres.sidecar.image";
+        found.unless(is_image(image), field, image, "not a valid image name");
+    }
+}
+
+fn volumes(cluster: &DmqMetadataCluster, found: &mut Found) {
+    let rule = "must be a Kubernetes quantity such as 10Gi";
+    let size = &cluster.spec.storage.size;
+    found.unless(is_quantity(size), "spec.storage.size", size, rule);
+    if let Some(request) = effective::storage(cluster) {
+        let field = "spec.store: storage.size";
+        found.unless(is_quantity(&request.size), field, &request.size, rule);
+    }
+}
+
+fn external_postgres(
+    cluster: &DmqMetadataCluster,
+    settings: &Settings,
+    external: &ExternalPostgres,
+    found: &mut Found,
+) {
+    let field = |name: &str| format!("spec.store.postgres.external.{name}");
+    let host = &external.host;
+    let rule = "must be a host name or an IP address, without port, user or path";
+    let is_host = is_domain(host) || host.parse::<std::net::IpAddr>().is_ok();
+    found.unless(is_host, &field("host"), host, rule);
+
+    let template = &external.database_template;
+    let rule = "must contain {id}, because every node has a database of its own";
+    found.unless(
+        template.contains("{id}"),
+        &field("databaseTemplate"),
+        template,
+        rule,
+    );
+    let desired = Desired::new(cluster, settings, "");
+    let longest = config::database(&desired, external).replace("{id}", ID_MAX);
+    let rule = format!(
+        "the database name would be '{longest}', but it may have at most 63 of A-Z a-z 0-9 _ - and begins with a letter or _; only {{name}}, {{namespace}} and {{id}} are filled in"
+    );
+    found.unless(
+        is_database_name(&longest),
+        &field("databaseTemplate"),
+        template,
+        &rule,
+    );
+}
+
+fn configuration(cluster: &DmqMetadataCluster, found: &mut Found) {
+    for (key, value) in &cluster.spec.config {
+        let setting = table::SPEC_CONFIG
+            .iter()
+            .find(|setting| setting.path == key);
+        let rule = setting.map_or_else(
+            || "cannot be set here: the operator decides this key, or it does not exist".to_owned(),
+            |setting| format!("must be {}", setting.rule()),
+        );
+        let holds = setting.is_some_and(|setting| setting.takes(value));
+        found.unless(holds, &format!("spec.config[{key}]"), value, &rule);
+    }
+}
+
+fn window(cluster: &DmqMetadataCluster, found: &mut Found) {
+    let Some(window) = &cluster.spec.update_strategy.maintenance_window else {
+        return;
+    };
+    let schedule = Schedule::parse(&window.schedule).ok();
+    let first = schedule.and_then(|schedule| schedule.next(Timestamp::UNIX_EPOCH));
+    found.unless(
+        first.is_some(),
+        "spec.updateStrategy.maintenanceWindow.schedule",
+        &window.schedule,
+        "must name a time that comes, such as 0 3 * * SUN",
+    );
+}
+
+fn pods(cluster: &DmqMetadataCluster, found: &mut Found) {
+    let given = &cluster.spec.pod;
+    let mut seen = BTreeSet::new();
+    let sections = table::sections();
+    for variable in &given.env {
+        let name = &variable.name;
+        let is_section = |first: &str| sections.iter().any(|section| section == first);
+        let ours = name
+            .split_once('_')
+            .is_some_and(|(first, _)| is_section(first));
+        let rule = "variables that begin like this configure the node: use spec.config";
+        found.unless(!ours, "spec.pod.env", name, rule);
+        let rule = "the name occurs twice";
+        found.unless(seen.insert(name), "spec.pod.env", name, rule);
+    }
+    for (key, value) in &given.labels {
+        let rule = "not a label that Kubernetes accepts";
+        let holds = is_label_key(key) && is_label_value(value);
+        found.unless(holds, &format!("spec.pod.labels[{key}]"), value, rule);
+    }
+    for key in given.annotations.keys() {
+        let rule = "this annotation cannot be set here";
+        let holds = is_label_key(key) && key != pod::KUBECTL_RESTARTED_AT;
+        found.unless(holds, "spec.pod.annotations", key, rule);
+    }
+    resources("spec.pod.resources", given.resources.as_ref(), found);
+    if let StoreKind::Sidecar(sidecar) = effective::store(cluster) {
+        let field = "spec.store.postgres.sidecar.resources";
+        resources(field, sidecar.resources.as_ref(), found);
+    }
+}
+
+fn is_quantity(text: &str) -> bool {
+    Quantity::parse(text).is_some()
+}
+
+fn resources(field: &str, given: Option<&ResourceRequirements>, found: &mut Found) {
+    let Some(given) = given else { return };
+    for (kind, amounts) in [("requests", &given.requests), ("limits", &given.limits)] {
+        for (resource, amount) in amounts.iter().flatten() {
+            let field = format!("{field}.{kind}.{resource}");
+            let rule = "must be a Kubernetes quantity such as 500m or 1Gi";
+            found.unless(is_quantity(&amount.0), &field, &amount.0, rule);
+        }
+    }
+}

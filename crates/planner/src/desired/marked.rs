@@ -1,0 +1,142 @@
+//! The StatefulSet as it is applied: with a digest of all children, so that a pass sees whether everything is applied.
+
+use std::collections::BTreeMap;
+
+use dmq_crd::DmqMetadataCluster;
+use dmq_crd::names::annotation;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::{Value, json};
+
+use super::child::{Child, digest};
+use super::meta::Desired;
+use crate::observed::Author;
+
+/// Annotation of the StatefulSet: the digest of all children's documents that were applied last.
+pub const APPLIED: &str = "dmq.io/applied";
+/// Annotation of the StatefulSet: the digest of the pod template that was applied last, and what the user asked for then.
+const TEMPLATE: &str = "dmq.io/template";
+
+/// The StatefulSet and its digest.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MarkedStatefulSet {
+    /// The document to apply.
+    pub child: Child,
+    /// The value of [`APPLIED`] in it.
+    pub mark: String,
+}
+
+impl MarkedStatefulSet {
+    /// The StatefulSet with this number of pods, and with the sizes of existing claim templates instead of the spec's.
+    pub fn new(
+        desired: &Desired<'_>,
+        replicas: i32,
+        claim_sizes: &BTreeMap<String, String>,
+    ) -> Self {
+        let mut child = Child::of(&desired.stateful_set_keeping(replicas, claim_sizes));
+        // The StatefulSet is applied last, so its annotation stands for the other children too.
+        let others: Vec<Value> = desired
+            .children()
+            .into_iter()
+            .map(|child| child.body)
+            .collect();
+        let mark = digest(&json!([others, child.body]));
+        let template = digest(&child.body["spec"]["template"]);
+        let template = format!("{template}/{}", request(desired.cluster));
+        let annotations = &mut child.body["metadata"]["annotations"];
+        annotations[APPLIED] = json!(mark);
+        annotations[TEMPLATE] = json!(template);
+        Self { child, mark }
+    }
+
+    /// Whether this was applied last, by the annotation of the live StatefulSet.
+    pub fn is_applied(&self, live: &ObjectMeta) -> bool {
+        let annotations = live.annotations.as_ref();
+        annotations.and_then(|all| all.get(APPLIED)) == Some(&self.mark)
+    }
+
+    /// Whose change makes this pod template differ from that of the live StatefulSet. A StatefulSet of an earlier release does not
+    /// say what it was made for, so the change counts as the user's.
+    pub fn template_change(&self, live: &ObjectMeta) -> Option<Author> {
+        let (template, request) =
+            parts(self.child.body["metadata"]["annotations"][TEMPLATE].as_str());
+        let annotations = live.annotations.as_ref();
+        let live = annotations.and_then(|all| all.get(TEMPLATE));
+        match parts(live.map(String::as_str)) {
+            (live, _) if live == template => None,
+            (_, live) if live == request => Some(Author::Operator),
+            _ => Some(Author::User),
+        }
+    }
+}
+
+/// What tells one request of the user from the next.
+fn request(cluster: &DmqMetadataCluster) -> String {
+    let restarted_at = cluster.annotation(annotation::RESTARTED_AT);
+    let generation = cluster.spec_generation();
+    format!("{generation}/{}", restarted_at.unwrap_or_default())
+}
+
+/// The template's digest and the request in the value of [`TEMPLATE`].
+fn parts(value: Option<&str>) -> (&str, &str) {
+    let value = value.unwrap_or_default();
+    value.split_once('/').unwrap_or((value, ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::desired::tests::settings;
+    use crate::settings::Settings;
+
+    fn cluster() -> DmqMetadataCluster {
+        serde_json::from_value(json!({
+            "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster",
+            "metadata": {"name": "meta", "namespace": "n", "uid": "0195d1a2-0000-4000-8000-000000000001"},
+            "spec": {},
+        }))
+        .unwrap()
+    }
+
+    #[test]
+    fn the_mark_is_on_the_document_and_follows_its_content() {
+        let (cluster, settings) = (cluster(), settings());
+        let desired = Desired::new(&cluster, &settings, "c");
+        let marked = |replicas: i32, sizes: &[(&str, &str)]| {
+            let own = |(name, size): &(&str, &str)| ((*name).to_owned(), (*size).to_owned());
+            MarkedStatefulSet::new(&desired, replicas, &sizes.iter().map(own).collect())
+        };
+        let three = marked(3, &[]);
+        let live = serde_json::from_value(three.child.body["metadata"].clone()).unwrap();
+        assert!(three.is_applied(&live));
+        assert_eq!(three, marked(3, &[]));
+        for other in [marked(5, &[]), marked(3, &[("log", "1Gi")])] {
+            assert!(!other.is_applied(&live));
+        }
+        assert!(!three.is_applied(&ObjectMeta::default()));
+    }
+
+    #[test]
+    fn a_new_template_is_the_operators_only_if_the_user_asks_for_the_same() {
+        let made = |cluster: &DmqMetadataCluster, settings: &Settings| {
+            let desired = Desired::new(cluster, settings, "c");
+            MarkedStatefulSet::new(&desired, 3, &BTreeMap::new())
+        };
+        let (user, operator) = (Some(Author::User), Some(Author::Operator));
+        let (mut cluster, mut settings) = (cluster(), settings());
+        cluster.metadata.generation = Some(4);
+        let before = made(&cluster, &settings);
+        let live: ObjectMeta =
+            serde_json::from_value(before.child.body["metadata"].clone()).unwrap();
+        assert_eq!(before.template_change(&live), None);
+        settings.version = "0.2.0".to_owned();
+        assert_eq!(made(&cluster, &settings).template_change(&live), operator);
+        let restarted = (annotation::RESTARTED_AT.to_owned(), "now".to_owned());
+        cluster.metadata.annotations = Some([restarted].into());
+        assert_eq!(made(&cluster, &settings).template_change(&live), user);
+        cluster.metadata.annotations = None;
+        cluster.metadata.generation = Some(5);
+        assert_eq!(made(&cluster, &settings).template_change(&live), user);
+        let earlier = ObjectMeta::default();
+        assert_eq!(before.template_change(&earlier), user);
+    }
+}

@@ -1,0 +1,115 @@
+//! Protection of the pods: PodDisruptionBudget and NetworkPolicies.
+
+use std::collections::BTreeMap;
+
+use dmq_crd::names;
+use k8s_openapi::api::networking::v1::{
+    NetworkPolicy, NetworkPolicyIngressRule, NetworkPolicyPeer, NetworkPolicyPort,
+    NetworkPolicySpec,
+};
+use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+
+use super::meta::{Desired, Size};
+use super::node::{CONTROLLER, MANAGEMENT, RAFT, REST};
+
+/// Label that Kubernetes gives every namespace.
+const NAMESPACE_LABEL: &str = "kubernetes.io/metadata.name";
+
+impl Desired<'_> {
+    /// Lets Kubernetes evict as many pods as the quorum can lose. A single node has no budget, which would block every drain.
+    pub(super) fn pod_disruption_budget(&self) -> Option<PodDisruptionBudget> {
+        let Size {
+            voters,
+            min_available,
+            ..
+        } = self.size;
+        if !self.cluster.spec.pod_disruption_budget.enabled || voters <= 1 {
+            return None;
+        }
+        Some(PodDisruptionBudget {
+            metadata: self.meta(names::pod_disruption_budget(self.name())),
+            spec: Some(PodDisruptionBudgetSpec {
+                min_available: Some(IntOrString::Int(min_available)),
+                selector: Some(self.label_selector()),
+                ..PodDisruptionBudgetSpec::default()
+            }),
+            status: None,
+        })
+    }
+
+    /// One policy for the Raft port and one for the other ports. They block all other connections to a pod, except the kubelet's
+    /// probes, which come from the pod's own machine.
+    pub(super) fn network_policies(&self) -> Option<[NetworkPolicy; 2]> {
+        if !self.cluster.spec.network_policy.enabled {
+            return None;
+        }
+        Some([self.peers_policy(), self.clients_policy()])
+    }
+
+    fn peers_policy(&self) -> NetworkPolicy {
+        let members = vec![self.members()];
+        let name = names::peers_policy(self.name());
+        self.policy(name, vec![rule(&[RAFT], Some(members))])
+    }
+
+    fn clients_policy(&self) -> NetworkPolicy {
+        let settings = &self.cluster.spec.network_policy;
+        let rules = vec![
+            rule(&[REST, CONTROLLER], self.with_own_peers(&settings.clients)),
+            rule(&[MANAGEMENT], self.with_own_peers(&settings.prometheus)),
+        ];
+        self.policy(names::clients_policy(self.name()), rules)
+    }
+
+    /// The peers of the spec, the members and the operator. Without peers in the spec, all peers.
+    fn with_own_peers(&self, given: &[NetworkPolicyPeer]) -> Option<Vec<NetworkPolicyPeer>> {
+        if given.is_empty() {
+            return None;
+        }
+        Some([&[self.members(), self.operator()], given].concat())
+    }
+
+    fn members(&self) -> NetworkPolicyPeer {
+        NetworkPolicyPeer {
+            pod_selector: Some(self.label_selector()),
+            ..NetworkPolicyPeer::default()
+        }
+    }
+
+    fn operator(&self) -> NetworkPolicyPeer {
+        let namespace = self.settings.operator_namespace.clone();
+        NetworkPolicyPeer {
+            namespace_selector: Some(LabelSelector {
+                match_labels: Some(BTreeMap::from([(NAMESPACE_LABEL.to_owned(), namespace)])),
+                ..LabelSelector::default()
+            }),
+            ..NetworkPolicyPeer::default()
+        }
+    }
+
+    fn policy(&self, name: String, ingress: Vec<NetworkPolicyIngressRule>) -> NetworkPolicy {
+        NetworkPolicy {
+            metadata: self.meta(name),
+            spec: Some(NetworkPolicySpec {
+                pod_selector: Some(self.label_selector()),
+                policy_types: Some(vec!["Ingress".to_owned()]),
+                ingress: Some(ingress),
+                ..NetworkPolicySpec::default()
+            }),
+        }
+    }
+}
+
+fn rule(ports: &[&str], from: Option<Vec<NetworkPolicyPeer>>) -> NetworkPolicyIngressRule {
+    let port = |name: &&str| NetworkPolicyPort {
+        port: Some(IntOrString::String((*name).to_owned())),
+        protocol: Some("TCP".to_owned()),
+        ..NetworkPolicyPort::default()
+    };
+    NetworkPolicyIngressRule {
+        from,
+        ports: Some(ports.iter().map(port).collect()),
+    }
+}

@@ -1,0 +1,113 @@
+//! The three Services: for the peers, for any ready node, for the controller.
+
+use std::collections::BTreeMap;
+
+use dmq_crd::names::{self, MANAGEMENT_PORT, annotation, label};
+use dmq_crd::{Port, ServiceType};
+use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+
+use super::meta::Desired;
+use super::node::{CONTROLLER, MANAGEMENT, RAFT, REST};
+
+impl Desired<'_> {
+    /// `<name>-raft`: gives every pod a DNS name, also before it is Ready: the peers have to find each other first.
+    pub(super) fn raft_service(&self) -> Service {
+        let ports = &self.cluster.spec.service;
+        Service {
+            metadata: self.meta(names::raft_service(self.name())),
+            spec: Some(ServiceSpec {
+                type_: Some("ClusterIP".to_owned()),
+                cluster_ip: Some("None".to_owned()),
+                publish_not_ready_addresses: Some(true),
+                selector: Some(self.selector()),
+                ports: Some(vec![
+                    port(RAFT, ports.raft_port, self.protocol(Port::Peers)),
+                    port(REST, ports.rest_port, self.protocol(Port::Clients)),
+                    port(MANAGEMENT, MANAGEMENT_PORT, "http"),
+                ]),
+                ..ServiceSpec::default()
+            }),
+            status: None,
+        }
+    }
+
+    /// `<name>`: any ready node, for readers and for clients that follow a redirect.
+    pub(super) fn client_service(&self) -> Service {
+        let meta = self.service_meta(self.name().to_owned());
+        self.rest_service(meta, self.selector(), REST)
+    }
+
+    /// `<name>-controller`: requests reach the controller. Any ready node forwards them, so this works without an operator. While
+    /// some nodes cannot forward, the Service leads to the pod that the operator labelled, even if the pod is not Ready: the
+    /// controller takes writes anyway.
+    pub(super) fn controller_service(&self) -> Service {
+        let mut meta = self.service_meta(names::controller_service(self.name()));
+        if self.all_forward {
+            let port = self.cluster.spec.service.controller_port().to_string();
+            let annotations = meta.annotations.get_or_insert_default();
+            annotations.insert(annotation::CONTROLLER_PORT.to_owned(), port);
+            return self.rest_service(meta, self.selector(), CONTROLLER);
+        }
+        let mut selector = self.selector();
+        selector.insert(label::CONTROLLER.to_owned(), "true".to_owned());
+        let mut service = self.rest_service(meta, selector, REST);
+        if let Some(spec) = &mut service.spec {
+            spec.publish_not_ready_addresses = Some(true);
+        }
+        service
+    }
+
+    /// Clients always use the same port, whichever port of the pods it leads to.
+    fn rest_service(
+        &self,
+        metadata: ObjectMeta,
+        selector: BTreeMap<String, String>,
+        target: &str,
+    ) -> Service {
+        let settings = &self.cluster.spec.service;
+        Service {
+            metadata,
+            spec: Some(ServiceSpec {
+                type_: Some(type_name(settings.type_).to_owned()),
+                publish_not_ready_addresses: Some(false),
+                selector: Some(selector),
+                ports: Some(vec![ServicePort {
+                    target_port: Some(IntOrString::String(target.to_owned())),
+                    ..port(REST, settings.rest_port, self.protocol(Port::Clients))
+                }]),
+                ..ServiceSpec::default()
+            }),
+            status: None,
+        }
+    }
+
+    fn service_meta(&self, name: String) -> ObjectMeta {
+        let mut annotations = self.cluster.spec.service.annotations.clone();
+        annotations.remove(annotation::CONTROLLER_PORT);
+        ObjectMeta {
+            annotations: Some(annotations).filter(|all| !all.is_empty()),
+            ..self.meta(name)
+        }
+    }
+}
+
+fn type_name(type_: ServiceType) -> &'static str {
+    match type_ {
+        ServiceType::ClusterIp => "ClusterIP",
+        ServiceType::NodePort => "NodePort",
+        ServiceType::LoadBalancer => "LoadBalancer",
+    }
+}
+
+fn port(name: &str, number: u16, protocol: &str) -> ServicePort {
+    ServicePort {
+        name: Some(name.to_owned()),
+        port: i32::from(number),
+        target_port: Some(IntOrString::String(name.to_owned())),
+        protocol: Some("TCP".to_owned()),
+        app_protocol: Some(protocol.to_owned()),
+        ..ServicePort::default()
+    }
+}

@@ -1,0 +1,48 @@
+//! Tests of the builders. The cases are in `testdata/desired/<case>/`: `cluster.yaml` is what a user applies, the other files
+//! are the children. `UPDATE_GOLDENS=1 cargo test -p dmq-operator` writes them.
+
+mod create_once;
+mod golden;
+mod invalid;
+mod kept;
+mod restore;
+mod rules;
+mod sidecar;
+mod task;
+
+use std::path::PathBuf;
+
+use dmq_crd::DmqMetadataCluster;
+
+use crate::settings::Settings;
+
+/// The folders of the cases.
+const CASES: [&str; 6] = [
+    "minimal",
+    "sqlite",
+    "external-postgres",
+    "everything",
+    "single",
+    "five",
+];
+
+fn folder(case: &str) -> PathBuf {
+    let root = "testdata/desired";
+    PathBuf::from(root).join(case)
+}
+
+fn cluster(case: &str) -> DmqMetadataCluster {
+    let text = std::fs::read_to_string(folder(case).join("cluster.yaml")).unwrap();
+    serde_yaml::from_str(&text).unwrap()
+}
+
+pub(super) fn settings() -> Settings {
+    Settings {
+        image_repository: "ghcr.io/dmq-io/dmq-metadata".to_owned(),
+        postgres_image: "docker.io/library/postgres:15".to_owned(),
+        operator_image: "registry.example/dmq-operator:0.1.0".to_owned(),
+        cluster_domain: "cluster.local".to_owned(),
+        version: "0.1.0".to_owned(),
+        operator_namespace: "dmq-system".to_owned(),
+    }
+}

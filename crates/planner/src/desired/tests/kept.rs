@@ -1,0 +1,194 @@
+//! Owners and labels of the claims and of the ConfigMaps that may outlive the object.
+
+use std::collections::BTreeMap;
+
+use dmq_crd::{DmqMetadataCluster, Retention};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::{Value, json};
+
+use super::super::Desired;
+use super::{CASES, cluster, settings};
+use crate::observed::Identity;
+
+fn with_policy(when_deleted: Retention) -> DmqMetadataCluster {
+    let mut cluster = cluster("minimal");
+    cluster.spec.storage.retention_policy.when_deleted = when_deleted;
+    cluster
+}
+
+fn meta(value: &Value) -> ObjectMeta {
+    serde_json::from_value(value.clone()).unwrap()
+}
+
+/// The operator's patch for a claim with this metadata.
+fn patch(cluster: &DmqMetadataCluster, live: &ObjectMeta) -> Option<Value> {
+    let settings = settings();
+    Desired::new(cluster, &settings, "orders").kept_patch(live)
+}
+
+/// The metadata after the patch, as the API server merges it.
+fn patched(cluster: &DmqMetadataCluster, live: &ObjectMeta) -> ObjectMeta {
+    let mut live = json!(live);
+    let Some(patch) = patch(cluster, &meta(&live)) else {
+        return meta(&live);
+    };
+    merge(&mut live, &patch["metadata"]);
+    meta(&live)
+}
+
+/// RFC 7386.
+fn merge(value: &mut Value, patch: &Value) {
+    let Value::Object(changes) = patch else {
+        *value = patch.clone();
+        return;
+    };
+    if !value.is_object() {
+        *value = json!({});
+    }
+    for (key, change) in changes {
+        if change.is_null() {
+            value.as_object_mut().unwrap().remove(key);
+        } else {
+            merge(&mut value[key], change);
+        }
+    }
+}
+
+/// A claim of an earlier release: Kubernetes labelled it, and with the policy `Delete` the StatefulSet owns it.
+fn of_an_earlier_release(controller: Option<bool>) -> ObjectMeta {
+    meta(&json!({
+        "name": "log-meta-0", "resourceVersion": "7",
+        "labels": {
+            "app.kubernetes.io/name": "dmq-metadata", "app.kubernetes.io/instance": "meta",
+            "app.kubernetes.io/managed-by": "dmq-operator", "app.kubernetes.io/component": "metadata", "team": "core",
+        },
+        "ownerReferences": [
+            {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "meta", "uid": "set", "controller": controller},
+        ],
+    }))
+}
+
+fn owners(of: &ObjectMeta) -> Vec<&str> {
+    let owners = of.owner_references.iter().flatten();
+    owners.map(|owner| owner.kind.as_str()).collect()
+}
+
+#[test]
+fn a_stateful_set_never_takes_claims_with_it() {
+    let settings = settings();
+    for policy in [Retention::Retain, Retention::Delete] {
+        let cluster = with_policy(policy);
+        let set = Desired::new(&cluster, &settings, "orders").stateful_set(3);
+        let said = set.spec.unwrap().persistent_volume_claim_retention_policy;
+        assert_eq!(
+            json!(said),
+            json!({"whenDeleted": "Retain", "whenScaled": "Retain"})
+        );
+    }
+}
+
+#[test]
+fn the_policy_decides_whether_the_object_owns_the_claims() {
+    let (retain, delete) = (
+        with_policy(Retention::Retain),
+        with_policy(Retention::Delete),
+    );
+    let settings = settings();
+    let made = Desired::new(&delete, &settings, "orders").claims(1, &BTreeMap::new());
+    let owned = made[0].metadata.clone();
+    assert_eq!(owners(&owned), ["DmqMetadataCluster"]);
+    assert_eq!(patch(&delete, &owned), None, "as it should be");
+    let kept = patched(&retain, &owned);
+    assert!(owners(&kept).is_empty(), "{kept:?}");
+    assert_eq!(patch(&retain, &kept), None);
+    let again = patched(&delete, &kept);
+    assert_eq!(owners(&again), ["DmqMetadataCluster"]);
+    let owner = &again.owner_references.unwrap()[0];
+    assert_eq!(Some(&owner.uid), delete.metadata.uid.as_ref());
+}
+
+/// The object may go with its definition, whatever guards it.
+#[test]
+fn a_protected_object_owns_no_claims() {
+    let delete = with_policy(Retention::Delete);
+    let settings = settings();
+    let made = Desired::new(&delete, &settings, "orders").claims(1, &BTreeMap::new());
+    let mut protected = delete.clone();
+    protected.spec.deletion_protection = true;
+    let kept = patched(&protected, &made[0].metadata);
+    assert!(owners(&kept).is_empty(), "{kept:?}");
+    assert_eq!(owners(&patched(&delete, &kept)), ["DmqMetadataCluster"]);
+}
+
+#[test]
+fn claims_of_an_earlier_release_are_adopted_beside_their_stateful_set() {
+    let delete = with_policy(Retention::Delete);
+    for controller in [None, Some(true)] {
+        let adopted = patched(&delete, &of_an_earlier_release(controller));
+        assert_eq!(owners(&adopted), ["StatefulSet", "DmqMetadataCluster"]);
+        let controllers = adopted.owner_references.iter().flatten();
+        let controllers = controllers.filter(|owner| owner.controller == Some(true));
+        assert_eq!(
+            controllers.count(),
+            1,
+            "Kubernetes takes no two controllers"
+        );
+        assert_eq!(patch(&delete, &adopted), None);
+    }
+}
+
+#[test]
+fn children_without_an_owner_do_not_have_the_label_that_argo_cd_looks_for() {
+    let settings = settings();
+    for case in CASES {
+        let cluster = cluster(case);
+        let name = cluster.metadata.name.clone().unwrap();
+        let desired = Desired::new(&cluster, &settings, "orders");
+        let identity = Identity {
+            cluster_id: "orders".to_owned(),
+            incarnation: "1".to_owned(),
+            cluster_uid: "u".to_owned(),
+        };
+        let create_once = [
+            desired.identity_config_map(&identity).metadata,
+            desired.voters_config_map(1, &[]).metadata,
+        ];
+        let claims = desired.claims(cluster.spec.replicas, &BTreeMap::new());
+        let claims = claims.into_iter().map(|claim| claim.metadata);
+        let mut found = claims.chain(create_once).collect::<Vec<_>>();
+        found.push(patched(&cluster, &of_an_earlier_release(None)));
+        for meta in found {
+            let labels = meta.labels.unwrap();
+            assert!(
+                !labels.contains_key("app.kubernetes.io/instance"),
+                "{labels:?}"
+            );
+            assert_eq!(labels["dmq.io/cluster"], name);
+            assert_eq!(meta.annotations.unwrap()["dmq.io/cluster-id"], "orders");
+        }
+    }
+}
+
+#[test]
+fn a_patch_keeps_other_labels_and_names_the_version() {
+    let patch = patch(&cluster("minimal"), &of_an_earlier_release(None)).unwrap();
+    assert_eq!(patch["metadata"]["resourceVersion"], "7");
+    let kept = patched(&cluster("minimal"), &of_an_earlier_release(None));
+    assert_eq!(kept.labels.unwrap()["team"], "core");
+}
+
+#[test]
+fn claims_are_made_as_kubernetes_would_name_them() {
+    let settings = settings();
+    let cluster = cluster("minimal");
+    let desired = Desired::new(&cluster, &settings, "orders");
+    let names: Vec<_> = desired
+        .claims(2, &BTreeMap::new())
+        .into_iter()
+        .map(|claim| claim.metadata.name.unwrap())
+        .collect();
+    assert_eq!(
+        names,
+        ["log-meta-0", "data-meta-0", "log-meta-1", "data-meta-1"]
+    );
+}

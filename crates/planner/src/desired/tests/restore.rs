@@ -1,0 +1,71 @@
+//! The pod that restores a backup.
+
+use dmq_crd::{BackupFile, Bootstrap, RestoreFrom};
+use serde_json::{Value, json};
+
+use super::super::{Desired, cluster_id};
+use super::{cluster, settings};
+
+fn file() -> BackupFile {
+    let destination = json!({"s3": {"bucket": "dmq", "credentialsSecretRef": {"name": "login"}}});
+    let file =
+        json!({"destination": destination, "location": "s3://dmq/a.backup", "checksum": "12"});
+    serde_json::from_value(file).unwrap()
+}
+
+#[test]
+fn one_container_fetches_the_file_and_only_it_has_the_credentials() {
+    let (mut cluster, settings) = (cluster("minimal"), settings());
+    let restore_from = Some(RestoreFrom {
+        file: Some(file()),
+        last_incarnation: Some("3-a".to_owned()),
+        ..RestoreFrom::default()
+    });
+    cluster.spec.bootstrap = Some(Bootstrap { restore_from });
+    let id = cluster_id(&cluster);
+    assert_eq!(id, "", "only the file says it");
+    let desired = Desired::new(&cluster, &settings, &id);
+    let pod = serde_json::to_value(desired.restore_pod(&file())).unwrap();
+    let spec = &pod["spec"];
+    let (fetch, restore) = (&spec["initContainers"][0], &spec["containers"][0]);
+    assert_eq!(fetch["image"], "registry.example/dmq-operator:0.1.0");
+    let path = "/var/lib/dmq/backup/quorum.backup";
+    let expected = json!([
+        "restore",
+        path,
+        "--identity-file=/dev/termination-log",
+        "--last-incarnation=3-a",
+        "--config",
+        "/etc/dmq/node.yaml"
+    ]);
+    assert_eq!(restore["args"], expected);
+    let said = fetch["args"].to_string();
+    assert!(
+        said.contains("--checksum=12") && said.contains(path),
+        "{said}"
+    );
+    let mounts = |container: &Value| container["volumeMounts"].to_string();
+    assert!(mounts(fetch).contains("backup-login"));
+    assert!(!mounts(restore).contains("backup-login"));
+    let login = spec["volumes"].as_array().unwrap().last().unwrap();
+    assert_eq!(login["secret"]["secretName"], "login");
+
+    // The file is read before anybody knows the cluster id.
+    let config = desired.config_map().data.unwrap_or_default();
+    assert!(!config["node.yaml"].contains("\n      id:"), "{config:?}");
+    let claim = &desired.claims(1, &std::collections::BTreeMap::new())[0];
+    assert_eq!(claim.metadata.annotations, None);
+}
+
+#[test]
+fn nodes_are_formatted_for_the_incarnation_of_the_quorum() {
+    let (cluster, settings) = (cluster("minimal"), settings());
+    let desired = Desired::new(&cluster, &settings, "c");
+    let arguments = |desired: Desired<'_>| {
+        let set = serde_json::to_value(desired.stateful_set(3)).unwrap();
+        set["spec"]["template"]["spec"]["initContainers"][0]["args"].to_string()
+    };
+    let first = arguments(desired.with_incarnation("1"));
+    assert_eq!(first, arguments(desired), "pods of earlier releases stay");
+    assert!(arguments(desired.with_incarnation("2-a")).contains("--incarnation=2-a"));
+}

@@ -1,0 +1,150 @@
+//! Decides what to do about what was observed. A pure function: no client, no clock, not `async`.
+//!
+//! A plan has at most one disruptive action, and that action is the last. If the operator stops between two actions, the next
+//! pass continues from what it observes then.
+//!
+//! The steps, in this order: deletion, `suspend`, the controller's label, the running operation, [`secrets`], what is refused altogether
+//! ([`refusals`]), [`hibernate`], identity (with [`restore`]), children, [`addresses`], [`recover`], lost data ([`lost_data`]),
+//! [`bootstrap`], [`no_leader`], [`drain`], [`replace`] (with [`damage`]), [`roll`] (with [`gates`], [`order`] and [`hand_over`]),
+//! [`scale`], [`spread`], [`volumes`]. With `suspend` the operator only observes and reports. It does not even move the label.
+
+mod addresses;
+mod approval;
+mod bootstrap;
+mod builder;
+mod children;
+mod damage;
+mod drain;
+mod features;
+mod forwarding;
+mod gates;
+mod hand_over;
+mod hibernate;
+mod identity;
+mod label;
+mod lost_data;
+mod no_leader;
+mod operation;
+mod order;
+mod preview;
+mod protection;
+mod recover;
+mod replace;
+mod restore;
+mod roll;
+mod rotation;
+mod scale;
+mod secrets;
+mod spread;
+#[cfg(test)]
+mod tests;
+mod types;
+mod upgrade;
+mod view;
+mod volumes;
+mod voters;
+mod window;
+
+use dmq_crd::Reason;
+
+use self::builder::PlanBuilder;
+pub use self::forwarding::all_forward;
+pub use self::no_leader::may_cure_lost_quorum;
+use self::operation::RunningOperation;
+pub use self::protection::{certificates, pod_without_tls, protection};
+pub use self::rotation::{Rotation, renewal_time, rotation};
+pub use self::spread::crowd;
+pub use self::types::{Action, MemberChange, Plan, Report, Requeue, SecretChange, Stage};
+pub use self::upgrade::release;
+use self::view::View;
+pub use self::volumes::is_to_grow;
+pub use self::voters::{replicas, size};
+use crate::observed::Observed;
+
+/// The plan for what was observed.
+pub fn plan(observed: &Observed) -> Plan {
+    let plan = next_steps(observed);
+    if preview::is_asked(observed)
+        && !matches!(plan.report.stage, Stage::Deleting | Stage::Suspended)
+    {
+        return preview::in_words(observed, plan);
+    }
+    plan
+}
+
+fn next_steps(observed: &Observed) -> Plan {
+    let view = View::new(observed);
+    let mut plan = PlanBuilder::new(&view);
+    if observed.cluster.is_deleted() {
+        // Kubernetes deletes the children with their owner, and the claims by the retention policy.
+        return plan.finish(Stage::Deleting, Requeue::Idle);
+    }
+    if view.spec().suspend {
+        return plan.finish(Stage::Suspended, Requeue::Idle);
+    }
+    label::follow_the_leader(&view, &mut plan);
+    let running = operation::running(&view);
+    if let RunningOperation::Ended(why) = running {
+        plan.act(Action::EndOperation(why));
+    }
+    secrets::advance(&view, &mut plan);
+    if let Some(stage) = refusals(&view, &mut plan) {
+        return plan.finish(stage, Requeue::Idle);
+    }
+    if let Some((stage, requeue)) = hibernate::advance(&view, &running, &mut plan) {
+        return plan.finish(stage, requeue);
+    }
+    if let Some((stage, requeue)) = identity::settle(&view, &mut plan) {
+        return plan.finish(stage, requeue);
+    }
+    restore::clean_up(&view, &mut plan);
+    children::apply(&view, &mut plan);
+    addresses::tell(&view, &mut plan);
+    let (stage, requeue) = if let Some(next) = recover::advance(&view, &mut plan) {
+        next
+    } else if let Some(message) = lost_data::find(&view) {
+        plan.stall(Reason::DataLost, message);
+        (Stage::DataLost, Requeue::Idle)
+    } else if !view.is_initialized() {
+        bootstrap::advance(&view, &running, &mut plan)
+    } else if let Some(leader) = &observed.leader {
+        roll::advance(&view, leader, &running, &mut plan)
+    } else {
+        no_leader::advance(&view, &running, &mut plan)
+    };
+    let requeue = volumes::grow(&view, &mut plan, requeue);
+    secrets::report(&view, &mut plan);
+    // The next operation begins only after a pass has read that this one is removed.
+    let requeue = match running {
+        RunningOperation::Ended(_) => Requeue::Now,
+        _ => requeue,
+    };
+    plan.finish(stage, requeue)
+}
+
+/// Reasons to change nothing except the controller's label and the Secrets.
+fn refusals(view: &View<'_>, plan: &mut PlanBuilder) -> Option<Stage> {
+    let observed = view.observed;
+    if !observed.invalid.is_empty() {
+        plan.stall(Reason::InvalidSpec, observed.invalid.join("; "));
+        return Some(Stage::Invalid);
+    }
+    if observed.conflicts.is_empty() {
+        return None;
+    }
+    let conflicts = observed.conflicts.iter();
+    let are_leaving = conflicts.clone().all(|taken| taken.leaving);
+    let all: Vec<String> = conflicts
+        .map(|taken| format!("{} belongs to {}", taken.object, taken.owner))
+        .collect();
+    let message = format!(
+        "other objects have names that this quorum needs: {}. Remove or rename them, or give this object another name",
+        all.join("; ")
+    );
+    if are_leaving && !view.is_overdue() {
+        plan.wait(Reason::NameConflict, message);
+        return Some(Stage::Bootstrapping);
+    }
+    plan.stall(Reason::NameConflict, message);
+    Some(Stage::Blocked)
+}

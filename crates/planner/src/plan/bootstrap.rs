@@ -1,0 +1,178 @@
+//! From an identity to an initialized quorum (DESIGN 6.1). Every step continues from what exists.
+
+use dmq_crd::{Reason, names};
+
+use super::builder::PlanBuilder;
+use super::children;
+use super::operation::{self, RunningOperation};
+use super::types::{Action, Requeue, Stage};
+use super::view::View;
+use crate::observed::{CreateOnce, Identity, Pod, Problem, Voter};
+
+const WAIT: (Stage, Requeue) = (Stage::Bootstrapping, Requeue::Soon);
+
+/// The next step towards the first controller. As far as the operator can see, no member has a configuration.
+pub(super) fn advance(
+    view: &View<'_>,
+    running: &RunningOperation<'_>,
+    plan: &mut PlanBuilder,
+) -> (Stage, Requeue) {
+    let observed = view.observed;
+    let (Some(set), CreateOnce::Set(identity)) = (&observed.stateful_set, &observed.identity)
+    else {
+        plan.wait(Reason::CreatingPods, "the StatefulSet is being created");
+        return WAIT;
+    };
+    if !set.terminating
+        && children::is_template_settled(view, set)
+        && let Some(pod) = outdated_and_down(view, running)
+    {
+        let reason = "it did not become Ready, and its template has changed";
+        operation::restart(view, pod, reason, plan);
+        return WAIT;
+    }
+    if !view.all_answer() {
+        report_silent_nodes(view, plan);
+        return WAIT;
+    }
+    let wrong = |ordinal| wrong_identity(view, identity, ordinal);
+    if let Some(message) = view.ordinals().find_map(wrong) {
+        plan.stall(Reason::WrongIdentity, message);
+        return (Stage::Blocked, Requeue::Soon);
+    }
+    match &observed.voters {
+        CreateOnce::Absent => write_voters(view, plan),
+        CreateOnce::Set(voters) => initialize(identity, voters, plan),
+        CreateOnce::Unreadable(why) => {
+            let config_map = names::voters(view.name());
+            let message = format!(
+                "ConfigMap {config_map} cannot be read: {why}. It has the first voters, and the operator initializes no quorum without it"
+            );
+            plan.stall(Reason::VotersUnreadable, message);
+            (Stage::Blocked, Requeue::Idle)
+        }
+    }
+}
+
+/// A pod that never became Ready and whose template has changed. It is replaced at once: no quorum needs it yet, and it may never
+/// become Ready with the old template.
+fn outdated_and_down<'a>(view: &View<'a>, running: &RunningOperation<'_>) -> Option<&'a Pod> {
+    let is_busy = matches!(
+        running,
+        RunningOperation::Ended(_) | RunningOperation::InProgress(_)
+    );
+    if is_busy || view.pods().any(|(_, pod)| pod.terminating) {
+        return None;
+    }
+    // Once the voters are written down, there may be a controller that the operator does not see. Then only a pod that certainly
+    // does not run is replaced.
+    let may_have_controller = view.observed.voters != CreateOnce::Absent;
+    let pods = view.pods().filter(|(ordinal, pod)| {
+        view.is_outdated(pod)
+            && !pod.ready
+            && view.member(*ordinal).is_none()
+            && (!may_have_controller || view.is_broken(pod))
+    });
+    pods.map(|(_, pod)| pod).last()
+}
+
+fn report_silent_nodes(view: &View<'_>, plan: &mut PlanBuilder) {
+    if let Some(problem) = missing_class(view) {
+        plan.wait_then_stall(view, problem);
+    }
+    let ordinals = view.ordinals();
+    let silent: Vec<i32> = ordinals
+        .filter(|ordinal| view.member(*ordinal).is_none())
+        .collect();
+    for ordinal in &silent {
+        if let Some(failure) = view.failure_of(*ordinal) {
+            plan.stall(Reason::PodStuck, failure.message);
+        }
+    }
+    let names: Vec<String> = silent
+        .iter()
+        .map(|ordinal| view.pod_name(*ordinal))
+        .collect();
+    let message = format!("waiting for the nodes of {}", names.join(", "));
+    plan.wait(Reason::WaitingForPods, message);
+}
+
+/// A claim that can never be bound, because its StorageClass does not exist.
+pub(super) fn missing_class(view: &View<'_>) -> Option<Problem> {
+    let mut claims = view.observed.claims.values();
+    let claim = claims.find(|claim| claim.class_missing)?;
+    let class = claim.storage_class.as_deref().unwrap_or_default();
+    let message = format!(
+        "claim {} asks for the StorageClass {class}, which does not exist. Create the class, or delete this object and its \
+         claims and create the object again with another class",
+        claim.name
+    );
+    Some(Problem::new(Reason::StorageClassMissing, message))
+}
+
+/// A node whose data directory was formatted for another node or quorum.
+pub(super) fn wrong_identity(view: &View<'_>, identity: &Identity, ordinal: i32) -> Option<String> {
+    let said = &view.member(ordinal)?.quorum;
+    let id = names::node_id(ordinal);
+    let is_right = said.cluster_id == identity.cluster_id
+        && said.incarnation == identity.incarnation
+        && said.node_id == id;
+    let message = format!(
+        "the volume of pod {} was formatted for node {} of cluster {}, incarnation {}, but it should belong to node {id} of \
+         cluster {}, incarnation {}. Delete the claim and the pod if the volume may be emptied",
+        view.pod_name(ordinal),
+        said.node_id,
+        said.cluster_id,
+        said.incarnation,
+        identity.cluster_id,
+        identity.incarnation,
+    );
+    (!is_right).then_some(message)
+}
+
+/// All nodes answer, and their directories are empty: they are the first voters. That can never be changed.
+fn write_voters(view: &View<'_>, plan: &mut PlanBuilder) -> (Stage, Requeue) {
+    let pods = view.observed.stateful_set.as_ref().map(|set| set.replicas);
+    if pods != Some(view.size.pods) {
+        // A user scaled the StatefulSet or changed spec.replicas.
+        let message = "the StatefulSet has another number of pods than spec.replicas; the quorum is initialized when they are equal";
+        plan.wait(Reason::ReplicasDiffer, message);
+        return WAIT;
+    }
+    let voters: Vec<Voter> = view
+        .ordinals()
+        .filter_map(|ordinal| {
+            Some(Voter {
+                id: names::node_id(ordinal),
+                directory_id: view.member(ordinal)?.quorum.directory_id,
+            })
+        })
+        .collect();
+    let mut directories: Vec<_> = voters.iter().map(|voter| voter.directory_id).collect();
+    directories.sort_unstable();
+    directories.dedup();
+    if directories.len() != voters.len() {
+        let message = "two pods have the same data directory, so a volume was copied. Delete the claims and pods of the copies";
+        plan.stall(Reason::WrongIdentity, message);
+        return (Stage::Blocked, Requeue::Soon);
+    }
+    let message = "all nodes answer; the first voters are being written down";
+    plan.wait(Reason::WritingVoters, message);
+    plan.act(Action::CreateVoters(voters));
+    (Stage::Bootstrapping, Requeue::Now)
+}
+
+/// Makes the voters that are written down the first configuration. All of them answer and have the directories that are written
+/// down.
+fn initialize(identity: &Identity, voters: &[Voter], plan: &mut PlanBuilder) -> (Stage, Requeue) {
+    // A list without voters counts as unreadable.
+    let lowest = voters.iter().map(|voter| voter.id).min();
+    plan.wait(Reason::Initializing, "the quorum is being initialized");
+    plan.act(Action::Initialize {
+        ordinal: names::ordinal(lowest.unwrap_or_default()),
+        cluster_id: identity.cluster_id.clone(),
+        incarnation: identity.incarnation.clone(),
+        voters: voters.to_vec(),
+    });
+    WAIT
+}

@@ -1,0 +1,190 @@
+//! No controller is confirmed. The operator reports how bad that is and deletes nothing, because the quorum may need exactly that
+//! pod or volume. The one exception is a single voter that has failed and whose template has changed: its pod is replaced.
+
+use dmq_crd::condition::AVAILABLE;
+use dmq_crd::{Reason, names};
+use dmq_settings::quorum::majority;
+use jiff::SignedDuration;
+
+use super::builder::PlanBuilder;
+use super::operation::{self, RunningOperation};
+use super::types::{Requeue, Stage};
+use super::view::{View, not_ready};
+use super::voters::{outgoing_voters, voters};
+use super::{children, recover};
+use crate::observed::{Observed, Pod, Voter};
+
+/// A quorum counts as lost only after this time without a controller, however fast elections are.
+const LOST_AFTER: SignedDuration = SignedDuration::from_secs(10);
+
+/// Reports a quorum without a controller, or replaces the pod of its only voter.
+pub(super) fn advance(
+    view: &View<'_>,
+    running: &RunningOperation<'_>,
+    plan: &mut PlanBuilder,
+) -> (Stage, Requeue) {
+    // The StatefulSet grows before there are more voters, so with one pod there is one voter.
+    if let [only] = voters(view.observed).as_slice()
+        && view.size.pods == 1
+        && let Some(pod) = only_voter_to_replace(view, only, running)
+    {
+        let reason = "it does not run, and its template has changed";
+        operation::restart(view, pod, reason, plan);
+        return (Stage::Rolling, Requeue::Soon);
+    }
+    let set = view.observed.stateful_set.as_ref();
+    if view.observed.pods.is_empty() && set.is_some_and(|set| set.replicas == 0) {
+        plan.wait(Reason::PodStarting, "all nodes are stopped, and start next");
+        return (Stage::NoLeader, Requeue::Soon);
+    }
+    let Electorate {
+        voters,
+        majority,
+        down,
+    } = weakest_electorate(view);
+    let up = voters.saturating_sub(down.len());
+    let starting = down.iter().filter(|down| down.is_starting).count();
+    let each: Vec<&str> = down.iter().map(|down| down.why.as_str()).collect();
+    let each = each.join("; ");
+    if up + starting < majority && is_lasting(view) {
+        let message = format!(
+            "{up} of {voters} voters are up, {majority} are needed: {each}. The operator deletes and initializes nothing to repair \
+             this: bring the pods back{}{}",
+            outdated_pods(view),
+            recover::offer(view),
+        );
+        plan.stall(Reason::QuorumLost, message);
+        let requeue = recover::begin_if_asked(view, running, plan);
+        return (Stage::QuorumLost, requeue);
+    }
+    if !view.had_leader() {
+        plan.wait(Reason::NoLeader, "the first controller is being elected");
+        return (Stage::Bootstrapping, Requeue::Soon);
+    }
+    let why = if down.is_empty() {
+        "an election may be in progress"
+    } else {
+        each.as_str()
+    };
+    let message = format!(
+        "no controller is confirmed: {why}{}{}",
+        outdated_pods(view),
+        recover::pending(view)
+    );
+    plan.wait(Reason::NoLeader, message);
+    (Stage::NoLeader, Requeue::Soon)
+}
+
+/// The quorum is lost, nodes fail, and no pod has the newest template: it may be the cure, and no pod is replaced to bring it.
+pub fn may_cure_lost_quorum(observed: &Observed) -> bool {
+    let view = View::new(observed);
+    observed.leader.is_none()
+        && is_lasting(&view)
+        && view.pods().any(|(_, pod)| view.is_broken(pod))
+        && view.pods().all(|(_, pod)| view.is_outdated(pod))
+}
+
+/// Voters whose majority is needed.
+struct Electorate {
+    voters: usize,
+    majority: usize,
+    down: Vec<Down>,
+}
+
+/// The voters. While they are being changed, the old ones and the new ones both need a majority, and the weaker ones count.
+fn weakest_electorate(view: &View<'_>) -> Electorate {
+    let electorate = |voters: Vec<Voter>| Electorate {
+        voters: voters.len(),
+        majority: majority(voters.len()),
+        down: voters
+            .iter()
+            .filter_map(|voter| down(view, voter))
+            .collect(),
+    };
+    let new = electorate(voters(view.observed));
+    let old = electorate(outgoing_voters(view.observed));
+    let missing = |of: &Electorate| (of.majority + of.down.len()).saturating_sub(of.voters);
+    if missing(&old) > missing(&new) && old.voters > 0 {
+        old
+    } else {
+        new
+    }
+}
+
+/// What a user can do and the operator must not.
+fn outdated_pods(view: &View<'_>) -> String {
+    let outdated: Vec<&str> = view
+        .pods()
+        .filter(|(_, pod)| view.is_outdated(pod) && view.is_broken(pod))
+        .map(|(_, pod)| pod.name.as_str())
+        .collect();
+    if outdated.is_empty() {
+        return String::new();
+    }
+    format!(
+        ". These pods have an older template, delete them to get the newest one: {}",
+        outdated.join(", ")
+    )
+}
+
+/// A voter that is down.
+struct Down {
+    /// Which pod, and why.
+    why: String,
+    /// Its pod is starting and has not failed.
+    is_starting: bool,
+}
+
+/// Why a voter is down, if it is: its pod is missing, is stopping, lost its data, or is neither Ready nor answers.
+fn down(view: &View<'_>, voter: &Voter) -> Option<Down> {
+    let ordinal = names::ordinal(voter.id);
+    let name = view.pod_name(ordinal);
+    let (why, is_starting) = match (view.pod(ordinal), view.member(ordinal)) {
+        (None, _) => {
+            let is_refused = view.observed.refused.contains_key(&ordinal);
+            let is_starting = is_refused && view.failure_of(ordinal).is_none();
+            (view.absence(ordinal).message, is_starting)
+        }
+        (Some(pod), _) if pod.terminating => (format!("pod {name} is stopping"), false),
+        (Some(_), Some(member)) if member.quorum.directory_id == voter.directory_id => return None,
+        (Some(_), Some(_)) => {
+            let why = format!("pod {name} lost its data: it came up with another data directory");
+            (why, false)
+        }
+        (Some(pod), None) if pod.ready => return None,
+        (Some(pod), None) => (not_ready(pod).message, view.failure(pod).is_none()),
+    };
+    Some(Down { why, is_starting })
+}
+
+/// There has been no controller for longer than three elections take. The condition `Available` says since when.
+fn is_lasting(view: &View<'_>) -> bool {
+    // An election may take twice its timeout.
+    let election = i64::from(view.spec().raft.election_timeout_ms);
+    let limit = SignedDuration::from_millis(election * 6).max(LOST_AFTER);
+    let since = view.false_since(AVAILABLE);
+    since.is_some_and(|since| view.since(since) >= limit)
+}
+
+/// The pod of the only voter, if it has failed and its template has changed. A restart harms no quorum here, and brings the new
+/// template.
+fn only_voter_to_replace<'a>(
+    view: &View<'a>,
+    voter: &Voter,
+    running: &RunningOperation<'_>,
+) -> Option<&'a Pod> {
+    let set = view.observed.stateful_set.as_ref()?;
+    let is_settled = !set.terminating && children::is_template_settled(view, set);
+    let is_free = matches!(running, RunningOperation::None | RunningOperation::Recorded);
+    if !is_settled || !is_free || !view.observed.missing.is_empty() {
+        return None;
+    }
+    let ordinal = names::ordinal(voter.id);
+    view.pod(ordinal).filter(|pod| {
+        !view.observed.has_doomed_log(ordinal)
+            && view.is_outdated(pod)
+            && !pod.terminating
+            && view.member(ordinal).is_none()
+            && view.is_broken(pod)
+    })
+}

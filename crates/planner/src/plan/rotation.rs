@@ -1,0 +1,180 @@
+//! The next step from the certificate that the pods mount to the one of its source (DESIGN 9.2). A new authority takes three steps:
+//! the nodes trust both, get the new certificate, and drop the old authority. The Secrets and the nodes say how far that is.
+
+use std::collections::BTreeSet;
+
+use dmq_api::rest::security::{TlsMode, TlsResponse};
+use dmq_crd::{CertificateSource, Port, names};
+use jiff::{SignedDuration, Timestamp};
+
+use super::types::SecretChange;
+use crate::observed::{Bundle, Certificate, Observed, PortSecrets, Source};
+
+/// The clocks of two operators may differ by this much.
+const CLOCK_ERROR: SignedDuration = SignedDuration::from_hours(2);
+
+/// What the Secrets of a port need next.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Rotation {
+    /// Nothing.
+    Done,
+    /// This change.
+    Change(SecretChange),
+    /// The node of this pod has to load the last change.
+    WaitForPod(String),
+    /// Clients have until then to trust the new authority.
+    WaitForClients(Timestamp),
+    /// The source cannot be used: why.
+    Unusable(String),
+}
+
+/// The next step for one port.
+pub fn rotation(observed: &Observed, port: Port, secrets: &PortSecrets) -> Rotation {
+    let mounted = secrets.mounted.as_ref();
+    let published = secrets
+        .published
+        .as_ref()
+        .map(|(authorities, _)| authorities);
+    if port == Port::Clients
+        && mounted.is_some_and(|mounted| Some(&mounted.authorities) != published)
+    {
+        return Rotation::Change(SecretChange::Publish);
+    }
+    // On the way to plain text, any valid certificate will do.
+    let is_leaving = secrets.spec.mode == CertificateSource::Disabled;
+    if is_leaving && mounted.is_some_and(|mounted| !is_urgent(&mounted.leaf, observed.now)) {
+        return Rotation::Done;
+    }
+    if secrets.needs_request {
+        return Rotation::Change(SecretChange::Request(port));
+    }
+    let (signer, authorities) = match &secrets.source {
+        Source::Own(Some(own)) if !is_due(own, secrets.spec.authority_days, observed.now) => {
+            (own, BTreeSet::from([own.fingerprint.clone()]))
+        }
+        Source::Own(_) => return Rotation::Change(SecretChange::CreateAuthority(port)),
+        Source::Given(Ok(given)) => (&given.signer, given.authorities.clone()),
+        Source::Given(Err(why)) => return Rotation::Unusable(why.clone()),
+    };
+    let issue = |authorities| Rotation::Change(SecretChange::Issue(port, authorities));
+    let trust = |authorities| Rotation::Change(SecretChange::Trust(port, authorities));
+    let Some(mounted) = mounted else {
+        // Running nodes may still show a certificate of the published authorities.
+        return issue(&authorities | &published.cloned().unwrap_or_default());
+    };
+    if !authorities.is_subset(&mounted.authorities) {
+        return trust(&authorities | &mounted.authorities);
+    }
+    if needs_certificate(secrets, mounted, observed.now) {
+        let wait =
+            unprepared(observed, port, secrets, mounted).filter(|_| *signer != mounted.signer);
+        return wait.unwrap_or_else(|| issue(mounted.authorities.clone()));
+    }
+    if authorities != mounted.authorities {
+        return pod_behind(observed, port, mounted, true).unwrap_or_else(|| trust(authorities));
+    }
+    Rotation::Done
+}
+
+/// When two thirds of a life of `days` are over.
+pub fn renewal_time(certificate: &Certificate, days: i32) -> Timestamp {
+    certificate.not_after - life(days) / 3
+}
+
+/// Pods can start with TLS on this port. A port does not begin with a certificate that is left from an earlier time with TLS.
+pub(super) fn is_prepared(observed: &Observed, port: Port, secrets: &PortSecrets) -> bool {
+    secrets.mounted.is_some()
+        && (observed.security.has_tls(port) || rotation(observed, port, secrets) == Rotation::Done)
+}
+
+/// What the node of a pod has loaded for a port. `None`: it did not answer, or its release has no TLS.
+pub(super) fn loaded(observed: &Observed, ordinal: i32, port: Port) -> Option<&TlsResponse> {
+    let security = observed.members.get(&ordinal)?.quorum.security.as_ref()?;
+    Some(match port {
+        Port::Peers => &security.peers,
+        Port::Clients => &security.server,
+    })
+}
+
+/// The node uses exactly this bundle, or needs none.
+pub(super) fn is_current(loaded: &TlsResponse, mounted: &Bundle) -> bool {
+    let authorities: BTreeSet<String> = loaded.authorities.iter().cloned().collect();
+    loaded.mode == TlsMode::Disabled
+        || (loaded.certificate.as_ref() == Some(&mounted.leaf.fingerprint)
+            && authorities == mounted.authorities)
+}
+
+fn needs_certificate(secrets: &PortSecrets, mounted: &Bundle, now: Timestamp) -> bool {
+    match &secrets.source {
+        Source::Given(given) => given.as_ref().is_ok_and(|given| given.leaf != mounted.leaf),
+        Source::Own(own) => {
+            own.as_ref() != Some(&mounted.signer)
+                || mounted.leaf.names != secrets.names
+                || is_due(&mounted.leaf, secrets.spec.certificate_days, now)
+        }
+    }
+}
+
+/// Two thirds of its life are over, or the spec asks for a shorter life.
+fn is_due(certificate: &Certificate, days: i32, now: Timestamp) -> bool {
+    now >= renewal_time(certificate, days)
+        || now.duration_until(certificate.not_after) > life(days) + CLOCK_ERROR
+}
+
+/// Its last day has begun, or the last tenth of a short life.
+fn is_urgent(certificate: &Certificate, now: Timestamp) -> bool {
+    let life = certificate.not_before.duration_until(certificate.not_after);
+    now.duration_until(certificate.not_after) <= (life / 10).min(self::life(1))
+}
+
+fn life(days: i32) -> SignedDuration {
+    SignedDuration::from_hours(24 * i64::from(days))
+}
+
+/// Why a certificate from a new authority must wait. Neither a member that is down nor a client may let the old one expire.
+fn unprepared(
+    observed: &Observed,
+    port: Port,
+    secrets: &PortSecrets,
+    mounted: &Bundle,
+) -> Option<Rotation> {
+    if observed.now >= mounted.leaf.not_after {
+        return None;
+    }
+    let has_time = !is_urgent(&mounted.leaf, observed.now);
+    pod_behind(observed, port, mounted, has_time)
+        .or_else(|| notice(observed, secrets).filter(|_| has_time))
+}
+
+/// A pod that has not confirmed the mounted bundle. A pod that does not exist yet starts with that bundle.
+fn pod_behind(
+    observed: &Observed,
+    port: Port,
+    mounted: &Bundle,
+    counts_silent: bool,
+) -> Option<Rotation> {
+    let mut pods = observed.security.pods.iter();
+    let (ordinal, _) = pods.find(|(ordinal, pod)| match loaded(observed, **ordinal, port) {
+        Some(loaded) => !is_current(loaded, mounted),
+        None => {
+            counts_silent
+                && pod.mode(port) != TlsMode::Disabled
+                && !observed.members.contains_key(ordinal)
+        }
+    })?;
+    Some(Rotation::WaitForPod(names::pod(
+        observed.cluster.instance(),
+        *ordinal,
+    )))
+}
+
+/// Clients cannot confirm that they trust a new authority, so they get time.
+fn notice(observed: &Observed, secrets: &PortSecrets) -> Option<Rotation> {
+    let (_, since) = secrets.published.as_ref()?;
+    let seconds = observed.cluster.spec.client_tls()?.authority_notice_seconds;
+    let end = since
+        .checked_add(SignedDuration::from_secs(seconds.into()))
+        .ok()?;
+    (observed.now < end && observed.security.has_tls(Port::Clients))
+        .then_some(Rotation::WaitForClients(end))
+}

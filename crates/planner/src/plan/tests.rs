@@ -1,0 +1,25 @@
+//! Tests of the planner: short scenes, and walks through a model of Kubernetes and of the quorum.
+
+mod bootstrap;
+mod events;
+mod exhaustive;
+mod forwarding;
+mod hibernating;
+mod machines;
+mod model;
+mod operations;
+mod recovering;
+mod refusals;
+mod replacing;
+mod restoring;
+mod rolls;
+mod scaling;
+mod scene;
+mod securing;
+mod table_of_operations;
+mod trouble;
+mod undisturbed;
+mod upgrades;
+mod volumes;
+mod walk;
+mod words;

@@ -1,0 +1,361 @@
+//! Every sequence of a few events, from important moments: a new object, a template that has just changed, a
+//! roll that has begun, a leader that is about to hand over.
+
+mod choices;
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::io::Write as _;
+
+use dmq_crd::{Reason, UpdateType};
+
+use self::choices::{
+    Events, growing_events, machine_events, recovering_events, replacing_events, restoring_events,
+    rolling_events, scaling_events, supervised_events,
+};
+use super::events::{Event, happen};
+use super::model::{Log, World};
+use super::recovering::{lost, told};
+use super::scene::{Says as _, steady};
+use super::walk::comes_to_rest;
+
+/// Length of the sequences.
+const DEPTH: usize = 5;
+/// The same while the number of voters changes: there are more events.
+const SCALING_DEPTH: usize = 4;
+/// The pod whose member is replaced.
+const REPLACED: i32 = 2;
+/// One of this number of last states is followed until it is steady.
+const FOLLOWED: u64 = 16;
+
+/// A hash of the state of a world.
+fn fingerprint(world: &World) -> u64 {
+    let status = world.cluster.status.as_ref();
+    let mut hasher = DefaultHasher::new();
+    format!(
+        "{} {:?} {:?} {:?} {:?} {:?} {:?} {:?} {:?} {:?} {} {} {} {:?}",
+        world.now,
+        status.map(|status| {
+            let replaced = (&status.replacement, &status.automatic_replacement);
+            (
+                &status.operation,
+                replaced,
+                &status.spread_pod_uid,
+                status.term,
+            )
+        }),
+        (
+            &world.cluster.spec.config,
+            world.cluster.spec.replicas,
+            &world.cluster.spec.storage.size,
+            &world.cluster.metadata.annotations,
+        ),
+        (&world.identity, &world.recovery, &world.task),
+        (&world.voters, &world.configs, world.book),
+        world.set,
+        world.pods,
+        (&world.disks, &world.doomed_claims, &world.restoring),
+        (&world.bad, &world.cordoned),
+        world.leader,
+        world.term,
+        world.commit,
+        world.electing,
+        world.watch.stopped_by_planner,
+    )
+    .hash(&mut hasher);
+    hasher.finish()
+}
+
+/// A roll at the first moment when this holds.
+fn rolling(until: impl Fn(&World) -> bool) -> World {
+    let mut world = steady(3);
+    world.configure("new");
+    for _ in 0..120 {
+        world.tick();
+        world.pass(&mut Log::default());
+        if until(&world) {
+            return world;
+        }
+    }
+    panic!("the roll never got there");
+}
+
+#[derive(Default)]
+struct Walked {
+    states: usize,
+    followed: usize,
+    log: Log,
+}
+
+impl Walked {
+    /// How often this action was carried out.
+    fn count(&self, action: &str) -> u64 {
+        let fired = self.log.fired.get(&format!("action {action}"));
+        fired.copied().unwrap_or_default()
+    }
+}
+
+fn walk(start: World, events: Events, depth: usize) -> Walked {
+    let mut walked = Walked::default();
+    let mut known = HashSet::new();
+    let mut layer = vec![(start, Vec::<Event>::new())];
+    for _ in 0..depth {
+        let mut next = Vec::new();
+        for (world, path) in &layer {
+            for event in events(world) {
+                let mut world = world.clone();
+                happen(&mut world, &event, &mut walked.log);
+                let mut path = path.clone();
+                path.push(event);
+                assert_eq!(world.watch.violation, None, "{path:?}");
+                if known.insert(fingerprint(&world)) {
+                    next.push((world, path));
+                }
+            }
+        }
+        layer = next;
+    }
+    walked.states = known.len();
+    for (world, path) in layer {
+        if fingerprint(&world).is_multiple_of(FOLLOWED) {
+            walked.followed += 1;
+            let mut world = world;
+            let rest = comes_to_rest(&mut world, &mut walked.log);
+            assert_eq!(rest, Ok(()), "{path:?}");
+        }
+    }
+    walked
+}
+
+fn must_hold_from(start: World) {
+    check(&walk(start, rolling_events, DEPTH));
+}
+
+fn check(walked: &Walked) {
+    assert!(walked.states > 1_000, "only {} states", walked.states);
+    assert!(walked.followed > 20, "only {} followed", walked.followed);
+    let _ = writeln!(
+        std::io::stderr(),
+        "{} states, {} followed to rest, {} deletions, {} transfers, {} changes of the voters",
+        walked.states,
+        walked.followed,
+        walked.count("DeletePod"),
+        walked.count("Transfer"),
+        walked.count("Voters"),
+    );
+}
+
+#[test]
+fn from_a_new_object() {
+    must_hold_from(World::new(3));
+}
+
+#[test]
+fn from_nodes_that_all_answer_and_are_empty() {
+    let mut world = World::new(3);
+    while world.voters.is_none() {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    must_hold_from(world);
+}
+
+#[test]
+fn from_a_new_object_that_begins_with_a_backup() {
+    check(&walk(World::with_backup(3), restoring_events, DEPTH));
+}
+
+#[test]
+fn from_the_moment_after_the_backup_was_restored() {
+    let mut world = World::with_backup(3);
+    while world.disks.is_empty() {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    check(&walk(world, restoring_events, DEPTH));
+}
+
+#[test]
+fn from_a_template_that_was_just_changed() {
+    let mut world = steady(3);
+    world.configure("new");
+    must_hold_from(world);
+}
+
+#[test]
+fn from_the_moment_after_the_first_deletion() {
+    must_hold_from(rolling(|world| !world.watch.restarts.is_empty()));
+}
+
+#[test]
+fn from_a_roll_that_waits_for_an_approval() {
+    let mut world = steady(3);
+    world.edit(|spec| spec.update_strategy.type_ = UpdateType::Supervised);
+    world.configure("new");
+    for _ in 0..120 {
+        world.tick();
+        let made = world.pass(&mut Log::default());
+        let stalled = made.report.stalled.as_ref();
+        if stalled.is_some_and(|stalled| stalled.reason == Reason::ApprovalRequired) {
+            return check(&walk(world, supervised_events, SCALING_DEPTH));
+        }
+    }
+    panic!("the roll asks for no approval");
+}
+
+#[test]
+fn from_the_moment_before_leadership_moves() {
+    must_hold_from(rolling(|world| {
+        world.watch.restarts.len() == 2 && world.watch.stopped_by_planner.is_empty()
+    }));
+}
+
+/// A change from one number of voters to another, at the first moment when this holds.
+fn scaling(from: i32, to: i32, until: impl Fn(&World) -> bool) -> World {
+    let mut world = steady(from);
+    world.edit(|spec| spec.replicas = to);
+    for _ in 0..120 {
+        if until(&world) {
+            return world;
+        }
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    panic!("the change from {from} to {to} never got there");
+}
+
+fn must_hold_while_scaling(from: i32, to: i32, until: impl Fn(&World) -> bool) {
+    let start = scaling(from, to, until);
+    check(&walk(start, scaling_events, SCALING_DEPTH));
+}
+
+fn observers(world: &World) -> usize {
+    world.config().map_or(0, |config| config.observers.len())
+}
+
+#[test]
+fn from_one_voter_that_is_to_become_three() {
+    must_hold_while_scaling(1, 3, |_| true);
+}
+
+#[test]
+fn from_the_moment_before_three_voters_become_five() {
+    must_hold_while_scaling(3, 5, |world| observers(world) == 2 && world.pods.len() == 5);
+}
+
+#[test]
+fn from_five_voters_that_are_to_become_seven_when_the_first_has_joined() {
+    must_hold_while_scaling(5, 7, |world| observers(world) == 1);
+}
+
+#[test]
+fn from_seven_voters_that_are_to_become_three() {
+    must_hold_while_scaling(7, 3, |_| true);
+}
+
+#[test]
+fn from_the_moment_after_four_of_five_voters_have_left() {
+    must_hold_while_scaling(5, 1, |world| world.voting().len() == 1);
+}
+
+/// The replacement of a member, at the first moment when this holds.
+fn must_hold_while_replacing(until: impl Fn(&World) -> bool) {
+    let mut world = steady(3);
+    world.ask_to_replace(Some("2"));
+    for _ in 0..120 {
+        if until(&world) {
+            return check(&walk(world, replacing_events, SCALING_DEPTH));
+        }
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    panic!("the replacement never got there");
+}
+
+/// The growth of volumes, at the first moment when this holds.
+fn must_hold_while_growing(until: impl Fn(&World) -> bool) {
+    let mut world = steady(3);
+    world.edit(|spec| spec.storage.size = "20Gi".to_owned());
+    while !until(&world) {
+        assert!(world.now < 1_200, "the growth never got there");
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    check(&walk(world, growing_events, SCALING_DEPTH));
+}
+
+#[test]
+fn from_volumes_that_are_to_grow() {
+    must_hold_while_growing(|_| true);
+}
+
+#[test]
+fn from_the_moment_after_the_stateful_set_was_deleted() {
+    must_hold_while_growing(|world| world.set.as_ref().is_some_and(|set| set.is_gone));
+}
+
+#[test]
+fn from_members_that_a_drain_brought_onto_one_machine() {
+    let mut world = steady(3);
+    world.cordoned.insert(2);
+    world.stop(2);
+    for _ in 0..20 {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    check(&walk(world, machine_events, SCALING_DEPTH));
+}
+
+#[test]
+fn from_a_member_that_is_to_be_replaced() {
+    must_hold_while_replacing(|_| true);
+}
+
+#[test]
+fn from_the_moment_after_the_member_has_lost_its_vote() {
+    must_hold_while_replacing(|world| world.voting().len() == 2);
+}
+
+#[test]
+fn from_the_moment_after_its_claim_was_deleted() {
+    must_hold_while_replacing(|world| !world.doomed_claims.is_empty());
+}
+
+#[test]
+fn from_the_moment_after_its_successor_has_joined() {
+    must_hold_while_replacing(|world| observers(world) == 1);
+}
+
+/// The recovery of a quorum, at the first moment when this holds.
+fn must_hold_while_recovering(until: impl Fn(&World) -> bool) {
+    let (mut world, made) = lost(0);
+    world.ask_to_recover(told(made.message()));
+    for _ in 0..60 {
+        if until(&world) {
+            return check(&walk(world, recovering_events, DEPTH));
+        }
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    panic!("the recovery never got there");
+}
+
+#[test]
+fn from_a_quorum_that_is_to_be_recovered() {
+    must_hold_while_recovering(|_| true);
+}
+
+#[test]
+fn from_the_moment_after_all_pods_have_stopped() {
+    must_hold_while_recovering(|world| world.pods.is_empty());
+}
+
+#[test]
+fn from_the_moment_before_the_survivor_starts() {
+    must_hold_while_recovering(|world| world.voting().len() == 1);
+}
+
+#[test]
+fn from_the_moment_before_the_former_volumes_are_deleted() {
+    must_hold_while_recovering(|world| world.voting().len() == 1 && world.leader.is_some());
+}

@@ -1,0 +1,151 @@
+//! What may happen next in the walks, by the operation that is under way.
+
+use super::super::events::Event;
+use super::super::model::World;
+use super::REPLACED;
+
+/// What may happen next.
+pub(super) type Events = fn(&World) -> Vec<Event>;
+
+pub(super) fn rolling_events(world: &World) -> Vec<Event> {
+    let leader = world.leader.unwrap_or(0);
+    let other = if leader == 1 { 2 } else { 1 };
+    vec![
+        Event::Pass,
+        Event::Dies(1),
+        Event::Dies(3),
+        Event::Dies(4),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(5, true),
+        Event::LosePod(leader),
+        Event::LosePod(other),
+        Event::Template(1),
+        Event::Template(3),
+    ]
+}
+
+/// The same around a change of the number of voters, which the user may take back or change again at any time.
+pub(super) fn scaling_events(world: &World) -> Vec<Event> {
+    let leader = world.leader.unwrap_or(0);
+    let highest = world.pods.keys().copied().max().unwrap_or(0);
+    let others = [1, 3, 5, 7].into_iter();
+    let others = others.filter(|replicas| *replicas != world.cluster.spec.replicas);
+    let usual = vec![
+        Event::Pass,
+        Event::Dies(1),
+        Event::Dies(3),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(4, true),
+        Event::LosePod(leader),
+        Event::LosePod(highest),
+        Event::Template(3),
+    ];
+    usual
+        .into_iter()
+        .chain(others.map(Event::Replicas))
+        .collect()
+}
+
+/// The same around the replacement of a member, which the user may take back, or ask for another one.
+pub(super) fn replacing_events(world: &World) -> Vec<Event> {
+    let leader = world.leader.unwrap_or(0);
+    vec![
+        Event::Pass,
+        Event::Dies(1),
+        Event::Dies(3),
+        Event::Blind([REPLACED].into()),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(4, true),
+        Event::LosePod(leader),
+        Event::LosePod(REPLACED),
+        Event::Template(3),
+        Event::Replace(None),
+        Event::Replace(Some(REPLACED)),
+        Event::Replace(Some(0)),
+    ]
+}
+
+/// The same around the recovery of a quorum that only has the volume of pod 0.
+pub(super) fn recovering_events(_: &World) -> Vec<Event> {
+    vec![
+        Event::Pass,
+        Event::Dies(1),
+        Event::Dies(3),
+        Event::Blind([0].into()),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(4, true),
+        Event::LosePod(0),
+        Event::Recover(None),
+        Event::Recover(Some(0)),
+        Event::Recover(Some(1)),
+        Event::Replicas(5),
+    ]
+}
+
+/// The same around a roll that waits for an approval.
+pub(super) fn supervised_events(world: &World) -> Vec<Event> {
+    let leader = world.leader.unwrap_or(0);
+    vec![
+        Event::Pass,
+        Event::Dies(1),
+        Event::Dies(3),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(5, true),
+        Event::LosePod(leader),
+        Event::Template(1),
+        Event::Template(3),
+        Event::Approve,
+        Event::PlanOnly(true),
+        Event::PlanOnly(false),
+    ]
+}
+
+/// The same while volumes grow. The user may ask for another size, or take the change back.
+pub(super) fn growing_events(world: &World) -> Vec<Event> {
+    let leader = world.leader.unwrap_or(0);
+    vec![
+        Event::Pass,
+        Event::Dies(1),
+        Event::Dies(3),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(4, true),
+        Event::LosePod(leader),
+        Event::Template(3),
+        Event::Replicas(5),
+        Event::Size(10),
+        Event::Size(30),
+    ]
+}
+
+/// The same around machines that are drained, and a member whose data is damaged.
+pub(super) fn machine_events(world: &World) -> Vec<Event> {
+    let leader = world.leader.unwrap_or(0);
+    vec![
+        Event::Pass,
+        Event::Dies(3),
+        Event::Dies(4),
+        Event::Late(2),
+        Event::Time(1, false),
+        Event::Time(4, true),
+        Event::LosePod(leader),
+        Event::DeletePod(leader),
+        Event::Cordon(0),
+        Event::Cordon(2),
+        Event::Spoil(REPLACED, false),
+        Event::Spoil(REPLACED, true),
+        Event::Automatic(true),
+    ]
+}
+
+/// The same while a new quorum begins with a backup.
+pub(super) fn restoring_events(world: &World) -> Vec<Event> {
+    let mut events = rolling_events(world);
+    events.extend([Event::Dies(2), Event::LoseRestorePod, Event::LoseData(0)]);
+    events
+}

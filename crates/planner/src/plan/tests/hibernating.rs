@@ -1,0 +1,192 @@
+//! A quorum that stops in order, stays away, and starts again with all its data.
+
+use std::collections::BTreeSet;
+
+use dmq_crd::condition::{AVAILABLE, READY, RECONCILING, STALLED};
+use dmq_crd::status::Phase;
+
+use super::model::{Log, World};
+use super::scaling::{settle, steps};
+use super::scene::{Says as _, Scene, steady};
+use crate::plan::{Requeue, Stage};
+
+/// Sets the field, waits until no pod is left, and collects the steps. The operator dies after this number of writes in two of three passes.
+fn hibernate(world: &mut World, writes: usize) -> Vec<String> {
+    let mut seen = Vec::new();
+    world.edit(|spec| spec.hibernate = true);
+    for second in 0..60 {
+        let sight = world.look(&BTreeSet::new());
+        let allowed = if second % 3 == 2 { usize::MAX } else { writes };
+        let made = world.act(&sight, allowed, true, &mut Log::default());
+        assert_eq!(world.watch.violation, None);
+        assert!(
+            made.at(Stage::Hibernated) && made.stalled().is_none(),
+            "{made:?}"
+        );
+        if world.pods.len() == 1 && world.leader.is_some() {
+            assert_eq!(world.leader, Some(0), "the controller stops last");
+        }
+        if made.requeue == Requeue::Idle && allowed == usize::MAX {
+            assert!(made.actions.is_empty() && world.pods.is_empty());
+            return seen;
+        }
+        seen.extend(steps(&made));
+        world.tick();
+    }
+    panic!("it still runs: {:?}", world.pods);
+}
+
+#[test]
+fn the_controller_stops_last_and_all_data_is_there_again() {
+    for writes in [usize::MAX, 0, 1, 2, 3] {
+        for (replicas, leader) in [(1, 0), (3, 0), (3, 2), (5, 3)] {
+            let mut world = steady(replicas);
+            world.lead(leader);
+            for _ in 0..6 {
+                world.tick();
+                world.pass(&mut Log::default());
+            }
+            let (disks, elections) = (world.disks.clone(), world.watch.elections);
+            hibernate(&mut world, writes);
+            let moves = u32::from(leader != 0);
+            assert_eq!(world.watch.elections, elections + moves, "{writes} writes");
+            for _ in 0..100 {
+                world.tick();
+                assert!(world.pass(&mut Log::default()).actions.is_empty());
+            }
+            world.edit(|spec| spec.hibernate = false);
+            settle(&mut world, usize::MAX);
+            for (ordinal, disk) in &disks {
+                assert_eq!(world.disks[ordinal].directory, disk.directory);
+                assert!(world.disks[ordinal].matched >= disk.matched);
+            }
+            assert!(world.watch.restarts.is_empty());
+        }
+    }
+}
+
+#[test]
+fn the_other_pods_stop_first() {
+    let mut world = steady(3);
+    world.lead(2);
+    for _ in 0..6 {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    let seen = hibernate(&mut world, usize::MAX);
+    assert_eq!(seen, ["leader 1", "only 1", "only 0"]);
+}
+
+#[test]
+fn the_status_calls_nothing_lost_and_nothing_late() {
+    let mut world = steady(3);
+    hibernate(&mut world, usize::MAX);
+    let condition = |world: &World, type_: &str| {
+        let status = world.cluster.status.clone().unwrap();
+        let found = status.condition(type_).cloned();
+        found.map(|found| (found.status, found.reason))
+    };
+    let hibernated = Some(("False".to_owned(), "Hibernated".to_owned()));
+    assert_eq!(condition(&world, READY), hibernated);
+    assert_eq!(condition(&world, AVAILABLE), hibernated);
+    assert_eq!(condition(&world, STALLED), None);
+    assert_eq!(condition(&world, RECONCILING), None);
+    let phase = world
+        .cluster
+        .status
+        .as_ref()
+        .and_then(|status| status.phase);
+    assert_eq!(phase, Some(Phase::Hibernated));
+    for _ in 0..1_000 {
+        world.tick();
+    }
+    world.edit(|spec| spec.hibernate = false);
+    world.missing = true;
+    let made = world.pass(&mut Log::default());
+    assert_eq!(made.waits(), Some("SecretMissing"), "it may still come");
+    world.missing = false;
+    for _ in 0..20 {
+        let made = world.pass(&mut Log::default());
+        assert_eq!(made.stalled(), None, "{made:?}");
+        world.tick();
+    }
+    assert!(world.leader.is_some());
+}
+
+#[test]
+fn a_number_of_voters_that_changed_meanwhile_is_reached_afterwards() {
+    for replicas in [1, 5] {
+        let mut world = steady(3);
+        hibernate(&mut world, usize::MAX);
+        world.edit(|spec| spec.replicas = replicas);
+        assert!(world.pass(&mut Log::default()).actions.is_empty());
+        world.edit(|spec| spec.hibernate = false);
+        settle(&mut world, usize::MAX);
+        assert_eq!(world.pods.len(), usize::try_from(replicas).unwrap());
+    }
+}
+
+/// The first pod is away, so leadership cannot move there.
+#[test]
+fn a_quorum_in_trouble_stops_too() {
+    let mut world = steady(3);
+    world.lead(2);
+    world.no_room.insert(0);
+    world.lose_pod(0);
+    world.tick();
+    hibernate(&mut world, usize::MAX);
+    let scene = Scene::running(3).leaderless();
+    let made = scene.spec(|spec| spec.hibernate = true).plan();
+    assert!(made.at(Stage::Hibernated) && !made.is_harmless());
+}
+
+#[test]
+fn no_pod_stops_whose_data_would_go_with_it() {
+    let mut scene = Scene::running(3).spec(|spec| spec.hibernate = true);
+    let log = ("log".to_owned(), 1);
+    scene.seen.claims.get_mut(&log).unwrap().terminating = true;
+    let made = scene.plan();
+    assert!(made.is_harmless());
+    assert_eq!(made.stalled(), Some("ClaimTerminating"));
+}
+
+#[test]
+fn a_new_object_that_hibernates_makes_nothing() {
+    let made = Scene::created(3).spec(|spec| spec.hibernate = true).plan();
+    assert!(made.at(Stage::Hibernated) && made.actions.is_empty());
+}
+
+#[test]
+fn a_quorum_wakes_with_its_old_template_if_the_new_version_is_refused() {
+    let mut world = steady(3);
+    hibernate(&mut world, usize::MAX);
+    world.edit(|spec| {
+        spec.hibernate = false;
+        spec.version = Some("0.9.0".to_owned());
+    });
+    for _ in 0..60 {
+        world.tick();
+        world.pass(&mut Log::default());
+        assert_eq!(world.watch.violation, None);
+    }
+    let made = world.pass(&mut Log::default());
+    assert!(world.leader.is_some() && world.pods.len() == 3, "{made:?}");
+    assert_eq!(made.report.rejected.len(), 1, "{made:?}");
+}
+
+/// Nothing starts the pods for as long as the annotation stays.
+#[test]
+fn with_plan_only_a_quorum_that_is_to_wake_up_is_not_lost() {
+    let mut world = steady(3);
+    hibernate(&mut world, usize::MAX);
+    world.plan_only(true);
+    assert!(world.pass(&mut Log::default()).at(Stage::Hibernated));
+    world.edit(|spec| spec.hibernate = false);
+    for _ in 0..200 {
+        let made = world.pass(&mut Log::default());
+        assert_eq!(made.stalled(), None, "{made:?}");
+        let preview = made.report.preview.unwrap_or_default();
+        assert!(preview.contains("from 0 to 3"), "{preview}");
+        world.tick();
+    }
+}

@@ -1,0 +1,346 @@
+//! Machines that are drained, lost or shared, and members whose data is of no use any more.
+
+use std::collections::BTreeSet;
+
+use dmq_crd::condition::SPREAD;
+use dmq_crd::{DmqMetadataClusterStatus, MemberReplacement};
+
+use super::model::{Log, World};
+use super::scaling::{settle, steps};
+use super::scene::{Says as _, Scene, steady};
+use super::walk::comes_to_rest;
+use crate::observed::Machine;
+use crate::plan::{Stage, size};
+use crate::report;
+
+/// Passes and seconds in turn; returns the steps.
+fn seconds(world: &mut World, count: usize) -> Vec<String> {
+    let mut seen = Vec::new();
+    for _ in 0..count {
+        world.tick();
+        seen.extend(steps(&world.pass(&mut Log::default())));
+        assert_eq!(world.watch.violation, None, "{seen:?}");
+    }
+    seen
+}
+
+/// Everything that happens until the quorum is at rest, without the numbers of pods.
+fn rest(world: &mut World, writes: usize) -> Vec<String> {
+    let seen = settle(world, writes).into_iter();
+    seen.filter(|step| !step.ends_with("pods")).collect()
+}
+
+fn led_by_first(replicas: i32) -> World {
+    let mut world = steady(replicas);
+    world.lead(0);
+    seconds(&mut world, 10);
+    world
+}
+
+fn automatic(world: &mut World) {
+    world.edit(|spec| spec.recovery.member_replacement = MemberReplacement::Automatic);
+}
+
+#[test]
+fn leadership_leaves_a_cordoned_machine_once_and_no_pod_stops() {
+    for writes in [1, 2, 3, usize::MAX] {
+        let mut world = led_by_first(3);
+        world.cordoned.extend([0, 1]);
+        assert_eq!(rest(&mut world, writes), ["leader 3"], "{writes} writes");
+        assert_eq!(seconds(&mut world, 20), [""; 0]);
+        world.cordoned.clear();
+        assert_eq!(seconds(&mut world, 20), [""; 0]);
+    }
+}
+
+#[test]
+fn leadership_stays_if_no_healthy_voter_is_on_an_open_machine() {
+    let cordoned = |scene: Scene, closed: &[i32]| {
+        let mut scene = scene;
+        for machine in closed {
+            let name = format!("node{machine}");
+            scene.seen.machines.insert(name, Machine::Closed);
+        }
+        scene.plan()
+    };
+    let made = cordoned(Scene::running(3), &[0, 1, 2]);
+    assert!(made.is_harmless() && made.at(Stage::Steady));
+    assert_eq!(made.waits(), None);
+    let down = Scene::running(3).down(2, 5);
+    assert!(cordoned(down, &[0, 1]).is_harmless());
+    assert!(cordoned(Scene::running(3).terminating(0), &[0]).is_harmless());
+    assert!(cordoned(Scene::running(1), &[0]).is_harmless());
+    assert_eq!(cordoned(Scene::running(3), &[0]).transfers_to(), Some(2));
+    assert_eq!(cordoned(Scene::running(3), &[1, 2]).transfers_to(), None);
+}
+
+/// The rest of a roll or a smaller quorum takes leadership to closed machines. It must not come back from there.
+#[test]
+fn leadership_does_not_go_to_and_fro_while_pods_are_replaced_or_leave() {
+    let mut world = led_by_first(3);
+    world.cordoned.extend([1, 2]);
+    let before = world.watch.elections;
+    world.configure("new");
+    for _ in 0..200 {
+        seconds(&mut world, 1);
+        // Its new pod finds no machine before the user has uncordoned one.
+        if world.pods.values().any(|pod| pod.machine.is_none()) {
+            world.cordoned.clear();
+        }
+    }
+    assert!(world.watch.elections - before <= 2, "{:?}", world.watch);
+    let mut world = steady(5);
+    world.lead(3);
+    seconds(&mut world, 10);
+    let before = world.watch.elections;
+    world.cordoned.extend([1, 2]);
+    world.edit(|spec| spec.replicas = 3);
+    rest(&mut world, usize::MAX);
+    assert!(world.watch.elections - before <= 2, "{:?}", world.watch);
+}
+
+/// Writes wait for every attempt.
+#[test]
+fn a_transfer_from_a_cordoned_machine_that_fails_is_given_up() {
+    let mut world = led_by_first(3);
+    world.transfers_fail = true;
+    world.cordoned.insert(0);
+    seconds(&mut world, 20);
+    assert!(world.watch.transfers > 0);
+    assert_eq!(seconds(&mut world, 60), [""; 0]);
+    let made = world.pass(&mut Log::default());
+    assert!(made.at(Stage::Steady) && made.waits().is_none());
+}
+
+/// A disk in the network waits for another machine of its zone.
+#[test]
+fn a_volume_that_is_tied_to_no_machine_outlives_it() {
+    let mut world = led_by_first(3);
+    automatic(&mut world);
+    world.spoil(2, true);
+    for _ in 0..90 {
+        world.tick();
+        let mut sight = world.look(&BTreeSet::new());
+        for claim in sight.observed.claims.values_mut() {
+            claim.tied_to = vec!["zone-a".to_owned()];
+        }
+        let made = world.act(&sight, usize::MAX, true, &mut Log::default());
+        assert!(made.report.automatic_replacement.is_none() && made.is_harmless());
+    }
+    assert!(world.voting().contains(&2));
+}
+
+const REPLACED: [&str; 5] = [
+    "voters +[] -[3]",
+    "delete log-meta-2",
+    "restart meta-2",
+    "+3",
+    "voters +[3] -[]",
+];
+
+#[test]
+fn a_damaged_member_is_replaced_with_automatic_and_once() {
+    let mut world = led_by_first(3);
+    automatic(&mut world);
+    world.spoil(2, false);
+    assert_eq!(rest(&mut world, usize::MAX), REPLACED);
+    for writes in 0..8 {
+        let mut world = led_by_first(3);
+        automatic(&mut world);
+        world.spoil(2, false);
+        let seen = rest(&mut world, writes);
+        let voters = seen.iter().filter(|step| step.starts_with("voters"));
+        assert_eq!(voters.count(), 2, "{writes} writes: {seen:?}");
+        assert_eq!(seconds(&mut world, 20), [""; 0]);
+        let status = world.cluster.status.as_ref().unwrap();
+        assert_eq!(status.automatic_replacement, None, "it is done");
+    }
+}
+
+#[test]
+fn a_damaged_member_waits_for_a_request_with_manual() {
+    let mut world = led_by_first(3);
+    world.spoil(2, false);
+    assert_eq!(seconds(&mut world, 90), [""; 0]);
+    let made = world.pass(&mut Log::default());
+    assert_eq!(made.stalled(), Some("MemberDataLost"));
+    let words = made.message();
+    assert!(words.contains("meta-2 is damaged: exit code 7"), "{words}");
+    assert!(words.ends_with("dmq.io/replace=2"), "{words}");
+    world.ask_to_replace(Some("2"));
+    assert_eq!(rest(&mut world, usize::MAX), REPLACED);
+    // The request still stands when the new volume is damaged too.
+    world.spoil(2, false);
+    assert_eq!(rest(&mut world, usize::MAX), REPLACED);
+}
+
+/// A new template may be the cause, and then every successor would be damaged too.
+#[test]
+fn no_damaged_member_is_replaced_without_a_request_during_a_roll() {
+    let mut world = led_by_first(3);
+    automatic(&mut world);
+    world.configure("new");
+    while !world.watch.stopped_by_planner.contains(&2) {
+        seconds(&mut world, 1);
+    }
+    seconds(&mut world, 3);
+    world.spoil(2, false);
+    assert_eq!(seconds(&mut world, 90), [""; 0]);
+    assert!(world.pass(&mut Log::default()).stalled().is_some());
+}
+
+#[test]
+fn a_member_whose_disk_went_with_its_machine_is_replaced_after_a_time() {
+    let mut world = led_by_first(3);
+    automatic(&mut world);
+    world.spoil(2, true);
+    assert_eq!(seconds(&mut world, 25), [""; 0]);
+    let words = world.pass(&mut Log::default()).message().to_owned();
+    let gone = "the volume of pod meta-2 is on the Kubernetes node node2, which is gone. The member gets an empty volume when it has \
+                been away for 30 s";
+    assert!(words.contains(gone), "{words}");
+    assert_eq!(rest(&mut world, usize::MAX), REPLACED);
+
+    let mut world = led_by_first(3);
+    world.spoil(2, true);
+    assert_eq!(seconds(&mut world, 90), [""; 0]);
+    let made = world.pass(&mut Log::default());
+    assert_eq!(made.stalled(), Some("MemberDataLost"), "{made:?}");
+}
+
+#[test]
+fn no_damaged_member_loses_its_vote_while_another_one_is_down() {
+    let mut world = led_by_first(5);
+    automatic(&mut world);
+    world.spoil(4, false);
+    world.lose_node(3);
+    world.lose_node(2);
+    assert_eq!(seconds(&mut world, 30), [""; 0]);
+    world.lose_pod(2);
+    world.lose_pod(3);
+    let seen = rest(&mut world, usize::MAX);
+    assert_eq!(seen[0], "voters +[] -[5]", "{seen:?}");
+}
+
+#[test]
+fn a_useless_volume_of_a_node_without_a_vote_is_left_to_the_user() {
+    let mut world = led_by_first(3);
+    world.edit(|spec| spec.replicas = 5);
+    while world.disks.len() < 5 {
+        seconds(&mut world, 1);
+    }
+    world.spoil(4, false);
+    seconds(&mut world, 3);
+    let made = world.pass(&mut Log::default());
+    assert_eq!(made.stalled(), Some("PodStuck"));
+    let command = "kubectl -n default delete --wait=false pvc/log-meta-4 pod/meta-4";
+    assert!(made.message().ends_with(command), "{}", made.message());
+}
+
+fn shown(world: &World, status: &str) -> String {
+    let known: &DmqMetadataClusterStatus = world.cluster.status.as_ref().unwrap();
+    let spread = known.condition(SPREAD).unwrap();
+    assert_eq!(spread.status, status, "{}", spread.message);
+    spread.message.clone()
+}
+
+/// A drain moves the pod of the last machine to the first one.
+fn drained() -> World {
+    let mut world = led_by_first(3);
+    world.cordoned.insert(2);
+    world.stop(2);
+    assert_eq!(rest(&mut world, usize::MAX), [""; 0]);
+    let words = shown(&world, "False");
+    let expected = "meta-0 and meta-2 are on the Kubernetes node node0, whose loss would stop the quorum. Add a machine";
+    assert!(words.starts_with(expected), "{words}");
+    world
+}
+
+#[test]
+fn members_that_a_drain_brought_together_are_spread_when_a_machine_is_free() {
+    for writes in 0..6 {
+        let mut world = drained();
+        world.cordoned.clear();
+        world.watch.restarts.clear();
+        rest(&mut world, writes);
+        let restarts: Vec<(i32, u32)> = world.watch.restarts.clone().into_iter().collect();
+        assert_eq!(restarts, [(2, 1)], "{writes} writes");
+        shown(&world, "True");
+        assert_eq!(seconds(&mut world, 20), [""; 0]);
+    }
+}
+
+/// A volume may be tied to the machine, and then the pod could go nowhere.
+#[test]
+fn no_voter_is_spread_from_a_machine_that_takes_no_pods() {
+    let mut world = drained();
+    world.cordoned = [0].into();
+    seconds(&mut world, 20);
+    assert_eq!(world.watch.restarts.len(), 0, "{:?}", world.watch);
+}
+
+#[test]
+fn a_pod_that_kubernetes_puts_back_to_its_machine_stays_there() {
+    let mut world = drained();
+    let mut restarts = 0;
+    for _ in 0..100 {
+        world.tick();
+        // Another machine is free, but the scheduler never takes it.
+        let mut sight = world.look(&BTreeSet::new());
+        sight
+            .observed
+            .machines
+            .insert("node2".to_owned(), Machine::Open);
+        let made = world.act(&sight, usize::MAX, true, &mut Log::default());
+        restarts += steps(&made).len();
+    }
+    assert_eq!(restarts, 1);
+    let sight = {
+        let mut sight = world.look(&BTreeSet::new());
+        sight
+            .observed
+            .machines
+            .insert("node2".to_owned(), Machine::Open);
+        sight
+    };
+    let status = report::status(&sight.observed, &crate::plan::plan(&sight.observed), None);
+    let words = &status.condition(SPREAD).unwrap().message;
+    assert!(words.contains("put one of them there again"), "{words}");
+}
+
+#[test]
+fn the_budget_follows_the_present_voters() {
+    let budget = |scene: &Scene| size(&scene.seen).min_available;
+    for (replicas, needed) in [(1, 1), (3, 2), (5, 3), (7, 4)] {
+        assert_eq!(budget(&Scene::running(replicas)), needed, "{replicas}");
+    }
+    // One of three pods may go, also while it is being replaced: the others vote.
+    assert_eq!(budget(&Scene::running(3).gone(2)), 2);
+    // Pods that have lost their votes are still Ready. If they counted, Kubernetes would evict voters in their place.
+    let mut leaving = Scene::running(5);
+    let old = leaving.leader().quorum.voters.clone();
+    leaving.leader().quorum.voters.truncate(3);
+    assert_eq!(budget(&leaving), 4);
+    // While both sets decide, the smaller one counts.
+    leaving.leader().quorum.outgoing_voters = Some(old);
+    assert_eq!(budget(&leaving), 4);
+    let mut replaced = Scene::running(3);
+    replaced.leader().quorum.voters.truncate(2);
+    assert_eq!(budget(&replaced), 3, "two voters tolerate no failure");
+    // A member elsewhere has no pod that Kubernetes could count.
+    let mut observed = Scene::running(3);
+    let mut observer = observed.leader().quorum.voters[0].clone();
+    observer.id = 100;
+    observed.leader().quorum.observers.push(observer);
+    assert_eq!(budget(&observed), 2);
+}
+
+#[test]
+fn a_damaged_member_is_replaced_although_others_are_about_to_join() {
+    let mut world = steady(3);
+    world.spoil(0, false);
+    world.configure("new");
+    world.edit(|spec| spec.replicas = 7);
+    assert_eq!(comes_to_rest(&mut world, &mut Log::default()), Ok(()));
+    assert_eq!(world.voting().len(), 7);
+}

@@ -1,0 +1,437 @@
+//! Carries out a pass of the operator in the world, or only its first writes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dmq_crd::status::OperationType;
+
+use super::members::Config;
+use super::watch::Log;
+use super::{Set, World};
+use crate::observed::{Identity, Observed, Voter};
+use crate::plan::{Action, Plan, Requeue, Stage, plan, size};
+use crate::report;
+
+/// What a pass saw.
+#[derive(Clone)]
+pub(in crate::plan::tests) struct Sight {
+    pub(in crate::plan::tests) observed: Observed,
+    version: u64,
+}
+
+/// The pass ends here.
+pub(super) struct Stopped;
+
+impl World {
+    /// A pass observes.
+    pub(in crate::plan::tests) fn look(&self, silent: &BTreeSet<i32>) -> Sight {
+        Sight {
+            observed: self.seen(silent),
+            version: self.version,
+        }
+    }
+
+    /// A whole pass.
+    pub(in crate::plan::tests) fn pass(&mut self, log: &mut Log) -> Plan {
+        let sight = self.look(&BTreeSet::new());
+        self.act(&sight, usize::MAX, true, log)
+    }
+
+    /// Plans, and carries out at most this number of writes, the status first. `fresh`: nothing has changed since the
+    /// observation.
+    pub(in crate::plan::tests) fn act(
+        &mut self,
+        sight: &Sight,
+        writes: usize,
+        fresh: bool,
+        log: &mut Log,
+    ) -> Plan {
+        let made = plan(&sight.observed);
+        self.watch.is_fresh = fresh;
+        log.note(&made);
+        log.note_operation(&sight.observed, &made);
+        self.check_plan(&sight.observed, &made);
+        let _ = self.write(sight, &made, writes, fresh);
+        made
+    }
+
+    fn write(
+        &mut self,
+        sight: &Sight,
+        made: &Plan,
+        writes: usize,
+        fresh: bool,
+    ) -> Result<(), Stopped> {
+        let mut version = sight.version;
+        let mut left = writes;
+        let previous = sight.observed.cluster.status.as_ref();
+        let status = report::status(&sight.observed, made, previous);
+        if previous != Some(&status) {
+            take(&mut left)?;
+            self.same(version)?;
+            self.cluster.status = Some(status);
+            self.version += 1;
+            version = self.version;
+        }
+        for action in &made.actions {
+            take(&mut left)?;
+            self.perform(action, &sight.observed, &mut version, fresh)?;
+        }
+        if made.report.stage == Stage::Steady && made.requeue == Requeue::Idle {
+            self.check_labels();
+        }
+        Ok(())
+    }
+
+    /// Kubernetes refuses a write that names an older version of the object.
+    fn same(&self, version: u64) -> Result<(), Stopped> {
+        if self.version == version {
+            Ok(())
+        } else {
+            Err(Stopped)
+        }
+    }
+
+    fn perform(
+        &mut self,
+        action: &Action,
+        seen: &Observed,
+        version: &mut u64,
+        fresh: bool,
+    ) -> Result<(), Stopped> {
+        match action {
+            Action::CreateIdentity(identity) => self.create_identity(identity),
+            Action::ChangeSecret(_) | Action::TellSecrets { .. } => unreachable!("no TLS here"),
+            Action::CreateToken => self.token = true,
+            Action::ApplyChildren => self.book = size(seen).addresses,
+            Action::TellAddresses { pods, value } => self.tell_addresses(pods, value),
+            Action::ChangeMembers {
+                controller,
+                change,
+                expected_index,
+            } => return self.change_members(*controller, change, *expected_index),
+            Action::DeleteClaims { claims } => return self.delete_claims(seen, claims),
+            Action::ApplyStatefulSet {
+                replicas,
+                claim_sizes,
+            } => return self.apply(seen, *replicas, claim_sizes),
+            Action::GrowClaim { claim, uid, size } => {
+                return self.grow_claim(seen, claim, uid, size);
+            }
+            Action::DeleteStatefulSet { uid } => return self.delete_set(uid),
+            Action::ScaleStatefulSet { replicas } => return self.scale_set(seen, *replicas),
+            Action::CreateVoters(voters) => self.create_voters(voters),
+            Action::Initialize {
+                ordinal, voters, ..
+            } => return self.initialize(*ordinal, voters),
+            Action::BeginIncarnation(identity, recovery) => {
+                self.begin_incarnation(identity, recovery);
+            }
+            Action::CreateTask(task) => self.create_task(task),
+            Action::RestoreBackup(_) => self.restore_backup(),
+            Action::DeleteTask { uid, .. } => self.delete_task(uid),
+            Action::UnlabelController { pods } => self.unlabel(pods),
+            Action::LabelController { pod, uid } => return self.label(pod, uid),
+            Action::BeginOperation(operation) => {
+                self.same(*version)?;
+                self.check_recovery(seen, operation);
+                let status = self.cluster.status.get_or_insert_default();
+                status.operation = Some(operation.clone());
+                self.version += 1;
+                *version = self.version;
+            }
+            Action::EndOperation(_) => {
+                self.same(*version)?;
+                self.cluster.status.get_or_insert_default().operation = None;
+                self.version += 1;
+                *version = self.version;
+            }
+            Action::Transfer {
+                from,
+                target,
+                expected_term,
+            } => return self.transfer(*from, *target, *expected_term),
+            Action::RaiseFeatureLevel { controller, level } => {
+                return self.raise_feature_level(*controller, *level, fresh);
+            }
+            Action::DeletePod {
+                pod,
+                uid,
+                resource_version,
+                reason,
+            } => return self.delete(pod, (uid, resource_version), reason, fresh),
+        }
+        Ok(())
+    }
+
+    fn create_identity(&mut self, identity: &Identity) {
+        if self.identity.is_some() {
+            return;
+        }
+        let made = self.watch.identity.clone();
+        if made.is_some_and(|made| made.cluster_id != identity.cluster_id) {
+            self.complain("a second identity with another cluster id".to_owned());
+        }
+        self.identity = Some(identity.clone());
+        self.watch.identity = Some(identity.clone());
+    }
+
+    fn apply(
+        &mut self,
+        seen: &Observed,
+        replicas: i32,
+        sizes: &BTreeMap<String, String>,
+    ) -> Result<(), Stopped> {
+        if self.identity.is_none() {
+            self.complain("pods are made before the identity".to_owned());
+        }
+        let spec = &seen.cluster.spec;
+        let wanted = super::Template {
+            version: spec.version.clone().unwrap_or_default(),
+            config: spec.config.get("log.level").cloned().unwrap_or_default(),
+            operator: self.operator,
+        };
+        self.check_window(seen, &wanted, replicas);
+        // During a recovery all pods stop.
+        let recovers = replicas == 0 && seen.leader.is_none() && is_recovering(seen);
+        let voters = if recovers {
+            Vec::new()
+        } else {
+            self.electors()
+        };
+        let is_unchanged = self.members_are_unchanged(seen);
+        let mut all = BTreeMap::from([
+            ("log".to_owned(), spec.storage.size.clone()),
+            ("data".to_owned(), "10Gi".to_owned()),
+        ]);
+        all.extend(sizes.clone());
+        let asked = seen.cluster.metadata.generation;
+        let Some(set) = self.set.as_mut().filter(|set| !set.is_gone) else {
+            self.make_set((wanted, asked), replicas, all);
+            return Ok(());
+        };
+        let before = seen.stateful_set.as_ref();
+        let is_late = match before {
+            // The write names the resourceVersion that was observed. Before pods go, the controller is asked for its members again.
+            Some(before) => {
+                (&before.uid, before.generation) != (&set.uid(), set.generation)
+                    || replicas < before.replicas && !is_unchanged
+            }
+            // Kubernetes refuses to change the claim templates.
+            None => set.sizes != all,
+        };
+        if is_late {
+            return Err(Stopped);
+        }
+        let stopped = voters
+            .iter()
+            .find(|voter| (replicas..set.replicas).contains(*voter));
+        let stopped = stopped.map(|voter| format!("{replicas} pods, although {voter} has a vote"));
+        let is_resized = set.sizes != all;
+        let problem = is_resized.then(|| "claim templates cannot be changed".to_owned());
+        let problem = problem.or(stopped);
+        set.asked = asked;
+        if set.template != wanted || set.replicas != replicas {
+            set.template = wanted;
+            set.replicas = replicas;
+            set.generation += 1;
+        }
+        if let Some(problem) = problem {
+            self.complain(problem);
+        }
+        Ok(())
+    }
+
+    fn create_voters(&mut self, voters: &[Voter]) {
+        if self.voters.is_some() {
+            return;
+        }
+        if self.recovery.is_some() {
+            let is_led = self.leader.is_some();
+            if self.watch.is_fresh && !is_led {
+                self.complain("ends a recovery without a controller".to_owned());
+            }
+            self.voters = Some(voters.to_vec());
+            return;
+        }
+        let replicas = self.set.as_ref().map_or(0, |set| set.replicas);
+        let right = (0..replicas).all(|ordinal| {
+            let id = u32::try_from(ordinal + 1).expect("small");
+            let disk = self.disks.get(&ordinal);
+            disk.is_some_and(|disk| {
+                disk.config == 0
+                    && voters.contains(&Voter {
+                        id,
+                        directory_id: disk.directory,
+                    })
+            })
+        });
+        let all = i32::try_from(voters.len()).is_ok_and(|count| count == replicas);
+        if !right || !all || self.config().is_some() {
+            self.complain(format!(
+                "voters from other than {replicas} empty members: {voters:?}"
+            ));
+        }
+        self.voters = Some(voters.to_vec());
+    }
+
+    fn initialize(&mut self, ordinal: i32, voters: &[Voter]) -> Result<(), Stopped> {
+        if self.voters.as_deref() != Some(voters) {
+            self.complain("initialises with other voters than were written down".to_owned());
+        }
+        // A member that is initialized already accepts the same request and changes nothing.
+        let again = self.disks.get(&ordinal).is_some_and(|disk| disk.config > 0);
+        let first = self.configs.first();
+        let other = first.is_some_and(|config| config.voters != voters);
+        if other || self.term > 0 && !again {
+            self.complain("initialises a second time".to_owned());
+        }
+        let lowest = voters.iter().map(|voter| voter.id).min();
+        if lowest != u32::try_from(ordinal + 1).ok() {
+            self.complain(format!("asks {ordinal} to initialise"));
+        }
+        let pinned = voters.iter().all(|voter| {
+            let ordinal = i32::try_from(voter.id).expect("small") - 1;
+            self.up(ordinal)
+                && self
+                    .disks
+                    .get(&ordinal)
+                    .is_some_and(|disk| disk.directory == voter.directory_id)
+        });
+        let disk = self.disks.get_mut(&ordinal).ok_or(Stopped)?;
+        if !pinned {
+            return Err(Stopped);
+        }
+        if disk.config == 0 {
+            disk.config = 1;
+            self.level = self.common_level();
+            self.configs = vec![Config {
+                voters: voters.to_vec(),
+                ..Config::default()
+            }];
+        }
+        Ok(())
+    }
+
+    /// The kubelet renews the file of a pod that changes. Now and then it does not know the new file yet.
+    fn tell_addresses(&mut self, pods: &[String], value: &str) {
+        self.watch.tellings += 1;
+        let (book, is_late) = (self.book, self.watch.tellings % 3 == 1);
+        for (ordinal, pod) in &mut self.pods {
+            if pods.contains(&format!("meta-{ordinal}")) {
+                pod.told = Some(value.to_owned());
+                pod.version += 1;
+                if !is_late {
+                    pod.book = book;
+                }
+            }
+        }
+    }
+
+    fn delete_claims(&mut self, seen: &Observed, claims: &[String]) -> Result<(), Stopped> {
+        let set = self.set.as_ref().and_then(Set::there);
+        let generation = set.map(|set| set.generation);
+        let before = seen.stateful_set.as_ref().map(|set| set.generation);
+        if generation != before || !self.members_are_unchanged(seen) {
+            return Err(Stopped);
+        }
+        for claim in claims {
+            self.delete_claim(ordinal(claim));
+        }
+        Ok(())
+    }
+
+    fn members_are_unchanged(&self, seen: &Observed) -> bool {
+        let leader = seen.leader.as_ref();
+        leader.is_none_or(|leader| leader.quorum.membership_index == self.membership())
+    }
+
+    fn unlabel(&mut self, pods: &[String]) {
+        for (ordinal, pod) in &mut self.pods {
+            if pod.labelled && pods.contains(&format!("meta-{ordinal}")) {
+                pod.labelled = false;
+                pod.version += 1;
+            }
+        }
+    }
+
+    fn label(&mut self, name: &str, uid: &str) -> Result<(), Stopped> {
+        let pod = self.pods.get_mut(&ordinal(name)).ok_or(Stopped)?;
+        if pod.uid.to_string() != uid {
+            return Err(Stopped);
+        }
+        pod.labelled = true;
+        pod.version += 1;
+        Ok(())
+    }
+
+    /// At most one pod has the controller's label when there is nothing more to do.
+    fn check_labels(&mut self) {
+        let labelled: Vec<i32> = self
+            .pods
+            .iter()
+            .filter(|(_, pod)| pod.labelled)
+            .map(|(ordinal, _)| *ordinal)
+            .collect();
+        if labelled.len() > 1 {
+            self.complain(format!("{labelled:?} all have the controller's label"));
+        }
+    }
+
+    fn transfer(&mut self, from: i32, target: u32, term: u64) -> Result<(), Stopped> {
+        let to = i32::try_from(target).expect("small") - 1;
+        self.watch.transfers += 1;
+        if self.leader != Some(from) || self.term != term || !self.holds(to) || self.transfers_fail
+        {
+            return Err(Stopped);
+        }
+        let newest = self.set.as_ref().and_then(|set| set.update);
+        let is_outdated = |ordinal: i32| Some(self.pods[&ordinal].revision) != newest;
+        if is_outdated(to) && !(self.is_leaving(from) && is_outdated(from)) {
+            self.complain(format!("leadership goes to {to}, which is outdated"));
+        }
+        self.lead(to);
+        Ok(())
+    }
+
+    fn delete(
+        &mut self,
+        name: &str,
+        (uid, version): (&str, &str),
+        reason: &str,
+        fresh: bool,
+    ) -> Result<(), Stopped> {
+        let ordinal = ordinal(name);
+        let pod = self.pods.get(&ordinal).ok_or(Stopped)?;
+        if pod.uid.to_string() != uid
+            || pod.version.to_string() != version
+            || pod.stopping_since.is_some()
+        {
+            return Err(Stopped);
+        }
+        self.check_deletion(ordinal, fresh);
+        self.check_approval(ordinal, reason, fresh);
+        if self.votes(ordinal) {
+            // The planner did not stop a node that was down before.
+            self.watch.stopped_by_planner.insert(ordinal);
+        }
+        *self.watch.restarts.entry(ordinal).or_default() += 1;
+        self.stop(ordinal);
+        Ok(())
+    }
+}
+
+fn take(left: &mut usize) -> Result<(), Stopped> {
+    *left = left.checked_sub(1).ok_or(Stopped)?;
+    Ok(())
+}
+
+fn is_recovering(seen: &Observed) -> bool {
+    let status = seen.cluster.status.as_ref();
+    let operation = status.and_then(|status| status.operation.as_ref());
+    operation.is_some_and(|operation| operation.type_ == OperationType::Recover)
+}
+
+pub(super) fn ordinal(name: &str) -> i32 {
+    let digits = name.rsplit('-').next().unwrap_or_default();
+    digits.parse().expect("a pod's name")
+}

@@ -1,0 +1,169 @@
+//! Forced recoveries: the next incarnation, and the pod that begins it on the survivor's volume.
+
+use std::collections::BTreeMap;
+
+use dmq_crd::names::annotation;
+use dmq_crd::status::{Operation, OperationType};
+use uuid::Uuid;
+
+use super::World;
+use super::members::Config;
+use crate::desired::Task;
+use crate::observed::{Identity, Observed, Recovery, TaskPod, Voter};
+
+/// Seconds that a recovery takes.
+const TAKES: i64 = 2;
+
+/// The pod of a recovery.
+#[derive(Clone, Debug)]
+pub(in crate::plan::tests) struct TaskSim {
+    name: String,
+    uid: u64,
+    ordinal: i32,
+    incarnation: String,
+    ends: i64,
+    is_done: bool,
+}
+
+impl World {
+    /// A user sets or removes the annotation `dmq.io/recover-quorum`.
+    pub(in crate::plan::tests) fn ask_to_recover(&mut self, text: Option<&str>) {
+        let annotations = self.cluster.metadata.annotations.get_or_insert_default();
+        match text {
+            Some(text) => {
+                annotations.insert(annotation::RECOVER_QUORUM.to_owned(), text.to_owned())
+            }
+            None => annotations.remove(annotation::RECOVER_QUORUM),
+        };
+        self.version += 1;
+    }
+
+    /// The incarnation for which new volumes are formatted.
+    pub(in crate::plan::tests) fn incarnation(&self) -> String {
+        let identity = self.watch.identity.as_ref();
+        identity.map_or("1".to_owned(), |identity| identity.incarnation.clone())
+    }
+
+    /// The volume is empty, or of the newest incarnation. `format` refuses any other one.
+    pub(super) fn can_start_on(&self, ordinal: i32) -> bool {
+        let disk = self.disks.get(&ordinal);
+        disk.is_none_or(|disk| disk.incarnation == self.incarnation())
+    }
+
+    /// Judges the beginning of a recovery by the real state of the members, if the pass saw all of them.
+    pub(super) fn check_recovery(&mut self, seen: &Observed, operation: &Operation) {
+        let up: Vec<i32> = self
+            .pods
+            .keys()
+            .copied()
+            .filter(|it| self.up(*it))
+            .collect();
+        let saw_all = up.iter().all(|ordinal| seen.members.contains_key(ordinal));
+        if operation.type_ != OperationType::Recover || !self.watch.is_fresh || !saw_all {
+            return;
+        }
+        if self.has_quorum() {
+            self.complain("recovers a quorum that has its majority".to_owned());
+        }
+        let newest = up.iter().filter_map(|ordinal| self.disks.get(ordinal));
+        let newest = newest
+            .filter(|disk| disk.config > 0)
+            .map(|disk| disk.matched);
+        let survivor = self
+            .disks
+            .get(&super::operator::ordinal(&operation.pod_name));
+        if survivor.is_none_or(|disk| Some(disk.matched) < newest.max()) {
+            self.complain(format!(
+                "recovers {}, which lacks entries",
+                operation.pod_name
+            ));
+        }
+    }
+
+    pub(super) fn begin_incarnation(&mut self, identity: &Identity, recovery: &Recovery) {
+        if self.recovery.as_ref().map_or(1, |known| known.number) >= recovery.number {
+            return;
+        }
+        if self.watch.is_fresh && self.pods.keys().any(|ordinal| self.up(*ordinal)) {
+            self.complain("begins an incarnation while members of the last one run".to_owned());
+        }
+        self.identity = Some(identity.clone());
+        self.watch.identity = Some(identity.clone());
+        self.recovery = Some(recovery.clone());
+        self.voters = None;
+    }
+
+    pub(super) fn create_task(&mut self, task: &Task) {
+        if self.task.is_some() {
+            return;
+        }
+        if self.watch.is_fresh && self.up(task.ordinal) {
+            self.complain(format!(
+                "recovers the volume of {}, which runs",
+                task.ordinal
+            ));
+        }
+        let mut arguments = task.command.iter();
+        let incarnation = arguments.find_map(|one| one.strip_prefix("--incarnation="));
+        self.task = Some(TaskSim {
+            name: task.name.clone(),
+            uid: self.fresh(),
+            ordinal: task.ordinal,
+            incarnation: incarnation.expect("named").to_owned(),
+            ends: self.now + TAKES,
+            is_done: false,
+        });
+    }
+
+    pub(super) fn delete_task(&mut self, uid: &str) {
+        self.task.take_if(|task| task.uid.to_string() == uid);
+        self.delete_restore_task(uid);
+    }
+
+    pub(super) fn tasks(&self) -> BTreeMap<String, TaskPod> {
+        let task = self.task.iter();
+        let observed = |task: &TaskSim| TaskPod {
+            uid: task.uid.to_string(),
+            succeeded: task.is_done,
+            ..TaskPod::default()
+        };
+        task.map(|task| (task.name.clone(), observed(task)))
+            .chain(self.restore_task())
+            .collect()
+    }
+
+    /// `dmq-metadata recover`: it waits for the lock of a node that runs, and does nothing a second time.
+    pub(super) fn run_task(&mut self) {
+        let Some(task) = self.task.clone() else {
+            return;
+        };
+        let ordinal = task.ordinal;
+        let waits = task.is_done || self.now < task.ends || self.up(ordinal);
+        if waits || !self.disks.contains_key(&ordinal) {
+            return;
+        }
+        self.task = Some(TaskSim {
+            is_done: true,
+            ..task.clone()
+        });
+        if self.disks[&ordinal].incarnation == task.incarnation {
+            return;
+        }
+        let directory_id = Uuid::from_u128(u128::from(self.fresh()));
+        let id = u32::try_from(ordinal + 1).expect("small");
+        self.configs.push(Config {
+            voters: vec![Voter { id, directory_id }],
+            ..Config::default()
+        });
+        let config = self.membership();
+        let disk = self.disks.get_mut(&ordinal).expect("it is there");
+        disk.directory = directory_id;
+        disk.incarnation = task.incarnation;
+        disk.config = config;
+        // What only the others had is lost.
+        self.commit = disk.matched;
+        self.term += 1_000;
+        self.leader = None;
+        self.watch.stopped_by_planner.clear();
+    }
+}

@@ -1,0 +1,107 @@
+//! The pod that restores the backup that a quorum begins with, and the volume that it fills.
+
+use dmq_crd::{BackupFile, Bootstrap, RestoreFrom, names};
+use serde_json::json;
+use uuid::Uuid;
+
+use super::members::Config;
+use super::volumes::Volume;
+use super::{Disk, World};
+use crate::observed::{TaskPod, Voter};
+
+/// Seconds until the data directory is whole.
+const WORK: i64 = 2;
+
+/// The incarnation that a restored quorum begins with.
+const INCARNATION: &str = "2-a";
+
+/// The pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::plan::tests) struct Restoring {
+    uid: u64,
+    begun: i64,
+    done: bool,
+}
+
+impl World {
+    /// A world with a new object that begins with a backup.
+    pub(in crate::plan::tests) fn with_backup(replicas: i32) -> Self {
+        let mut world = Self::new(replicas);
+        let restore_from = Some(RestoreFrom {
+            file: Some(BackupFile::default()),
+            ..RestoreFrom::default()
+        });
+        world.cluster.spec.bootstrap = Some(Bootstrap { restore_from });
+        world
+    }
+
+    pub(super) fn restore_backup(&mut self) {
+        if self.watch.is_fresh && (self.identity.is_some() || self.term > 0) {
+            self.complain("restores a backup although there is a quorum".to_owned());
+        }
+        if self.restoring.is_none() {
+            self.restoring = Some(Restoring {
+                uid: self.fresh(),
+                begun: self.now,
+                done: false,
+            });
+        }
+    }
+
+    pub(super) fn work_on_restore(&mut self) {
+        let now = self.now;
+        let Some(restoring) = &mut self.restoring else {
+            return;
+        };
+        if restoring.done || now - restoring.begun < WORK {
+            return;
+        }
+        restoring.done = true;
+        // The next run of the same restore finds the directory of the first one.
+        if self.disks.contains_key(&0) || self.identity.is_some() {
+            return;
+        }
+        let directory = Uuid::from_u128(u128::from(self.fresh()));
+        let disk = Disk {
+            directory,
+            config: 1,
+            matched: 0,
+            incarnation: INCARNATION.to_owned(),
+            volume: Volume::new(&self.cluster.spec.storage.size, now),
+        };
+        self.disks.insert(0, disk);
+        let first = Voter {
+            id: 1,
+            directory_id: directory,
+        };
+        self.configs = vec![Config {
+            voters: vec![first],
+            ..Config::default()
+        }];
+    }
+
+    /// The pod that restores, as the operator sees it.
+    pub(super) fn restore_task(&self) -> Option<(String, TaskPod)> {
+        let restoring = self.restoring.as_ref()?;
+        let said = json!({"clusterId": "orders", "incarnation": INCARNATION}).to_string();
+        let task = TaskPod {
+            uid: restoring.uid.to_string(),
+            succeeded: restoring.done,
+            exit_code: restoring.done.then_some(0),
+            message: restoring.done.then_some(said),
+            ..TaskPod::default()
+        };
+        Some((names::restore_pod("meta"), task))
+    }
+
+    pub(super) fn delete_restore_task(&mut self, uid: &str) {
+        self.restoring
+            .take_if(|restoring| restoring.uid.to_string() == uid);
+    }
+
+    pub(super) fn restore_from(&self) -> Option<Result<BackupFile, String>> {
+        let has_begun = self.identity.is_some() || self.set.is_some();
+        let from = self.cluster.restore_from().filter(|_| !has_begun)?;
+        from.file.clone().map(Ok)
+    }
+}

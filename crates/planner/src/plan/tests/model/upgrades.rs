@@ -1,0 +1,152 @@
+//! Feature levels, approvals and maintenance windows: what the world does with them, and what the planner must not do.
+
+use dmq_api::rest::features::FeaturesResponse;
+use dmq_crd::names::annotation;
+use dmq_crd::{MaintenanceWindow, UpdateType};
+
+use super::operator::Stopped;
+use super::{Template, World};
+use crate::observed::{Author, Observed};
+
+/// The maintenance window is open in the first minute of every five.
+const EVERY: i64 = 300;
+const OPEN: i64 = 60;
+
+impl World {
+    /// The highest feature level that the programs of all running voters know.
+    pub(super) fn common_level(&self) -> u32 {
+        let voters = self.pods.keys().filter(|ordinal| self.up(**ordinal));
+        voters
+            .map(|ordinal| self.known_level(*ordinal))
+            .min()
+            .unwrap_or(1)
+    }
+
+    fn known_level(&self, ordinal: i32) -> u32 {
+        let revisions = self.set.as_ref().map(|set| &set.revisions);
+        let pod = self.pods.get(&ordinal);
+        revisions
+            .zip(pod)
+            .map_or(0, |(revisions, pod)| revisions[pod.revision].level())
+    }
+
+    /// What the controller says about feature levels.
+    pub(super) fn features(&self, leader: i32) -> FeaturesResponse {
+        FeaturesResponse {
+            feature_level: self.level,
+            supported_min: 1,
+            supported_max: self.known_level(leader),
+        }
+    }
+
+    pub(super) fn raise_feature_level(
+        &mut self,
+        controller: i32,
+        level: u32,
+        fresh: bool,
+    ) -> Result<(), Stopped> {
+        let electors = self.electors();
+        let lacking = electors
+            .iter()
+            .filter(|ordinal| self.known_level(**ordinal) < level);
+        let lacking: Vec<i32> = lacking.copied().collect();
+        if fresh && !lacking.is_empty() {
+            self.complain(format!(
+                "raises the level to {level}, which {lacking:?} do not know"
+            ));
+        }
+        let all_are_up = electors.iter().all(|ordinal| self.votes(*ordinal));
+        if self.leader != Some(controller) || !all_are_up || !lacking.is_empty() {
+            return Err(Stopped);
+        }
+        self.level = level;
+        Ok(())
+    }
+
+    /// A user approves of this revision.
+    pub(in crate::plan::tests) fn approve(&mut self, revision: &str) {
+        let annotations = self.cluster.metadata.annotations.get_or_insert_default();
+        annotations.insert(
+            annotation::APPROVED_REVISION.to_owned(),
+            revision.to_owned(),
+        );
+        self.version += 1;
+    }
+
+    /// A user only wants to see the plan, or wants the operator to act again.
+    pub(in crate::plan::tests) fn plan_only(&mut self, only: bool) {
+        let annotations = self.cluster.metadata.annotations.get_or_insert_default();
+        if only {
+            annotations.insert(annotation::PLAN_ONLY.to_owned(), "true".to_owned());
+        } else {
+            annotations.remove(annotation::PLAN_ONLY);
+        }
+        self.version += 1;
+    }
+
+    /// With `Supervised`, one pod gets a new template before the approval.
+    pub(super) fn check_approval(&mut self, ordinal: i32, reason: &str, fresh: bool) {
+        let strategy = &self.cluster.spec.update_strategy;
+        let is_roll = reason.starts_with("its template has changed");
+        if strategy.type_ != UpdateType::Supervised || !is_roll || !fresh {
+            return;
+        }
+        let Some(set) = &self.set else {
+            return;
+        };
+        let Some(target) = set.update else {
+            return;
+        };
+        let revision = super::seen::revision(target);
+        let status = self.cluster.status.as_ref();
+        let before = status.and_then(|status| status.current_revision.as_ref());
+        let approved = self.cluster.annotation(annotation::APPROVED_REVISION);
+        // A pod that is about to go shows a user nothing.
+        let mut staying = self.pods.range(..set.replicas);
+        let has_first = staying.any(|(_, pod)| pod.revision == target);
+        if has_first && approved != Some(&revision) && before != Some(&revision) {
+            self.complain(format!(
+                "stops {ordinal} for {revision}, which has no approval"
+            ));
+        }
+    }
+
+    /// The window that users of the walks ask for.
+    pub(in crate::plan::tests) fn window() -> MaintenanceWindow {
+        MaintenanceWindow {
+            schedule: "*/5 * * * *".to_owned(),
+            duration_minutes: 1,
+        }
+    }
+
+    /// Whose change makes the wanted template differ from the one of the StatefulSet.
+    pub(super) fn template_change(&self, wanted: &Template) -> Option<Author> {
+        let set = self.set.as_ref().filter(|set| set.template != *wanted)?;
+        Some(if set.asked == self.cluster.metadata.generation {
+            Author::Operator
+        } else {
+            Author::User
+        })
+    }
+
+    /// Outside of the window, only a change of the user and a change of the number of pods are applied.
+    pub(super) fn check_window(&mut self, seen: &Observed, wanted: &Template, replicas: i32) {
+        let is_same_number = self
+            .set
+            .as_ref()
+            .is_some_and(|set| set.replicas == replicas);
+        let is_open = seen.now.as_second() % EVERY < OPEN;
+        let has_window = seen
+            .cluster
+            .spec
+            .update_strategy
+            .maintenance_window
+            .is_some();
+        let is_operators = self.template_change(wanted) == Some(Author::Operator);
+        let is_led = self.term > 0;
+        if has_window && !is_open && is_operators && is_same_number && is_led && self.watch.is_fresh
+        {
+            self.complain("applies a new template outside of the maintenance window".to_owned());
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! A quorum that lost its majority for good: it goes on from the survivor that a user names, and only then.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use dmq_crd::Reason;
+use dmq_crd::names::annotation::RECOVER_QUORUM;
+
+use super::model::{Log, World};
+use super::scaling::{settle, steps};
+use super::scene::{Says as _, Scene, steady};
+use super::walk::comes_to_rest;
+use crate::observed::{Observed, Problem};
+use crate::plan::{Action, Plan, Stage};
+use crate::report;
+
+/// Three voters of which only this one has its volume, and the plan when that is reported.
+pub(super) fn lost(survivor: i32) -> (World, Plan) {
+    let mut world = steady(3);
+    world.lead(survivor);
+    for ordinal in (0..3).filter(|ordinal| *ordinal != survivor) {
+        world.lose_data(ordinal);
+    }
+    let made = until(&mut world, |made| made.at(Stage::QuorumLost));
+    (world, made)
+}
+
+/// Passes until a plan is as `is` says.
+fn until(world: &mut World, is: impl Fn(&Plan) -> bool) -> Plan {
+    for _ in 0..60 {
+        world.tick();
+        let made = world.pass(&mut Log::default());
+        assert_eq!(world.watch.violation, None);
+        if is(&made) {
+            return made;
+        }
+    }
+    panic!("it never got there");
+}
+
+/// The value of the annotation in the command of a message.
+pub(super) fn told(message: &str) -> Option<&str> {
+    let line = message.split_once(&format!("{RECOVER_QUORUM}="))?.1;
+    line.split_whitespace().next()
+}
+
+#[test]
+fn the_quorum_goes_on_from_the_survivor_and_grows_again() {
+    for survivor in 0..3 {
+        let (mut world, made) = lost(survivor);
+        let (term, old) = (world.term, world.disks[&survivor].directory);
+        world.ask_to_recover(told(made.message()));
+        let seen = settle(&mut world, usize::MAX);
+        let others: Vec<i32> = (0..3).filter(|ordinal| *ordinal != survivor).collect();
+        let mut expected = vec![
+            "3 pods".to_owned(),
+            "0 pods".to_owned(),
+            "3 pods".to_owned(),
+        ];
+        for ordinal in &others {
+            expected.push(format!("delete log-meta-{ordinal}"));
+            expected.push(format!("restart meta-{ordinal}"));
+        }
+        let is_join = |step: &String| step.starts_with('+') || step.starts_with("voters");
+        let changes = seen.iter().filter(|step| is_join(step)).count();
+        assert_eq!(
+            changes, 3,
+            "two join, and get their votes together: {seen:?}"
+        );
+        let mut rest: Vec<&String> = seen.iter().filter(|step| !is_join(step)).collect();
+        let mut expected: Vec<&String> = expected.iter().collect();
+        rest.sort();
+        expected.sort();
+        assert_eq!(rest, expected);
+        assert_eq!(world.voting().len(), 3);
+        assert!(world.term > term && world.disks[&survivor].directory != old);
+        assert!(world.incarnation().starts_with("2-"));
+    }
+}
+
+#[test]
+fn an_operator_that_dies_after_any_write_recovers_the_quorum_once() {
+    for writes in 0..8 {
+        let (mut world, made) = lost(1);
+        world.ask_to_recover(told(made.message()));
+        settle(&mut world, writes);
+        assert_eq!(world.voting().len(), 3, "{writes} writes");
+        assert!(world.incarnation().starts_with("2-"), "{writes} writes");
+        let recovery = world.recovery.clone().expect("recovered");
+        assert_eq!((recovery.number, recovery.survivor), (2, 1));
+    }
+}
+
+#[test]
+fn a_request_counts_once() {
+    let (mut world, made) = lost(0);
+    let request = told(made.message()).map(str::to_owned);
+    world.ask_to_recover(request.as_deref());
+    settle(&mut world, usize::MAX);
+    world.watch.data_was_lost = false;
+    world.lead(0);
+    world.lose_data(1);
+    world.lose_data(2);
+    let made = until(&mut world, |made| made.at(Stage::QuorumLost));
+    assert!(made.is_harmless() && !has_begun(&made), "{made:?}");
+    let refused = &made.report.rejected[0];
+    assert_eq!(refused.reason, Reason::RecoveryRejected);
+    assert!(
+        refused.message.contains("remove it first"),
+        "{}",
+        refused.message
+    );
+    world.ask_to_recover(None);
+    world.pass(&mut Log::default());
+    world.ask_to_recover(request.as_deref());
+    settle(&mut world, usize::MAX);
+    assert!(world.incarnation().starts_with("3-"));
+}
+
+/// Nothing has changed on any volume before the next incarnation has a name.
+#[test]
+fn a_request_that_is_taken_back_in_time_changes_nothing() {
+    let (mut world, made) = lost(0);
+    let old = world.disks.clone();
+    world.ask_to_recover(told(made.message()));
+    until(&mut world, |made| made.at(Stage::Recovering));
+    world.ask_to_recover(None);
+    let made = until(&mut world, |made| made.at(Stage::QuorumLost));
+    assert!(made.is_harmless());
+    assert_eq!((world.recovery.clone(), world.disks), (None, old));
+}
+
+fn has_begun(made: &Plan) -> bool {
+    let begins = |action: &Action| matches!(action, Action::BeginOperation(_));
+    made.actions.iter().any(begins)
+}
+
+#[test]
+fn a_request_that_does_not_fit_is_refused_with_the_right_one() {
+    let (world, made) = lost(1);
+    let right = told(made.message()).expect("offered").to_owned();
+    let id = right.split_once(':').expect("two parts").0;
+    let asked = |text: &str| Scene::of(&world).annotated(RECOVER_QUORUM, text).plan();
+    for text in [
+        "other:1",
+        &format!("{id}:0"),
+        &format!("{id}:9"),
+        id,
+        "",
+        "1",
+    ] {
+        let made = asked(text);
+        assert!(!has_begun(&made), "{text}");
+        let refused = &made.report.rejected[0].message;
+        assert_eq!(told(refused), Some(right.as_str()), "{text}: {refused}");
+    }
+    for text in [
+        right.clone(),
+        format!(" \"{id}\" : '1' "),
+        format!("\"{right}\""),
+    ] {
+        assert!(has_begun(&asked(&text)), "{text}");
+    }
+}
+
+#[test]
+fn the_survivor_with_the_newest_log_is_the_only_choice() {
+    let mut world = steady(5);
+    world.lead(0);
+    for ordinal in 2..5 {
+        world.lose_data(ordinal);
+    }
+    world.disks.get_mut(&0).expect("there").matched -= 1;
+    let made = until(&mut world, |made| made.at(Stage::QuorumLost));
+    let right = told(made.message()).expect("offered");
+    assert!(right.ends_with(":1"), "{right}");
+    let other = right.replace(":1", ":0");
+    let made = Scene::of(&world).annotated(RECOVER_QUORUM, &other).plan();
+    assert!(!has_begun(&made));
+    let refused = &made.report.rejected[0].message;
+    assert!(
+        refused.contains("meta-0 lacks writes that meta-1 has"),
+        "{refused}"
+    );
+}
+
+#[test]
+fn nothing_is_recovered_while_a_member_may_still_run() {
+    let (world, made) = lost(1);
+    let mut scene =
+        Scene::of(&world).annotated(RECOVER_QUORUM, told(made.message()).expect("offered"));
+    scene.pod(2).problem = Some(Problem::new(Reason::NodeNotReady, "its machine is silent"));
+    let made = scene.plan();
+    assert!(!has_begun(&made));
+    let refused = &made.report.rejected[0].message;
+    assert!(
+        refused.contains("node.kubernetes.io/out-of-service"),
+        "{refused}"
+    );
+}
+
+#[test]
+fn a_quorum_with_a_controller_is_not_recovered() {
+    let made = Scene::running(3).annotated(RECOVER_QUORUM, "dmq:0").plan();
+    assert!(steps(&made).is_empty() && !has_begun(&made) && made.at(Stage::Steady));
+    assert_eq!(made.report.rejected[0].reason, Reason::RecoveryRejected);
+}
+
+/// The volumes of the others go only after the survivor leads.
+#[test]
+fn no_volume_is_deleted_before_the_survivor_leads() {
+    let (mut world, made) = lost(0);
+    world.ask_to_recover(told(made.message()));
+    while world.leader.is_none() {
+        assert_eq!(world.disks.len(), 3);
+        assert!(world.doomed_claims.is_empty());
+        let sight = world.look(&BTreeSet::new());
+        world.act(&sight, usize::MAX, true, &mut Log::default());
+        world.tick();
+    }
+    settle(&mut world, usize::MAX);
+}
+
+#[test]
+fn a_survivor_that_the_spec_does_not_ask_for_gives_its_vote_to_the_first_pod() {
+    let (mut world, made) = lost(2);
+    world.ask_to_recover(told(made.message()));
+    let mut left = 60;
+    while world.voting() != [2] && left > 0 {
+        world.tick();
+        world.pass(&mut Log::default());
+        left -= 1;
+    }
+    world.edit(|spec| spec.replicas = 1);
+    assert_eq!(comes_to_rest(&mut world, &mut Log::default()), Ok(()));
+    assert_eq!(world.voting(), [0]);
+}
+
+#[test]
+fn a_survivor_whose_claim_is_being_deleted_is_never_stopped() {
+    let (mut world, made) = lost(0);
+    world.ask_to_recover(told(made.message()));
+    world.doomed_claims.insert(0);
+    let refused = until(&mut world, |made| {
+        let mut refused = made.report.rejected.iter();
+        refused.any(|it| it.message.contains("its data would go when the pod stops"))
+    });
+    assert!(refused.is_harmless(), "{refused:?}");
+    for _ in 0..60 {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    assert!(world.disks.contains_key(&0), "the last data is still there");
+}
+
+/// An export of an object has its annotations, and no status.
+#[test]
+fn a_request_that_came_with_a_copy_of_the_object_counts_as_done() {
+    let (mut world, made) = lost(0);
+    world.ask_to_recover(told(made.message()));
+    let mut seen = world.look(&BTreeSet::new()).observed;
+    let request = |seen: &Observed| report::status(seen, &made, seen.cluster.status.as_ref());
+    assert_eq!(request(&seen).recovery_request, None);
+    Arc::make_mut(&mut seen.cluster).status = None;
+    assert!(request(&seen).recovery_request.is_some());
+}

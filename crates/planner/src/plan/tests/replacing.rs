@@ -1,0 +1,204 @@
+//! Members that get an empty volume: by request, or because they lost their disk.
+
+use std::collections::BTreeSet;
+
+use dmq_crd::names::annotation;
+use dmq_crd::{MemberReplacement, Reason};
+
+use super::model::{Log, World};
+use super::scaling::{settle, steps};
+use super::scene::{Says as _, Scene, steady};
+use crate::plan::Stage;
+
+/// Asks for the replacement of this pod's member, and collects the steps until it is done.
+fn replace(world: &mut World, ordinal: i32, writes: usize) -> Vec<String> {
+    let old = world.disks[&ordinal].directory;
+    world.ask_to_replace(None);
+    world.pass(&mut Log::default());
+    world.ask_to_replace(Some(&ordinal.to_string()));
+    let seen = settle(world, writes);
+    assert_ne!(world.disks[&ordinal].directory, old);
+    seen.into_iter()
+        .filter(|step| !step.ends_with("pods"))
+        .collect()
+}
+
+#[test]
+fn a_member_loses_its_vote_before_its_volume_and_gets_it_back_when_it_has_caught_up() {
+    let mut world = steady(3);
+    world.lead(0);
+    let expected = [
+        "voters +[] -[3]",
+        "delete log-meta-2",
+        "restart meta-2",
+        "+3",
+        "voters +[3] -[]",
+    ];
+    assert_eq!(replace(&mut world, 2, usize::MAX), expected);
+    let of_controller = replace(&mut world, 0, usize::MAX);
+    assert!(of_controller[0].starts_with("leader "), "{of_controller:?}");
+    assert_eq!(of_controller[1], "voters +[] -[1]");
+    assert_eq!(of_controller.len(), 6, "{of_controller:?}");
+}
+
+#[test]
+fn an_operator_that_dies_after_any_write_replaces_the_member_once() {
+    for writes in 0..8 {
+        for ordinal in 0..3 {
+            let mut world = steady(3);
+            let seen = replace(&mut world, ordinal, writes);
+            let count = |what: &str| seen.iter().filter(|step| step.starts_with(what)).count();
+            assert_eq!(count("voters"), 2, "{ordinal}, {writes} writes: {seen:?}");
+            assert!(count("delete") <= 1, "{ordinal}, {writes} writes: {seen:?}");
+            // The request stands, and is done.
+            for _ in 0..20 {
+                world.tick();
+                assert!(world.pass(&mut Log::default()).is_harmless());
+            }
+        }
+    }
+}
+
+#[test]
+fn a_lost_disk_needs_one_change_of_the_voters() {
+    let once = ["3 pods", "+2", "voters +[2] -[]"];
+    let mut world = steady(3);
+    world.edit(|spec| spec.recovery.member_replacement = MemberReplacement::Automatic);
+    world.lead(0);
+    world.lose_data(1);
+    assert_eq!(settle(&mut world, usize::MAX), once);
+
+    let mut world = steady(3);
+    world.lead(0);
+    world.lose_data(1);
+    for _ in 0..20 {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    let made = world.pass(&mut Log::default());
+    assert_eq!(
+        made.stalled(),
+        Some("MemberDataLost"),
+        "it waits for a human"
+    );
+    world.ask_to_replace(Some("1"));
+    assert_eq!(settle(&mut world, usize::MAX), once);
+    // The request still stands when the same disk is lost again.
+    world.lose_data(1);
+    assert_eq!(settle(&mut world, usize::MAX), once);
+}
+
+/// With two of three voters no pod may stop, so a roll has to wait for the third.
+#[test]
+fn a_request_that_is_taken_back_turns_round_from_where_things_stand() {
+    for rolls in [false, true] {
+        let mut world = steady(3);
+        let old = world.disks[&2].directory;
+        world.ask_to_replace(Some("2"));
+        while world.voting().len() == 3 {
+            world.tick();
+            world.pass(&mut Log::default());
+        }
+        world.ask_to_replace(None);
+        if rolls {
+            world.configure("new");
+        }
+        world.tick();
+        settle(&mut world, usize::MAX);
+        assert_eq!(world.disks[&2].directory, old, "its volume was still there");
+        assert_eq!(world.voting().len(), 3);
+    }
+}
+
+#[test]
+fn a_member_that_cannot_run_is_replaced_too() {
+    let mut world = steady(5);
+    world.lead(0);
+    world.no_room.insert(3);
+    world.lose_pod(3);
+    // A second one is down: three of five serve.
+    world.no_room.insert(4);
+    world.lose_pod(4);
+    for _ in 0..70 {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    world.ask_to_replace(Some("3"));
+    while world.disks.contains_key(&3) {
+        assert!(world.now < 1_400, "its volume is still there");
+        world.tick();
+        world.pass(&mut Log::default());
+        assert_eq!(world.watch.violation, None);
+    }
+    world.no_room.clear();
+    settle(&mut world, usize::MAX);
+    assert_eq!(world.voting().len(), 5);
+}
+
+#[test]
+fn no_member_is_replaced_that_the_others_need() {
+    let asked = |scene: Scene| scene.annotated(annotation::REPLACE, "2").noted(2);
+    let made = asked(Scene::running(3)).plan();
+    assert_eq!(steps(&made), ["voters +[] -[3]"]);
+    assert!(made.at(Stage::Replacing));
+    let one_down = asked(Scene::running(3).down(1, 5));
+    let made = one_down.plan();
+    assert!(made.is_harmless(), "{made:?}");
+    assert_eq!(made.waits(), Some("MembersUnhealthy"));
+    let made = one_down.waiting(61).plan();
+    assert_eq!(made.report.rejected[0].reason, Reason::ReplaceRejected);
+    let words = made.message();
+    assert!(
+        words.contains("Bring meta-1 back, or remove the annotation"),
+        "{words}"
+    );
+    // Of five, one may be down if the member that goes is down too.
+    let down = Scene::running(5).down(1, 5);
+    assert!(asked(down.clone()).plan().is_harmless());
+    assert_eq!(steps(&asked(down.down(2, 5)).plan()), ["voters +[] -[3]"]);
+}
+
+#[test]
+fn a_request_that_names_no_pod_is_refused_and_changes_nothing() {
+    for text in ["3", "-1", "two", "", "1.0", "meta-1"] {
+        let made = Scene::running(3)
+            .annotated(annotation::REPLACE, text)
+            .plan();
+        assert!(made.is_harmless() && made.at(Stage::Steady), "{text}");
+        assert_eq!(made.report.replacement, None);
+        let words = made.message();
+        assert!(words.contains("write one from 0 to 2"), "{text}: {words}");
+    }
+    let made = Scene::running(1).annotated(annotation::REPLACE, "0").plan();
+    assert!(made.is_harmless() && made.at(Stage::Steady));
+    assert!(
+        made.message().contains("set spec.replicas to 3 first"),
+        "{}",
+        made.message()
+    );
+    for text in ["2", " 2 ", "\"2\"", "'2'"] {
+        let made = Scene::running(3)
+            .annotated(annotation::REPLACE, text)
+            .plan();
+        let noted = made.report.replacement.expect(text);
+        assert_eq!(noted.pod_name, "meta-2");
+    }
+}
+
+/// Between the deletion of the claim and the answer of the new node, only the claim tells them apart.
+#[test]
+fn a_new_node_that_is_silent_keeps_its_volume() {
+    let mut world = steady(3);
+    world.ask_to_replace(Some("2"));
+    let old = world.disks[&2].directory;
+    while world.disks.get(&2).is_none_or(|disk| disk.directory == old) {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    let silent = BTreeSet::from([2]);
+    for _ in 0..10 {
+        let sight = world.look(&silent);
+        let made = world.act(&sight, usize::MAX, true, &mut Log::default());
+        assert!(steps(&made).is_empty(), "{made:?}");
+    }
+}

@@ -1,0 +1,147 @@
+//! A quorum begins with a backup. The backup is restored once, also if the operator or a pod dies. A refusal is reported at once.
+
+use std::collections::BTreeSet;
+
+use super::model::{Log, World};
+use super::scaling::settle;
+use super::scene::{Says as _, Scene, steady};
+use crate::observed::{CreateOnce, TaskPod};
+use crate::plan::{Action, Plan, Stage};
+
+fn restores(made: &Plan) -> bool {
+    let mut actions = made.actions.iter();
+    actions.any(|action| matches!(action, Action::RestoreBackup(_)))
+}
+
+/// The object is new, and its backup was looked up.
+fn new() -> Scene {
+    let mut world = World::with_backup(3);
+    let sight = world.look(&BTreeSet::new());
+    // The operator died after its first write, which is the status.
+    world.act(&sight, 1, true, &mut Log::default());
+    Scene::of(&world)
+}
+
+/// The pod that restores is in this state.
+fn with_task(task: TaskPod) -> Scene {
+    let mut scene = new();
+    scene.seen.tasks.insert("meta-restore".to_owned(), task);
+    scene
+}
+
+#[test]
+fn the_first_node_leads_alone_and_the_others_join() {
+    for writes in (0..8).chain([usize::MAX]) {
+        let mut world = World::with_backup(3);
+        let steps = settle(&mut world, writes);
+        let changes = steps.iter().filter(|step| step.starts_with("voters"));
+        assert_eq!(changes.count(), 1, "{writes} writes: {steps:?}");
+        assert!(world.voters.is_none(), "no empty quorum was initialized");
+        let identity = world.identity.as_ref().expect("written");
+        assert_eq!(identity.cluster_id, "orders");
+        assert_eq!(identity.incarnation, "2-a");
+        assert!(world.restoring.is_none(), "the pod is gone");
+        let first = world.configs[0].voters[0].directory_id;
+        assert_eq!(world.disks[&0].directory, first, "it was restored once");
+    }
+}
+
+#[test]
+fn a_running_quorum_is_never_restored_again() {
+    let mut world = World::with_backup(3);
+    settle(&mut world, usize::MAX);
+    assert!(Scene::of(&world).plan().at(Stage::Steady));
+    world.identity = None;
+    let made = world.pass(&mut Log::default());
+    assert!(!restores(&made), "{made:?}");
+    assert_eq!(world.watch.violation, None);
+    let written = world.identity.expect("the quorum says it");
+    assert_eq!(written.incarnation, "2-a");
+}
+
+#[test]
+fn a_refusal_is_told_at_once_with_the_last_line_of_the_output() {
+    let task = TaskPod {
+        exit_code: Some(3),
+        message: Some("reading\ndmq-metadata: corrupt: quorum.backup at offset 7\n\n".to_owned()),
+        ..TaskPod::default()
+    };
+    let made = with_task(task).plan();
+    assert_eq!(made.stalled(), Some("RestoreRejected"));
+    let said = made.message();
+    assert!(
+        said.contains("corrupt: quorum.backup at offset 7."),
+        "{said}"
+    );
+    assert!(
+        made.actions.is_empty(),
+        "Kubernetes runs it again: {made:?}"
+    );
+}
+
+#[test]
+fn a_pod_that_will_not_end_is_made_again() {
+    let evicted = TaskPod {
+        failed: true,
+        ..TaskPod::default()
+    };
+    let silent = TaskPod {
+        succeeded: true,
+        exit_code: Some(0),
+        ..TaskPod::default()
+    };
+    for task in [evicted, silent] {
+        let made = with_task(task).plan();
+        assert!(
+            matches!(made.actions[..], [Action::DeleteTask { .. }]),
+            "{made:?}"
+        );
+    }
+    let running = with_task(TaskPod::default()).plan();
+    assert!(running.actions.is_empty());
+    assert_eq!(running.waits(), Some("RestoringBackup"));
+}
+
+#[test]
+fn a_backup_that_is_missing_is_waited_for_until_the_deadline() {
+    let mut scene = new();
+    scene.seen.restore_from = Some(Err("there is no such backup".to_owned()));
+    let made = scene.clone().waiting(59).plan();
+    assert_eq!(
+        (made.stalled(), made.waits()),
+        (None, Some("RestoreRejected"))
+    );
+    assert!(made.actions.is_empty());
+    assert_eq!(scene.waiting(60).plan().stalled(), Some("RestoreRejected"));
+}
+
+#[test]
+fn nothing_is_restored_beside_the_volumes_of_another_quorum() {
+    let mut scene = new();
+    let claims = Scene::running(3).seen.claims;
+    scene.seen.claims = claims;
+    let made = scene.plan();
+    assert_eq!(made.stalled(), Some("RestoreRejected"));
+    assert!(made.message().contains("log-meta-1"), "{}", made.message());
+    assert!(made.actions.is_empty());
+    // The volume of the first node may be the work of an earlier run.
+    scene.seen.claims.retain(|(_, ordinal), _| *ordinal == 0);
+    assert!(restores(&scene.plan()));
+}
+
+#[test]
+fn a_restored_quorum_whose_members_are_all_empty_is_never_initialized() {
+    let mut scene = Scene::of(&steady(3)).without_status().leaderless();
+    for ordinal in 0..3 {
+        scene = scene.emptied(ordinal);
+    }
+    scene.seen.voters = CreateOnce::Absent;
+    let CreateOnce::Set(identity) = &mut scene.seen.identity else {
+        panic!("steady");
+    };
+    identity.incarnation = "2-a".to_owned();
+    let made = scene.plan();
+    assert_eq!(made.stalled(), Some("DataLost"));
+    let writes = |action: &Action| matches!(action, Action::CreateVoters(_));
+    assert!(!made.actions.iter().any(writes), "{:?}", made.actions);
+}

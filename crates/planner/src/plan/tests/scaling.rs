@@ -1,0 +1,276 @@
+//! Changes of the number of voters: what the planner does in which order, what it waits for, and that an operator that dies between
+//! any two writes ends where an undisturbed one does.
+
+use std::collections::BTreeSet;
+
+use dmq_crd::status::OperationType::{Restart, ScaleIn, ScaleOut};
+use dmq_crd::{Reason, Retention};
+use uuid::Uuid;
+
+use super::model::{Log, World};
+use super::scene::{Says as _, Scene, steady};
+use crate::plan::{Action, MemberChange, Plan, Stage};
+
+/// The names of the actions that change members, pods or data.
+pub(super) fn steps(made: &Plan) -> Vec<String> {
+    let shown = made.actions.iter().filter_map(|action| match action {
+        Action::ChangeMembers { change, .. } => Some(match change {
+            MemberChange::AddObserver(member) => format!("+{}", member.id),
+            MemberChange::RemoveObserver(id) => format!("-{id}"),
+            MemberChange::Voters {
+                promoted, removed, ..
+            } => format!("voters +{promoted:?} -{removed:?}"),
+        }),
+        Action::Transfer { target, .. } => Some(format!("leader {target}")),
+        Action::DeleteClaims { claims } => Some(format!("delete {}", claims.join(" "))),
+        Action::GrowClaim { claim, size, .. } => Some(format!("{claim} {size}")),
+        Action::DeleteStatefulSet { .. } => Some("renew".to_owned()),
+        Action::ScaleStatefulSet { replicas } => Some(format!("only {replicas}")),
+        Action::DeletePod { pod, .. } => Some(format!("restart {pod}")),
+        _ => None,
+    });
+    shown.collect()
+}
+
+fn pods(made: &Plan) -> Option<i32> {
+    made.actions.iter().find_map(|action| match action {
+        Action::ApplyStatefulSet { replicas, .. } => Some(*replicas),
+        _ => None,
+    })
+}
+
+/// Asks for another number of voters, and collects the steps until it is in place.
+fn scale(world: &mut World, replicas: i32, writes: usize) -> Vec<String> {
+    world.edit(|spec| spec.replicas = replicas);
+    settle(world, writes)
+}
+
+/// Collects every change of the number of pods and every step until everything is in place. The operator dies after this number of
+/// writes in two of three passes.
+pub(super) fn settle(world: &mut World, writes: usize) -> Vec<String> {
+    let (mut seen, mut number) = (Vec::new(), None);
+    for second in 0..600 {
+        let sight = world.look(&BTreeSet::new());
+        let allowed = if second % 3 == 2 { usize::MAX } else { writes };
+        let before = world.configs.len();
+        let made = world.act(&sight, allowed, true, &mut Log::default());
+        assert_eq!(world.watch.violation, None, "{seen:?}");
+        if pods(&made) != number {
+            number = pods(&made);
+            seen.push(format!("{} pods", number.unwrap_or_default()));
+        }
+        if world.configs.len() > before || allowed == usize::MAX {
+            seen.extend(steps(&made));
+        }
+        let is_done = made.report.stage == Stage::Steady && made.report.progress.is_none();
+        if is_done && allowed == usize::MAX {
+            return seen;
+        }
+        world.tick();
+    }
+    panic!("it was never in place: {seen:?}");
+}
+
+#[test]
+fn members_join_before_they_vote_and_pods_go_after_their_votes() {
+    let mut world = steady(1);
+    let up = scale(&mut world, 3, usize::MAX);
+    assert_eq!(up, ["3 pods", "+2", "+3", "voters +[2, 3] -[]"]);
+    let up = scale(&mut world, 5, usize::MAX);
+    assert_eq!(up, ["5 pods", "+4", "+5", "voters +[4, 5] -[]"]);
+    let up = scale(&mut world, 7, usize::MAX);
+    assert_eq!(up, ["7 pods", "+6", "+7", "voters +[6, 7] -[]"]);
+    world.lead(6);
+    let down = scale(&mut world, 3, usize::MAX);
+    let expected = ["7 pods", "leader 1", "voters +[] -[4, 5, 6, 7]", "3 pods"];
+    assert_eq!(down, expected);
+    let down = scale(&mut world, 1, usize::MAX);
+    assert_eq!(down, ["3 pods", "voters +[] -[2, 3]", "1 pods"]);
+}
+
+#[test]
+fn an_operator_that_dies_after_any_write_goes_on_where_it_was() {
+    for writes in 0..8 {
+        let mut world = steady(1);
+        for replicas in [3, 5, 7, 5, 3, 1] {
+            let before = world.voting().len();
+            let seen = scale(&mut world, replicas, writes);
+            let changes = seen.iter().filter(|step| step.starts_with("voters"));
+            assert_eq!(
+                changes.count(),
+                1,
+                "{before} to {replicas}, {writes} writes: {seen:?}"
+            );
+        }
+    }
+}
+
+/// The claims of former members are kept by default. Their nodes come back with an old log, and join like new ones.
+#[test]
+fn a_former_member_joins_again_with_its_old_volume() {
+    let mut world = steady(5);
+    let directory = world.disks[&4].directory;
+    scale(&mut world, 3, usize::MAX);
+    assert_eq!(world.disks[&4].directory, directory, "it is kept");
+    let up = scale(&mut world, 5, usize::MAX);
+    assert_eq!(up, ["5 pods", "+4", "+5", "voters +[4, 5] -[]"]);
+    assert_eq!(world.disks[&4].directory, directory);
+}
+
+#[test]
+fn claims_are_deleted_after_their_pods_if_the_spec_says_so() {
+    let mut world = steady(5);
+    world.edit(|spec| spec.storage.retention_policy.when_scaled = Retention::Delete);
+    let down = scale(&mut world, 3, usize::MAX);
+    let expected = [
+        "voters +[] -[4, 5]",
+        "3 pods",
+        "delete log-meta-3 log-meta-4",
+    ];
+    assert_eq!(down[1..], expected);
+    assert_eq!(world.disks.len(), 3);
+    let up = scale(&mut world, 5, usize::MAX);
+    assert_eq!(up.last().map(String::as_str), Some("voters +[4, 5] -[]"));
+}
+
+/// The user changes the spec back when the new members have joined and do not vote yet.
+#[test]
+fn a_change_of_mind_turns_round_from_where_things_stand() {
+    let mut world = steady(3);
+    world.edit(|spec| spec.replicas = 5);
+    while world
+        .config()
+        .is_none_or(|config| config.observers.len() < 2)
+    {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    let back = scale(&mut world, 3, usize::MAX);
+    assert_eq!(back, ["3 pods", "-4", "-5"]);
+}
+
+#[test]
+fn no_voter_leaves_while_one_that_stays_is_down() {
+    let scene = Scene::running(5).spec(|spec| spec.replicas = 3);
+    assert_eq!(steps(&scene.plan()), ["voters +[] -[4, 5]"]);
+    assert_eq!(
+        steps(&scene.clone().down(4, 5).plan()),
+        ["voters +[] -[4, 5]"]
+    );
+    let one_down = scene.down(1, 5);
+    let made = one_down.plan();
+    assert!(made.is_harmless() && made.at(Stage::Scaling), "{made:?}");
+    assert_eq!(made.waits(), Some("MembersUnhealthy"));
+    let made = one_down.waiting(61).plan();
+    assert_eq!(made.report.rejected[0].reason, Reason::ScaleRejected);
+    let words = made.message();
+    assert!(
+        words.contains("Bring meta-1 back, or set spec.replicas back to 5"),
+        "{words}"
+    );
+}
+
+#[test]
+fn a_pod_that_does_not_come_up_keeps_the_quorum_as_it_is() {
+    let mut world = steady(3);
+    world.edit(|spec| spec.replicas = 5);
+    world.no_room.insert(4);
+    for _ in 0..70 {
+        world.tick();
+        world.pass(&mut Log::default());
+    }
+    let made = world.pass(&mut Log::default());
+    assert_eq!(made.stalled(), Some("PodStuck"), "{:?}", made.report);
+    let words = made.message();
+    assert!(words.contains("set spec.replicas back to 3"), "{words}");
+    assert_eq!(world.voting().len(), 3);
+    let back = scale(&mut world, 3, usize::MAX);
+    assert_eq!(back, ["3 pods", "-4"]);
+}
+
+#[test]
+fn a_roll_ends_before_the_number_of_voters_changes() {
+    let scene = Scene::running(3).spec(|spec| spec.replicas = 1);
+    assert_eq!(
+        steps(&scene.clone().new_template().plan()),
+        ["restart meta-2"]
+    );
+    let replaced = scene
+        .clone()
+        .new_template()
+        .replaced(0)
+        .replaced(1)
+        .replaced(2);
+    assert_eq!(steps(&replaced.plan()), ["voters +[] -[2, 3]"]);
+    let mut restarting = scene.new_template().operation(Restart, 2, 5);
+    for ordinal in 0..3 {
+        restarting = restarting.replaced(ordinal);
+    }
+    let made = restarting.down(2, 5).plan();
+    assert!(made.is_harmless() && made.at(Stage::Rolling), "{made:?}");
+}
+
+#[test]
+fn an_observer_that_runs_in_no_pod_is_left_alone() {
+    let mut scene = Scene::running(3);
+    let mut foreign = scene.leader().quorum.voters[0].clone();
+    (foreign.id, foreign.directory_id) = (100, Uuid::from_u128(100));
+    scene.leader().quorum.observers.push(foreign);
+    let made = scene.plan();
+    assert!(steps(&made).is_empty() && made.at(Stage::Steady));
+    assert_eq!(pods(&made), Some(3));
+}
+
+#[test]
+fn the_operation_names_the_change_and_ends_with_it() {
+    let scaling = Scene::running(5).spec(|spec| spec.replicas = 3);
+    let begun = scaling
+        .plan()
+        .actions
+        .into_iter()
+        .find_map(|action| match action {
+            Action::BeginOperation(operation) => Some(operation),
+            _ => None,
+        });
+    let begun = begun.expect("written down before the change");
+    assert_eq!((begun.type_, &*begun.pod_name), (ScaleIn, "meta-3"));
+    assert!(
+        begun.reason.contains("5 voters, and the spec asks for 3"),
+        "{}",
+        begun.reason
+    );
+    let ends = |scene: Scene| scene.plan().ends_operation();
+    assert!(
+        !ends(scaling.clone().operation(ScaleIn, 3, 500)),
+        "it has no deadline"
+    );
+    assert!(
+        ends(scaling.operation(ScaleOut, 3, 5)),
+        "the user wants the opposite"
+    );
+    assert!(
+        ends(Scene::running(3).operation(ScaleIn, 2, 5)),
+        "it is done"
+    );
+}
+
+/// Another leader is elected while both sets of voters decide.
+#[test]
+fn the_pods_of_old_voters_stay_until_the_new_ones_decide_alone() {
+    let mut scene = Scene::running(5).spec(|spec| spec.replicas = 3);
+    let quorum = &mut scene.leader().quorum;
+    quorum.outgoing_voters = Some(quorum.voters.clone());
+    quorum.voters.truncate(3);
+    let made = scene.plan();
+    assert_eq!(pods(&made), Some(5));
+    assert!(steps(&made).is_empty() && made.at(Stage::Scaling));
+    assert_eq!(made.waits(), Some("MembershipChanging"));
+}
+
+#[test]
+fn without_a_controller_no_pod_goes() {
+    let mut scene = Scene::running(3).leaderless();
+    // The last two pods may have become voters meanwhile.
+    scene.seen.stateful_set.as_mut().expect("a set").replicas = 5;
+    assert_eq!(pods(&scene.plan()), Some(5));
+}

@@ -1,0 +1,336 @@
+//! TLS is switched on and off, certificates are renewed, and authorities are replaced, while all nodes stay connected.
+
+mod model;
+
+use std::sync::Arc;
+
+use dmq_api::rest::security::TlsMode;
+use dmq_crd::Port::{self, Clients, Peers};
+use dmq_crd::{Auth, CertificateSource, Reason, TokenRole};
+use proptest::collection::vec;
+use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+
+use self::model::Secured;
+use super::scene::{Says as _, Scene};
+use crate::observed::{AccountSecrets, Author, Conflict, Source};
+use crate::plan::protection::wanted;
+use crate::plan::{Action, Rotation, SecretChange, certificates, plan, protection, rotation};
+use crate::report;
+
+const SPECS: [&str; 3] = [
+    "{peers: {}, clients: {authorityNoticeSeconds: 0}}",
+    "{peers: {mode: Disabled}}",
+    "{clients: {authorityNoticeSeconds: 0, allowPlaintext: true}}",
+];
+
+#[test]
+fn nodes_stay_connected_in_any_order_of_events() {
+    let config = Config {
+        cases: 300,
+        failure_persistence: None,
+        max_shrink_iters: 200,
+        ..Config::default()
+    };
+    let mut runner =
+        TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+    let walked = runner.run(&vec((0..20_u8, 0..3_u8), 0..150), |events| {
+        let mut quorum = Secured::plain();
+        for (kind, which) in events {
+            happen(&mut quorum, kind, which);
+            quorum.assert_connected();
+        }
+        quorum.settle();
+        let (seen, security) = (&quorum.seen, &quorum.seen.security);
+        assert!(security.pods.values().all(|pod| *pod == wanted(seen)));
+        for (port, secrets) in &security.ports {
+            assert_eq!(rotation(seen, *port, secrets), Rotation::Done);
+            assert_eq!(secrets.mounted.as_ref().unwrap().authorities.len(), 1);
+        }
+        Ok(())
+    });
+    walked.unwrap();
+}
+
+fn happen(quorum: &mut Secured, kind: u8, which: u8) {
+    match kind {
+        0 => quorum.ask(SPECS[usize::from(which)]),
+        1 | 2 => {
+            let source = if which == 0 {
+                Source::Given(Ok(quorum.bundle(90)))
+            } else {
+                Source::Own(None)
+            };
+            if let Some(secrets) = quorum
+                .seen
+                .security
+                .ports
+                .get_mut(&Port::ALL[usize::from(kind - 1)])
+            {
+                secrets.source = source;
+            }
+        }
+        3..=6 => quorum.restart(which.into()),
+        7..=11 => quorum.load(which.into()),
+        12..=14 => drop(quorum.pass(&[which.into()])),
+        _ => drop(quorum.pass(&[])),
+    }
+}
+
+#[test]
+fn a_new_quorum_gets_tls_between_its_nodes_and_an_existing_one_keeps_plain_text() {
+    let mode = |scene: Scene, port| certificates(&scene.seen, port).map(|spec| spec.mode);
+    assert_eq!(
+        mode(Scene::created(3), Peers),
+        Some(CertificateSource::SelfManaged)
+    );
+    assert_eq!(mode(Scene::created(3), Clients), None);
+    assert_eq!(mode(Scene::running(3), Peers), None);
+    let mut without_pods = Scene::running(3);
+    without_pods.seen.stateful_set = None;
+    without_pods.seen.pods.clear();
+    assert_eq!(mode(without_pods, Peers), None);
+    let old = Scene::created(3).spec(|spec| spec.version = Some("0.0.9".to_owned()));
+    assert_eq!(mode(old, Peers), None);
+}
+
+#[test]
+fn a_new_quorum_has_no_pods_before_its_certificate() {
+    let mut quorum = Secured::plain();
+    let seen = &mut quorum.seen;
+    (seen.stateful_set, seen.leader, seen.security.template) = (None, None, None);
+    seen.pods.clear();
+    seen.members.clear();
+    seen.security.pods.clear();
+    quorum.ask("peers: {}");
+    quorum.port(Peers).source = Source::Given(Err("no Secret".to_owned()));
+    quorum.pass(&[]);
+    assert_eq!(quorum.seen.security.template, None);
+    assert_eq!(plan(&quorum.seen).waits(), Some("CertificateUnusable"));
+    quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(90)));
+    quorum.pass(&[]);
+    quorum.pass(&[]);
+    assert_eq!(
+        quorum.seen.security.template.unwrap().peers,
+        TlsMode::Required
+    );
+}
+
+#[test]
+fn a_release_without_tls_keeps_the_quorum_permissive() {
+    let mut quorum = Secured::with("peers: {}");
+    quorum.seen.members.get_mut(&1).unwrap().quorum.security = None;
+    assert_eq!(protection(&quorum.seen).peers, TlsMode::Permissive);
+    assert_eq!(condition(&quorum).0, "False CertificateUnusable");
+}
+
+#[test]
+fn no_maintenance_window_holds_back_the_second_roll() {
+    let mut quorum = Secured::plain();
+    let window = serde_yaml::from_str("schedule: 0 0 29 2 *").unwrap();
+    Arc::make_mut(&mut quorum.seen.cluster)
+        .spec
+        .update_strategy
+        .maintenance_window = Some(window);
+    quorum.seen.stateful_set.as_mut().unwrap().template_change = Some(Author::Operator);
+    quorum.ask("peers: {}");
+    quorum.settle();
+    assert_eq!(quorum.seen.security.pods[&0].peers, TlsMode::Required);
+}
+
+#[test]
+fn a_certificate_is_renewed_after_two_thirds_also_while_a_member_is_down() {
+    let mut quorum = Secured::with("peers: {}");
+    let before = quorum.mounted(Peers);
+    quorum.wait_days(59);
+    assert_eq!(quorum.pass(&[2]), []);
+    quorum.wait_days(1);
+    assert_eq!(
+        quorum.pass(&[2]),
+        [SecretChange::Issue(Peers, before.authorities)]
+    );
+    let next = plan(&quorum.seen);
+    assert!(next.is_harmless());
+    assert!(
+        next.actions
+            .iter()
+            .any(|action| matches!(action, Action::TellSecrets { pods } if pods.len() == 3))
+    );
+}
+
+#[test]
+fn no_certificate_expires_in_ten_years() {
+    let mut quorum = Secured::with("{peers: {}, clients: {}}");
+    let mut authorities = Vec::new();
+    for _ in 0..3_650 {
+        quorum.wait_days(1);
+        quorum.pass(&[]);
+        for ordinal in 0..3 {
+            quorum.load(ordinal);
+            quorum.assert_connected();
+        }
+        let mounted = quorum.mounted(Clients);
+        assert!(
+            quorum.seen.now < mounted.leaf.not_after
+                && mounted.leaf.not_after <= mounted.signer.not_after
+        );
+        authorities.push(mounted.signer);
+    }
+    authorities.dedup();
+    assert_eq!(authorities.len(), 3);
+}
+
+#[test]
+fn a_silent_member_holds_up_a_new_authority_until_the_certificate_is_about_to_expire() {
+    let mut quorum = Secured::with("peers: {}");
+    quorum.port(Peers).source = Source::Own(None);
+    assert_eq!(quorum.pass(&[2]), [SecretChange::CreateAuthority(Peers)]);
+    assert!(matches!(quorum.pass(&[2])[..], [SecretChange::Trust(..)]));
+    quorum.load(0);
+    quorum.load(1);
+    assert!(condition(&quorum).1.contains("pod meta-2 has to load"));
+    quorum.wait_days(88);
+    assert_eq!(quorum.pass(&[2]), []);
+    quorum.wait_days(1);
+    assert!(matches!(quorum.pass(&[2])[..], [SecretChange::Issue(..)]));
+}
+
+#[test]
+fn clients_get_a_week_to_trust_a_new_authority() {
+    let mut quorum = Secured::with("clients: {}");
+    let before = quorum.mounted(Clients).leaf;
+    quorum.port(Clients).source = Source::Own(None);
+    for (days, published, is_old) in [(0, 2, true), (6, 2, true), (1, 1, false)] {
+        quorum.wait_days(days);
+        quorum.settle();
+        assert_eq!(
+            quorum.port(Clients).published.as_ref().unwrap().0.len(),
+            published
+        );
+        assert_eq!(quorum.mounted(Clients).leaf == before, is_old);
+    }
+}
+
+#[test]
+fn the_user_is_warned_once_thirty_days_before_the_end_of_a_given_certificate() {
+    let mut quorum = Secured::with("peers: {mode: Secrets}");
+    quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(365)));
+    quorum.settle();
+    let mut last = None;
+    for (days, said, events) in [
+        (334, "True AsExpected", 0),
+        (1, "True CertificateExpiring", 1),
+        (1, "True CertificateExpiring", 0),
+        (29, "False CertificateExpired", 1),
+    ] {
+        quorum.wait_days(days);
+        assert_eq!(condition(&quorum).0, said);
+        let plan = plan(&quorum.seen);
+        let next = report::status(&quorum.seen, &plan, last.as_ref());
+        let notes = report::events("meta", last.as_ref(), &next, &plan, &[]);
+        assert_eq!(
+            notes.iter().filter(|note| note.is_warning).count(),
+            events,
+            "{notes:?}"
+        );
+        last = Some(next);
+    }
+}
+
+#[test]
+fn accounts_are_needed_only_when_their_file_exists_and_a_bad_file_changes_nothing() {
+    let mut quorum = Secured::plain();
+    Arc::make_mut(&mut quorum.seen.cluster).spec.auth = Some(Auth::default());
+    let reader = TokenRole::Reader;
+    for (missing, wanted, mounted, change) in [
+        (
+            Some(reader),
+            Ok("a"),
+            None,
+            Some(SecretChange::CreateToken(reader)),
+        ),
+        (None, Ok("b"), None, Some(SecretChange::WriteAccounts)),
+        (None, Ok("b"), Some("b"), None),
+        (None, Err("line 2"), Some("b"), None),
+    ] {
+        quorum.seen.security.accounts = Some(AccountSecrets {
+            missing_tokens: missing.into_iter().collect(),
+            wanted: wanted.ok().map(str::to_owned),
+            problem: wanted.err().map(str::to_owned),
+            mounted: mounted.map(str::to_owned),
+        });
+        assert_eq!(quorum.pass(&[]), change.as_slice());
+        assert_eq!(protection(&quorum.seen).accounts, mounted.is_some());
+    }
+    assert_eq!(
+        plan(&quorum.seen).report.rejected[0].reason,
+        Reason::AccountsUnusable
+    );
+}
+
+#[test]
+fn a_node_that_answers_must_confirm_also_on_the_last_day() {
+    let mut quorum = Secured::with("peers: {}");
+    quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(365)));
+    quorum.wait_days(89);
+    assert!(matches!(quorum.pass(&[])[..], [SecretChange::Trust(..)]));
+    assert_eq!(quorum.pass(&[]), []);
+    quorum.wait_days(1);
+    assert!(matches!(quorum.pass(&[])[..], [SecretChange::Issue(..)]));
+}
+
+#[test]
+fn only_a_conflict_over_its_own_secrets_stops_a_renewal() {
+    for (object, changes) in [
+        ("Service/meta", 1),
+        ("Secret/meta-client-ca", 1),
+        ("Secret/meta-mounted-peers", 0),
+    ] {
+        let mut quorum = Secured::with("peers: {}");
+        Arc::make_mut(&mut quorum.seen.cluster).spec.hibernate = true;
+        quorum.seen.invalid.push("a rule is broken".to_owned());
+        quorum.seen.conflicts.push(Conflict {
+            object: object.to_owned(),
+            owner: "a user".to_owned(),
+            leaving: false,
+        });
+        quorum.wait_days(60);
+        assert_eq!(quorum.pass(&[]).len(), changes, "{object}");
+    }
+}
+
+#[test]
+fn no_pod_is_stopped_while_its_secret_is_gone() {
+    let mut quorum = Secured::with("peers: {}");
+    let roll = |quorum: &Secured| {
+        Scene {
+            seen: quorum.seen.clone(),
+        }
+        .new_template()
+        .plan()
+    };
+    assert!(roll(&quorum).deletes().is_some());
+    quorum.port(Peers).source = Source::Given(Err("no Secret".to_owned()));
+    quorum.port(Peers).mounted = None;
+    assert!(roll(&quorum).is_harmless());
+}
+
+#[test]
+fn a_port_does_not_begin_with_a_certificate_that_was_left_over() {
+    let mut quorum = Secured::plain();
+    quorum.ask("clients: {}");
+    let left = quorum.bundle(90);
+    quorum.port(Clients).mounted = Some(left.clone());
+    quorum.settle();
+    assert_eq!(quorum.seen.security.pods[&0].clients, TlsMode::Required);
+    assert_ne!(quorum.mounted(Clients).leaf, left.leaf);
+}
+
+/// `CertificatesValid`: its status and reason, and its message.
+fn condition(quorum: &Secured) -> (String, String) {
+    let status = report::status(&quorum.seen, &plan(&quorum.seen), None);
+    let found = status.condition("CertificatesValid").unwrap();
+    (
+        format!("{} {}", found.status, found.reason),
+        found.message.clone(),
+    )
+}

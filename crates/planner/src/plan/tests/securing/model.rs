@@ -1,0 +1,216 @@
+//! A quorum of three with its Secrets. The nodes load files and get new pods when a test says so.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, LazyLock};
+
+use dmq_api::rest::security::{SecurityResponse, TlsMode, TlsResponse};
+use dmq_crd::{Port, Tls};
+use jiff::SignedDuration;
+
+use crate::observed::{Bundle, Certificate, Observed, PortSecrets, Protection, Source};
+use crate::plan::tests::scene::Scene;
+use crate::plan::{Action, SecretChange, certificates, plan, protection};
+
+/// All of the state is in the observation, so every pass could be that of another operator.
+pub(super) struct Secured {
+    pub(super) seen: Observed,
+    made: u32,
+}
+
+impl Secured {
+    /// A quorum in plain text.
+    pub(super) fn plain() -> Self {
+        static RUNNING: LazyLock<Observed> = LazyLock::new(|| Scene::running(3).seen);
+        let mut quorum = Self {
+            seen: RUNNING.clone(),
+            made: 0,
+        };
+        quorum.seen.security.template = Some(Protection::default());
+        quorum.settle();
+        quorum
+    }
+
+    /// A quorum in which this `spec.tls` is in place.
+    pub(super) fn with(tls: &str) -> Self {
+        let mut quorum = Self::plain();
+        quorum.ask(tls);
+        quorum.settle();
+        quorum
+    }
+
+    /// The user changes `spec.tls`.
+    pub(super) fn ask(&mut self, tls: &str) {
+        let tls: Tls = serde_yaml::from_str(tls).unwrap();
+        Arc::make_mut(&mut self.seen.cluster).spec.tls = Some(tls);
+        self.observe();
+    }
+
+    pub(super) fn port(&mut self, port: Port) -> &mut PortSecrets {
+        self.seen.security.ports.get_mut(&port).unwrap()
+    }
+
+    pub(super) fn mounted(&mut self, port: Port) -> Bundle {
+        self.port(port).mounted.clone().unwrap()
+    }
+
+    pub(super) fn wait_days(&mut self, days: i64) {
+        self.seen.now += SignedDuration::from_hours(24 * days);
+    }
+
+    /// One pass, which these nodes do not answer. Returns its changes of Secrets.
+    pub(super) fn pass(&mut self, silent: &[i32]) -> Vec<SecretChange> {
+        self.observe();
+        let mut seen = self.seen.clone();
+        seen.members.retain(|ordinal, _| !silent.contains(ordinal));
+        let mut changes = Vec::new();
+        for action in plan(&seen).actions {
+            match action {
+                Action::ChangeSecret(change) => changes.push(change),
+                Action::ApplyStatefulSet { .. } => {
+                    self.seen.security.template = Some(protection(&seen));
+                }
+                _ => {}
+            }
+        }
+        for change in &changes {
+            self.carry_out(change.clone());
+        }
+        changes
+    }
+
+    /// Everything that can happen without the user happens.
+    pub(super) fn settle(&mut self) {
+        for _ in 0..12 {
+            (0..3).for_each(|ordinal| self.restart(ordinal));
+            self.pass(&[]);
+        }
+    }
+
+    /// The pod is made again from the present template.
+    pub(super) fn restart(&mut self, ordinal: i32) {
+        let security = &mut self.seen.security;
+        security.pods.insert(ordinal, security.template.unwrap());
+        self.load(ordinal);
+    }
+
+    /// The node reads the present Secrets.
+    pub(super) fn load(&mut self, ordinal: i32) {
+        let [peers, server] =
+            Port::ALL.map(|port| match self.seen.security.pods[&ordinal].mode(port) {
+                TlsMode::Disabled => TlsResponse::default(),
+                mode => {
+                    let Bundle {
+                        leaf, authorities, ..
+                    } = self.mounted(port);
+                    TlsResponse {
+                        mode,
+                        certificate: Some(leaf.fingerprint),
+                        authorities: authorities.into_iter().collect(),
+                    }
+                }
+            });
+        let member = self.seen.members.get_mut(&ordinal).unwrap();
+        member.quorum.security = Some(SecurityResponse {
+            peers,
+            server,
+            ..SecurityResponse::default()
+        });
+    }
+
+    /// Every node can speak with every other one, on both ports.
+    pub(super) fn assert_connected(&self) {
+        for port in Port::ALL {
+            let nodes = [0, 1, 2]
+                .map(|ordinal| crate::plan::rotation::loaded(&self.seen, ordinal, port).unwrap());
+            for (caller, called) in nodes.iter().flat_map(|one| nodes.map(|other| (one, other))) {
+                let is_taken = match caller
+                    .certificate
+                    .as_ref()
+                    .and_then(|leaf| leaf.split_once(" by "))
+                {
+                    None => called.mode != TlsMode::Required,
+                    Some((_, signer)) => {
+                        called.mode == TlsMode::Disabled
+                            || called.authorities.iter().any(|one| one == signer)
+                    }
+                };
+                assert!(is_taken, "{port}: {called:?} refuses {caller:?}");
+            }
+        }
+    }
+
+    /// A certificate from a new authority, as a user brings it.
+    pub(super) fn bundle(&mut self, days: i32) -> Bundle {
+        let signer = self.certificate("itself", 3_650);
+        Bundle {
+            leaf: self.certificate(&signer.fingerprint, days),
+            authorities: [signer.fingerprint.clone()].into(),
+            signer,
+        }
+    }
+
+    fn certificate(&mut self, signer: &str, days: i32) -> Certificate {
+        self.made += 1;
+        Certificate {
+            fingerprint: format!("{} by {signer}", self.made),
+            not_before: self.seen.now,
+            not_after: self.seen.now + SignedDuration::from_hours(24 * i64::from(days)),
+            names: BTreeSet::new(),
+        }
+    }
+
+    fn observe(&mut self) {
+        for port in Port::ALL {
+            let before = self.seen.security.ports.remove(&port);
+            let Some(spec) = certificates(&self.seen, port) else {
+                continue;
+            };
+            let now = match before {
+                Some(before) => PortSecrets { spec, ..before },
+                None => PortSecrets {
+                    spec,
+                    names: BTreeSet::new(),
+                    source: Source::Own(None),
+                    needs_request: false,
+                    mounted: None,
+                    published: None,
+                },
+            };
+            self.seen.security.ports.insert(port, now);
+        }
+    }
+
+    fn carry_out(&mut self, change: SecretChange) {
+        match change {
+            SecretChange::CreateAuthority(port) => {
+                let days = self.port(port).spec.authority_days;
+                self.port(port).source = Source::Own(Some(self.certificate("itself", days)));
+            }
+            SecretChange::Trust(port, authorities) => {
+                self.port(port).mounted.as_mut().unwrap().authorities = authorities;
+            }
+            SecretChange::Issue(port, authorities) => {
+                let days = self.port(port).spec.certificate_days;
+                let (leaf, signer) = match self.port(port).source.clone() {
+                    Source::Own(Some(signer)) => {
+                        (self.certificate(&signer.fingerprint, days), signer)
+                    }
+                    Source::Given(Ok(given)) => (given.leaf, given.signer),
+                    other => panic!("no certificate comes from {other:?}"),
+                };
+                self.port(port).mounted = Some(Bundle {
+                    leaf,
+                    signer,
+                    authorities,
+                });
+            }
+            SecretChange::Publish => {
+                self.port(Port::Clients).published =
+                    Some((self.mounted(Port::Clients).authorities, self.seen.now));
+            }
+            SecretChange::Request(_)
+            | SecretChange::CreateToken(_)
+            | SecretChange::WriteAccounts => {}
+        }
+    }
+}

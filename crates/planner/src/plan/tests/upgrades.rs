@@ -1,0 +1,262 @@
+//! Upgrades: approvals, the maintenance window, the feature level, images that have an older release, and plans that are only told.
+
+use dmq_crd::names::annotation;
+use dmq_crd::{FeatureLevelRaise, MaintenanceWindow, MemberReplacement, Reason, UpdateType};
+
+use super::model::Log;
+use super::scene::{Says as _, Scene, steady};
+use crate::observed::Author;
+use crate::plan::{Action, Plan, Requeue, Stage};
+
+fn supervised(replicas: i32) -> Scene {
+    let scene =
+        Scene::running(replicas).spec(|spec| spec.update_strategy.type_ = UpdateType::Supervised);
+    scene.new_template()
+}
+
+fn approved(scene: Scene, revision: &str) -> Scene {
+    scene.annotated(annotation::APPROVED_REVISION, revision)
+}
+
+#[test]
+fn a_supervised_roll_waits_after_its_first_pod() {
+    assert_eq!(supervised(3).plan().deletes(), Some("meta-2"));
+    let scene = supervised(3).replaced(2);
+    let made = scene.plan();
+    assert!(made.is_harmless() && made.at(Stage::RollPaused));
+    assert_eq!(made.stalled(), Some("ApprovalRequired"));
+    let command =
+        "kubectl -n default annotate --overwrite dmqmc/meta dmq.io/approved-revision=meta-new";
+    assert_eq!(made.message().lines().last(), Some(command));
+    for text in ["meta-new", " \"META-new\" "] {
+        let made = approved(scene.clone(), text).plan();
+        assert_eq!(made.deletes(), Some("meta-1"), "{text}");
+    }
+    let made = approved(scene, "meta-r0").plan();
+    assert_eq!(
+        made.stalled(),
+        Some("ApprovalRequired"),
+        "that was for an earlier one"
+    );
+}
+
+#[test]
+fn a_supervised_roll_asks_for_no_approval_of_a_pod_that_is_not_healthy() {
+    let made = supervised(3)
+        .replaced(2)
+        .failed(2, "CrashLoopBackOff")
+        .plan();
+    assert_eq!(made.stalled(), Some("RollPaused"));
+    let made = supervised(3).replaced(2).broken(2, "Error").plan();
+    assert_eq!((made.stalled(), made.waits()), (None, Some("PodStarting")));
+}
+
+#[test]
+fn a_supervised_roll_is_taken_back_without_an_approval() {
+    let before = |revision: &str| {
+        let revision = Some(revision.to_owned());
+        let scene = supervised(3).replaced(2).replaced(1);
+        scene.status(|status| status.current_revision = revision)
+    };
+    assert!(before("meta-new").plan().transfers_to().is_some());
+    assert!(before("meta-r0").plan().is_harmless());
+}
+
+/// A new operator makes another template. It is half past ten on a Tuesday evening.
+fn new_operator(schedule: &str, minutes: i32) -> Scene {
+    let window = MaintenanceWindow {
+        schedule: schedule.to_owned(),
+        duration_minutes: minutes,
+    };
+    let scene =
+        Scene::running(3).spec(|spec| spec.update_strategy.maintenance_window = Some(window));
+    changed_by(scene, Author::Operator)
+}
+
+fn changed_by(mut scene: Scene, author: Author) -> Scene {
+    let set = scene.seen.stateful_set.as_mut().expect("a set");
+    (set.applied, set.template_change) = (false, Some(author));
+    scene
+}
+
+fn applies(made: &Plan) -> bool {
+    let is_apply = |action: &Action| matches!(action, Action::ApplyStatefulSet { .. });
+    made.actions.iter().any(is_apply)
+}
+
+#[test]
+fn a_template_of_the_operator_waits_for_the_maintenance_window() {
+    let made = new_operator("0 3 * * SUN", 60).plan();
+    assert!(!applies(&made) && made.at(Stage::Steady));
+    assert_eq!((made.stalled(), made.waits()), (None, None));
+    assert_eq!(made.requeue, Requeue::Idle);
+    let why = made.report.postponed.expect("it waits");
+    assert_eq!(why.reason, Reason::MaintenanceWindow);
+    for part in [
+        "begins at 2023-11-19T03:00:00Z",
+        "kubectl -n default annotate --overwrite dmqmc/meta dmq.io/restartedAt=",
+    ] {
+        assert!(why.message.contains(part), "{}", why.message);
+    }
+    for (schedule, minutes, is_open) in [
+        ("0 22 * * *", 60, true),
+        ("0 22 * * *", 30, false),
+        ("30 22 * * TUE", 5, true),
+        ("0 0 * * SUN", 10_080, true),
+    ] {
+        let made = new_operator(schedule, minutes).plan();
+        assert_eq!(applies(&made), is_open, "{schedule}, {minutes} minutes");
+    }
+}
+
+#[test]
+fn a_change_of_the_user_waits_for_no_window() {
+    let made = changed_by(new_operator("0 3 * * SUN", 60), Author::User).plan();
+    assert!(applies(&made));
+    let mut scaled = new_operator("0 3 * * SUN", 60);
+    scaled.seen.stateful_set.as_mut().expect("a set").replicas = 5;
+    assert!(applies(&scaled.plan()), "pods that come or go do not wait");
+}
+
+/// The members know this level, and another one is in force.
+fn at_level(level: u32) -> Scene {
+    let mut scene = Scene::running(3);
+    let features = scene.leader().features.as_mut().expect("asked");
+    features.feature_level = level;
+    scene
+}
+
+fn raises(made: &Plan) -> bool {
+    let is_raise = |action: &Action| matches!(action, Action::RaiseFeatureLevel { level: 3, .. });
+    made.actions.iter().any(is_raise)
+}
+
+#[test]
+fn the_feature_level_is_raised_after_a_whole_roll() {
+    let made = at_level(2).plan();
+    assert!(raises(&made));
+    assert_eq!(made.waits(), Some("RaisingFeatureLevel"));
+    let not = [
+        (at_level(3), "it is the highest"),
+        (at_level(0), "the controller sets the first one"),
+        (
+            at_level(2).new_template().replaced(1).replaced(2),
+            "a pod is outdated",
+        ),
+        (at_level(2).down(1, 5), "a member is down"),
+        (at_level(2).silent(1), "a node does not answer"),
+        (at_level(2).leaderless(), "nobody knows"),
+    ];
+    for (scene, why) in not {
+        assert!(!raises(&scene.plan()), "{why}");
+    }
+    let held = |spec: &mut dmq_crd::DmqMetadataClusterSpec| {
+        spec.update_strategy.feature_level = FeatureLevelRaise::Manual;
+    };
+    let made = at_level(2).spec(held).plan();
+    assert!(!raises(&made) && made.at(Stage::Steady));
+    assert_eq!(made.waits(), None);
+}
+
+/// The image of all pods, and the one that the spec asks for.
+fn image(pods: &str, tag: &str) -> Scene {
+    let tag = tag.to_owned();
+    let mut scene = Scene::running(3).spec(|spec| spec.image.tag = Some(tag));
+    for pod in scene.seen.pods.values_mut() {
+        pod.image = Some(format!("example.test/dmq-metadata:{pods}"));
+    }
+    scene
+}
+
+#[test]
+fn a_tag_of_an_older_release_is_refused_like_its_version() {
+    for tag in ["0.2.9", "v0.2.9", "0.2.9-alpine", "0.5.0"] {
+        let made = image("0.3.0", tag).plan();
+        assert_eq!(made.report.rejected.len(), 1, "{tag}");
+        assert_eq!(made.report.rejected[0].reason, Reason::UpgradeRejected);
+        assert!(!applies(&made), "{tag}");
+    }
+    for tag in ["0.3.0", "0.4.0", "latest", "nightly_2026-11-23"] {
+        assert!(applies(&image("0.3.0", tag).plan()), "{tag}");
+    }
+    assert!(
+        applies(&image("0.2.9", "0.2.9").plan()),
+        "a pod has it already"
+    );
+}
+
+#[test]
+fn an_image_without_a_release_in_its_name_is_judged_by_its_first_pod() {
+    let first = |version: &str, allowed: &str| {
+        let digest = Some(format!("sha256:{}", "0".repeat(64)));
+        let mut scene = Scene::running(3).spec(|spec| spec.image.digest = digest);
+        scene = scene.new_template().replaced(2);
+        scene.seen.members.get_mut(&2).expect("there").version = version.to_owned();
+        scene
+            .annotated(annotation::ALLOW_UNSAFE_UPGRADE, allowed)
+            .plan()
+    };
+    for version in ["0.3.0", "0.4.0"] {
+        assert_eq!(first(version, "").deletes(), Some("meta-1"), "{version}");
+    }
+    for version in ["0.2.0", "0.5.0"] {
+        let made = first(version, "");
+        assert!(made.is_harmless());
+        assert_eq!(made.stalled(), Some("UpgradeRejected"), "{version}");
+        assert!(made.message().contains(version), "{}", made.message());
+        assert_eq!(
+            first(version, "true").deletes(),
+            Some("meta-1"),
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn a_plan_that_is_only_told_does_nothing() {
+    let told = |scene: &Scene, value: &str| {
+        let made = scene.clone().annotated(annotation::PLAN_ONLY, value).plan();
+        assert!(made.actions.is_empty() && made.at(Stage::Suspended));
+        made.report.preview.expect("it is told")
+    };
+    let rolling = Scene::running(3).new_template();
+    let wanted = "Its next steps would be: replace pod meta-2: its template has changed";
+    for value in ["true", "TRUE ", "yes", ""] {
+        assert_eq!(told(&rolling, value), wanted, "{value:?}");
+    }
+    for value in ["false", " \"No\""] {
+        let made = rolling
+            .clone()
+            .annotated(annotation::PLAN_ONLY, value)
+            .plan();
+        assert_eq!(made.deletes(), Some("meta-2"), "{value}");
+    }
+    assert_eq!(told(&Scene::running(3), "true"), "It has nothing to do");
+    let changed = changed_by(Scene::running(3), Author::User);
+    assert_eq!(
+        told(&changed, "true"),
+        "Its next steps would be: apply the changed spec; replace the pods one by one, the controller's last"
+    );
+    let blind = Scene::running(3).new_template().terminating(1);
+    assert_eq!(
+        told(&blind, "true"),
+        "It would wait: pod meta-1 is stopping"
+    );
+    assert!(told(&Scene::created(3), "true").contains("name the quorum"));
+}
+
+/// What was only told must not count as begun later.
+#[test]
+fn a_plan_that_is_only_told_notes_no_replacement() {
+    let mut world = steady(3);
+    world.edit(|spec| spec.recovery.member_replacement = MemberReplacement::Automatic);
+    world.plan_only(true);
+    world.spoil(2, false);
+    for _ in 0..60 {
+        world.tick();
+        let made = world.pass(&mut Log::default());
+        assert!(made.report.automatic_replacement.is_none(), "{made:?}");
+    }
+    let status = world.cluster.status.as_ref().expect("written");
+    assert_eq!(status.automatic_replacement, None);
+}

@@ -1,0 +1,226 @@
+//! Volumes that grow: one at a time, whatever else is wrong, and the StatefulSet that is made again for them.
+
+use std::collections::BTreeSet;
+
+use jiff::SignedDuration;
+
+use super::events::{Event, happen};
+use super::model::{Log, World};
+use super::scaling::{settle, steps};
+use super::scene::{Says as _, Scene, steady};
+use super::walk::comes_to_rest;
+use crate::plan::{Action, Plan, Stage};
+
+/// Asks for another size, and collects the steps until it is in place.
+fn resize(world: &mut World, size: &str, writes: usize) -> Vec<String> {
+    world.edit(|spec| size.clone_into(&mut spec.storage.size));
+    settle(world, writes)
+}
+
+fn bigger(scene: Scene) -> Scene {
+    scene.spec(|spec| spec.storage.size = "20Gi".to_owned())
+}
+
+fn applies_set(made: &Plan) -> bool {
+    let mut actions = made.actions.iter();
+    actions.any(|action| matches!(action, Action::ApplyStatefulSet { .. }))
+}
+
+#[test]
+fn claims_grow_one_at_a_time_and_no_pod_restarts() {
+    let mut world = steady(3);
+    let pods = world.pods.clone();
+    let expected = [
+        "3 pods",
+        "log-meta-0 20Gi",
+        "log-meta-1 20Gi",
+        "log-meta-2 20Gi",
+        "renew",
+    ];
+    let seen = resize(&mut world, "20Gi", usize::MAX);
+    assert_eq!(seen[..5], expected);
+    assert!(world.sizes_are_in_place());
+    assert!(world.watch.restarts.is_empty());
+    for (ordinal, pod) in &world.pods {
+        assert_eq!(pod.uid, pods[ordinal].uid);
+    }
+    assert_eq!(resize(&mut world, "20480Mi", usize::MAX), ["3 pods"]);
+}
+
+#[test]
+fn an_operator_that_dies_after_any_write_makes_the_stateful_set_again() {
+    for writes in 0..6 {
+        let mut world = steady(3);
+        resize(&mut world, "20Gi", writes);
+        assert!(world.sizes_are_in_place(), "{writes} writes");
+        assert!(world.watch.restarts.is_empty(), "{writes} writes");
+        assert_eq!(world.set.as_ref().map(|set| set.life), Some(1));
+    }
+}
+
+#[test]
+fn while_the_stateful_set_is_gone_nothing_else_happens() {
+    let gone = |change: fn(Scene) -> Scene| {
+        let mut scene = change(bigger(Scene::running(3)));
+        scene.seen.stateful_set = None;
+        scene.plan()
+    };
+    for made in [
+        gone(|scene| scene),
+        gone(|scene| scene.spec(|spec| spec.replicas = 1)),
+        gone(|scene| scene.annotated("dmq.io/replace", "2").noted(2)),
+        gone(Scene::leaderless),
+        gone(|mut scene| {
+            for claim in scene.seen.claims.values_mut() {
+                claim.terminating = true;
+            }
+            scene
+        }),
+    ] {
+        assert!(made.is_harmless() && applies_set(&made), "{made:?}");
+    }
+}
+
+/// The pods say how many there were, also if no node answers.
+#[test]
+fn a_new_stateful_set_takes_all_pods_of_the_deleted_one() {
+    let mut world = steady(3);
+    world.edit(|spec| spec.replicas = 5);
+    settle(&mut world, usize::MAX);
+    let mut scene = Scene::of(&world).leaderless().without_status();
+    scene.seen.stateful_set = None;
+    scene.seen.members.clear();
+    assert_eq!(crate::plan::replicas(&scene.seen), 5);
+}
+
+/// A disk that is full may be why there is no controller.
+#[test]
+fn claims_grow_whatever_state_the_quorum_is_in() {
+    let first = |scene: Scene| steps(&bigger(scene).plan()).first().cloned();
+    assert_eq!(
+        first(Scene::running(3).leaderless()).as_deref(),
+        Some("log-meta-0 20Gi")
+    );
+    let down = Scene::running(3).broken(1, "CrashLoopBackOff");
+    assert_eq!(first(down).as_deref(), Some("log-meta-1 20Gi"));
+    let mut full = Scene::running(3);
+    let member = full.seen.members.get_mut(&2).expect("there");
+    member.quorum.alarms = vec!["NO_SPACE".to_owned()];
+    assert_eq!(first(full).as_deref(), Some("log-meta-2 20Gi"));
+}
+
+#[test]
+fn a_stateful_set_stays_while_a_pod_is_down() {
+    let mut scene = bigger(Scene::running(3).down(1, 5));
+    for claim in scene.seen.claims.values_mut() {
+        claim.size = "20Gi".to_owned();
+        claim.growth.capacity = Some("20Gi".to_owned());
+    }
+    assert!(steps(&scene.plan()).is_empty());
+}
+
+#[test]
+fn a_file_system_that_grows_only_at_a_restart_restarts_its_pod_like_a_roll() {
+    let mut world = steady(3);
+    world.offline = true;
+    resize(&mut world, "20Gi", usize::MAX);
+    assert!(world.sizes_are_in_place());
+    let restarts: Vec<u32> = world.watch.restarts.values().copied().collect();
+    assert_eq!(restarts, [1, 1, 1]);
+    assert_eq!(world.watch.transfers, 1, "the controller comes last");
+}
+
+#[test]
+fn a_former_member_that_comes_back_gets_the_size_of_the_others() {
+    let mut world = steady(5);
+    world.edit(|spec| spec.replicas = 3);
+    settle(&mut world, usize::MAX);
+    resize(&mut world, "20Gi", usize::MAX);
+    assert_eq!(world.disks[&4].volume.has, 10, "it is in no use");
+    world.edit(|spec| spec.replicas = 5);
+    settle(&mut world, usize::MAX);
+    assert!(world.sizes_are_in_place());
+}
+
+#[test]
+fn claims_that_were_grown_by_hand_are_taken_as_they_are() {
+    let mut world = steady(3);
+    for disk in world.disks.values_mut() {
+        (disk.volume.asked, disk.volume.has) = (20, 20);
+    }
+    assert_eq!(settle(&mut world, usize::MAX), ["3 pods"]);
+    let seen = resize(&mut world, "20Gi", usize::MAX);
+    assert_eq!(seen, ["3 pods", "renew"]);
+}
+
+#[test]
+fn a_change_that_is_taken_back_leaves_what_has_grown() {
+    let mut world = steady(3);
+    let mut log = Log::default();
+    world.edit(|spec| spec.storage.size = "20Gi".to_owned());
+    happen(&mut world, &Event::Time(1, true), &mut log);
+    world.edit(|spec| spec.storage.size = "10Gi".to_owned());
+    happen(&mut world, &Event::Time(5, true), &mut log);
+    assert_eq!(comes_to_rest(&mut world, &mut log), Ok(()));
+    assert_eq!(world.disks[&0].volume.has, 20);
+    assert_eq!(world.disks[&1].volume.has, 10);
+    let made = world.pass(&mut log);
+    assert!(made.at(Stage::Steady) && made.report.rejected.is_empty());
+}
+
+#[test]
+fn a_volume_that_does_not_grow_in_time_needs_a_human_and_holds_up_no_other() {
+    let mut scene = bigger(Scene::running(3));
+    let asked_at = scene.seen.now - SignedDuration::from_secs(121);
+    scene.pod(0).created = asked_at;
+    let first = ("log".to_owned(), 0);
+    let claim = scene.seen.claims.get_mut(&first).expect("a claim");
+    claim.size = "20Gi".to_owned();
+    claim.growth.asked_at = Some(asked_at);
+    claim.growth.error = Some("out of room".to_owned());
+    let made = scene.plan();
+    assert_eq!(made.stalled(), Some("ResizeFailed"));
+    let words = made.message();
+    assert!(
+        words.contains("log-meta-0 does not grow to 20Gi (out of room)"),
+        "{words}"
+    );
+    assert_eq!(steps(&made), ["log-meta-1 20Gi"]);
+    // A size that the storage does not have may be lowered.
+    let claim = scene.seen.claims.get_mut(&first).expect("a claim");
+    claim.size = "500Gi".to_owned();
+    assert_eq!(steps(&scene.plan()), ["log-meta-0 20Gi"]);
+}
+
+#[test]
+fn a_size_is_refused_in_one_sentence_that_says_what_to_do() {
+    let fixed = bigger(Scene::running(3)).with_fixed_volumes().plan();
+    assert!(steps(&fixed).is_empty() && applies_set(&fixed));
+    assert_eq!(
+        fixed.message(),
+        "log is 10Gi, 20Gi is asked for, but the StorageClass standard lets no volume grow: set allowVolumeExpansion: true there, or \
+         set spec.storage.size back to 10Gi. The rest of the spec is applied"
+    );
+    let smaller = Scene::running(3).spec(|spec| spec.storage.size = "5Gi".to_owned());
+    let words = smaller.plan().message().to_owned();
+    assert!(
+        words.contains("volumes never shrink: set spec.storage.size back to 10Gi"),
+        "{words}"
+    );
+}
+
+/// Another pass between the observation and the action changes nothing twice.
+#[test]
+fn a_late_pass_does_no_harm() {
+    let mut world = steady(3);
+    world.edit(|spec| spec.storage.size = "20Gi".to_owned());
+    let mut log = Log::default();
+    while world.set.as_ref().is_none_or(|set| set.life == 0) {
+        assert!(world.now < 1_200, "it was never made again");
+        let sight = world.look(&BTreeSet::new());
+        world.tick();
+        world.pass(&mut log);
+        world.act(&sight, usize::MAX, false, &mut log);
+        assert_eq!(world.watch.violation, None);
+    }
+}

@@ -1,0 +1,398 @@
+//! Random walks: users, crashes, losses and incomplete observations in any order. The planner never does harm, and when the
+//! disturbance ends the quorum becomes steady.
+
+use std::cell::RefCell;
+use std::io::Write as _;
+
+use dmq_crd::Reason;
+use dmq_crd::names::annotation;
+use proptest::prelude::*;
+use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
+
+use super::events::{Event, event, happen};
+use super::model::{Log, World};
+use super::recovering::told;
+use super::scene::steady;
+use super::table_of_operations;
+use crate::observed::Problem;
+use crate::plan::{Plan, Stage};
+
+/// How many walks take a second on a slow machine.
+const WALKS_PER_SECOND: u32 = 16;
+
+/// The disturbance ends: a user corrects the spec, and Kubernetes works.
+pub(super) fn calm(world: &mut World) {
+    world.missing = false;
+    world.conflict = false;
+    world.invalid = false;
+    world.transfers_fail = false;
+    world.can_grow = true;
+    world.no_room.clear();
+    world.cordoned.clear();
+    world.refuses = None;
+    world.plan_only(false);
+    world.doomed_claims.clear();
+    // A user restores the identity, as the message asks.
+    world.identity = world.identity.take().or(world.watch.identity.clone());
+    let highest = world.set.as_ref().and_then(|set| {
+        set.revisions
+            .iter()
+            .map(|known| known.version.clone())
+            .max()
+    });
+    world.edit(|spec| {
+        spec.suspend = false;
+        spec.hibernate = false;
+        spec.version = highest.or(spec.version.take());
+        if spec
+            .config
+            .get("log.level")
+            .is_some_and(|level| level.starts_with("broken"))
+        {
+            spec.config
+                .insert("log.level".to_owned(), "mended".to_owned());
+        }
+    });
+    force_stuck_pods(world);
+}
+
+fn force_stuck_pods(world: &mut World) {
+    let stuck: Vec<i32> = world
+        .pods
+        .iter()
+        .filter(|(_, pod)| pod.stuck)
+        .map(|(ordinal, _)| *ordinal)
+        .collect();
+    for ordinal in stuck {
+        world.lose_pod(ordinal);
+    }
+}
+
+/// A user does what the messages say: allows a refused version, asks for the replacement of a member that lost its disk, and deletes
+/// pods of an older template that do not run.
+fn follow_the_hint(world: &mut World, made: &Plan) {
+    let refused = |problem: &Problem| problem.reason == Reason::UpgradeRejected;
+    if made.report.rejected.iter().any(refused) {
+        let all = world.cluster.metadata.annotations.get_or_insert_default();
+        all.insert(
+            annotation::ALLOW_UNSAFE_UPGRADE.to_owned(),
+            "true".to_owned(),
+        );
+        world.version += 1;
+    }
+    let stalled = made.report.stalled.as_ref();
+    if let Some(asked) = stalled.filter(|stalled| stalled.reason == Reason::ApprovalRequired) {
+        let revision = asked.message.rsplit('=').next().unwrap_or_default();
+        world.approve(revision);
+    }
+    let refused = |problem: &Problem| problem.reason == Reason::ReplaceRejected;
+    if made.report.rejected.iter().any(refused) {
+        world.ask_to_replace(None);
+    }
+    recover_if_told(world, made);
+    let stalled = made.report.stalled.as_ref();
+    if let Some(lost) = stalled.filter(|stalled| stalled.reason == Reason::MemberDataLost) {
+        let ordinal = lost.message.rsplit('=').next();
+        world.ask_to_replace(ordinal);
+    }
+    // Nothing else brings up a node without a vote whose volume is of no use.
+    let useless: Vec<i32> = world.bad.keys().copied().collect();
+    for ordinal in useless {
+        if !world.voting().contains(&ordinal) && world.pods.contains_key(&ordinal) {
+            world.doomed_claims.insert(ordinal);
+            world.stop(ordinal);
+        }
+    }
+    if made.report.stage != Stage::QuorumLost {
+        return;
+    }
+    let target = world.set.as_ref().and_then(|set| set.update);
+    let broken: Vec<i32> = world
+        .pods
+        .iter()
+        .filter(|(_, pod)| Some(pod.revision) != target && pod.ready_since.is_none())
+        .map(|(ordinal, _)| *ordinal)
+        .collect();
+    for ordinal in broken {
+        world.stop(ordinal);
+    }
+}
+
+/// The same for a quorum whose majority does not come back.
+fn recover_if_told(world: &mut World, made: &Plan) {
+    let refused = |problem: &&Problem| problem.reason == Reason::RecoveryRejected;
+    if made.report.rejected.iter().any(|problem| refused(&problem)) {
+        world.ask_to_recover(None);
+        return;
+    }
+    let stalled = made.report.stalled.as_ref();
+    let lost = stalled.filter(|stalled| stalled.reason == Reason::QuorumLost);
+    let request = lost.and_then(|lost| told(&lost.message));
+    if request.is_some() && world.watch.data_was_lost {
+        world.ask_to_recover(request);
+    }
+}
+
+/// Runs until everything is in place. The error has the last plan's report.
+pub(super) fn comes_to_rest(world: &mut World, log: &mut Log) -> Result<(), String> {
+    calm(world);
+    let mut latest = None;
+    let mut lost_for = 0;
+    for _ in 0..400 {
+        world.tick();
+        let made = world.pass(log);
+        if let Some(violation) = &world.watch.violation {
+            return Err(violation.clone());
+        }
+        follow_the_hint(world, &made);
+        let stage = made.report.stage;
+        let stalled = made.report.stalled.is_some();
+        let rest = stage == Stage::Steady && made.report.progress.is_none();
+        if rest
+            && !stalled
+            && world.sizes_are_in_place()
+            && world
+                .cluster
+                .status
+                .as_ref()
+                .is_none_or(|known| known.operation.is_none())
+        {
+            let labelled: Vec<i32> = world
+                .pods
+                .iter()
+                .filter(|(_, pod)| pod.labelled)
+                .map(|(ordinal, _)| *ordinal)
+                .collect();
+            let leader: Vec<i32> = world.leader.into_iter().collect();
+            if labelled != leader {
+                return Err(format!("{labelled:?} are labelled, {leader:?} leads"));
+            }
+            return has_the_members_that_the_spec_asks_for(world);
+        }
+        // Lost data stays lost, so the report of the loss is a steady state too.
+        let reason = made.report.stalled.as_ref().map(|known| &known.reason);
+        // A survivor can be recovered, though.
+        let message = made.report.stalled.as_ref().map(|known| &*known.message);
+        let lost = matches!(reason, Some(Reason::DataLost | Reason::QuorumLost))
+            && message.and_then(told).is_none();
+        lost_for = if lost && world.watch.data_was_lost {
+            lost_for + 1
+        } else {
+            0
+        };
+        if lost_for > 100 {
+            return Ok(());
+        }
+        latest = Some(made);
+    }
+    let report = latest.map(|made| made.report).unwrap_or_default();
+    Err(format!(
+        "does not come to rest: {report:?}, operation {:?}",
+        world
+            .cluster
+            .status
+            .as_ref()
+            .map(|known| known.operation.clone())
+    ))
+}
+
+fn has_the_members_that_the_spec_asks_for(world: &World) -> Result<(), String> {
+    let asked: Vec<i32> = (0..world.cluster.spec.replicas).collect();
+    let mut voting = world.voting();
+    voting.sort_unstable();
+    let pods: Vec<i32> = world.pods.keys().copied().collect();
+    let config = world.config().expect("steady");
+    let status = world.cluster.status.as_ref();
+    if let Some(old) = status.and_then(|status| status.replacement.as_ref())
+        && config
+            .voters
+            .iter()
+            .any(|voter| voter.directory_id.to_string() == old.directory_id)
+    {
+        return Err(format!("{old:?} was never replaced"));
+    }
+    if voting == asked && pods == asked && config.observers.is_empty() && config.outgoing.is_none()
+    {
+        return Ok(());
+    }
+    Err(format!(
+        "{asked:?} are asked for, but there are the pods {pods:?} and {config:?}"
+    ))
+}
+
+/// What has to occur in the walks at least once.
+const MET: &[&str] = &[
+    "action AddObserver",
+    "action ApplyChildren",
+    "action ApplyStatefulSet",
+    "action BeginOperation",
+    "action CreateIdentity",
+    "action CreateToken",
+    "action CreateVoters",
+    "action DeleteClaims",
+    "action DeletePod",
+    "action DeleteStatefulSet",
+    "action DeleteTask",
+    "action EndOperation",
+    "action GrowClaim",
+    "action Initialize",
+    "action LabelController",
+    "action RaiseFeatureLevel",
+    "action RemoveObserver",
+    "action RestoreBackup",
+    "action ScaleStatefulSet",
+    "action TellAddresses",
+    "action Transfer",
+    "action UnlabelController",
+    "action Voters",
+    "progress ApplyingTemplate",
+    "progress CatchingUp",
+    "progress CreatingPods",
+    "progress DeletingClaims",
+    "progress FailedCreate",
+    "progress GrowingVolume",
+    "progress Hibernating",
+    "progress Initializing",
+    "progress MembersUnhealthy",
+    "progress MembershipChanging",
+    "progress MinReadySeconds",
+    "progress NoAnswer",
+    "progress NoLeader",
+    "progress PodMissing",
+    "progress PodStarting",
+    "progress PodStopping",
+    "progress QuorumAtRisk",
+    "progress RaisingFeatureLevel",
+    "progress ReplacingMember",
+    "progress ReplacingPod",
+    "progress ReplacingPods",
+    "progress ReplicasDiffer",
+    "progress RestoringBackup",
+    "progress SecretMissing",
+    "progress TransferringLeadership",
+    "progress WaitingForPods",
+    "progress WaitingForRevision",
+    "progress WritingIdentity",
+    "progress WritingVoters",
+    "rejected ReplaceRejected",
+    "rejected ResizeRejected",
+    "rejected ScaleRejected",
+    "rejected UpgradeRejected",
+    "requeue Idle",
+    "requeue Now",
+    "requeue Soon",
+    "stage Blocked",
+    "stage Bootstrapping",
+    "stage DataLost",
+    "stage Hibernated",
+    "stage Invalid",
+    "stage NoLeader",
+    "stage QuorumLost",
+    "stage Replacing",
+    "stage RollPaused",
+    "stage Rolling",
+    "stage Scaling",
+    "stage Steady",
+    "stage Suspended",
+    "stalled ApprovalRequired",
+    "stalled ClaimTerminating",
+    "stalled DataLost",
+    "stalled IdentityMissing",
+    "stalled InvalidSpec",
+    "stalled MemberDataLost",
+    "stalled NameConflict",
+    "stalled PodStuck",
+    "stalled QuorumLost",
+    "stalled RollPaused",
+    "stalled SecretMissing",
+];
+
+#[test]
+fn whatever_happens_the_plans_are_safe_and_the_quorum_becomes_steady() {
+    let seconds = std::env::var("DMQ_TEST_SECONDS").map_or(Ok(60), |text| text.parse::<u32>());
+    let config = Config {
+        // The number decides and not the clock, so that each run has the same walks.
+        cases: WALKS_PER_SECOND * seconds.unwrap(),
+        failure_persistence: None,
+        max_shrink_iters: 100,
+        ..Config::default()
+    };
+    let mut runner =
+        TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+    let log = RefCell::new(Log::default());
+    let start = (
+        prop_oneof![1 => Just(1), 4 => Just(3), 2 => Just(5), 1 => Just(7)],
+        any::<bool>(),
+        any::<bool>(),
+    );
+    let walks = (start, prop::collection::vec(event(), 1..90));
+    let outcome = runner.run(&walks, |((replicas, pause, running), events)| {
+        let mut world = if running {
+            steady(replicas)
+        } else if events.len() % 4 == 0 {
+            World::with_backup(replicas)
+        } else {
+            World::new(replicas)
+        };
+        world.cluster.spec.update_strategy.pause_on_failure = pause;
+        let mut mine = Log::default();
+        for event in &events {
+            happen(&mut world, event, &mut mine);
+            if let Some(violation) = &world.watch.violation {
+                return Err(TestCaseError::fail(violation.clone()));
+            }
+        }
+        let rest = comes_to_rest(&mut world, &mut mine);
+        log.borrow_mut().add(&mine);
+        rest.map_err(TestCaseError::fail)
+    });
+    if let Err(failure) = outcome {
+        panic!("{failure}");
+    }
+    let log = log.into_inner();
+    let table: Vec<String> = log
+        .fired
+        .iter()
+        .map(|(what, count)| format!("{count:>9}  {what}"))
+        .collect();
+    let never: Vec<&str> = MET
+        .iter()
+        .copied()
+        .filter(|what| !log.fired.contains_key(*what))
+        .collect();
+    let table = table.join("\n");
+    assert!(never.is_empty(), "never met: {never:?}\n{table}");
+    table_of_operations::allows(&log);
+    // Shown with --nocapture, and whenever a test fails.
+    let _ = writeln!(std::io::stderr(), "{table}");
+}
+
+/// Two pods are down, one of them stopped by the planner, and the template changes again. No other pod is stopped before that
+/// one is back.
+#[test]
+fn a_template_that_changes_again_does_not_hide_the_stopped_pod() {
+    let mut world = steady(5);
+    world.cluster.spec.update_strategy.pause_on_failure = false;
+    let mut log = Log::default();
+    let mut happens = |world: &mut World, event| {
+        happen(world, &event, &mut log);
+        assert_eq!(world.watch.violation, None);
+    };
+    happens(&mut world, Event::Version(2));
+    for _ in 0..60 {
+        happens(&mut world, Event::Time(1, true));
+        if world.watch.stopped_by_planner.contains(&2) {
+            break;
+        }
+    }
+    assert!(
+        world.watch.stopped_by_planner.contains(&2),
+        "2 was never stopped"
+    );
+    happens(&mut world, Event::LosePod(3));
+    happens(&mut world, Event::Template(3));
+    for _ in 0..60 {
+        happens(&mut world, Event::Time(1, true));
+    }
+    assert_eq!(comes_to_rest(&mut world, &mut log), Ok(()));
+}

@@ -1,0 +1,158 @@
+//! The voters as far as they are known, and the number of pods that follows from them and from the spec.
+
+use std::collections::BTreeSet;
+
+use dmq_api::rest::controller::NodeState;
+use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
+use dmq_crd::names;
+use dmq_crd::status::Role;
+use dmq_settings::quorum::majority;
+
+use super::recover;
+use crate::desired::Size;
+use crate::observed::{CreateOnce, Member, Observed, Voter};
+
+/// `spec.replicas` is at most this. A member with a higher ordinal runs in none of the pods.
+pub(super) const PODS_MAX: i32 = 7;
+
+/// The numbers of pods and members that the children are made for.
+pub fn size(observed: &Observed) -> Size {
+    let pods = replicas(observed);
+    let led = observed.leader.as_ref().map(|leader| &leader.quorum);
+    let quorum = led.or_else(|| newest(observed));
+    let voters = quorum.map_or_else(|| voters(observed).len(), |quorum| quorum.voters.len());
+    // Before there are voters, every pod is going to be one.
+    let voters = if voters > 0 { count(voters) } else { pods };
+    let last = observed.pods.keys().next_back();
+    let last = last.map_or(0, |last| last + 1);
+    // No pod runs during a recovery, and the addresses stay.
+    let named = if pods > 0 {
+        pods
+    } else {
+        observed.cluster.spec.replicas
+    };
+    Size {
+        pods,
+        addresses: named.max(last),
+        voters,
+        min_available: quorum.map_or(majority(voters), |quorum| min_available(observed, quorum)),
+    }
+}
+
+/// Kubernetes may evict as many Ready pods as the quorum can lose voters, but does not know which pods vote. So all others stay:
+/// members without a vote, and pods that are still Ready after they have lost theirs. While the voters are being changed, the old ones
+/// are needed too.
+fn min_available(observed: &Observed, quorum: &QuorumResponse) -> i32 {
+    let outgoing = quorum.outgoing_voters.as_ref();
+    let spare = |voters: &Vec<MemberResponse>| voters.len() - majority(voters.len());
+    let may_go = spare(&quorum.voters).min(outgoing.map_or(usize::MAX, spare));
+    let members = all_voters(quorum).chain(&quorum.observers);
+    let in_pods = members
+        .map(|member| names::ordinal(member.id))
+        .filter(|ordinal| *ordinal < PODS_MAX);
+    let ready = observed.pods.iter().filter(|(_, pod)| pod.ready);
+    let may_be_ready: BTreeSet<i32> = in_pods.chain(ready.map(|(ordinal, _)| *ordinal)).collect();
+    count(may_be_ready.len().saturating_sub(may_go))
+}
+
+/// Number of pods that the StatefulSet should have: as many as the spec asks for, and one for each voter. So a new pod exists
+/// before it gets a vote, and a pod goes only after its vote. Only a confirmed controller knows all voters, so without one no pod
+/// goes. The StatefulSet's own number decides alone only while the identity of the quorum is not known, because a user may have
+/// scaled it by hand.
+pub fn replicas(observed: &Observed) -> i32 {
+    let wanted = observed.cluster.spec.replicas;
+    if let Some(leader) = &observed.leader {
+        return wanted.max(pods_of(all_voters(&leader.quorum).map(|voter| voter.id)));
+    }
+    if let Some(pods) = recover::pods(observed) {
+        return pods;
+    }
+    // A StatefulSet that was deleted without its pods had as many as there are.
+    let left = || observed.pods.keys().next_back().map(|last| last + 1);
+    let pods = observed.stateful_set.as_ref().map(|set| set.replicas);
+    let pods = pods.or_else(left);
+    let known = match newest(observed) {
+        Some(quorum) => pods_of(all_voters(quorum).map(|voter| voter.id)),
+        None => pods_of(voters(observed).iter().map(|voter| voter.id)),
+    };
+    if known > 0 {
+        return known.max(pods.unwrap_or_default());
+    }
+    match (&observed.identity, pods) {
+        (CreateOnce::Absent | CreateOnce::Unreadable(_), Some(pods)) => pods,
+        _ => wanted,
+    }
+}
+
+/// The voters of the newest configuration that a member has, else those in the status, else the first voters.
+pub(super) fn voters(observed: &Observed) -> Vec<Voter> {
+    if let Some(quorum) = newest(observed) {
+        return quorum.voters.iter().map(voter).collect();
+    }
+    let reported = voters_of_status(observed);
+    match &observed.voters {
+        CreateOnce::Set(first) if reported.is_empty() => first.clone(),
+        _ => reported,
+    }
+}
+
+/// The voters that are being replaced, whose majority is needed until then.
+pub(super) fn outgoing_voters(observed: &Observed) -> Vec<Voter> {
+    let outgoing = newest(observed).and_then(|quorum| quorum.outgoing_voters.as_ref());
+    outgoing.into_iter().flatten().map(voter).collect()
+}
+
+/// The member has a configuration.
+pub(super) fn is_initialized(member: &Member) -> bool {
+    let quorum = &member.quorum;
+    quorum.state != NodeState::Uninitialized
+        || !quorum.voters.is_empty()
+        || quorum.membership_index > 0
+}
+
+/// The view of the member with the newest configuration.
+fn newest(observed: &Observed) -> Option<&QuorumResponse> {
+    let members = observed.members.values().map(|member| &member.quorum);
+    members
+        .filter(|quorum| !quorum.voters.is_empty())
+        .max_by_key(|quorum| (quorum.membership_index, quorum.term))
+}
+
+/// The voters, and while they are being changed the leaving ones too.
+fn all_voters(quorum: &QuorumResponse) -> impl Iterator<Item = &MemberResponse> {
+    let outgoing = quorum.outgoing_voters.iter().flatten();
+    quorum.voters.iter().chain(outgoing)
+}
+
+/// Number of pods that there must be for these node ids.
+fn pods_of(ids: impl Iterator<Item = u32>) -> i32 {
+    let pods = ids.map(|id| names::ordinal(id) + 1);
+    pods.filter(|pods| *pods <= PODS_MAX)
+        .max()
+        .unwrap_or_default()
+}
+
+fn voters_of_status(observed: &Observed) -> Vec<Voter> {
+    let status = observed.cluster.status.as_ref();
+    let members = status.into_iter().flat_map(|status| &status.members);
+    let voters = members.filter(|member| matches!(member.role, Role::Leader | Role::Follower));
+    let voter = |member: &dmq_crd::status::Member| {
+        Some(Voter {
+            id: u32::try_from(member.id).ok()?,
+            directory_id: member.directory_id.parse().ok()?,
+        })
+    };
+    voters.filter_map(voter).collect()
+}
+
+fn voter(member: &MemberResponse) -> Voter {
+    Voter {
+        id: member.id,
+        directory_id: member.directory_id,
+    }
+}
+
+/// Members are few.
+fn count(of: usize) -> i32 {
+    i32::try_from(of).unwrap_or(i32::MAX)
+}

@@ -1,0 +1,131 @@
+//! What is wrong with which pod, and what a user can do about it.
+
+use dmq_crd::Reason;
+
+use super::facts::Facts;
+use super::members::{is_ready, pod_problem};
+use super::text::{capitalized, sentences};
+use crate::observed::{Pod, Problem};
+
+/// Everything that a human has to do something about, the worst first.
+pub(super) fn stalled(facts: &Facts<'_>) -> Vec<Problem> {
+    let report = &facts.plan.report;
+    let stalled = report.stalled.iter();
+    let mut problems: Vec<Problem> = stalled.map(|one| with_advice(facts, one)).collect();
+    for rejected in &report.rejected {
+        if !problems.contains(rejected) {
+            problems.push(rejected.clone());
+        }
+    }
+    problems
+}
+
+/// The problem, with each different advice about pods that do not run if it is about pods.
+fn with_advice(facts: &Facts<'_>, problem: &Problem) -> Problem {
+    let is_about_pods = matches!(
+        problem.reason,
+        Reason::PodStuck | Reason::RollPaused | Reason::QuorumLost
+    );
+    if !is_about_pods {
+        return problem.clone();
+    }
+    let (observed, namespace) = (facts.observed, facts.namespace());
+    let refused = observed.refused.values();
+    let refused = refused.map(|refused| on_refusal(&refused.why, namespace));
+    let down = observed.pods.values();
+    let down = down.filter_map(|pod| on_pod(pod, namespace));
+    let mut all = vec![problem.message.clone()];
+    for advice in refused.chain(down) {
+        if !all.contains(&advice) {
+            all.push(advice);
+        }
+    }
+    let message = sentences(all.iter().map(String::as_str));
+    Problem::new(problem.reason.clone(), message)
+}
+
+/// What is wrong with every pod that is not Ready, and what to do about it. Empty if all are Ready.
+pub(super) fn pods_not_ready(facts: &Facts<'_>) -> String {
+    let observed = facts.observed;
+    let (refused, others): (Vec<i32>, Vec<i32>) =
+        (0..facts.wanted_pods().max(0)).partition(|ordinal| observed.refused.contains_key(ordinal));
+    let of_pod = |ordinal: i32| {
+        let (name, problem) = (
+            facts.pod_name(ordinal),
+            pod_problem(facts.observed, ordinal)?,
+        );
+        let what = if problem.contains(&name) {
+            capitalized(&problem)
+        } else {
+            format!("Pod {name}: {problem}")
+        };
+        let pod = observed.pods.get(&ordinal);
+        let advice = pod.and_then(|pod| on_pod(pod, facts.namespace()));
+        let both = [what, advice.unwrap_or_default()];
+        Some(sentences(both.iter().map(String::as_str)))
+    };
+    let each = refused_pods(facts, &refused)
+        .into_iter()
+        .chain(others.into_iter().filter_map(of_pod));
+    each.collect::<Vec<_>>().join(" ")
+}
+
+/// Kubernetes refuses all pods of one template for the same cause, so the cause is told once.
+fn refused_pods(facts: &Facts<'_>, refused: &[i32]) -> Option<String> {
+    let why = &facts.observed.refused.get(refused.first()?)?.why;
+    let names: Vec<String> = refused
+        .iter()
+        .map(|ordinal| facts.pod_name(*ordinal))
+        .collect();
+    let what = format!("Kubernetes does not create {}: {why}", names.join(", "));
+    let advice = on_refusal(why, facts.namespace());
+    Some(sentences([what.as_str(), &advice].into_iter()))
+}
+
+fn on_refusal(why: &str, namespace: &str) -> String {
+    if why.contains("quota") {
+        format!(
+            "Raise the quota (kubectl -n {namespace} describe resourcequota), or ask for less in spec.pod.resources."
+        )
+    } else if why.contains("PriorityClass") {
+        "Create that class, or name another one in spec.pod.priorityClassName.".to_owned()
+    } else {
+        "Kubernetes keeps trying and creates the pods when the cause is gone.".to_owned()
+    }
+}
+
+/// What a user can do about a pod that does not run.
+fn on_pod(pod: &Pod, namespace: &str) -> Option<String> {
+    let (name, problem) = (&pod.name, pod.problem.as_ref().filter(|_| !is_ready(pod))?);
+    Some(match problem.reason {
+        Reason::ImagePullBackOff
+        | Reason::ErrImagePull
+        | Reason::InvalidImageName
+        | Reason::ErrImageNeverPull => {
+            "Check spec.version, spec.image and spec.image.pullSecrets.".to_owned()
+        }
+        Reason::CrashLoopBackOff | Reason::Error | Reason::RunContainerError => format!(
+            "Its log says why: kubectl -n {namespace} logs {name} --all-containers --previous."
+        ),
+        Reason::OOMKilled => "Raise the memory limit in spec.pod.resources.".to_owned(),
+        Reason::FailedAttachVolume | Reason::FailedMount | Reason::FailedMapVolume => {
+            format!("Its volume is missing: kubectl -n {namespace} describe pvc log-{name}.")
+        }
+        Reason::Unschedulable if problem.message.contains("olume") => format!(
+            "No machine with room can have its volume: kubectl -n {namespace} describe pvc log-{name}."
+        ),
+        Reason::Unschedulable => "Add room to the Kubernetes cluster, or relax spec.pod (resources, nodeSelector, affinity, \
+                                  tolerations)."
+            .to_owned(),
+        Reason::NodeNotReady => format!(
+            "If that machine is gone for good, tell Kubernetes, which then creates the pod elsewhere: kubectl taint node {} \
+             node.kubernetes.io/out-of-service=nodeshutdown:NoExecute.",
+            pod.node.as_deref().unwrap_or_default()
+        ),
+        Reason::NodeGone => "Kubernetes makes the pod again on another machine within two minutes.".to_owned(),
+        Reason::CreateContainerConfigError => format!(
+            "A Secret or ConfigMap that it needs is missing or incomplete: kubectl -n {namespace} describe pod {name}."
+        ),
+        _ => return None,
+    })
+}

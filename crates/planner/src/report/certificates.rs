@@ -1,0 +1,149 @@
+//! The condition `CertificatesValid`, and the dates in it.
+
+use dmq_crd::condition::CERTIFICATES_VALID;
+use dmq_crd::{CertificateSource, Port, Reason, names};
+use jiff::{SignedDuration, Timestamp};
+
+use super::verdict::Verdict;
+use crate::observed::{Observed, PortSecrets};
+use crate::plan::{Rotation, pod_without_tls, renewal_time, rotation};
+
+/// Users are warned this long before a certificate expires that the operator cannot renew.
+const WARNING: SignedDuration = SignedDuration::from_hours(30 * 24);
+
+/// The next dates of the certificate that a port uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Dates {
+    /// When the certificate or its authority expires.
+    pub expires: Timestamp,
+    /// When the certificate is renewed. `None`: only the user can renew it.
+    pub renews: Option<Timestamp>,
+}
+
+impl Dates {
+    /// `None` until the pods have a certificate.
+    pub fn of(secrets: &PortSecrets) -> Option<Self> {
+        let (mounted, spec) = (secrets.mounted.as_ref()?, &secrets.spec);
+        let (leaf, signer) = (&mounted.leaf, &mounted.signer);
+        let renews = match spec.mode {
+            CertificateSource::SelfManaged => Some(
+                renewal_time(leaf, spec.certificate_days)
+                    .min(renewal_time(signer, spec.authority_days)),
+            ),
+            // An issuer may give another life than it was asked for, and its authority is not renewed with the certificate.
+            CertificateSource::CertManager if leaf.not_after <= signer.not_after => {
+                Some(leaf.not_after - leaf.not_before.duration_until(leaf.not_after) / 3)
+            }
+            _ => None,
+        };
+        Some(Self {
+            expires: leaf.not_after.min(signer.not_after),
+            renews,
+        })
+    }
+
+    /// The end is near, and no renewal comes, or a quarter of the time for it has passed.
+    fn need_user(self, now: Timestamp) -> bool {
+        let left = now.duration_until(self.expires);
+        left <= WARNING
+            && self
+                .renews
+                .is_none_or(|renews| left < renews.duration_until(self.expires) / 4 * 3)
+    }
+}
+
+/// How a port stands, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Standing {
+    Expired,
+    Unusable,
+    Expiring,
+    Missing,
+    Rotating,
+    Valid,
+}
+
+/// `CertificatesValid`, with the reason of the port that stands worst. `None` without TLS.
+pub(super) fn verdict(observed: &Observed) -> Option<Verdict> {
+    let ports = observed.security.ports.iter();
+    let (standings, sentences): (Vec<_>, Vec<_>) = ports
+        .map(|(port, secrets)| standing(observed, *port, secrets))
+        .unzip();
+    let (status, reason) = match standings.into_iter().min()? {
+        Standing::Expired => ("False", Reason::CertificateExpired),
+        Standing::Unusable => ("False", Reason::CertificateUnusable),
+        Standing::Expiring => ("True", Reason::CertificateExpiring),
+        Standing::Missing => ("Unknown", Reason::ChangingProtection),
+        Standing::Rotating => ("True", Reason::RotatingAuthority),
+        Standing::Valid => ("True", Reason::AsExpected),
+    };
+    Some(Verdict::new(
+        CERTIFICATES_VALID,
+        status,
+        reason,
+        &sentences.join(" "),
+    ))
+}
+
+fn standing(observed: &Observed, port: Port, secrets: &PortSecrets) -> (Standing, String) {
+    let (of_source, more) = source(observed, port, secrets);
+    let Some(dates) = Dates::of(secrets) else {
+        return (
+            of_source.min(Standing::Missing),
+            format!("There is no certificate for {port} yet.{more}"),
+        );
+    };
+    let expires = dates.expires;
+    let (of_dates, text) = match dates.renews {
+        _ if expires <= observed.now => (Standing::Expired, format!("expired at {expires}")),
+        Some(_) if dates.need_user(observed.now) => (
+            Standing::Expiring,
+            format!("expires at {expires}, and its renewal is overdue"),
+        ),
+        None if dates.need_user(observed.now) => (
+            Standing::Expiring,
+            format!(
+                "or its authority expires at {expires}: renew it in the source that spec.tls.{port} names"
+            ),
+        ),
+        Some(renews) => (
+            Standing::Valid,
+            format!("is valid until {expires}, and is renewed at {renews:.0}"),
+        ),
+        None => (Standing::Valid, format!("is valid until {expires}")),
+    };
+    (
+        of_source.min(of_dates),
+        format!("The certificate for {port} {text}.{more}"),
+    )
+}
+
+/// What the next certificate waits for, as a further sentence.
+fn source(observed: &Observed, port: Port, secrets: &PortSecrets) -> (Standing, String) {
+    let name = observed.cluster.instance();
+    if let Some(ordinal) = pod_without_tls(observed) {
+        return (
+            Standing::Unusable,
+            format!(
+                " The release of pod {} has no TLS.",
+                names::pod(name, ordinal)
+            ),
+        );
+    }
+    match rotation(observed, port, secrets) {
+        Rotation::Unusable(why) => (Standing::Unusable, format!(" {why}.")),
+        Rotation::WaitForPod(pod) => (
+            Standing::Rotating,
+            format!(" Its authority is being replaced: pod {pod} has to load the last step."),
+        ),
+        Rotation::WaitForClients(end) => (
+            Standing::Rotating,
+            format!(
+                " Clients must trust the new authority in Secret {} before {end:.0}.",
+                names::client_ca(name)
+            ),
+        ),
+        Rotation::Done => (Standing::Valid, String::new()),
+        Rotation::Change(change) => (Standing::Rotating, format!(" Next step: {change}.")),
+    }
+}

@@ -1,0 +1,96 @@
+//! The list of conditions. `lastTransitionTime` changes only when `status` does, and when the quorum hibernates or starts again:
+//! what it waits for then is not late yet.
+
+use dmq_crd::{Reason, condition};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+
+use super::certificates;
+use super::facts::Facts;
+use super::placement;
+use super::projection;
+use super::verdict::{self, Verdict};
+
+/// All conditions in their order. Tools that follow kstatus believe the first of `Stalled` and `Reconciling`. `Stalled` comes
+/// first, so that a problem for a human does not look like work in progress.
+pub(super) fn conditions(facts: &Facts<'_>) -> Vec<Condition> {
+    let ready = verdict::ready(facts);
+    let reconciling = verdict::reconciling(facts, &ready);
+    let verdicts = [
+        Some(ready),
+        Some(verdict::available(facts)),
+        Some(verdict::quorum_healthy(facts)),
+        Some(placement::spread(facts)),
+        Some(verdict::up_to_date(facts)),
+        Some(projection::verdict(facts).unwrap_or_else(|| unchanged_projection(facts))),
+        certificates::verdict(facts.observed),
+        Some(verdict::paused(facts)),
+        verdict::needs_human(facts),
+        reconciling,
+    ];
+    let now = seconds(facts.observed.now);
+    verdicts
+        .into_iter()
+        .flatten()
+        .map(|verdict| with_times(facts, verdict, &now))
+        .chain(backups(facts))
+        .collect()
+}
+
+/// `BackupHealthy` as it is stored: the passes of the backups write it, and this status leaves it alone.
+fn backups(facts: &Facts<'_>) -> Option<Condition> {
+    let stored = last(facts, condition::BACKUP_HEALTHY)?;
+    let spec = &facts.observed.cluster.spec;
+    spec.backup.is_some().then(|| stored.clone())
+}
+
+/// The condition of this type in the stored status.
+fn last<'a>(facts: &Facts<'a>, type_: &str) -> Option<&'a Condition> {
+    facts.last_status?.condition(type_)
+}
+
+fn with_times(facts: &Facts<'_>, verdict: Verdict, now: &Time) -> Condition {
+    let is_hibernated = |reason: &str| reason == Reason::Hibernated.as_str();
+    let last = last(facts, verdict.type_).filter(|last| {
+        last.status == verdict.status
+            && is_hibernated(&last.reason) == is_hibernated(verdict.reason.as_str())
+    });
+    Condition {
+        type_: verdict.type_.to_owned(),
+        status: verdict.status.to_owned(),
+        reason: word(verdict.reason.as_str()),
+        message: verdict.message,
+        observed_generation: facts.observed.cluster.metadata.generation,
+        last_transition_time: last
+            .map_or_else(|| now.clone(), |last| last.last_transition_time.clone()),
+    }
+}
+
+/// The stored condition, because a member did not answer in this pass or has just started.
+fn unchanged_projection(facts: &Facts<'_>) -> Verdict {
+    let type_ = condition::PROJECTION_HEALTHY;
+    if let Some(last) = last(facts, type_)
+        && let Some(status) = ["True", "False"]
+            .into_iter()
+            .find(|one| *one == last.status)
+    {
+        let reason = Reason::from(last.reason.as_str());
+        return Verdict::new(type_, status, reason, &last.message);
+    }
+    let message = "Not every member has reported the state of its database yet.";
+    Verdict::new(type_, "Unknown", Reason::Unknown, message)
+}
+
+/// The reason without the characters that Kubernetes does not allow. A word of Kubernetes for a pod may have them.
+fn word(reason: &str) -> String {
+    let word: String = reason.chars().filter(char::is_ascii_alphanumeric).collect();
+    if word.starts_with(|first: char| first.is_ascii_alphabetic()) {
+        return word;
+    }
+    Reason::Unknown.to_string()
+}
+
+/// A time in whole seconds. Kubernetes stores nothing finer, so a finer time would differ from what is read back.
+pub(super) fn seconds(now: Timestamp) -> Time {
+    Time(Timestamp::from_second(now.as_second()).unwrap_or(now))
+}

@@ -1,0 +1,245 @@
+//! The rows of `status.members`: the members of the quorum, and what is wrong with each.
+
+use dmq_api::rest::controller::NodeState;
+use dmq_api::rest::quorum::MemberResponse;
+use dmq_crd::status::{Member, Role};
+use dmq_crd::{DmqMetadataClusterStatus, names};
+use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX};
+
+use super::text;
+use crate::observed::{self, Observed, Pod};
+
+/// A busy machine may be silent for this long, however short the interval of heartbeats is.
+const CONTACT_MIN_MS: u64 = 500;
+/// A member that does not answer the operator may miss this many heartbeats in a row before it counts as silent.
+const HEARTBEATS_MISSED: u64 = 4;
+
+/// A member as the quorum knows it.
+struct Known {
+    ordinal: i32,
+    directory_id: String,
+    role: Role,
+}
+
+/// All rows by id and directory id: the members of the quorum, and pods that hold no member.
+pub(super) fn members(
+    observed: &Observed,
+    last_status: Option<&DmqMetadataClusterStatus>,
+) -> Vec<Member> {
+    let last = last_status.map_or(&[][..], |last| &last.members);
+    let mut rows: Vec<Member> = known_members(observed, last)
+        .iter()
+        .map(|member| member_row(observed, member, last))
+        .collect();
+    for (&ordinal, pod) in &observed.pods {
+        rows.extend(pod_row(observed, ordinal, pod, last, &rows));
+    }
+    rows.sort_by(|a, b| (a.id, &a.directory_id).cmp(&(b.id, &b.directory_id)));
+    rows
+}
+
+/// The members as the confirmed leader knows them, or as the status has them. Other members may be cut off or of another
+/// incarnation, so their view does not count.
+fn known_members(observed: &Observed, last: &[Member]) -> Vec<Known> {
+    let Some(leader) = &observed.leader else {
+        return members_of_status(last);
+    };
+    let view = &leader.quorum;
+    let known = |member: &MemberResponse, role: Role| {
+        let leads = leader.id == member.id && view.directory_id == member.directory_id;
+        Known {
+            ordinal: names::ordinal(member.id),
+            directory_id: member.directory_id.to_string(),
+            role: if leads { Role::Leader } else { role },
+        }
+    };
+    let voters = view.voters.iter();
+    let observers = view.observers.iter();
+    voters
+        .map(|member| known(member, Role::Follower))
+        .chain(observers.map(|member| known(member, Role::Learner)))
+        .collect()
+}
+
+fn members_of_status(last: &[Member]) -> Vec<Known> {
+    let members = last.iter().filter(|row| is_member(row.role));
+    let known = members.map(|row| Known {
+        ordinal: row.id - 1,
+        directory_id: row.directory_id.clone(),
+        role: match row.role {
+            Role::Learner => Role::Learner,
+            _ => Role::Follower,
+        },
+    });
+    known.collect()
+}
+
+/// Whether a row is a member of the quorum, and not only a pod.
+fn is_member(role: Role) -> bool {
+    role == Role::Learner || is_voter(role)
+}
+
+/// Whether a row is a voter.
+pub(super) fn is_voter(role: Role) -> bool {
+    matches!(role, Role::Leader | Role::Follower)
+}
+
+fn member_row(observed: &Observed, known: &Known, last: &[Member]) -> Member {
+    let (ordinal, id) = (known.ordinal, known.ordinal + 1);
+    let pod = observed.pods.get(&ordinal);
+    let answer = observed.members.get(&ordinal);
+    let own = answer.filter(|answer| answer.quorum.directory_id.to_string() == known.directory_id);
+    let is_replaced = answer.is_some() && own.is_none();
+    let problem = if is_replaced {
+        Some("its data is gone: the pod of this name has another data directory".to_owned())
+    } else {
+        pod_problem(observed, ordinal).or_else(|| problem_of_leader(observed, known, own.is_some()))
+    };
+    let is_silent = own.is_none() && observed.leader.is_none();
+    let last = last
+        .iter()
+        .find(|row| row.id == id && row.directory_id == known.directory_id);
+    let version = own.map(|own| own.version.clone());
+    Member {
+        id,
+        directory_id: known.directory_id.clone(),
+        pod_name: names::pod(observed.cluster.instance(), ordinal),
+        role: known.role,
+        ready: !is_replaced && pod.is_some_and(is_ready),
+        healthy: problem.is_none() && !is_silent,
+        version: version.or_else(|| last?.version.clone()),
+        revision: pod.and_then(|pod| pod.revision.clone()),
+        machine: pod
+            .and_then(|pod| pod.node.clone())
+            .or_else(|| last?.machine.clone()),
+        message: problem
+            .or_else(|| own.and_then(alarms))
+            .or_else(|| is_silent.then(|| "it does not answer".to_owned())),
+    }
+}
+
+/// The row of a pod that holds no member of the quorum. `None` if the pod's member has a row already.
+fn pod_row(
+    observed: &Observed,
+    ordinal: i32,
+    pod: &Pod,
+    last: &[Member],
+    rows: &[Member],
+) -> Option<Member> {
+    let (answer, id) = (observed.members.get(&ordinal), ordinal + 1);
+    let directory_id = answer.map(|answer| answer.quorum.directory_id.to_string());
+    let has_row = rows.iter().any(|row| {
+        row.id == id
+            && directory_id
+                .as_ref()
+                .is_none_or(|directory| *directory == row.directory_id)
+    });
+    if has_row {
+        return None;
+    }
+    let last = last.iter().find(|row| row.id == id && !is_member(row.role));
+    let role = match answer {
+        Some(answer) if answer.quorum.state == NodeState::Uninitialized => Role::Uninitialized,
+        Some(_) => Role::Unknown,
+        None => last.map_or(Role::Unknown, |last| last.role),
+    };
+    let version = answer.map(|answer| answer.version.clone());
+    let directory_id = directory_id.or_else(|| Some(last?.directory_id.clone()));
+    Some(Member {
+        id,
+        directory_id: directory_id.unwrap_or_default(),
+        pod_name: pod.name.clone(),
+        role,
+        ready: is_ready(pod),
+        healthy: false,
+        version: version.or_else(|| last?.version.clone()),
+        revision: pod.revision.clone(),
+        machine: pod.node.clone(),
+        message: pod_problem(observed, ordinal).or_else(|| answer.and_then(alarms)),
+    })
+}
+
+/// Ready and not being deleted.
+pub(super) fn is_ready(pod: &Pod) -> bool {
+    pod.ready && !pod.terminating
+}
+
+/// What is wrong with the pod of an ordinal. `None` if it is Ready.
+pub(super) fn pod_problem(observed: &Observed, ordinal: i32) -> Option<String> {
+    let name = names::pod(observed.cluster.instance(), ordinal);
+    let Some(pod) = observed.pods.get(&ordinal) else {
+        return Some(match observed.refused.get(&ordinal) {
+            Some(refused) => format!("Kubernetes does not create pod {name}: {}", refused.why),
+            None => format!("pod {name} does not exist"),
+        });
+    };
+    let problem = pod.problem.as_ref().map(text::one_line);
+    match problem {
+        _ if is_ready(pod) => None,
+        Some(problem) if pod.terminating => Some(format!("pod {name} is being deleted: {problem}")),
+        Some(problem) => Some(problem),
+        None if pod.terminating => Some(format!("pod {name} is being deleted")),
+        None => Some(format!("pod {name} is not Ready")),
+    }
+}
+
+/// What the leader reports about a member whose pod is Ready. If the operator cannot reach the leader itself, no voter has a time
+/// of contact, not even the leader.
+fn problem_of_leader(observed: &Observed, known: &Known, answers: bool) -> Option<String> {
+    let view = &observed.leader.as_ref()?.quorum;
+    let mut voters = view.voters.iter();
+    if voters.all(|voter| voter.last_contact_ms.is_none()) {
+        return Some("the operator cannot ask the controller about this member".to_owned());
+    }
+    let mut members = view.voters.iter().chain(&view.observers);
+    let member = members.find(|member| {
+        member.id == names::node_id(known.ordinal)
+            && member.directory_id.to_string() == known.directory_id
+    })?;
+    if !answers && is_silent_to_leader(observed, member) {
+        return Some(silent_to_both(observed, known.ordinal));
+    }
+    let contact = member.last_contact_ms;
+    if contact.is_none_or(|contact| contact > CONTACT_MAX_MS) {
+        return Some("the controller does not hear from it".to_owned());
+    }
+    if member.stopping == Some(true) {
+        return Some("it is stopping".to_owned());
+    }
+    if member.receiving_snapshot == Some(true) {
+        return Some("the controller is sending it a snapshot".to_owned());
+    }
+    (member.lag.is_none_or(|lag| lag > LAG_MAX))
+        .then(|| format!("it lacks more than {LAG_MAX} entries of the log"))
+}
+
+/// Whether a member that does not answer the operator is silent to the leader too. A shorter silence is enough here, because two
+/// observers agree. A new leader counts the time from its election, so a member that has confirmed nothing to it is silent as
+/// well.
+fn is_silent_to_leader(observed: &Observed, member: &MemberResponse) -> bool {
+    let interval = observed.cluster.spec.raft.heartbeat_interval_ms;
+    let missed = HEARTBEATS_MISSED * u64::try_from(interval).unwrap_or_default();
+    let limit = missed.clamp(CONTACT_MIN_MS, CONTACT_MAX_MS);
+    let is_heard = |contact: u64| contact <= limit;
+    member.matched_index == Some(0) || !member.last_contact_ms.is_some_and(is_heard)
+}
+
+/// A member that is silent, with its machine, which is often the cause.
+fn silent_to_both(observed: &Observed, ordinal: i32) -> String {
+    let pod = observed.pods.get(&ordinal);
+    if let Some(problem) = pod.and_then(|pod| pod.problem.as_ref()) {
+        return text::one_line(problem);
+    }
+    let machine = pod
+        .and_then(|pod| pod.node.as_ref())
+        .map(|node| format!(" on the Kubernetes node {node}"));
+    format!(
+        "neither the controller nor the operator hears from it{}",
+        machine.unwrap_or_default()
+    )
+}
+
+fn alarms(answer: &observed::Member) -> Option<String> {
+    let alarms = &answer.quorum.alarms;
+    (!alarms.is_empty()).then(|| format!("alarm: {}", alarms.join(", ")))
+}

@@ -1,0 +1,46 @@
+//! The state of the quorum in one word, for the column STATUS. Programs read the conditions.
+//!
+//! The word says how well the quorum serves, not whether a human is needed. A healthy quorum whose scaling was refused is
+//! `Running`, a quorum that serves without all of its members is `Degraded`, and only a quorum that cannot serve is `Failed`.
+
+use dmq_crd::status::Phase;
+
+use super::advice;
+use super::facts::Facts;
+use crate::observed::CreateOnce;
+use crate::plan::Stage;
+
+pub(super) fn phase(facts: &Facts<'_>) -> Phase {
+    match facts.stage() {
+        Stage::Deleting => Phase::Deleting,
+        Stage::Suspended => Phase::Suspended,
+        Stage::Hibernated => Phase::Hibernated,
+        Stage::DataLost => Phase::Failed,
+        Stage::QuorumLost => Phase::QuorumLost,
+        Stage::Recovering => Phase::Recovering,
+        Stage::Bootstrapping | Stage::Invalid | Stage::Blocked if !facts.has_leader() => {
+            during_bootstrap(facts)
+        }
+        _ if !facts.has_leader() => Phase::NoLeader,
+        Stage::Rolling | Stage::Replacing => Phase::Updating,
+        Stage::Scaling => Phase::Scaling,
+        _ if is_degraded(facts) => Phase::Degraded,
+        _ => Phase::Running,
+    }
+}
+
+fn during_bootstrap(facts: &Facts<'_>) -> Phase {
+    let observed = facts.observed;
+    if !advice::stalled(facts).is_empty() {
+        Phase::Failed
+    } else if observed.identity == CreateOnce::Absent && observed.stateful_set.is_none() {
+        Phase::Pending
+    } else {
+        Phase::Bootstrapping
+    }
+}
+
+fn is_degraded(facts: &Facts<'_>) -> bool {
+    let counts = facts.counts();
+    counts.is_none_or(|counts| facts.ready_pods() < counts.voters || !counts.is_whole())
+}

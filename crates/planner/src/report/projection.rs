@@ -1,0 +1,81 @@
+//! The condition `ProjectionHealthy`: whether every member writes its database.
+
+use dmq_api::rest::quorum::ProjectionResponse;
+use dmq_crd::{Reason, condition};
+use jiff::SignedDuration;
+
+use super::facts::Facts;
+use super::members::is_ready;
+use super::verdict::Verdict;
+
+/// A database that lacks more entries of the log is behind.
+const LAG_MAX: u64 = 10_000;
+/// A member may fill its database for this long after it has become Ready.
+const GRACE: SignedDuration = SignedDuration::from_secs(30);
+
+/// The condition. `None`: it stays as it was, because a member did not answer in this pass or has just started.
+pub(super) fn verdict(facts: &Facts<'_>) -> Option<Verdict> {
+    let observed = facts.observed;
+    let type_ = condition::PROJECTION_HEALTHY;
+    let behind = databases_behind(facts);
+    if let Some((pod, _)) = behind.first() {
+        let sentences: Vec<&str> = behind.iter().map(|(_, what)| what.as_str()).collect();
+        let message = format!(
+            "{} The quorum serves metadata all the same, only SQL readers see an old state. The log says more: kubectl -n {} logs {pod} \
+             -c dmq-metadata.",
+            sentences.join(" "),
+            facts.namespace(),
+        );
+        let reason = Reason::ProjectionBehind;
+        return Some(Verdict::new(type_, "False", reason, &message));
+    }
+    let is_up = |ordinal: &i32| observed.pods.get(ordinal).is_some_and(is_ready);
+    let (up, down): (Vec<i32>, Vec<i32>) = (0..facts.wanted_pods()).partition(is_up);
+    if !down.is_empty() {
+        let pods: Vec<String> = down
+            .iter()
+            .map(|ordinal| facts.pod_name(*ordinal))
+            .collect();
+        let message = format!(
+            "The state of the database of {} is not known.",
+            pods.join(", ")
+        );
+        return Some(Verdict::new(type_, "Unknown", Reason::Unknown, &message));
+    }
+    let is_healthy = |ordinal: &i32| {
+        let member = observed.members.get(ordinal);
+        member.is_some_and(|member| problem(&member.quorum.projection).is_none())
+    };
+    let all = !up.is_empty() && up.iter().all(is_healthy);
+    all.then(|| Verdict::healthy(type_, "Every member writes its database."))
+}
+
+/// Pod and sentence for each database with a problem that is no delay of a start.
+fn databases_behind(facts: &Facts<'_>) -> Vec<(String, String)> {
+    let observed = facts.observed;
+    let sentences = observed.members.iter().filter_map(|(&ordinal, member)| {
+        let projection = &member.quorum.projection;
+        let what = problem(projection)?;
+        let pod = observed.pods.get(&ordinal).filter(|pod| is_ready(pod));
+        let since = pod.and_then(|pod| pod.ready_since);
+        let has_started = since.is_some_and(|since| observed.now - GRACE >= since);
+        let pod = facts.pod_name(ordinal);
+        let sentence = format!("The database of {pod} {what}.");
+        (projection.stopped || has_started).then_some((pod, sentence))
+    });
+    sentences.collect()
+}
+
+fn problem(projection: &ProjectionResponse) -> Option<String> {
+    let error = projection.error.as_deref();
+    let error = error.map(|error| error.trim().trim_end_matches('.'));
+    let what = match error {
+        Some(error) if projection.stopped => format!("has stopped for good: {error}"),
+        None if projection.stopped => "has stopped for good".to_owned(),
+        Some(error) if !projection.healthy => format!("cannot be written: {error}"),
+        None if !projection.healthy => "is being filled, or cannot be written".to_owned(),
+        _ if projection.lag > LAG_MAX => "is behind".to_owned(),
+        _ => return None,
+    };
+    Some(what)
+}

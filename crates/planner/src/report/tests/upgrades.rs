@@ -1,0 +1,71 @@
+//! What the conditions say of upgrades that wait, and of plans that are only told.
+
+use dmq_api::rest::features::FeaturesResponse;
+use dmq_crd::condition::{PAUSED, READY, RECONCILING, STALLED, UP_TO_DATE};
+use dmq_crd::{FeatureLevelRaise, Reason};
+
+use super::fixture::{condition, running, says};
+use crate::observed::Problem;
+use crate::plan::Stage;
+
+/// A quorum does not become sick because its operator was upgraded.
+#[test]
+fn a_template_that_waits_for_its_window_leaves_the_quorum_ready() {
+    let mut pass = running().not_applied();
+    let problem = Problem::new(Reason::MaintenanceWindow, "It begins on Sunday.");
+    pass.plan.report.postponed = Some(problem);
+    let status = pass.status(Some(&running().settled()));
+    assert_eq!(says(&status, UP_TO_DATE), "False MaintenanceWindow");
+    assert_eq!(
+        condition(&status, UP_TO_DATE).message,
+        "It begins on Sunday."
+    );
+    assert_eq!(says(&status, READY), "True AsExpected");
+    assert_eq!(status.condition(RECONCILING), None);
+    assert_eq!(status.condition(STALLED), None);
+}
+
+#[test]
+fn a_feature_level_that_is_held_back_is_told() {
+    let says_of = |feature_level: u32, raise: FeatureLevelRaise| {
+        let mut pass = running().spec(|spec| spec.update_strategy.feature_level = raise);
+        let leader = pass.seen.leader.as_mut().expect("a leader");
+        leader.features = Some(FeaturesResponse {
+            feature_level,
+            supported_min: 1,
+            supported_max: 3,
+        });
+        let status = pass.status(None);
+        condition(&status, UP_TO_DATE).message.clone()
+    };
+    let held = says_of(1, FeatureLevelRaise::Manual);
+    assert!(held.contains("The feature level is 1"), "{held}");
+    assert!(
+        held.contains("`spec.updateStrategy.featureLevel: Automatic` raises it to 3."),
+        "{held}"
+    );
+    for (level, raise) in [
+        (3, FeatureLevelRaise::Manual),
+        (1, FeatureLevelRaise::Automatic),
+    ] {
+        let said = says_of(level, raise);
+        assert!(!said.contains("feature level"), "{said}");
+    }
+}
+
+#[test]
+fn a_plan_that_is_only_told_stands_in_the_condition_paused() {
+    let mut pass = running()
+        .stage(Stage::Suspended)
+        .generation(2)
+        .not_applied();
+    pass.plan.report.preview = Some("Its next steps would be: apply the changed spec".to_owned());
+    let status = pass.status(None);
+    assert_eq!(says(&status, PAUSED), "True PlanOnly");
+    let message = &condition(&status, PAUSED).message;
+    assert!(
+        message.ends_with("would be: apply the changed spec."),
+        "{message}"
+    );
+    assert_eq!(says(&status, READY), "False PlanOnly");
+}
