@@ -292,6 +292,53 @@ fn recover_refuses_a_node_that_has_nothing() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// A program that does not know whether an earlier run was completed names the incarnation, and runs the command again.
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test api"]
+async fn an_incarnation_that_has_a_name_begins_once() -> anyhow::Result<()> {
+    let (mut quorum, directory) = stopped().await?;
+    let named = |incarnation: &str| {
+        let incarnation = format!("--incarnation={incarnation}");
+        recover(&directory, &["--force-cluster-id=dmq", &incarnation])
+    };
+    let (code, said) = named("1-00000000000000ab")?;
+    assert_eq!(code, 3, "{said}");
+    assert!(said.contains("the number after"), "{said}");
+    let (code, said) = named("2")?;
+    assert_eq!(code, 2, "{said}");
+    assert!(said.contains("random hexadecimal digits"), "{said}");
+    let next = "2-00000000000000ab";
+    let (code, said) = named(next)?;
+    assert_eq!(code, 0, "{said}");
+    assert!(said.contains(&format!("incarnation {next}")), "{said}");
+    quorum.node(1)?.start()?;
+    quorum.node(1)?.wait_until_ready().await?;
+    quorum.node(1)?.stop().await?;
+    let before = everything(&directory)?;
+    let (code, said) = named(next)?;
+    assert_eq!(code, 0, "{said}");
+    assert!(said.contains("there is nothing to do"), "{said}");
+    assert!(everything(&directory)? == before, "something was changed");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test api"]
+async fn a_recovery_that_fails_leaves_the_node_as_it_was() -> anyhow::Result<()> {
+    let (mut quorum, directory) = stopped().await?;
+    let log_dir = directory.parent().context("a log directory")?;
+    let log_dir = format!("--log-dir={}", log_dir.display());
+    let command = ["recover", "--node-id=1", &log_dir, "--force-cluster-id=dmq"];
+    let fault = ("DMQ_CRASH_POINT", "recover-successor-filled=eio");
+    let (code, said) = run_with(&command, &[fault])?;
+    assert_eq!(code, 3, "{said}");
+    quorum.node(1)?.start()?;
+    quorum.node(1)?.wait_until_ready().await?;
+    let state = quorum.rest(1)?.get("/quorum").await?.success()?;
+    assert_eq!(state.json["incarnation"], json!("1"));
+    Ok(())
+}
+
 /// Killed between the two renames: nothing but `recover` touches the node.
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test api"]

@@ -13,7 +13,7 @@ const USAGE: i32 = 2;
 
 /// The files, one for each kind of object that the operator's own tests build.
 fn files() -> anyhow::Result<Vec<PathBuf>> {
-    let folder = checkout().join("crates/operator/testdata/desired");
+    let folder = checkout().join("crates/planner/testdata/desired");
     let cases = std::fs::read_dir(&folder).with_context(|| folder.display().to_string())?;
     let file = |case: std::io::Result<std::fs::DirEntry>| Ok(case?.path().join("node.yaml"));
     cases.map(file).collect()

@@ -7,9 +7,11 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use dmq_crd::DmqMetadataCluster;
+use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster};
 use dmq_rig::kube::chart;
 use dmq_testkit::checkout;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -127,29 +129,31 @@ fn the_charts_pass_a_strict_lint() {
 
 #[test]
 #[ignore = "needs Helm: cargo xtask test chart"]
-fn one_install_brings_the_definition_and_an_uninstall_keeps_it() {
-    let definition = |values: &[&str]| {
-        let kind = |kind: &str| kind == "CustomResourceDefinition";
-        let all = objects(&rendered(values).unwrap());
-        all.into_iter()
-            .find(|((of, _), _)| kind(of))
-            .map(|(_, object)| object)
+fn one_install_brings_the_definitions_and_an_uninstall_keeps_them() {
+    let definitions = |values: &[&str]| -> Vec<Value> {
+        let all = objects(&rendered(values).unwrap()).into_iter();
+        let of_kind = all.filter(|((kind, _), _)| kind == "CustomResourceDefinition");
+        of_kind.map(|(_, object)| object).collect()
     };
-    let mut by_default = definition(&[]).unwrap();
-    let kept = by_default["metadata"]
-        .as_object_mut()
-        .unwrap()
-        .remove("annotations");
-    assert_eq!(kept, Some(json!({"helm.sh/resource-policy": "keep"})));
-    let source =
-        fs::read_to_string(checkout().join("manifests/crds/dmqmetadataclusters.yaml")).unwrap();
-    let source: Value = serde_yaml::from_str(&source).unwrap();
-    // Not `assert_eq`: it would print both, which are long.
-    assert!(by_default == source, "`cargo xtask charts --write`");
+    let names = ["dmqmetadatabackups", "dmqmetadataclusters"];
+    let by_default = definitions(&[]);
+    assert_eq!(by_default.len(), names.len());
+    for (mut definition, name) in by_default.into_iter().zip(names) {
+        let kept = definition["metadata"]
+            .as_object_mut()
+            .unwrap()
+            .remove("annotations");
+        assert_eq!(kept, Some(json!({"helm.sh/resource-policy": "keep"})));
+        let source = checkout().join(format!("manifests/crds/{name}.yaml"));
+        let source: Value = serde_yaml::from_str(&fs::read_to_string(source).unwrap()).unwrap();
+        // Not `assert_eq`: it would print both, which are long.
+        assert!(definition == source, "`cargo xtask charts --write`");
+    }
 
-    let not_kept = definition(&["--set", "dmq-operator-crds.keep=false"]).unwrap();
-    assert_eq!(not_kept["metadata"].get("annotations"), None);
-    assert_eq!(definition(&["--set", "crds.install=false"]), None);
+    for definition in definitions(&["--set", "dmq-operator-crds.keep=false"]) {
+        assert_eq!(definition["metadata"].get("annotations"), None);
+    }
+    assert!(definitions(&["--set", "crds.install=false"]).is_empty());
 }
 
 #[test]
@@ -163,11 +167,7 @@ fn the_definitions_chart_is_the_same_as_the_one_inside() {
         "1.29.0",
     ])
     .unwrap();
-    let inside = rendered(&[
-        "--show-only",
-        "charts/dmq-operator-crds/templates/dmqmetadataclusters.yaml",
-    ])
-    .unwrap();
+    let inside = rendered(&["--show-only", "charts/dmq-operator-crds/templates/*.yaml"]).unwrap();
     assert_eq!(objects(&alone), objects(&inside));
 }
 
@@ -338,6 +338,26 @@ fn install_yaml_is_the_chart_without_helm() {
     }
 }
 
+/// Older API servers would refuse the whole chart.
+#[test]
+#[ignore = "needs Helm: cargo xtask test chart"]
+fn deletions_are_guarded_where_the_api_server_can_do_that() {
+    let kind = "ValidatingAdmissionPolicy";
+    let has_policy = |values: &[&str]| {
+        let all = objects(&rendered(values).unwrap());
+        all.keys()
+            .filter(|(found, _)| found.starts_with(kind))
+            .count()
+    };
+    assert_eq!(has_policy(&[]), 0);
+    let known = format!("admissionregistration.k8s.io/v1/{kind}");
+    assert_eq!(
+        has_policy(&["--api-versions", &known]),
+        2,
+        "with its binding"
+    );
+}
+
 /// Every `group/resource: verb` of a role.
 fn permissions<'a>(roles: impl Iterator<Item = &'a Value>) -> BTreeSet<String> {
     let texts = |list: &Value| -> Vec<String> {
@@ -367,13 +387,16 @@ fn needed_where_quorums_live() -> BTreeSet<String> {
         ("dmq.io/dmqmetadataclusters", "get list watch"),
         ("dmq.io/dmqmetadataclusters/status", "get patch"),
         ("dmq.io/dmqmetadataclusters/finalizers", "update"),
-        ("/pods", "get list watch patch delete"),
-        ("/configmaps", children),
+        ("dmq.io/dmqmetadatabackups", "get list watch create delete"),
+        ("dmq.io/dmqmetadatabackups/status", "patch"),
+        ("/pods", "get list watch create patch delete"),
+        ("/configmaps", can_be_switched_off),
         ("/services", children),
         ("/serviceaccounts", children),
-        ("/persistentvolumeclaims", "list create patch"),
-        ("/secrets", "get create"),
-        ("apps/statefulsets", children),
+        ("/persistentvolumeclaims", "list create patch delete"),
+        ("/secrets", "get create update"),
+        ("cert-manager.io/certificates", "list create patch"),
+        ("apps/statefulsets", can_be_switched_off),
         ("policy/poddisruptionbudgets", can_be_switched_off),
         ("networking.k8s.io/networkpolicies", can_be_switched_off),
         ("events.k8s.io/events", "list create patch"),
@@ -391,7 +414,10 @@ fn needed_everywhere() -> BTreeSet<String> {
     let needed = [
         "coordination.k8s.io/leases: get",
         "storage.k8s.io/storageclasses: get",
+        "/persistentvolumes: get",
         "/nodes: get",
+        "/nodes: list",
+        "/nodes: watch",
     ];
     needed.map(str::to_owned).into()
 }
@@ -519,13 +545,19 @@ fn the_examples_say_nothing_that_the_kind_does_not_know() {
             path.display()
         );
         for ((kind, _), object) in objects(&text) {
-            if kind != "DmqMetadataCluster" {
-                continue;
-            }
-            let typed: DmqMetadataCluster = serde_json::from_value(object.clone()).unwrap();
-            let stored = serde_json::to_value(typed).unwrap();
+            let stored = match kind.as_str() {
+                "DmqMetadataCluster" => typed::<DmqMetadataCluster>(&object),
+                "DmqMetadataBackup" => typed::<DmqMetadataBackup>(&object),
+                _ => continue,
+            };
             assert_eq!(lost(&object, &stored, ""), [""; 0], "{}", path.display());
         }
     }
-    assert_eq!(seen, 4);
+    assert_eq!(seen, 5);
+}
+
+/// The object as our types store it.
+fn typed<K: DeserializeOwned + Serialize>(object: &Value) -> Value {
+    let typed: K = serde_json::from_value(object.clone()).unwrap();
+    serde_json::to_value(typed).unwrap()
 }

@@ -1,7 +1,13 @@
 //! What users get wrong. Each ends in a message that they can act on, in `kubectl apply` or in `kubectl describe`.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply_refused, get, kubectl, until};
+use std::collections::BTreeMap;
+
+use anyhow::Context as _;
+use dmq_rig::kube::{
+    Load, Namespace, Operator, Quorum, apply_refused, get, kubectl, kubectl_refused, signal, until,
+};
+use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
@@ -67,7 +73,7 @@ fn pods_that_a_quota_forbids_are_told_and_come_when_it_is_raised() -> anyhow::Re
     kubectl(&[&["create"], &quota[..], &["--hard=pods=0"]].concat())?;
     let spec = SPEC.replace("progressDeadlineSeconds: 30", "progressDeadlineSeconds: 20");
     let quorum = Quorum::apply(namespace.name(), "meta", &spec)?;
-    let says = |status: &serde_json::Value, kind: &str| {
+    let says = |status: &Value, kind: &str| {
         let condition = Quorum::condition(status, kind);
         condition.is_some_and(|(_, _, message)| message.contains("exceeded quota"))
     };
@@ -96,7 +102,7 @@ fn a_quorum_that_runs_refuses_what_would_harm_it() -> anyhow::Result<()> {
     let load = Load::start(namespace.name(), "load", "meta-controller")?;
     two_objects_of_one_name_are_two_quorums(&quorum, &twin)?;
     kubectl(&["delete", "dmqmc", "meta", "-n", other.name()])?;
-    scaling_is_refused(&quorum)?;
+    scaling_that_would_harm_is_refused(&quorum)?;
     another_size_is_refused_and_can_be_taken_back(&quorum)?;
     a_wrong_image_stops_at_the_first_pod(&quorum, &load)?;
     an_edit_while_rolling_wins(&quorum, &load)?;
@@ -119,31 +125,30 @@ fn two_objects_of_one_name_are_two_quorums(quorum: &Quorum, twin: &Quorum) -> an
         .read("meta-controller", "/topics/load")
         .unwrap_err()
         .to_string();
-    assert!(
-        missing.contains("could not find") || missing.contains("NotFound"),
-        "{missing}"
-    );
+    assert!(missing.contains("no such topic"), "{missing}");
     Ok(())
 }
 
-fn scaling_is_refused(quorum: &Quorum) -> anyhow::Result<()> {
-    kubectl(&[
-        "scale",
-        "dmqmc/meta",
-        "--replicas=5",
-        "-n",
-        quorum.namespace(),
-    ])?;
-    quorum.wait_described(&["ScaleRejected", "spec.replicas"])?;
-    let sts = get(&["sts", "meta", "-n", quorum.namespace()])?;
-    assert_eq!(sts["spec"]["replicas"], 3, "the StatefulSet is untouched");
-    kubectl(&[
-        "scale",
-        "dmqmc/meta",
-        "--replicas=3",
-        "-n",
-        quorum.namespace(),
-    ])?;
+/// An even number is refused by `kubectl scale` itself. A voter that stays and is down keeps the others from leaving.
+fn scaling_that_would_harm_is_refused(quorum: &Quorum) -> anyhow::Result<()> {
+    let scale = |replicas: &str| {
+        let replicas = format!("--replicas={replicas}");
+        ["scale", "dmqmc/meta", &replicas, "-n", quorum.namespace()].map(str::to_owned)
+    };
+    let even = scale("4");
+    let said = kubectl_refused(&even.each_ref().map(String::as_str))?;
+    assert!(said.contains("replicas must be 1, 3, 5 or 7"), "{said}");
+    signal(quorum, "meta-0", "STOP")?;
+    quorum.wait_status("the silence is told", |status| {
+        status["phase"] == "Degraded"
+    })?;
+    let one = scale("1");
+    kubectl(&one.each_ref().map(String::as_str))?;
+    quorum.wait_described(&["ScaleRejected", "Bring meta-0 back"])?;
+    assert_eq!(quorum.status()?["voters"], 3);
+    let three = scale("3");
+    kubectl(&three.each_ref().map(String::as_str))?;
+    signal(quorum, "meta-0", "CONT")?;
     quorum.wait_settled()?;
     Ok(())
 }
@@ -159,11 +164,13 @@ fn another_size_is_refused_and_can_be_taken_back(quorum: &Quorum) -> anyhow::Res
     Ok(())
 }
 
-/// The first follower fails, the roll stops before the second, the old quorum serves; the right image heals it.
+/// The first follower fails, the roll stops before the second, the old quorum serves; the right image heals it. Should another pod start
+/// again meanwhile, it finds its old configuration.
 fn a_wrong_image_stops_at_the_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
-    for tag in ["0.1.2-broken", "9.9.9-nowhere"] {
+    for tag in ["0.1.2-broken", "0.1.9-nowhere"] {
         let (before, leader) = (quorum.pod_uids()?, quorum.leader()?);
-        quorum.reapply(&format!("{SPEC}\n  image: {{tag: {tag}}}"))?;
+        let new = "config: {log.level: debug}";
+        quorum.reapply(&format!("{SPEC}\n  image: {{tag: {tag}}}\n  {new}"))?;
         quorum.wait_described(&["RollPaused", tag])?;
         load.wait_more(100)?;
         let after = quorum.pod_uids()?;
@@ -173,10 +180,25 @@ fn a_wrong_image_stops_at_the_first_pod(quorum: &Quorum, load: &Load) -> anyhow:
             .count();
         assert_eq!(replaced, 1, "the roll stops before the second pod");
         assert_eq!(quorum.leader()?, leader, "the old controller leads on");
+        let files = files(quorum)?;
+        let new = files.values().filter(|file| file.contains("level: debug"));
+        assert_eq!((files.len(), new.count()), (3, 1), "{files:#?}");
         quorum.reapply(SPEC)?;
         quorum.wait_settled()?;
     }
     Ok(())
+}
+
+/// The configuration file of each pod.
+fn files(quorum: &Quorum) -> anyhow::Result<BTreeMap<String, String>> {
+    let file = |(name, pod): (String, Value)| {
+        let volumes = pod["spec"]["volumes"].as_array().into_iter().flatten();
+        let mut names = volumes.filter_map(|volume| volume["configMap"]["name"].as_str());
+        let config_map = names.next_back().context("no configuration")?;
+        let config_map = get(&["configmap", config_map, "-n", quorum.namespace()])?;
+        Ok((name, config_map["data"]["node.yaml"].to_string()))
+    };
+    quorum.pods()?.into_iter().map(file).collect()
 }
 
 fn an_edit_while_rolling_wins(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {

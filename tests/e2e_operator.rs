@@ -24,15 +24,7 @@ fn of_two_operators_one_acts() -> anyhow::Result<()> {
         anyhow::ensure!(!holder.is_empty(), "nobody holds the lease");
         Ok(holder.to_owned())
     };
-    let first = until("one holds the lease", || holder().map(Some))?;
-    assert_eq!(operator.pods()?.len(), 2);
-    assert!(
-        operator
-            .pods()?
-            .iter()
-            .any(|pod| first.contains(pod.as_str())),
-        "{first}"
-    );
+    let first = holder_among(2, &holder)?;
     let namespace = Namespace::new("e2e-ha")?;
     let quorum = Quorum::apply(namespace.name(), "meta", SPEC)?;
     let acting = operator
@@ -68,6 +60,23 @@ fn of_two_operators_one_acts() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Waits until the operator has exactly `count` pods, stopping ones included, and one of them holds the Lease.
+fn holder_among(
+    count: usize,
+    holder: &dyn Fn() -> anyhow::Result<String>,
+) -> anyhow::Result<String> {
+    until("one of the operator's pods holds the lease", || {
+        let selector = "app.kubernetes.io/name=dmq-operator";
+        let list = get(&["pods", "-n", Operator::NAMESPACE, "-l", selector])?;
+        let (pods, holder) = (list["items"].as_array().unwrap(), holder()?);
+        let holds = |pod: &Value| {
+            holder.contains(pod["metadata"]["name"].as_str().unwrap())
+                && pod["metadata"]["deletionTimestamp"].is_null()
+        };
+        Ok((pods.len() == count && pods.iter().any(holds)).then_some(holder))
+    })
+}
+
 /// The holder died with its machine a moment after it had renewed the Lease.
 fn a_silent_holder_is_replaced(holder: &dyn Fn() -> anyhow::Result<String>) -> anyhow::Result<()> {
     let scale = |replicas: &str| {
@@ -80,6 +89,9 @@ fn a_silent_holder_is_replaced(holder: &dyn Fn() -> anyhow::Result<String>) -> a
             Operator::NAMESPACE,
         ])
     };
+    // A standby that stops together with the holder could take the Lease in its last moment.
+    scale("1")?;
+    holder_among(1, holder)?;
     scale("0")?;
     until("nobody holds the lease", || {
         Ok(holder().is_err().then_some(()))
@@ -183,10 +195,10 @@ fn all_data_is_lost(quorum: &Quorum) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A follower loses its volume: what the status tells to paste into a shell makes it a member again.
+/// A follower loses its volume: the command of the status makes it a member again.
 #[test]
 #[ignore = "needs a Kubernetes: cargo xtask test e2e"]
-fn a_lost_volume_is_replaced_by_the_lines_of_the_status() -> anyhow::Result<()> {
+fn a_lost_volume_is_replaced_by_the_command_of_the_status() -> anyhow::Result<()> {
     let _operator = Operator::install()?;
     let namespace = Namespace::new("e2e-disk")?;
     let quorum = Quorum::apply(namespace.name(), "meta", SPEC)?;
@@ -201,15 +213,15 @@ fn a_lost_volume_is_replaced_by_the_lines_of_the_status() -> anyhow::Result<()> 
     let space = ["-n", namespace.name()];
     kubectl(&[&["delete", "pvc", &log, &data, "--wait=false"], &space[..]].concat())?;
     kubectl(&[&["delete", "pod", &pod], &space[..]].concat())?;
-    let lines = until("the status gives the lines", || {
+    let command = until("the status gives the command", || {
         let status = quorum.status()?;
         let stalled = Quorum::condition(&status, "Stalled");
         let message = stalled.filter(|it| it.1 == "MemberDataLost").map(|it| it.2);
         Ok(message.and_then(|message| Some(message.split_once('\n')?.1.to_owned())))
     })?;
-    let output = Command::new("sh").args(["-c", &lines]).output()?;
+    let output = Command::new("sh").args(["-c", &command]).output()?;
     let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    anyhow::ensure!(output.status.success(), "{said}\n{lines}");
+    anyhow::ensure!(output.status.success(), "{said}\n{command}");
     let status = quorum.wait_settled()?;
     assert_eq!(status["healthyVoters"], 3, "{status:#}");
     namespace.passed();

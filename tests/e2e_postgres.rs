@@ -117,9 +117,10 @@ fn a_database_that_cannot_start_stops_nobody(quorum: &Quorum, load: &Load) -> an
         "-c",
         spoil,
     ])?;
-    quorum.wait_status("the operator reports the projection", |status| {
+    let reported = format!("The database of {pod} cannot be written: ");
+    quorum.wait_status("the operator says why", |status| {
         Quorum::condition(status, "ProjectionHealthy")
-            .is_some_and(|c| c.0 == "False" && c.2.contains(&pod))
+            .is_some_and(|c| c.0 == "False" && c.2.contains(&reported))
     })?;
     load.wait_more(100)?;
     kubectl(&["delete", "pod", &pod, "-n", quorum.namespace()])?;

@@ -105,21 +105,24 @@ fn the_columns_show_the_controller(quorum: &Quorum) -> anyhow::Result<()> {
 fn a_member_falls_silent(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
     let (leader, before) = (quorum.leader()?.0, quorum.pod_uids()?);
     let pod = before.keys().find(|pod| **pod != leader).unwrap();
-    signal(quorum, pod, "STOP")?;
-    let began = Instant::now();
-    let status = quorum.wait_status("the silence is told", |status| {
-        status["phase"] == "Degraded" && status["failuresTolerated"] == 0
+    // The pod stays Ready for some seconds only, and sending the signal may take as long.
+    let began = std::thread::scope(|scope| {
+        let is_told = |status: &serde_json::Value| {
+            let mut members = status["members"].as_array().into_iter().flatten();
+            let is_unheard = members.any(|member| {
+                member["podName"] == pod.as_str() && member["message"].to_string().contains("hear")
+            });
+            status["phase"] == "Degraded" && status["failuresTolerated"] == 0 && is_unheard
+        };
+        let told = scope.spawn(move || quorum.wait_status("the silence is told", is_told));
+        signal(quorum, pod, "STOP")?;
+        let began = Instant::now();
+        told.join().unwrap().map(|_| began)
     })?;
     println!(
         "FIGURE member silent to its status: {:.1} s (goal 5)",
         began.elapsed().as_secs_f64()
     );
-    let members = status["members"].as_array().unwrap();
-    let member = members
-        .iter()
-        .find(|member| member["podName"] == pod.as_str());
-    let message = member.unwrap()["message"].as_str().unwrap_or_default();
-    assert!(message.contains("hear"), "{status:#}");
     signal(quorum, pod, "CONT")?;
     quorum.wait_settled()?;
     assert_eq!(quorum.pod_uids()?, before);
@@ -311,7 +314,12 @@ fn the_controllers_node_is_drained(quorum: &Quorum, load: &Load) -> anyhow::Resu
         "nothing is left on a drained node"
     );
     kubectl(&["uncordon", &node])?;
-    quorum.wait_settled()?;
+    // The quorum is Ready also before the operator moves a voter back.
+    quorum.wait_status("the voters are spread again", |status| {
+        let is = |kind| Quorum::condition(status, kind).is_some_and(|one| one.0 == "True");
+        let is_spread = nodes < 3 || is("Spread") || status["spreadPodUid"].is_string();
+        is("Ready") && status["operation"].is_null() && is_spread
+    })?;
     no_write_failed(load)
 }
 
@@ -364,9 +372,11 @@ fn the_operator_is_upgraded_and_removed(
     operator.upgrade(&["--set", "log.level=debug"])?;
     let manifest = operator.manifest()?;
     operator.uninstall()?;
-    until("only the definition is left of the release", || {
-        let left = Operator::left(&manifest)?;
-        let kept = ["customresourcedefinition.apiextensions.k8s.io/dmqmetadataclusters.dmq.io"];
+    until("only the definitions are left of the release", || {
+        let mut left = Operator::left(&manifest)?;
+        left.sort();
+        let kept = ["dmqmetadatabackups", "dmqmetadataclusters"]
+            .map(|name| format!("customresourcedefinition.apiextensions.k8s.io/{name}.dmq.io"));
         Ok((left == kept).then_some(()))
     })?;
     load.wait_more(100)?;
@@ -447,8 +457,8 @@ fn remove(quorum: &Quorum) -> anyhow::Result<()> {
         let running = |name: &String| {
             !name.starts_with("persistentvolumeclaim/") && !name.starts_with("configmap/")
         };
-        let config = left.contains(&"configmap/meta-config".to_owned());
-        Ok((!config && !left.iter().any(running)).then_some(()))
+        let config = |name: &String| name.starts_with("configmap/meta-config");
+        Ok((!left.iter().any(config) && !left.iter().any(running)).then_some(()))
     })
 }
 

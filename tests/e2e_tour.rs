@@ -20,23 +20,23 @@ fn lines(mark: &str) -> anyhow::Result<Vec<String>> {
 
 /// Types the lines in the root of the clone; every one has to succeed. Returns what each printed.
 fn type_block(mark: &str) -> anyhow::Result<Vec<String>> {
-    let mut said = Vec::new();
-    for line in lines(mark)? {
-        let output = Command::new("bash")
-            .args(["-c", &line])
-            .current_dir(checkout())
-            .output()?;
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        println!("$ {line}\n{text}");
-        if !output.status.success() {
-            bail!(
-                "`{line}`: {text}{}",
-                String::from_utf8_lossy(&output.stderr)
-            );
-        }
-        said.push(text);
+    lines(mark)?.iter().map(|line| type_line(line)).collect()
+}
+
+fn type_line(line: &str) -> anyhow::Result<String> {
+    let output = Command::new("bash")
+        .args(["-c", line])
+        .current_dir(checkout())
+        .output()?;
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    println!("$ {line}\n{text}");
+    if !output.status.success() {
+        bail!(
+            "`{line}`: {text}{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
-    Ok(said)
+    Ok(text)
 }
 
 #[test]
@@ -63,8 +63,14 @@ fn the_kubernetes_half_of_the_tour_works_line_by_line() -> anyhow::Result<()> {
     let said = type_block("tour:move")?;
     assert!(term(&said[2]).context("no term")? > before, "{}", said[2]);
     assert!(said[3].contains("meta-sqlite-"), "{}", said[3]);
-    let said = type_block("tour:roll")?;
-    assert!(said[2].contains("RollingUpdateCompleted"), "{}", said[2]);
+    type_block("tour:roll")?;
+    // The Event follows the status.
+    let describe = &lines("tour:roll")?[2];
+    until("the end of the roll is told", || {
+        Ok(type_line(describe)?
+            .contains("RollingUpdateCompleted")
+            .then_some(()))
+    })?;
     type_block("tour:remove")?;
     until("nothing of it is left", || {
         let kinds = "sts,pods,svc,cm,secret,pvc";

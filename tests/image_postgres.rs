@@ -12,7 +12,7 @@ use tempfile::TempDir;
 const REFERENCE: &str = "docker.io/library/postgres:15";
 
 /// What the operator has the container run in a pod.
-const SIDECAR: &str = include_str!("../crates/operator/src/desired/sidecar.sh");
+const SIDECAR: &str = include_str!("../crates/planner/src/desired/sidecar.sh");
 
 /// What a container runtime does: the image read-only, an empty `/tmp` and `/run`, little shared memory, a volume for the data,
 /// no network. The socket's directory is mounted too, so that the test sees it.

@@ -57,6 +57,17 @@ fn the_image_for_rollouts_is_the_same_program_under_another_version() -> anyhow:
 
 #[test]
 #[ignore = "needs container images: cargo xtask test image"]
+fn the_first_release_runs_on_an_empty_root() -> anyhow::Result<()> {
+    let root = tempfile::tempdir()?;
+    Archive::of("ghcr.io/dmq-io/dmq-metadata:0.0.9")?.unpack(root.path())?;
+    open(root.path())?;
+    let output = run(root.path(), &["/dmq-metadata", "--version"])?;
+    assert!(output.status.success(), "{output:?}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs container images: cargo xtask test image"]
 fn the_broken_image_ends_at_once() -> anyhow::Result<()> {
     let root = tempfile::tempdir()?;
     Archive::of("ghcr.io/dmq-io/dmq-metadata:0.1.2-broken")?.unpack(root.path())?;

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
-use dmq_crd::definition::definition;
-use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec, names};
+use dmq_crd::definition::{backup_definition, definition};
+use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster, DmqMetadataClusterSpec, names};
 use dmq_rig::kube::{Namespace, apply, apply_refused, kubectl, kubectl_refused, until};
 use dmq_testkit::checkout;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
@@ -28,8 +28,7 @@ struct Case {
     good: Vec<Value>,
 }
 
-fn cases() -> anyhow::Result<Vec<Case>> {
-    let table = include_str!("../crates/crd/testdata/rules.yaml");
+fn cases(table: &str) -> anyhow::Result<Vec<Case>> {
     serde_yaml::from_str(table).map_err(|error| anyhow::anyhow!("{error}"))
 }
 
@@ -44,7 +43,9 @@ struct Place {
 impl Place {
     async fn new() -> anyhow::Result<Self> {
         let client = Client::try_default().await?;
-        install(&client).await?;
+        for wanted in [definition(), backup_definition()] {
+            install(&client, wanted).await?;
+        }
         let namespace = Namespace::new("kube-crd")?;
         // No operator acts here: an assertion says all that there is to know.
         namespace.passed();
@@ -117,9 +118,8 @@ impl Place {
 }
 
 /// Other suites install it by Helm, so it is shared, never deleted, and written only if it is not there or not this one.
-async fn install(client: &Client) -> anyhow::Result<()> {
+async fn install(client: &Client, wanted: CustomResourceDefinition) -> anyhow::Result<()> {
     let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
-    let wanted = definition();
     let name = wanted.metadata.name.clone().context("no name")?;
     let present = definitions.get_opt(&name).await?;
     let on_trial = PatchParams {
@@ -148,7 +148,7 @@ async fn install(client: &Client) -> anyhow::Result<()> {
             "--timeout=1s",
             &format!("crd/{name}"),
         ])?;
-        kubectl(&["get", "dmqmc", "--all-namespaces"]).map(Some)
+        kubectl(&["get", &wanted.spec.names.plural, "--all-namespaces"]).map(Some)
     })?;
     Ok(())
 }
@@ -246,11 +246,36 @@ async fn the_definition_is_accepted_without_complaint() -> anyhow::Result<()> {
 #[ignore = "needs a Kubernetes: cargo xtask test kube"]
 async fn every_rule_refuses_with_its_sentence_and_lets_the_rest_in() -> anyhow::Result<()> {
     let place = Place::new().await?;
-    for (number, case) in cases()?.into_iter().enumerate() {
+    let table = include_str!("../crates/crd/testdata/rules.yaml");
+    every_rule(&place, table, |spec, name| object(&suspended(spec), name)).await
+}
+
+#[tokio::test]
+#[ignore = "needs a Kubernetes: cargo xtask test kube"]
+async fn every_rule_of_a_backup_does_the_same() -> anyhow::Result<()> {
+    let mut place = Place::new().await?;
+    let resource = ApiResource::erase::<DmqMetadataBackup>(&());
+    place.objects = Api::namespaced_with(place.client.clone(), place.namespace.name(), &resource);
+    let table = include_str!("../crates/crd/testdata/backup_rules.yaml");
+    every_rule(&place, table, |spec, name| {
+        let mut backup = object(spec, name);
+        backup["kind"] = json!("DmqMetadataBackup");
+        backup
+    })
+    .await
+}
+
+/// Holds a table of rules against the API server. `object` makes the whole object for a spec and a name.
+async fn every_rule(
+    place: &Place,
+    table: &str,
+    object: impl Fn(&Value, &str) -> Value,
+) -> anyhow::Result<()> {
+    for (number, case) in cases(table)?.into_iter().enumerate() {
         let name = format!("case-{number}");
         let stored = match &case.old {
             None => None,
-            Some(old) => Some(place.create(&object(&suspended(old), &name), false).await?),
+            Some(old) => Some(place.create(&object(old, &name), false).await?),
         };
         let attempt = async |spec: &Value| match &stored {
             None => place.create(&object(spec, &name), true).await,

@@ -8,37 +8,40 @@ use std::path::{Path, PathBuf};
 use dmq_rig::kube::{Namespace, get, kubectl, until};
 use dmq_testkit::checkout;
 
-const DEFINITION: &str = "dmqmetadataclusters.dmq.io";
+const DEFINITIONS: [&str; 2] = ["dmqmetadatabackups", "dmqmetadataclusters"];
 
 fn manifests() -> PathBuf {
     checkout().join("manifests")
 }
 
-/// The definition is shared with the other tests of the cluster: put there if it is absent, and left there.
+/// The definitions are shared with the other tests of the cluster: put there if they are absent, and left there.
 fn define() {
-    if get(&["crd", DEFINITION]).is_err() {
-        let file = manifests().join("crds/dmqmetadataclusters.yaml");
-        kubectl(&[
-            "apply",
-            "--server-side",
-            "--force-conflicts",
-            "-f",
-            file.to_str().unwrap(),
-        ])
+    for plural in DEFINITIONS {
+        let name = format!("{plural}.dmq.io");
+        if get(&["crd", &name]).is_err() {
+            let file = manifests().join(format!("crds/{plural}.yaml"));
+            kubectl(&[
+                "apply",
+                "--server-side",
+                "--force-conflicts",
+                "-f",
+                file.to_str().unwrap(),
+            ])
+            .unwrap();
+        }
+        until("the definition is established", || {
+            let definition = get(&["crd", &name])?;
+            let conditions = definition["status"]["conditions"].as_array().cloned();
+            let is_established =
+                |one: &serde_json::Value| one["type"] == "Established" && one["status"] == "True";
+            Ok(conditions
+                .unwrap_or_default()
+                .iter()
+                .any(is_established)
+                .then_some(()))
+        })
         .unwrap();
     }
-    until("the definition is established", || {
-        let definition = get(&["crd", DEFINITION])?;
-        let conditions = definition["status"]["conditions"].as_array().cloned();
-        let is_established =
-            |one: &serde_json::Value| one["type"] == "Established" && one["status"] == "True";
-        Ok(conditions
-            .unwrap_or_default()
-            .iter()
-            .any(is_established)
-            .then_some(()))
-    })
-    .unwrap();
 }
 
 /// What the API server says to a file that it does not store.
@@ -77,7 +80,7 @@ fn the_api_server_takes_every_example() {
             );
         }
     }
-    assert_eq!(seen, 4);
+    assert_eq!(seen, 5);
 }
 
 #[test]
@@ -102,6 +105,7 @@ fn the_api_server_takes_install_yaml() {
     let said =
         kubectl(&[&["apply", "--server-side", "--filename", file][..], &mode].concat()).unwrap();
     for applied in [
+        "customresourcedefinition.apiextensions.k8s.io/dmqmetadatabackups.dmq.io",
         "customresourcedefinition.apiextensions.k8s.io/dmqmetadataclusters.dmq.io",
         "deployment.apps/dmq-operator",
         "clusterrole.rbac.authorization.k8s.io/dmq-system-dmq-operator",

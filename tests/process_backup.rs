@@ -139,6 +139,12 @@ async fn a_lost_quorum_begins_anew_from_its_backup() -> anyhow::Result<()> {
     }
     quorum.vote(&[1, 2, 3]).await?.success()?;
     quorum.same_state_everywhere().await?;
+
+    // The state of the backup is long gone from this directory.
+    quorum.node(1)?.kill()?;
+    let (code, said) = type_block(&quorum, "restore", "")?;
+    assert_eq!(code, 3, "{said}");
+    assert!(said.contains("has been used since"), "{said}");
     Ok(())
 }
 
@@ -271,7 +277,7 @@ async fn a_damaged_snapshot_is_replaced_before_it_is_sent() -> anyhow::Result<()
     fs::write(&file, &bytes)?;
 
     let node = url(quorum.node(1)?.rest_port);
-    let http = reqwest::Client::builder().no_proxy().build()?;
+    let http = dmq_api::client::http_builder().build()?;
     let get = async |query: &str| {
         let url = format!("{node}/api/v1/metadata/quorum/snapshots/latest{query}");
         http.get(url).send().await?.error_for_status()

@@ -1,5 +1,6 @@
 //! The load client against a quorum: a controlled stop and a crash of the controller cost time, and no write.
 
+use std::future::pending;
 use std::io::Write;
 use std::sync::{Arc, Mutex};
 
@@ -7,7 +8,8 @@ use anyhow::{Context as _, ensure};
 use dmq_rig::harness::{Quorum, wait_until};
 use dmq_rig::load::{self, Meter, Options};
 use serde_json::Value;
-use tokio::sync::oneshot;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::{Notify, oneshot};
 
 /// What the load has printed.
 #[derive(Clone, Default)]
@@ -106,4 +108,50 @@ async fn a_client_that_follows_and_retries_sees_no_write_fail() -> anyhow::Resul
         .collect();
     ensure!(times.is_sorted() && times.len() == lines.len());
     Ok(())
+}
+
+/// A frozen node keeps its connections and answers nothing. The brokers must find another node within their sessions, or no topic can
+/// be created.
+#[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn brokers_stay_alive_when_their_node_freezes() -> anyhow::Result<()> {
+    let mut quorum = Quorum::of_three().await?;
+    let controller = quorum.controller().await?;
+    let target = quorum.node(controller)?.rest_port;
+    let service = TcpListener::bind("127.0.0.1:0").await?;
+    let node = format!("--node=http://{}", service.local_addr()?);
+    let freeze = Arc::new(Notify::new());
+    tokio::spawn(relay(service, target, Arc::clone(&freeze)));
+    let options = <Options as clap::Parser>::try_parse_from(["dmq-load", &node])?;
+    let printed = Printed::default();
+    let story = async {
+        printed.progress(100).await?;
+        freeze.notify_waiters();
+        printed.progress(300).await
+    };
+    tokio::select! {
+        told = story => told?,
+        ended = load::run(&options, Arc::new(Meter::new()), printed.clone(), pending()) => ended?,
+    }
+    ensure!(
+        printed.number("failedTotal")? == 0,
+        "{:?}",
+        printed.lines()?.last()
+    );
+    Ok(())
+}
+
+/// Passes connections on to `target`. Those that are open at `freeze` stay open and silent.
+async fn relay(service: TcpListener, target: u16, freeze: Arc<Notify>) -> std::io::Result<()> {
+    loop {
+        let (mut caller, _) = service.accept().await?;
+        let mut node = TcpStream::connect(("127.0.0.1", target)).await?;
+        let freeze = Arc::clone(&freeze);
+        tokio::spawn(async move {
+            tokio::select! {
+                _ = tokio::io::copy_bidirectional(&mut caller, &mut node) => {}
+                () = freeze.notified() => pending().await,
+            }
+        });
+    }
 }

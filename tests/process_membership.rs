@@ -1,11 +1,7 @@
 //! Members come and go while clients write: one node becomes three and five, five become three others, a lost disk is
 //! replaced, and whoever was removed disturbs nobody.
 
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
-
 use anyhow::{Context as _, ensure};
-use dmq_operator::plan::rejoin::{Place, lines};
 use dmq_rig::harness::{
     Answer, Load, Quorum, QuorumOptions, check_exactly_once, play_brokers, wait_until,
 };
@@ -194,65 +190,6 @@ async fn a_lost_disk_is_replaced_under_its_node_id() -> anyhow::Result<()> {
     check_exactly_once(&quorum.rest(lost)?, &history).await
 }
 
-/// Writes a `kubectl` that knows the token and forwards nothing: the nodes are on this machine. Returns its folder.
-fn pretend_kubectl(folder: &Path, token: &str) -> anyhow::Result<PathBuf> {
-    let bin = folder.join("bin");
-    std::fs::create_dir(&bin)?;
-    let script = format!(
-        "#!/bin/sh\ncase \"$*\" in\n*port-forward*) exec sleep 600 ;;\n*secret*) printf %s {token} | base64 ;;\nesac\n"
-    );
-    let program = bin.join("kubectl");
-    std::fs::write(&program, script)?;
-    std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755))?;
-    Ok(bin)
-}
-
-/// What the operator's status tells a user to paste, pasted.
-#[tokio::test]
-#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
-async fn the_lines_that_the_operator_gives_replace_a_lost_disk() -> anyhow::Result<()> {
-    let folder = tempfile::tempdir()?;
-    let token = folder.path().join("token");
-    std::fs::write(&token, "s3cret")?;
-    let options = options(3, 0).with("auth.admin-token-file", token.display().to_string());
-    let mut quorum = Quorum::start(&options).await?;
-    let controller = quorum.leading().await?;
-    let lost = quorum.others(controller)[0];
-    quorum.node(lost)?.kill()?;
-    quorum.wipe(lost).await?;
-    let member = quorum.member(lost).await?;
-
-    let seen = quorum.seen_by(controller).await.context("silent")?;
-    let place = Place {
-        namespace: "n",
-        name: "meta",
-        port: 8080,
-    };
-    let lines = lines(
-        place,
-        &serde_json::from_value(seen)?,
-        &serde_json::from_value(member.clone())?,
-    );
-    let port = quorum.node(controller)?.rest_port.to_string();
-    let text = lines.join("\n").replace("18080", &port);
-    let bin = pretend_kubectl(folder.path(), "s3cret")?;
-    let path = format!("{}:{}", bin.display(), std::env::var("PATH")?);
-    for _ in 0..2 {
-        // Who pastes them again changes nothing.
-        let mut shell = tokio::process::Command::new("sh");
-        let pasted = shell.args(["-c", &text]).env("PATH", &path).output();
-        let output = pasted.await?;
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(output.status.success(), "{said}\n{text}");
-        agree(&mut quorum, &[1, 2, 3], &[1, 2, 3]).await?;
-        let seen = quorum.seen_by(controller).await.context("silent")?;
-        let voters = seen["voters"].as_array().context("voters")?;
-        let is_member = |voter: &Value| voter["directoryId"] == member["directoryId"];
-        assert!(voters.iter().any(is_member), "{seen}");
-    }
-    Ok(())
-}
-
 #[tokio::test]
 #[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
 async fn observers_replicate_and_count_for_nothing() -> anyhow::Result<()> {
@@ -401,4 +338,38 @@ async fn a_controller_that_cannot_commit_refuses_before_it_drowns() -> anyhow::R
     let topic = json!({ "topicName": "small", "numPartitions": 1, "replicationFactor": 1 });
     let made = rest.post("/topics", &topic).await?.success()?;
     quorum.applied(made.index()?).await
+}
+
+/// A scale-in keeps the volumes, and a later scale-out meets them with logs that end before those of the others begin.
+#[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn a_member_that_left_long_ago_comes_back_with_its_old_log() -> anyhow::Result<()> {
+    let mut quorum = Quorum::prepare_purging().await?;
+    quorum.start_all()?;
+    let controller = quorum.controller().await?;
+    let ports = quorum.rest_ports();
+    let load = Load::start(&quorum.rest(controller)?, &ports, 4).await?;
+    load.progress(20).await?;
+    let away = quorum.others(controller)[0];
+    let staying: Vec<u32> = (1..=3).filter(|id| *id != away).collect();
+    quorum.vote(&staying).await?.success()?;
+    let had = quorum.outdate(away).await?;
+    quorum.node(away)?.start()?;
+    wait_until("the former member answers", async || {
+        Ok(quorum.seen_by(away).await.map(drop))
+    })
+    .await?;
+    quorum.observe(away).await?;
+    wait_until("a snapshot takes the place of its log", async || {
+        let seen = quorum.seen_by(away).await.context("silent")?;
+        Ok((seen["logStartIndex"].as_u64() > Some(had)).then_some(()))
+    })
+    .await?;
+    quorum.vote(&[1, 2, 3]).await?.success()?;
+    agree(&mut quorum, &[1, 2, 3], &[1, 2, 3]).await?;
+    load.progress(20).await?;
+    let history = load.finish().await?;
+    quorum.applied(history.last_index()).await?;
+    quorum.same_state_everywhere().await?;
+    check_exactly_once(&quorum.rest(away)?, &history).await
 }

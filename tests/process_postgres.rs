@@ -322,13 +322,13 @@ async fn refused_and_untouched(
     victim: u32,
 ) -> anyhow::Result<()> {
     let rest = quorum.rest(victim)?;
-    wait_until("the projection has stopped for good", async || {
-        let stopped = projection(&rest)
-            .await
-            .is_ok_and(|view| view["stopped"] == json!(true));
-        Ok(stopped.then_some(()))
+    let view = wait_until("the projection has stopped for good", async || {
+        let view = projection(&rest).await.ok();
+        Ok(view.filter(|view| view["stopped"] == json!(true)))
     })
     .await?;
+    let error = view["error"].as_str().unwrap_or_default();
+    assert!(error.contains("strangers"), "{view}");
     let names = server.query(&format!("node{victim}"), "SELECT name FROM topics")?;
     assert_eq!(names, "strange", "the foreign database was written to");
     let log = quorum.node(victim)?.log();

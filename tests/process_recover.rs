@@ -25,7 +25,16 @@ async fn killed(options: &QuorumOptions) -> anyhow::Result<(Quorum, History)> {
     let load = Load::start(&quorum.rest(controller)?, &ports, 4).await?;
     load.progress(60).await?;
     let history = load.finish().await?;
-    quorum.applied(history.last_index()).await?;
+    let last = history.last_index();
+    quorum.applied(last).await?;
+    // The others may have committed an entry before this node's disk has it.
+    for id in 1..=3 {
+        wait_until("the node has stored what it applied", async || {
+            let seen = quorum.seen_by(id).await.context("silent")?;
+            Ok((seen["durableIndex"].as_u64() >= Some(last)).then_some(()))
+        })
+        .await?;
+    }
     for id in 1..=3 {
         quorum.node(id)?.kill()?;
     }

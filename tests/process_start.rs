@@ -32,7 +32,25 @@ async fn with_topics() -> anyhow::Result<Quorum> {
         last = rest.post("/topics", &body).await?.success()?.index()?;
     }
     quorum.applied(last).await?;
+    for id in 1..=3 {
+        stored(&mut quorum, id, last).await?;
+    }
     Ok(quorum)
+}
+
+/// Waits until the node's own disk has this entry, and the note that it is committed. The others may have committed it before, and
+/// on a busy machine answers do not wait for the note.
+async fn stored(quorum: &mut Quorum, id: u32, last: u64) -> anyhow::Result<()> {
+    let note = quorum.data_directory(id).join("committed");
+    wait_until("the node has stored what it answered", async || {
+        let seen = quorum.seen_by(id).await.context("silent")?;
+        // Behind 8 bytes that name the format, the directory's id and the term.
+        let noted = std::fs::read(&note)?.get(32..40).map(<[u8; 8]>::try_from);
+        let noted = u64::from_le_bytes(noted.context("the note is too short")??);
+        let is_stored = seen["durableIndex"].as_u64() >= Some(last) && noted >= last;
+        Ok(is_stored.then_some(()))
+    })
+    .await
 }
 
 /// Reads one route: `true` if the node knows, `false` if it says that it does not. Anything else is wrong.

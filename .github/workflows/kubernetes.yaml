@@ -12,6 +12,7 @@ on:
       - "crates/machine/**"
       - "crates/node/**"
       - "crates/operator/**"
+      - "crates/planner/**"
       - "crates/rig/**"
       - "crates/settings/**"
       - "manifests/**"

@@ -27,9 +27,9 @@ pub(crate) fn cells(options: &QuorumOptions) -> Vec<Cell> {
     cells
 }
 
-/// A read waits for no acknowledgement and asks no database, so it is the same for all sides of ours.
+/// A read waits for no acknowledgement and asks no database, so it is the same for all sides of ours in plain text.
 fn differs(workload: Workload, side: Side) -> bool {
-    workload != Workload::Read || matches!(side, Side::Etcd | Side::Default)
+    workload != Workload::Read || matches!(side, Side::Etcd | Side::Default | Side::Tls)
 }
 
 /// What the clients of both systems do.
@@ -55,6 +55,7 @@ pub(crate) fn system(side: Side) -> &'static str {
         Side::Etcd => "etcd",
         Side::Default => "DMQ, defaults",
         Side::Applied => "DMQ, ack applied",
+        Side::Tls => "DMQ, TLS",
         Side::Postgres => "DMQ, PostgreSQL",
     }
 }

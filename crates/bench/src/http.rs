@@ -6,7 +6,23 @@ use http::{Method, Request, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+/// A port of the loopback interface, and how it is called.
+#[derive(Clone, Copy)]
+pub(crate) struct Endpoint<'a> {
+    pub(crate) port: u16,
+    /// `None`: in plain text.
+    pub(crate) tls: Option<&'a TlsConnector>,
+}
+
+impl From<u16> for Endpoint<'_> {
+    fn from(port: u16) -> Self {
+        Self { port, tls: None }
+    }
+}
 
 /// A kept-alive connection to a port of the loopback interface.
 pub(crate) struct Connection {
@@ -33,9 +49,21 @@ impl Answer {
 
 impl Connection {
     /// Connects. The connection's own task ends with the connection.
-    pub(crate) async fn open(port: u16) -> anyhow::Result<Self> {
+    pub(crate) async fn open(Endpoint { port, tls }: Endpoint<'_>) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(("127.0.0.1", port)).await?;
         stream.set_nodelay(true)?;
+        match tls {
+            Some(tls) => {
+                Self::over(tls.connect("localhost".try_into()?, stream).await?, port).await
+            }
+            None => Self::over(stream, port).await,
+        }
+    }
+
+    async fn over(
+        stream: impl AsyncRead + AsyncWrite + Unpin + 'static,
+        port: u16,
+    ) -> anyhow::Result<Self> {
         let (sender, connection) = handshake(TokioIo::new(stream)).await?;
         tokio::task::spawn_local(connection);
         Ok(Self {
@@ -90,5 +118,8 @@ pub(crate) async fn once(
     path: &str,
     body: impl Into<Bytes>,
 ) -> anyhow::Result<Answer> {
-    Connection::open(port).await?.send(method, path, body).await
+    Connection::open(port.into())
+        .await?
+        .send(method, path, body)
+        .await
 }

@@ -22,6 +22,7 @@ mod quorum;
 mod scale;
 mod server;
 mod table;
+mod tls;
 mod workload;
 
 use std::process::ExitCode;

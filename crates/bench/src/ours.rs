@@ -42,12 +42,22 @@ impl Quorum {
         store_urls: Vec<String>,
         session: Duration,
     ) -> anyhow::Result<Self> {
+        Self::start_with(folder, store_urls, session, "")
+    }
+
+    /// The same, with further lines of the configuration file.
+    pub(crate) fn start_with(
+        folder: PathBuf,
+        store_urls: Vec<String>,
+        session: Duration,
+        settings: &str,
+    ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(&folder)?;
         let rest_ports = free_ports::<NODES>()?;
         let peer_ports = free_ports::<NODES>()?;
         std::fs::write(
             folder.join("quorum.yaml"),
-            configuration(&folder, &peer_ports, session),
+            configuration(&folder, &peer_ports, session) + settings,
         )?;
         let mut quorum = Self {
             nodes: Vec::new(),

@@ -9,13 +9,14 @@ use dmq_xtask::bench::{PARTITIONS, QuorumOptions, Side, Workload};
 use crate::cell::{Cell, cells, request, system, title};
 use crate::etcd::Etcd;
 use crate::grpc::{self, Getter, Keys, Putter};
+use crate::http::Endpoint;
 use crate::load::{Duty, Sample, closed_loop};
 use crate::ours::{self, Quorum};
 use crate::postgres::Postgres;
 use crate::process::say;
 use crate::table::{Medians, Rounds, markdown, microseconds, milliseconds};
 use crate::workload::{Ack, Creator, Reader, TOPIC, not_projected, update};
-use crate::{chart, disk};
+use crate::{chart, disk, tls};
 
 pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
     let folder = disk::folder(options.dir.as_deref())?;
@@ -141,7 +142,14 @@ async fn ours(cell: Cell, duty: Duty, folder: &Path) -> anyhow::Result<Sample> {
             urls.push(started.create_database(&format!("node{node}"))?);
         }
     }
-    let mut quorum = Quorum::start(folder.join("nodes"), urls, ours::ENDLESS_SESSION)?;
+    let tls = (cell.side == Side::Tls).then(|| tls::prepare(folder));
+    let (settings, tls) = tls.transpose()?.unzip();
+    let mut quorum = Quorum::start_with(
+        folder.join("nodes"),
+        urls,
+        ours::ENDLESS_SESSION,
+        &settings.unwrap_or_default(),
+    )?;
     let controller = quorum.controller().await?;
     let port = quorum.rest_port(controller);
     let brokers = ours::play_brokers(port, ours::BROKERS).await?;
@@ -154,11 +162,15 @@ async fn ours(cell: Cell, duty: Duty, folder: &Path) -> anyhow::Result<Sample> {
         Side::Applied => Ack::Applied,
         _ => Ack::Projected,
     };
+    let node = Endpoint {
+        port,
+        tls: tls.as_ref(),
+    };
     match cell.workload {
-        Workload::Update => update(port, &partitions, ack, duty, servers).await,
+        Workload::Update => update(node, &partitions, ack, duty, servers).await,
         Workload::Create => {
-            closed_loop(duty, servers, async |_| Creator::open(port, ack).await).await
+            closed_loop(duty, servers, async |_| Creator::open(node, ack).await).await
         }
-        Workload::Read => closed_loop(duty, servers, async |_| Reader::open(port).await).await,
+        Workload::Read => closed_loop(duty, servers, async |_| Reader::open(node).await).await,
     }
 }

@@ -124,13 +124,20 @@ async fn measure_updates(
     let partitions = ours::create_topic(port, TOPIC, PARTITIONS, brokers).await?;
     quorum.at_rest().await?;
     let servers = quorum.processes();
-    let alone = update(port, &partitions, Ack::Projected, duty, servers.clone()).await?;
+    let alone = update(
+        port.into(),
+        &partitions,
+        Ack::Projected,
+        duty,
+        servers.clone(),
+    )
+    .await?;
     row("updates, p50 and p99", &latency(&alone));
 
     let partitions = ours::partitions(port, TOPIC, brokers).await?;
     let size = Cell::new(0);
     let beside = tokio::select! {
-        sample = update(port, &partitions, Ack::Projected, duty, servers) => sample?,
+        sample = update(port.into(), &partitions, Ack::Projected, duty, servers) => sample?,
         failed = take_snapshots(port, &size) => match failed? {},
     };
     row("the same beside snapshots", &latency(&beside));

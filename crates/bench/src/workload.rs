@@ -6,7 +6,7 @@ use anyhow::ensure;
 use dmq_xtask::bench::PARTITIONS;
 use http::Method;
 
-use crate::http::{Answer, Connection};
+use crate::http::{Answer, Connection, Endpoint};
 use crate::load::{Client, Duty, Sample, closed_loop, draw};
 use crate::ours::{PREFIX, Partition};
 
@@ -50,7 +50,11 @@ struct Updater {
 }
 
 impl Updater {
-    async fn open(port: u16, partitions: Vec<Partition>, ack: Ack) -> anyhow::Result<Self> {
+    async fn open(
+        node: Endpoint<'_>,
+        partitions: Vec<Partition>,
+        ack: Ack,
+    ) -> anyhow::Result<Self> {
         let path = |partition: &Partition| {
             format!(
                 "{PREFIX}/topics/{TOPIC}/partitions/{}{}",
@@ -60,7 +64,7 @@ impl Updater {
         };
         let paths = partitions.iter().map(path).collect();
         Ok(Self {
-            connection: Connection::open(port).await?,
+            connection: Connection::open(node).await?,
             partitions,
             paths,
             next: 0,
@@ -86,7 +90,7 @@ impl Client for Updater {
 
 /// Changes partitions for a while. Each client has partitions of its own.
 pub(crate) async fn update(
-    port: u16,
+    node: Endpoint<'_>,
     partitions: &[Partition],
     ack: Ack,
     duty: Duty,
@@ -96,7 +100,7 @@ pub(crate) async fn update(
         let mine = partitions.iter().skip(client.into());
         mine.step_by(duty.clients.into()).cloned().collect()
     };
-    let open = async |client| Updater::open(port, share(client), ack).await;
+    let open = async |client| Updater::open(node, share(client), ack).await;
     closed_loop(duty, servers, open).await
 }
 
@@ -125,10 +129,10 @@ pub(crate) struct Creator {
 }
 
 impl Creator {
-    pub(crate) async fn open(port: u16, ack: Ack) -> anyhow::Result<Self> {
+    pub(crate) async fn open(node: Endpoint<'_>, ack: Ack) -> anyhow::Result<Self> {
         let path = format!("{PREFIX}/topics{}", ack.query());
         Ok(Self {
-            connection: Connection::open(port).await?,
+            connection: Connection::open(node).await?,
             path,
             ack,
         })
@@ -152,8 +156,8 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    pub(crate) async fn open(port: u16) -> anyhow::Result<Self> {
-        let connection = Connection::open(port).await?;
+    pub(crate) async fn open(node: Endpoint<'_>) -> anyhow::Result<Self> {
+        let connection = Connection::open(node).await?;
         Ok(Self { connection })
     }
 }

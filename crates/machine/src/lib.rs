@@ -8,7 +8,7 @@
 //!   `cluster.sh` says what is set up in them and what runs there. Everything of a cluster lies in one folder, and every process
 //!   of it has that folder in its environment: so `down` finds all of it, also after a crash. Where Docker is at hand, `kind`
 //!   makes the same cluster.
-//! - [`release`] compiles the server of the first release.
+//! - [`release`] compiles the server of the first release, and [`s3`] a server for backups.
 //! - [`apt`], [`process`] and [`workspace`] are what these two and the commands of `cargo xtask` share.
 #![allow(
     clippy::print_stderr,
@@ -20,4 +20,5 @@ pub mod cluster;
 pub mod image;
 pub mod process;
 pub mod release;
+pub mod s3;
 pub mod workspace;

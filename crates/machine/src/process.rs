@@ -40,7 +40,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs a command, passes its lines on, gives each line of its standard output to `on_line`, and kills it after `limit`.
+/// Runs a command, passes its lines on, gives each line to `on_line`, and kills it after `limit`.
 pub fn stream(
     mut command: Command,
     limit: Option<Duration>,
@@ -66,9 +66,7 @@ pub fn stream(
     interrupt::watch(&child);
     let lines = follow(&mut child);
     let end = wait(&mut child, &lines, &label, limit, &mut |is_error, line| {
-        if !is_error {
-            on_line(line);
-        }
+        on_line(line);
         show(is_error, line);
     });
     interrupt::forget(&child);

@@ -69,13 +69,21 @@ pub fn folder(package: &Package) -> &str {
         .unwrap_or_default()
 }
 
-/// Builds programs in `profile` and returns the folder that has them. `--workspace` gives shared dependencies the same features
-/// as in a build of the tests, so that they are compiled once.
+/// Builds programs in `profile` and returns the folder that has them.
 pub fn build(profile: &str, programs: &[&str]) -> anyhow::Result<PathBuf> {
+    process::run(build_command(profile, programs))?;
+    programs_of(profile)
+}
+
+/// `cargo build` with the features of a build of the tests, so that every crate is compiled once.
+pub(crate) fn build_command(profile: &str, programs: &[&str]) -> Command {
     let mut command = cargo(&["build", "--workspace", "--profile", profile]);
     command.args(programs.iter().flat_map(|program| ["--bin", program]));
-    process::run(command)?;
-    programs_of(profile)
+    if profile == TEST_PROFILE {
+        // Cargo counts the features of dev-dependencies only if it builds a test or an example too.
+        command.arg("--example=messages");
+    }
+    command
 }
 
 /// Builds the server in the tests' profile and returns its path.

@@ -2,7 +2,7 @@
 
 use clap::{Parser, Subcommand};
 
-use crate::generated::{CRDS, OPENAPI};
+use crate::generated::{MESSAGES, OPENAPI, crds};
 use crate::{bench, chaos, charts, check, ci, cluster, fix, fuzz, image, mutants, replay, suite};
 
 /// Development commands of DMQ Metadata.
@@ -35,6 +35,12 @@ enum Command {
     /// Prints the custom resource definition, or writes it to manifests/crds.
     Crds {
         /// Write the file instead of printing it.
+        #[arg(long)]
+        write: bool,
+    },
+    /// Prints the Rust code of the `.proto` files, or writes it to a file beside each.
+    Messages {
+        /// Write the files instead of printing them.
         #[arg(long)]
         write: bool,
     },
@@ -72,7 +78,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
         Command::Test(options) => suite::test(&options),
         Command::Ci(options) => ci::ci(&options),
         Command::Openapi { write } => OPENAPI.run(write),
-        Command::Crds { write } => CRDS.run(write),
+        Command::Crds { write } => crds(write),
+        Command::Messages { write } => MESSAGES.iter().try_for_each(|it| it.run(write)),
         Command::Charts { write } => charts::charts(write),
         Command::Sim(options) => replay::run("sim", &options),
         Command::Walker(options) => replay::run("walker", &options),

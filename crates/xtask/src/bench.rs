@@ -85,11 +85,19 @@ pub enum Side {
     Applied,
     /// Ours with PostgreSQL, `ack: projected`.
     Postgres,
+    /// Ours at defaults, with TLS for clients and between the nodes.
+    Tls,
 }
 
 impl Side {
     /// In the order of the tables.
-    pub const ALL: [Self; 4] = [Self::Etcd, Self::Default, Self::Applied, Self::Postgres];
+    pub const ALL: [Self; 5] = [
+        Self::Etcd,
+        Self::Default,
+        Self::Applied,
+        Self::Postgres,
+        Self::Tls,
+    ];
 }
 
 /// How many signals of each kind.

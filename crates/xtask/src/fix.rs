@@ -1,7 +1,7 @@
 //! `fix`: writes what `lint` only reports.
 
 use crate::check::Component;
-use crate::generated::{CRDS, OPENAPI};
+use crate::generated::all;
 use crate::workspace::cargo;
 use crate::{charts, process};
 
@@ -15,7 +15,8 @@ pub(crate) fn fix() -> anyhow::Result<()> {
     if Component::Rustfmt.is_here() {
         process::run(cargo(&["fmt", "--all"]))?;
     }
-    OPENAPI.run(true)?;
-    CRDS.run(true)?;
+    for generated in all() {
+        generated.run(true)?;
+    }
     charts::renew()
 }

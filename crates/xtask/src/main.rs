@@ -17,7 +17,7 @@ mod mutants;
 mod replay;
 mod suite;
 
-use dmq_machine::{apt, cluster, image, process, release, workspace};
+use dmq_machine::{apt, cluster, image, process, release, s3, workspace};
 use dmq_xtask::bench;
 
 fn main() -> std::process::ExitCode {

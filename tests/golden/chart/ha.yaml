@@ -85,10 +85,14 @@ rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
     verbs: [get]
-  # Whether the machine of a silent member is Ready.
+  # Whether a volume is tied to one machine.
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get]
+  # Whether the machine of a member runs, is being drained, or is gone.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get]
+    verbs: [get, list, watch]
   # The objects themselves: read, and their status written. The spec belongs to the user.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters]
@@ -96,17 +100,29 @@ rules:
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/status]
     verbs: [get, patch]
+  # Backups: the schedule makes them and deletes old ones. Their spec belongs to whoever made them.
+  - apiGroups: [dmq.io]
+    resources: [dmqmetadatabackups]
+    verbs: [get, list, watch, create, delete]
+  - apiGroups: [dmq.io]
+    resources: [dmqmetadatabackups/status]
+    verbs: [patch]
   # Children name their object as the owner that blocks its deletion.
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/finalizers]
     verbs: [update]
-  # Children by server-side apply.
+  # Children by server-side apply. A StatefulSet is deleted without its pods and made again when volumes grow, because its claim
+  # templates cannot change.
   - apiGroups: [apps]
     resources: [statefulsets]
-    verbs: [get, list, watch, create, patch]
+    verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [""]
-    resources: [services, configmaps, serviceaccounts]
+    resources: [services, serviceaccounts]
     verbs: [get, list, watch, create, patch]
+  # Each configuration of the nodes has a ConfigMap, which goes when no pod needs it.
+  - apiGroups: [""]
+    resources: [configmaps]
+    verbs: [get, list, watch, create, patch, delete]
   # Children that can be switched off.
   - apiGroups: [policy]
     resources: [poddisruptionbudgets]
@@ -114,18 +130,23 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # The operator's token is created once; Secrets that a spec names are read.
+  # Tokens, certificates and accounts are written; Secrets that a spec names are read.
   - apiGroups: [""]
     resources: [secrets]
-    verbs: [get, create]
-  # Pods are watched, labelled as controller, and deleted to be replaced.
+    verbs: [get, create, update]
+  # For `spec.tls` with the mode CertManager.
+  - apiGroups: [cert-manager.io]
+    resources: [certificates]
+    verbs: [list, create, patch]
+  # Pods are watched, labelled as controller, and deleted to be replaced. Those that the operator creates do one task.
   - apiGroups: [""]
     resources: [pods]
-    verbs: [get, list, watch, patch, delete]
-  # Claims hold the data. They are made with the quorum, say whose they are, and are never deleted.
+    verbs: [get, list, watch, create, patch, delete]
+  # Claims hold the data. They are made with their pods, say whose they are, and grow. Those of a member
+  # that is replaced are deleted, and with `retentionPolicy.whenScaled: Delete` those of nodes that have left the quorum.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, create, patch]
+    verbs: [list, create, patch, delete]
   # Its own Events are written; those of Kubernetes say why pods are not created or do not start.
   - apiGroups: [events.k8s.io]
     resources: [events]
@@ -150,7 +171,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [dmq.io]
-    resources: [dmqmetadataclusters, dmqmetadataclusters/status]
+    resources: [dmqmetadataclusters, dmqmetadataclusters/status, dmqmetadatabackups, dmqmetadatabackups/status]
     verbs: [get, list, watch]
 ---
 # Source: dmq-operator/templates/user-roles.yaml
@@ -170,7 +191,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [dmq.io]
-    resources: [dmqmetadataclusters]
+    resources: [dmqmetadataclusters, dmqmetadatabackups]
     verbs: [create, update, patch, delete, deletecollection]
   - apiGroups: [dmq.io]
     resources: [dmqmetadataclusters/scale]
@@ -333,6 +354,9 @@ spec:
             - --log-format=json
             - --health-port=8081
           env:
+            # An operator of an earlier release does not know it, and would refuse a flag.
+            - name: DMQ_OPERATOR_IMAGE
+              value: "ghcr.io/dmq-io/dmq-operator:0.1.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:

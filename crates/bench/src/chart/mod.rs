@@ -25,11 +25,12 @@ const NEXT_PANEL: f64 = 440.0;
 const HALF_LETTER: f64 = 4.0;
 
 /// Colours of the systems on a light and on a dark ground, in the order of [`Side::ALL`].
-const COLOURS: [(&str, &str); 4] = [
+const COLOURS: [(&str, &str); 5] = [
     ("#59636e", "#9aa4af"),
     ("#0b62c4", "#62a8ff"),
     ("#b34700", "#ff9a4d"),
     ("#087f5b", "#3fd0a0"),
+    ("#8250df", "#c297ff"),
 ];
 
 /// A cell with its result.
@@ -88,7 +89,7 @@ fn style() -> String {
     )
 }
 
-fn colours([ground, ink, soft, grid]: [&str; 4], systems: [&str; 4]) -> String {
+fn colours([ground, ink, soft, grid]: [&str; 4], systems: [&str; COLOURS.len()]) -> String {
     let systems = systems.iter().enumerate();
     let systems = systems
         .map(|(at, colour)| format!(".line{at}{{stroke:{colour}}}.fill{at}{{fill:{colour}}}"));

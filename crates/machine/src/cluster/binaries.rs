@@ -13,7 +13,7 @@ use crate::{apt, process, workspace};
 type Program = (&'static str, &'static str);
 
 /// What a local cluster runs, and `helm`, in the order of `go.mod`.
-const PROGRAMS: [Program; 9] = [
+const PROGRAMS: [Program; 10] = [
     ("coredns", "github.com/coredns/coredns"),
     ("etcd", "go.etcd.io/etcd/server/v3"),
     ("helm", "helm.sh/helm/v3/cmd/helm"),
@@ -23,6 +23,10 @@ const PROGRAMS: [Program; 9] = [
         "k8s.io/kubernetes/cmd/kube-controller-manager",
     ),
     ("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy"),
+    (
+        "kube-router",
+        "github.com/cloudnativelabs/kube-router/v2/cmd/kube-router",
+    ),
     ("kube-scheduler", "k8s.io/kubernetes/cmd/kube-scheduler"),
     ("kubectl", "k8s.io/kubernetes/cmd/kubectl"),
     ("kubelet", "k8s.io/kubernetes/cmd/kubelet"),
@@ -87,7 +91,7 @@ fn build(missing: &[Program], folder: &Path) -> anyhow::Result<()> {
             .join(", "),
         folder.display()
     ));
-    let mut command = Command::new(go()?);
+    let mut command = Command::new(go(&module())?);
     command
         .args(["install", "-trimpath", "-ldflags"])
         .arg(link_flags(&read("go.mod")?)?)
@@ -111,9 +115,9 @@ fn go_name(package: &str) -> &str {
     package.rsplit('/').next().unwrap_or(package)
 }
 
-/// The first Go that knows or fetches the version of `go.mod`: that on `PATH`, or that of Go's own archive. Debian's is
+/// The first Go that knows or fetches the version that the module's `go.mod` names: that on `PATH`, or that of Go's own archive. Debian's is
 /// installed if there is none at all.
-fn go() -> anyhow::Result<PathBuf> {
+pub(crate) fn go(module: &Path) -> anyhow::Result<PathBuf> {
     let usual = PathBuf::from("/usr/local/go/bin");
     if !usual.join("go").is_file() {
         apt::provide(&[("go", "golang-go")])?;
@@ -125,7 +129,7 @@ fn go() -> anyhow::Result<PathBuf> {
         .collect();
     let fits = |go: &&PathBuf| {
         let mut version = Command::new(go);
-        version.args(["env", "GOVERSION"]).current_dir(module());
+        version.args(["env", "GOVERSION"]).current_dir(module);
         process::output(version).is_ok()
     };
     let chosen = found.iter().find(fits).or(found.first());

@@ -179,7 +179,8 @@ controller-manager)
         --service-account-private-key-file="$HOME/pki/accounts.key" --root-ca-file="$HOME/pki/apiserver.crt"
     ;;
 scheduler)
-    exec kube-scheduler --kubeconfig="$KUBECONFIG" --leader-elect=false
+    # The scheduler can miss that a claim was bound (kubernetes/kubernetes#73216). By default the pod then waits for five minutes.
+    exec kube-scheduler --kubeconfig="$KUBECONFIG" --leader-elect=false --pod-max-in-unschedulable-pods-duration=5s
     ;;
 coredns)
     # Two servers, since a plugin that answers everything would come before the one that knows the cluster's names.
@@ -214,6 +215,13 @@ proxy)
     # The limits of the machine's connection tracking stay as they are.
     exec kube-proxy --kubeconfig="$KUBECONFIG" --hostname-override="node$node" --proxy-mode=nftables \
         --cluster-cidr=198.18.0.0/16 --conntrack-max-per-core=0 --conntrack-min=0
+    ;;
+policies)
+    # It enforces NetworkPolicies and nothing else, and ends if its node is unknown.
+    until kubectl get node "node$node"; do sleep 0.1; done
+    exec kube-router --kubeconfig="$KUBECONFIG" --hostname-override="node$node" --run-firewall \
+        --run-router=false --run-service-proxy=false --enable-cni=false --service-cluster-ip-range=198.19.0.0/24 \
+        --health-port=0 --metrics-port=0
     ;;
 load-image)
     # VALUE is the archive.

@@ -18,13 +18,14 @@ use crate::image::Archive;
 use crate::process::{output, own_program, say};
 
 /// Programs that a cluster runs, and the Debian packages that have them.
-const PROGRAMS: [(&str, &str); 8] = [
+const PROGRAMS: [(&str, &str); 9] = [
     ("containerd", "containerd"),
     ("ctr", "containerd"),
     ("runc", "runc"),
     ("ip", "iproute2"),
     ("nft", "nftables"),
     ("iptables", "iptables"),
+    ("ipset", "ipset"),
     ("openssl", "openssl"),
     ("nsenter", "util-linux"),
 ];
@@ -196,6 +197,7 @@ fn make_kubernetes(
     for (node, holder) in holders {
         parts.start_script(*holder, "kubelet", *node)?;
         parts.start_script(*holder, "proxy", *node)?;
+        parts.start_script(*holder, "policies", *node)?;
     }
     script("make-storage-class", "")?;
     let nodes = holders.len().to_string();

@@ -16,6 +16,8 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use clap::{Args, Subcommand, ValueEnum};
 
+pub(crate) use binaries::go;
+
 use crate::apt;
 use crate::process::say;
 use folder::Cluster;

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
+use crate::workspace::{TEST_PROFILE, artifacts, build_command, metadata};
 
 /// Cargo calls this instead of the compiler.
 const WRAPPER: &str = include_str!("rustc-static.sh");
@@ -22,13 +22,11 @@ const ATTEMPTS: usize = 3;
 pub(super) fn build(names: &[&str]) -> anyhow::Result<BTreeMap<String, Vec<u8>>> {
     let wrapper = write_wrapper(metadata()?.target_directory.as_std_path())?;
     for _ in 0..ATTEMPTS {
-        // `--workspace` gives shared dependencies the same features as in a build of the tests.
-        let mut command = cargo(&["build", "--workspace", "--profile", TEST_PROFILE]);
-        command.args(names.iter().flat_map(|name| ["--bin", name]));
+        let mut command = build_command(TEST_PROFILE, names);
         command.env("RUSTC_WRAPPER", &wrapper);
         let mut programs = BTreeMap::new();
         for artifact in artifacts(command, "the images' programs")? {
-            let Some(path) = artifact.executable else {
+            let Some(path) = artifact.executable.filter(|_| artifact.target.is_bin()) else {
                 continue;
             };
             let program = fs::read(&path).with_context(|| format!("cannot read {path}"))?;

@@ -1,6 +1,7 @@
 //! `images`: the container images of this checkout as archives, which a cluster loads without a registry.
 
 mod binaries;
+mod first;
 mod oci;
 mod ours;
 mod postgres;

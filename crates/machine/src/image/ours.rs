@@ -1,10 +1,13 @@
 //! Our own images: one static program each and nothing else, as the Dockerfile makes them, and those that only tests need.
 
+use std::fs;
+
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use super::store::Store;
-use super::{Archive, binaries, oci};
+use super::{Archive, binaries, first, oci};
+use crate::s3;
 use crate::workspace::metadata;
 
 /// The user and group of every image of ours. The Dockerfile has the same.
@@ -19,11 +22,18 @@ struct Recipe {
     title: &'static str,
 }
 
-const RECIPES: [Recipe; 6] = [
+const RECIPES: [Recipe; 8] = [
     Recipe {
         repository: "ghcr.io/dmq-io/dmq-metadata",
         tag: None,
         program: "dmq-metadata",
+        title: "A node of the DMQ metadata quorum",
+    },
+    // For upgrades. The first release calls itself 0.1.0 like this build, so the tag has a lower number.
+    Recipe {
+        repository: "ghcr.io/dmq-io/dmq-metadata",
+        tag: Some("0.0.9"),
+        program: FIRST,
         title: "A node of the DMQ metadata quorum",
     },
     // For rollouts: the same program under another digest.
@@ -53,12 +63,23 @@ const RECIPES: [Recipe; 6] = [
         title: "A client that keeps writing, for tests",
     },
     Recipe {
+        repository: "ghcr.io/dmq-io/dmq-s3",
+        tag: None,
+        program: S3,
+        title: "An S3 server for tests of backups",
+    },
+    Recipe {
         repository: "registry.k8s.io/pause",
         tag: Some("3.10"),
         program: "dmq-pause",
         title: "Holds the namespaces of a pod",
     },
 ];
+
+/// The server of the first release. It is not made of these sources, and the only one that needs libraries.
+const FIRST: &str = "dmq-metadata of the first release";
+/// The only program that is not ours.
+const S3: &str = "gofakes3";
 
 impl Recipe {
     fn entry_point(&self) -> &str {
@@ -81,11 +102,22 @@ impl Recipe {
 /// Builds the programs and packs each image that changed.
 pub(super) fn archives(store: &Store) -> anyhow::Result<Vec<Archive>> {
     let version = version()?;
-    let programs = binaries::build(&["dmq-load", "dmq-metadata", "dmq-operator", "dmq-pause"])?;
+    let mut programs = binaries::build(&["dmq-load", "dmq-metadata", "dmq-operator", "dmq-pause"])?;
+    programs.insert(S3.to_owned(), fs::read(s3::server()?)?);
+    let (first, libraries) = first::files()?;
+    programs.insert(FIRST.to_owned(), first);
     let archive = |recipe: &Recipe| {
         let tag = recipe.tag.unwrap_or(&version);
         let reference = format!("{}:{tag}", recipe.repository);
-        let layer = oci::pack(&[(recipe.entry_point(), 0o755, &programs[recipe.program])])?;
+        let mut files = vec![(recipe.entry_point(), 0o755, &programs[recipe.program][..])];
+        if recipe.program == FIRST {
+            files.extend(
+                libraries
+                    .iter()
+                    .map(|(path, library)| (&**path, 0o755, &library[..])),
+            );
+        }
+        let layer = oci::pack(&files)?;
         let image = oci::archive(&reference, &recipe.run(tag), &layer)?;
         store.write(&reference, &oci::hash(&image), &image)
     };

@@ -74,11 +74,20 @@ pub struct Quorum {
 }
 
 impl Quorum {
-    /// Starts all nodes empty and waits until they agree on a controller.
+    /// Starts all nodes empty and waits until they agree on a controller that has written what a new quorum writes by
+    /// itself: from then on, the log grows by the test's requests only.
     pub async fn start(options: &QuorumOptions) -> anyhow::Result<Self> {
         let mut quorum = Self::prepare(options).await?;
         quorum.start_all()?;
-        quorum.controller().await?;
+        let controller = quorum.controller().await?;
+        let rest = quorum.rest(controller)?;
+        let waited = wait_until("the quorum has a feature level", async || {
+            let answer = rest.get("/features").await;
+            let level = answer.and_then(|answer| answer.number("featureLevel"));
+            Ok((level.unwrap_or(0) > 0).then_some(()))
+        })
+        .await;
+        waited.with_context(|| quorum.logs())?;
         Ok(quorum)
     }
 

@@ -45,12 +45,14 @@ impl Rest {
 
     /// The same for a node at another address.
     pub fn at(host: &str, port: u16) -> anyhow::Result<Self> {
-        let http = reqwest::Client::builder()
+        let builder = dmq_api::client::http_builder()
             .pool_max_idle_per_host(0)
             .connect_timeout(Duration::from_secs(5))
-            .timeout(PATIENCE)
-            .no_proxy()
-            .build()?;
+            .timeout(PATIENCE);
+        // By default a connection breaks when a busy node has read nothing of a large body for 30 s.
+        #[cfg(target_os = "linux")]
+        let builder = builder.tcp_user_timeout(PATIENCE);
+        let http = builder.build()?;
         Ok(Self::with(http, format!("http://{host}:{port}")))
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::proxy;
 use super::tools::{apply, kubectl};
 use super::wait::until;
 use crate::load::Line;
@@ -29,7 +30,32 @@ pub struct Report {
 impl Load {
     /// Starts clients of `http://<target>:8080`; waits for their first acknowledgements.
     pub fn start(namespace: &str, pod: &str, target: &str) -> anyhow::Result<Self> {
-        apply(namespace, &manifest(pod, target))?;
+        Self::run(
+            namespace,
+            pod,
+            &manifest(pod, &format!("'http://{target}:8080'")),
+        )
+    }
+
+    /// The same by TLS, for the controller of the object `name`. The Secret `token` has the token of an administrator.
+    pub fn start_secure(
+        namespace: &str,
+        pod: &str,
+        name: &str,
+        token: &str,
+    ) -> anyhow::Result<Self> {
+        let node = format!(
+            "'https://{name}-controller:8080', --ca-file=/access/ca.crt, --token-file=/access/token"
+        );
+        let secrets = format!(
+            "    volumeMounts: [{{name: access, mountPath: /access}}]
+  volumes: [{{name: access, projected: {{sources: [{{secret: {{name: {name}-client-ca}}}}, {{secret: {{name: {token}}}}}]}}}}]"
+        );
+        Self::run(namespace, pod, &(manifest(pod, &node) + &secrets))
+    }
+
+    fn run(namespace: &str, pod: &str, manifest: &str) -> anyhow::Result<Self> {
+        apply(namespace, manifest)?;
         let load = Self {
             namespace: namespace.to_owned(),
             pod: pod.to_owned(),
@@ -48,7 +74,9 @@ impl Load {
 
     /// What the clients said last.
     pub fn report(&self) -> anyhow::Result<Report> {
-        let line = kubectl(&["logs", &self.pod, "-n", &self.namespace, "--tail=1"])?;
+        let (namespace, pod) = (&self.namespace, &self.pod);
+        let log = format!("/api/v1/namespaces/{namespace}/pods/{pod}/log?tailLines=1");
+        let line = proxy::text(&log)?;
         let line: Line = serde_json::from_str(&line)?;
         Ok(Report {
             acked: line.acked_total,
@@ -83,7 +111,8 @@ impl Load {
     }
 }
 
-fn manifest(pod: &str, target: &str) -> String {
+/// `node` is the address and the arguments that go with it.
+fn manifest(pod: &str, node: &str) -> String {
     format!(
         "apiVersion: v1
 kind: Pod
@@ -97,7 +126,7 @@ spec:
   - name: load
     image: ghcr.io/dmq-io/dmq-load:0.1.0
     imagePullPolicy: IfNotPresent
-    args: [--node, 'http://{target}:8080', --clients, '4']
+    args: [--node, {node}, --clients, '4', --pause-ms, '20']
     securityContext: {{runAsNonRoot: true, allowPrivilegeEscalation: false}}
 "
     )

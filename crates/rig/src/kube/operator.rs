@@ -8,6 +8,9 @@ use super::wait::until;
 /// Tests of one program take turns: they install, kill and remove the one operator.
 static TURN: Mutex<()> = Mutex::new(());
 
+/// Selects the pods of the operator.
+const SELECTOR: &str = "app.kubernetes.io/name=dmq-operator";
+
 /// The operator in its own namespace. Holding it keeps other tests of the program out.
 #[derive(Debug)]
 pub struct Operator {
@@ -52,7 +55,10 @@ impl Operator {
             // Each test begins with the chart's own values, whatever the one before it set.
             "--reset-values",
         ];
-        helm(&[&base[..], arguments].concat())
+        let said = helm(&[&base[..], arguments].concat())?;
+        // Helm returns when one new replica is ready.
+        self.wait_available()?;
+        Ok(said)
     }
 
     /// Its objects that Kubernetes has, of those in the `manifest` of the release.
@@ -80,8 +86,7 @@ impl Operator {
 
     /// Names of its pods that are not being deleted.
     pub fn pods(&self) -> anyhow::Result<Vec<String>> {
-        let selector = "app.kubernetes.io/name=dmq-operator";
-        let list = get(&["pods", "-n", Self::NAMESPACE, "-l", selector])?;
+        let list = get(&["pods", "-n", Self::NAMESPACE, "-l", SELECTOR])?;
         let alive = |pod: &&serde_json::Value| pod["metadata"]["deletionTimestamp"].is_null();
         let name = |pod: &serde_json::Value| pod["metadata"]["name"].as_str().map(str::to_owned);
         Ok(list["items"]
@@ -133,15 +138,23 @@ impl Operator {
         })
     }
 
-    /// The newest lines of its log.
+    /// The metrics of all replicas.
+    pub fn metrics(&self) -> anyhow::Result<String> {
+        let path = |pod| {
+            format!(
+                "/api/v1/namespaces/{}/pods/{pod}:8081/proxy/metrics",
+                Self::NAMESPACE
+            )
+        };
+        self.pods()?
+            .into_iter()
+            .map(|pod| super::proxy::text(&path(pod)))
+            .collect()
+    }
+
+    /// The newest lines in the log of each replica.
     pub fn log() -> String {
-        let arguments = [
-            "logs",
-            "deployment/dmq-operator",
-            "-n",
-            Self::NAMESPACE,
-            "--tail=200",
-        ];
+        let arguments = ["logs", "-l", SELECTOR, "-n", Self::NAMESPACE, "--tail=100"];
         kubectl(&arguments).unwrap_or_else(|error| format!("{error:#}"))
     }
 }

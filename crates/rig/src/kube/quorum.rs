@@ -1,11 +1,17 @@
 //! A `DmqMetadataCluster` and its pods, as `kubectl` shows them.
 
 use std::collections::BTreeMap;
+use std::thread::sleep;
+use std::time::Duration;
 
 use serde_json::Value;
 
+use super::proxy;
 use super::tools::{apply, get, kubectl};
 use super::wait::until;
+
+/// `kubectl describe` takes much of the processor, which the cluster needs.
+const DESCRIBE_PAUSE: Duration = Duration::from_millis(600);
 
 /// One object. Nothing of it is kept here: every question asks Kubernetes.
 #[derive(Clone, Debug)]
@@ -90,7 +96,7 @@ impl Quorum {
             last = self.status()?;
             Ok(is(&last).then(|| last.clone()))
         })
-        .map_err(|error| error.context(format!("the last status: {last:#}")))
+        .map_err(|error| anyhow::anyhow!("{error}; the last status: {last:#}"))
     }
 
     /// A condition of a status: `(status, reason, message)`.
@@ -105,19 +111,22 @@ impl Quorum {
 
     /// Waits until the operator says that all of the newest spec is in place.
     pub fn wait_settled(&self) -> anyhow::Result<Value> {
-        let mut generation = Value::Null;
+        let mut last = Value::Null;
         until("the newest spec is in place", || {
-            let object = self.object()?;
-            generation = object["metadata"]["generation"].clone();
-            let status = &object["status"];
+            last = self.object()?;
+            let (generation, status) = (&last["metadata"]["generation"], &last["status"]);
             let ready = Self::condition(status, "Ready").is_some_and(|ready| ready.0 == "True");
-            Ok((ready && status["observedGeneration"] == generation).then(|| status.clone()))
+            Ok((ready && status["observedGeneration"] == *generation).then(|| status.clone()))
+        })
+        .map_err(|error| {
+            let ready = Self::condition(&last["status"], "Ready");
+            error.context(format!("the condition Ready: {ready:?}"))
         })
     }
 
     /// Pod and term of the controller in the status.
     pub fn leader(&self) -> anyhow::Result<(String, i64)> {
-        let status = self.status()?;
+        let status = self.wait_status("a member leads", |status| status["leader"].is_object())?;
         let pod = status["leader"]["podName"].as_str();
         let pod = pod.ok_or_else(|| anyhow::anyhow!("no leader in the status: {status}"))?;
         Ok((pod.to_owned(), status["term"].as_i64().unwrap_or_default()))
@@ -171,7 +180,11 @@ impl Quorum {
             "/api/v1/namespaces/{}/services/{service}:rest/proxy/api/v1/metadata{path}",
             self.namespace
         );
-        Ok(serde_json::from_str(&kubectl(&["get", "--raw", &path])?)?)
+        // The endpoints of a Service follow its pods a moment later.
+        until("the Service has an endpoint", || match proxy::read(&path) {
+            Err(error) if error.to_string().contains("no endpoints available") => Err(error),
+            answer => Ok(Some(answer)),
+        })?
     }
 
     /// Reads a path of the REST interface of one pod, by way of the API server.
@@ -180,7 +193,39 @@ impl Quorum {
             "/api/v1/namespaces/{}/pods/{pod}:8080/proxy/api/v1/metadata{path}",
             self.namespace
         );
-        Ok(serde_json::from_str(&kubectl(&["get", "--raw", &path])?)?)
+        proxy::read(&path)
+    }
+
+    /// `kubectl port-forward` to the REST port of a pod. Returns the process, which ends when it is dropped, and the local address.
+    pub fn forward(&self, pod: &str) -> anyhow::Result<(std::process::Child, String)> {
+        proxy::start(&[
+            "port-forward",
+            "--address=127.0.0.1",
+            "-n",
+            &self.namespace,
+            pod,
+            ":8080",
+        ])
+    }
+
+    /// Checks that all members have the same state. Every member keeps a hash of it at the last indexes that 1,024 divides.
+    pub fn same_state_everywhere(&self) -> anyhow::Result<()> {
+        let pods: Vec<String> = self.pods()?.into_keys().collect();
+        let hashes = until("all members have a hash of one index", || {
+            let mut applied = Vec::new();
+            for pod in &pods {
+                applied.extend(self.read_pod(pod, "/quorum")?["appliedIndex"].as_u64());
+            }
+            let index = applied.into_iter().min().unwrap_or_default() / 1_024 * 1_024;
+            let path = format!("/state-hash?index={index}");
+            let hashes = pods.iter().map(|pod| self.read_pod(pod, &path));
+            let hashes: Vec<Value> = hashes.collect::<anyhow::Result<_>>()?;
+            Ok((index > 0).then_some(hashes))
+        })?;
+        let differs = |hash: &&Value| hash["stateHash"] != hashes[0]["stateHash"];
+        let other = hashes.iter().find(differs);
+        anyhow::ensure!(other.is_none(), "{other:?} is not {}", hashes[0]);
+        Ok(())
     }
 
     /// What `kubectl describe` shows a user.
@@ -193,12 +238,13 @@ impl Quorum {
         let mut last = String::new();
         until(&format!("kubectl describe says {parts:?}"), || {
             last = self.describe()?;
-            Ok(parts
-                .iter()
-                .all(|part| last.contains(part))
-                .then(|| last.clone()))
+            let is_said = parts.iter().all(|part| last.contains(part));
+            if !is_said {
+                sleep(DESCRIBE_PAUSE);
+            }
+            Ok(is_said.then(|| last.clone()))
         })
-        .map_err(|error| error.context(last))
+        .map_err(|error| anyhow::anyhow!("{error}:\n{last}"))
     }
 
     /// Sets an annotation.

@@ -2,9 +2,13 @@
 
 use std::io::Write as _;
 use std::process::{Command, Output, Stdio};
+use std::time::Instant;
 
 use anyhow::{Context as _, bail};
 use serde_json::Value;
+
+use super::proxy;
+use super::wait::tell_if_long;
 
 /// Runs `kubectl` and returns what it printed; its complaint is the error.
 pub fn kubectl(arguments: &[&str]) -> anyhow::Result<String> {
@@ -23,6 +27,9 @@ pub fn helm(arguments: &[&str]) -> anyhow::Result<String> {
 
 /// An object, or a list, as JSON: `get(&["pod", "meta-0", "-n", "x"])`.
 pub fn get(arguments: &[&str]) -> anyhow::Result<Value> {
+    if let Some(path) = proxy::path(arguments) {
+        return proxy::read(&path);
+    }
     let arguments = [&["get", "-o", "json"], arguments].concat();
     serde_json::from_str(&kubectl(&arguments)?).context("kubectl printed no JSON")
 }
@@ -92,6 +99,7 @@ fn refused(program: &str, arguments: &[&str], input: Option<&str>) -> anyhow::Re
 }
 
 fn run(program: &str, arguments: &[&str], input: Option<&str>) -> anyhow::Result<Output> {
+    let started = Instant::now();
     let mut child = Command::new(program)
         .args(arguments)
         .stdin(if input.is_some() {
@@ -106,7 +114,9 @@ fn run(program: &str, arguments: &[&str], input: Option<&str>) -> anyhow::Result
     if let (Some(input), Some(mut pipe)) = (input, child.stdin.take()) {
         pipe.write_all(input.as_bytes())?;
     }
-    Ok(child.wait_with_output()?)
+    let output = child.wait_with_output()?;
+    tell_if_long(started, &format!("for {program} {}", arguments.join(" ")));
+    Ok(output)
 }
 
 fn text(bytes: &[u8]) -> String {

@@ -1,4 +1,8 @@
 //! Waiting for conditions on a cluster. The limit only ends a hung test; no time decides one.
+#![allow(
+    clippy::print_stdout,
+    reason = "the output of a test shows where its time went"
+)]
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -8,8 +12,10 @@ use anyhow::bail;
 /// After this a condition counts as never coming true, even on a busy machine.
 pub const PATIENCE: Duration = Duration::from_mins(4);
 
-/// Between two looks: each starts a process.
 const PAUSE: Duration = Duration::from_millis(150);
+
+/// A step that took this long is printed.
+const LONG: Duration = Duration::from_secs(3);
 
 /// Looks again and again until `probe` finds something. `Err` is a look that failed: it is repeated, and told if the
 /// condition never comes true.
@@ -21,6 +27,7 @@ pub fn until<T>(
     loop {
         let seen = probe();
         if let Ok(Some(found)) = seen {
+            tell_if_long(started, &format!("until {what}"));
             return Ok(found);
         }
         if started.elapsed() > PATIENCE {
@@ -30,5 +37,13 @@ pub fn until<T>(
             bail!("waited {} s in vain until {what}{last}", PATIENCE.as_secs());
         }
         sleep(PAUSE);
+    }
+}
+
+/// Prints how long a step took, if it was long.
+pub(super) fn tell_if_long(started: Instant, step: &str) {
+    let took = started.elapsed();
+    if took >= LONG {
+        println!("{:5.1} s {step}", took.as_secs_f64());
     }
 }

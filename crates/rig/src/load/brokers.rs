@@ -16,6 +16,8 @@ pub(super) const COUNT: u32 = 3;
 const FIRST: u32 = 101;
 /// Well within the shortest session that is of use.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// A frozen node keeps its connections open and answers nothing. A broker must try another node before its session ends.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before another attempt.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
@@ -29,6 +31,7 @@ impl Brokers {
     /// Plays them until `tasks` are aborted.
     pub(super) fn play(client: Client, tasks: &mut JoinSet<()>) -> Self {
         let (sender, epochs) = watch::channel(BTreeMap::new());
+        let client = client.with_deadline(ANSWER_TIMEOUT);
         let (client, sender) = (Arc::new(client), Arc::new(sender));
         for id in FIRST..FIRST + COUNT {
             tasks.spawn(live(id, Arc::clone(&client), Arc::clone(&sender)));

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use dmq_api::client::Client;
+use dmq_api::client::{Client, trusting};
 use dmq_api::rest::topics::CreateTopicRequest;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
@@ -36,7 +36,7 @@ pub async fn run(
     mut out: impl Write,
     stop: impl Future<Output = ()>,
 ) -> anyhow::Result<()> {
-    let client = || Client::new(options.nodes.iter().cloned());
+    let client = || client(options);
     let mut tasks = JoinSet::new();
     let brokers = Brokers::play(client()?, &mut tasks);
     for number in 0..options.clients {
@@ -55,6 +55,17 @@ pub async fn run(
     report(&meter, &mut out, stop).await?;
     drop(tasks);
     print_line(&meter.line(), &mut out)
+}
+
+fn client(options: &Options) -> anyhow::Result<Client> {
+    let mut client = Client::new(options.nodes.iter().cloned())?;
+    if let Some(file) = &options.ca_file {
+        client = client.with_tls(trusting(&std::fs::read(file)?)?)?;
+    }
+    if let Some(file) = &options.token_file {
+        client = client.with_token(&std::fs::read_to_string(file)?)?;
+    }
+    Ok(client)
 }
 
 async fn report(

@@ -1,5 +1,6 @@
 //! The command line of `dmq-load`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Parser;
@@ -11,6 +12,12 @@ pub struct Options {
     /// REST address of a node or of a Service, as `http://host:port`; more than one may be given
     #[arg(long = "node", value_name = "URL", required = true)]
     pub nodes: Vec<String>,
+    /// PEM file with the authorities for https addresses
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: Option<PathBuf>,
+    /// File with the token of an account that may do everything
+    #[arg(long, value_name = "FILE")]
+    pub token_file: Option<PathBuf>,
     /// Clients that write at the same time; each has one write in flight
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=256))]
     pub clients: u32,

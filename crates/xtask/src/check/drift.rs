@@ -1,12 +1,12 @@
-//! Generated files against what generates them now: the `OpenAPI` document, the custom resource definition, the charts.
+//! Generated files against what generates them now: the `OpenAPI` document, the custom resource definitions, the messages, the charts.
 
 use super::{Verdict, verdict};
 use crate::charts;
-use crate::generated::{CRDS, OPENAPI, is_stored};
+use crate::generated::{all, is_stored};
 
 pub(super) fn check() -> anyhow::Result<Verdict> {
     let mut drifted = Vec::new();
-    for generated in [OPENAPI, CRDS] {
+    for generated in all() {
         if !is_stored(generated.file, &(generated.generate)()?) {
             drifted.push((generated.file.to_owned(), generated.command));
         }

@@ -52,7 +52,7 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
         findings.extend(banned(&path, &text));
         findings.extend(dead_citations(&path, &text, &sections));
         match Path::new(&path).extension().and_then(|name| name.to_str()) {
-            Some("rs") => {
+            Some("rs") if !is_generated(&text) => {
                 findings.extend(source(&path, &text));
                 findings.extend(idle_examples(&path, &text));
             }
@@ -77,6 +77,11 @@ fn banned(path: &str, text: &str) -> Vec<String> {
         })
         .map(|(at, _)| format!("{path}:{}: do it, or leave it out", at + 1))
         .collect()
+}
+
+/// Code that a generator wrote, as it says in its first line.
+fn is_generated(text: &str) -> bool {
+    text.starts_with("// This file is @generated")
 }
 
 fn source(path: &str, text: &str) -> Vec<String> {

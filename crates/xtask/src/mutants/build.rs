@@ -5,16 +5,18 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use cargo_metadata::{Package, Target};
 
 use super::program::Program;
 use super::seeds::{Mutant, Sources};
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, root};
+use crate::process;
+use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, programs_of, root};
 
-/// What cargo calls instead of the compiler. Cargo keeps the results of each compiler apart, so those of other builds stay.
+/// What cargo calls instead of the compiler.
 const COMPILER: &str = "crates/xtask/src/mutants/rustc.sh";
 
 /// Compiles the programs, and returns them with the quick ones first.
@@ -27,7 +29,8 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
     command
         .arg("--lib")
         .env("RUSTC_WORKSPACE_WRAPPER", root().join(COMPILER))
-        .env("DMQ_SEEDED", &folder);
+        .env("DMQ_SEEDED", &folder)
+        .env("CARGO_TARGET_DIR", own_builds(folder.as_std_path())?);
     for package in metadata.workspace_packages() {
         for target in &package.targets {
             let is_finder = finders.contains(&*name(package, target));
@@ -57,6 +60,22 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
     }
     programs.sort_by_key(Program::cost);
     Ok(programs)
+}
+
+/// A build folder of its own, so that other suites can build meanwhile. It begins with links to what they have built, of which the
+/// dependencies are used again.
+fn own_builds(folder: &Path) -> anyhow::Result<PathBuf> {
+    let (theirs, target) = (programs_of(TEST_PROFILE)?, folder.join("target"));
+    let mine = target.join(theirs.file_name().unwrap_or_default());
+    fs::create_dir_all(&mine)?;
+    // Cargo writes into the files of the last folder.
+    for (how, part) in [("-aln", "build"), ("-aln", "deps"), ("-an", ".fingerprint")] {
+        let mut copy = Command::new("cp");
+        copy.arg(how).arg(theirs.join(part)).arg(&mine);
+        // Without links, everything is compiled once more.
+        drop(process::run(copy));
+    }
+    Ok(target)
 }
 
 /// `raft/scenarios` for tests in a folder, `raft/lib` for unit tests, and `walker` for a search of the testkit.

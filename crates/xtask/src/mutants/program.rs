@@ -16,8 +16,8 @@ const LIMITED: &str =
 const TRIES: [(&str, &str); 2] = [("walker", "20000"), ("sim", "60")];
 
 /// The packages and searches, the quick ones first.
-const QUICK_FIRST: [&str; 7] = [
-    "raft", "metadata", "replica", "log", "store", "walker", "sim",
+const QUICK_FIRST: [&str; 9] = [
+    "raft", "metadata", "replica", "log", "store", "operator", "planner", "walker", "sim",
 ];
 
 /// A test executable.

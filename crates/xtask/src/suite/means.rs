@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow, ensure};
 
 use super::table::{Need, Suite};
 use crate::cluster::{self, Provider, Running};
-use crate::{apt, chaos, image, process, release, workspace};
+use crate::{apt, chaos, image, process, release, s3, workspace};
 
 /// Variables for the suite's tests.
 pub(super) type Environment = Vec<(&'static str, OsString)>;
@@ -43,8 +43,10 @@ impl Means {
                 Need::FirstServer => {
                     environment.push(("DMQ_FIRST_RELEASE_BIN", release::first_server()?.into()));
                 }
+                Need::S3 => environment.push(("DMQ_TEST_S3_BIN", s3::server()?.into())),
                 Need::Chaos => environment.extend(chaos::means()?),
                 Need::Curl => apt::provide(&[("curl", "curl")])?,
+                Need::Openssl => apt::provide(&[("openssl", "openssl")])?,
                 Need::Helm => environment.push(path_with(cluster::helm()?)?),
                 Need::Valgrind => valgrind()?,
                 Need::Images => environment.extend(image::for_tests()?),

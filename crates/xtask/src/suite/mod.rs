@@ -14,8 +14,8 @@ use clap::Args;
 
 use crate::cluster::{self, Provider};
 use crate::process::{self, Shown, say};
+use crate::release;
 use crate::workspace::in_ci;
-use crate::{mutants, release};
 use build::TestProgram;
 use report::Outcome;
 use table::{Need, Suite};
@@ -83,10 +83,6 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
     let suites = table::chosen(options)?;
     let began = Instant::now();
     let tests = build::build(&suites)?;
-    if suites.iter().any(|suite| suite.name == MUTANTS) {
-        // Later, other suites would wait for this build. What fails here is shown by the suite.
-        let _ = mutants::prepare();
-    }
     let mut outcomes = vec![Outcome::step("build", began.elapsed())];
     let (alone, together): (Vec<_>, Vec<_>) = suites.iter().partition(|suite| suite.runs_alone());
     outcomes.extend(run_together(&together, &tests, options)?);

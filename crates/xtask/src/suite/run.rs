@@ -17,6 +17,9 @@ const DOC: &str = "doc";
 /// The suites that are commands of this program.
 const COMMANDS: [&str; 2] = ["lint", super::MUTANTS];
 
+/// Lines of an error that the table repeats.
+const CAUSE_LINES: usize = 8;
+
 /// Whether a suite has tests. Without any, nothing needs to be provided.
 pub(super) fn has_tests(suite: &Suite, programs: &[TestProgram]) -> bool {
     suite.name == DOC
@@ -68,17 +71,26 @@ fn execute(
     let mut troubles = Vec::new();
     for (name, mut command) in commands {
         command.envs(environment.iter().map(|(key, value)| (key, value)));
-        let mut counts = None;
+        let (mut counts, mut cause) = (None, Vec::new());
         let left = limit.saturating_sub(started.elapsed());
         let end = process::stream(command, Some(left), shown, &mut |line| {
+            note_cause(&mut cause, line);
             if let Some(more) = Counts::of_line(line) {
                 *counts.get_or_insert_default() += more;
             }
         })?;
-        troubles.extend(trouble(&name, &end, counts));
+        troubles.extend(trouble(&name, &end, counts).map(|trouble| trouble + &cause.concat()));
         total += counts.unwrap_or_default();
     }
     Ok(Outcome::ran(suite.name, total, troubles))
+}
+
+/// Keeps the first lines of a program's first error. The table repeats them, since the output of a long run may be cut.
+fn note_cause(cause: &mut Vec<String>, line: &str) {
+    let begins = line.starts_with("Error: ") || line.contains(" panicked at ");
+    if (begins || !cause.is_empty()) && cause.len() < CAUSE_LINES {
+        cause.push(format!("\n    {line:.400}"));
+    }
 }
 
 fn trouble(name: &str, end: &End, counts: Option<Counts>) -> Option<String> {

@@ -15,10 +15,14 @@ pub(super) enum Need {
     Server,
     /// The server of the first release, built from its own sources.
     FirstServer,
+    /// An S3 server.
+    S3,
     /// Network namespaces, and programs that break what is in them.
     Chaos,
     /// `curl`, for the lines of the README.
     Curl,
+    /// `openssl`, for the lines of the page on security.
+    Openssl,
     /// `helm` of the version that the charts are tested with.
     Helm,
     /// Valgrind, which counts instructions, and a processor that has those of the stored counts.
@@ -85,7 +89,7 @@ const PLAIN: Suite = Suite {
 };
 
 /// In the order in which they run: quick ones first, and last those that wait until Kubernetes is built.
-pub(super) const SUITES: [Suite; 20] = [
+pub(super) const SUITES: [Suite; 21] = [
     Suite {
         name: "unit",
         about: "every crate by itself: library tests, scenario scripts, crash tests of the log",
@@ -104,7 +108,8 @@ pub(super) const SUITES: [Suite; 20] = [
         name: "operator",
         about: "the operator by itself: its rules, and walks of its planner through everything that may happen",
         share: seconds(60),
-        short: Some(seconds(25)),
+        // The same walks as in CI: they are sure to meet everything that they have to.
+        short: Some(seconds(60)),
         searches: true,
         ..PLAIN
     },
@@ -170,7 +175,7 @@ pub(super) const SUITES: [Suite; 20] = [
     Suite {
         name: "process",
         about: "real nodes that are killed, paused, cut off and restarted",
-        needs: &[Need::Server, Need::Postgres],
+        needs: &[Need::Server, Need::Postgres, Need::Openssl, Need::Curl],
         share: seconds(300),
         short: Some(seconds(300)),
         // They mostly wait for elections and time-outs.
@@ -192,6 +197,13 @@ pub(super) const SUITES: [Suite; 20] = [
         needs: &[Need::Helm],
         share: seconds(60),
         short: Some(seconds(60)),
+        ..PLAIN
+    },
+    Suite {
+        name: "s3",
+        about: "backups of a real node in a real S3 server",
+        needs: &[Need::Server, Need::S3],
+        share: seconds(60),
         ..PLAIN
     },
     Suite {
@@ -267,7 +279,7 @@ pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
     match named {
         Some(suite) => suite.name,
         None if package == "dmq-store" && target != "dmq_store" => "store",
-        None if target == "dmq_operator" => "operator",
+        None if ["dmq_operator", "dmq_planner"].contains(&target) => "operator",
         None => "unit",
     }
 }
@@ -284,8 +296,10 @@ pub(super) fn chosen(options: &Options) -> anyhow::Result<Vec<&'static Suite>> {
         let chosen = if options.is_short() {
             suite.short.is_some()
         } else if options.rest {
-            // Searches run again, for longer.
-            suite.short.is_none() || suite.searches
+            // Searches run again if they then take longer.
+            suite
+                .short
+                .is_none_or(|short| suite.searches && short < suite.share)
         } else {
             options.all || has(&options.suites, suite)
         };
@@ -313,6 +327,7 @@ mod tests {
         assert_eq!(suite_of("dmq-store", "conformance"), "store");
         assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
         assert_eq!(suite_of("dmq-operator", "dmq_operator"), "operator");
+        assert_eq!(suite_of("dmq-planner", "dmq_planner"), "operator");
     }
 
     fn names(text: &str) -> Vec<String> {
@@ -353,6 +368,7 @@ mod tests {
         let (short, rest) = (chosen_names(&options("", "")), chosen_names(&rest));
         assert!(short.contains(&"process") && !short.contains(&"e2e"));
         assert!(rest.contains(&"kube") && !rest.contains(&"e2e"));
+        assert!(rest.contains(&"sim") && !rest.contains(&"operator"));
         let both: BTreeSet<&str> = short.into_iter().chain(rest).chain(["e2e"]).collect();
         assert_eq!(both, BTreeSet::from_iter(chosen_names(&all)));
         assert_eq!(both.len(), SUITES.len());

@@ -50,10 +50,9 @@ pub(super) struct Attempted {
 
 impl Scene {
     pub(super) fn new(nodes: Vec<NodeAddress>, options: ClientOptions) -> Self {
-        let http = reqwest::Client::builder()
+        let http = dmq_api::client::http_builder()
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(options.timeout)
-            .no_proxy()
             .build()
             .unwrap_or_default();
         let topics = Topics::new(&options.prefix);

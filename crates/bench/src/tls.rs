@@ -1,0 +1,38 @@
+//! One certificate for all nodes of a run, and the clients' trust in it.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rcgen::{CertificateParams, KeyPair, SanType};
+use rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::TlsConnector;
+
+use crate::ours::NODES;
+
+/// Writes the files into `folder`. Returns the nodes' configuration and the clients' side. The REST port is permissive, since only
+/// the measured clients speak TLS.
+pub(crate) fn prepare(folder: &Path) -> anyhow::Result<(String, TlsConnector)> {
+    let mut params = CertificateParams::new(["localhost".to_owned()])?;
+    for id in 1..=NODES {
+        params
+            .subject_alt_names
+            .push(SanType::URI(format!("dmq://dmq/node/{id}").try_into()?));
+    }
+    let key = KeyPair::generate()?;
+    let certificate = params.self_signed(&key)?;
+    let (certificate_file, key_file) = (folder.join("node.pem"), folder.join("node.key"));
+    std::fs::write(&certificate_file, certificate.pem())?;
+    std::fs::write(&key_file, key.serialize_pem())?;
+    let port = |mode| serde_json::json!({"mode": mode, "certificate-file": certificate_file, "key-file": key_file, "ca-file": certificate_file});
+    let settings = format!(
+        "tls: {{peers: {}, server: {}}}\n",
+        port("required"),
+        port("permissive")
+    );
+    let mut trusted = RootCertStore::empty();
+    trusted.add(certificate.der().clone())?;
+    let client = ClientConfig::builder()
+        .with_root_certificates(trusted)
+        .with_no_client_auth();
+    Ok((settings, Arc::new(client).into()))
+}

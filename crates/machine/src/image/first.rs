@@ -1,0 +1,31 @@
+//! The server of the first release, for upgrades on Kubernetes. Its own sources build it, which link it dynamically, so its image has
+//! libraries too.
+
+use std::fs;
+use std::process::Command;
+
+use crate::process::{output, run};
+use crate::release;
+
+/// A file of an image: its path without the first slash, and its contents.
+pub(super) type File = (String, Vec<u8>);
+
+/// The program without its symbols, and the libraries that it loads.
+pub(super) fn files() -> anyhow::Result<(Vec<u8>, Vec<File>)> {
+    let server = release::first_server()?;
+    let folder = tempfile::tempdir()?;
+    let small = folder.path().join("server");
+    let mut strip = Command::new("strip");
+    strip.arg("-o").arg(&small).arg(&server);
+    run(strip)?;
+    let mut ldd = Command::new("ldd");
+    ldd.arg(&server);
+    // `libc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f)`
+    let output = output(ldd)?;
+    let paths = output.lines().filter_map(|line| {
+        let mut words = line.split_whitespace();
+        words.find_map(|word| word.strip_prefix('/'))
+    });
+    let libraries = paths.map(|path| Ok((path.to_owned(), fs::read(format!("/{path}"))?)));
+    Ok((fs::read(small)?, libraries.collect::<anyhow::Result<_>>()?))
+}

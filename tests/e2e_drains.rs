@@ -1,0 +1,177 @@
+//! A quorum loses machines under continuous writes: the controller's is cordoned and drained, and another one is gone with its disk.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::collections::BTreeSet;
+use std::time::{Instant, SystemTime};
+
+use dmq_rig::kube::{Load, Namespace, Operator, Quorum, get, kubectl, signal, until};
+use serde_json::{Value, json};
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {minReadySeconds: 1}
+  pod: {terminationGracePeriodSeconds: 10}
+  recovery: {memberReplacement: Automatic, replaceAfterSeconds: 3600}";
+
+/// Kubernetes takes the pods from a machine with this taint for lost.
+const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn machines_are_drained_and_lost_under_writes() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-drains")?;
+    let quorum = Quorum::apply(namespace.name(), "meta", SPEC)?;
+    quorum.wait_settled()?;
+    let load = Load::start(namespace.name(), "load", "meta-controller")?;
+    the_controllers_machine_is_drained(&quorum, &load)?;
+    a_machine_is_lost_with_its_disk(&quorum, &load)?;
+    quorum.wait_described(&["LeadershipTransferred", "SharedMachine", "MemberReplaced"])?;
+    load.stop()?;
+    namespace.passed();
+    Ok(())
+}
+
+/// Leadership moves when the machine is cordoned. The drain then brings two members onto one machine, and they are spread again.
+fn the_controllers_machine_is_drained(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
+    let (leader, _) = quorum.leader()?;
+    let machine = Machine::of(quorum, &leader)?;
+    let before = quorum.pod_uids()?;
+    let began = (Instant::now(), now_ms());
+    kubectl(&["cordon", &machine.0])?;
+    until("another member leads", || {
+        Ok((quorum.leader()?.0 != leader).then_some(()))
+    })?;
+    assert_eq!(quorum.pod_uids()?, before, "no pod was stopped for that");
+    figure("leadership left a cordoned machine", load, began)?;
+
+    let began = (Instant::now(), now_ms());
+    let ours = "--pod-selector=app.kubernetes.io/name=dmq-metadata";
+    let data = "--delete-emptydir-data";
+    kubectl(&["drain", &machine.0, "--ignore-daemonsets", data, ours])?;
+    let status = quorum.wait_status("two members share a machine", |status| {
+        is_spread(status).is_some_and(|spread| spread.0 == "False")
+    })?;
+    let message = is_spread(&status).unwrap().2;
+    assert!(message.contains("uncordon one"), "{message}");
+    kubectl(&["uncordon", &machine.0])?;
+    until("every member has a machine of its own again", || {
+        Ok((places(quorum)?.len() == 3).then_some(()))
+    })?;
+    settled(quorum)?;
+    figure("drained, and spread again", load, began)
+}
+
+/// The member falls silent, a user tells Kubernetes that the machine is gone, and its disk cannot leave it.
+fn a_machine_is_lost_with_its_disk(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
+    let (leader, _) = quorum.leader()?;
+    let clients = get(&["pod", "load", "-n", quorum.namespace()])?["spec"]["nodeName"].clone();
+    let pods = quorum.pods()?;
+    let mut pods = pods.iter();
+    let victim = pods.find(|(name, pod)| **name != leader && pod["spec"]["nodeName"] != clients);
+    let victim = victim.unwrap().0;
+    let machine = Machine::of(quorum, victim)?;
+    for volume in ["log", "data"] {
+        bind(quorum, &format!("{volume}-{victim}"), &machine.0)?;
+    }
+    let old = voting(&quorum.status()?, victim);
+    let began = (Instant::now(), now_ms());
+    signal(quorum, victim, "STOP")?;
+    let taint = format!("{OUT_OF_SERVICE}=nodeshutdown:NoExecute");
+    kubectl(&["taint", "node", &machine.0, &taint])?;
+    let gone = format!("is on the Kubernetes node {}, which is gone", machine.0);
+    quorum.wait_status("the status names pod and machine", |status| {
+        let said = Quorum::condition(status, "Reconciling");
+        said.is_some_and(|said| said.2.contains(victim) && said.2.contains(&gone))
+    })?;
+    // The status had that message only because the member's time was not over.
+    quorum.reapply(&SPEC.replace("replaceAfterSeconds: 3600", "replaceAfterSeconds: 10"))?;
+    quorum.wait_status("the member has another directory", |status| {
+        let new = voting(status, victim);
+        new.is_some() && new != old
+    })?;
+    figure(
+        &format!("{victim} lost its machine and was replaced"),
+        load,
+        began,
+    )?;
+    drop(machine);
+    settled(quorum)?;
+    quorum.same_state_everywhere()
+}
+
+/// Waits until everything is in place, the members on machines of their own.
+fn settled(quorum: &Quorum) -> anyhow::Result<()> {
+    quorum.wait_status("everything is in place", |status| {
+        let is_true = |kind| Quorum::condition(status, kind).is_some_and(|one| one.0 == "True");
+        is_true("Ready") && is_true("Spread") && status["operation"].is_null()
+    })?;
+    Ok(())
+}
+
+fn figure(what: &str, load: &Load, began: (Instant, u64)) -> anyhow::Result<()> {
+    let took = began.0.elapsed().as_secs_f64();
+    let report = load.wait_more(50)?;
+    let gap = load.gap_since(began.1)?.as_millis();
+    println!("FIGURE {what}: {took:.1} s, largest gap between two writes: {gap} ms");
+    anyhow::ensure!(report.failed == 0, "{report:?}");
+    Ok(())
+}
+
+fn is_spread(status: &Value) -> Option<(&str, &str, &str)> {
+    Quorum::condition(status, "Spread")
+}
+
+/// The Kubernetes nodes that the pods are on.
+fn places(quorum: &Quorum) -> anyhow::Result<BTreeSet<String>> {
+    let pods = quorum.pods()?;
+    let places = pods
+        .values()
+        .filter_map(|pod| pod["spec"]["nodeName"].as_str());
+    Ok(places.map(str::to_owned).collect())
+}
+
+/// Lets the volume of a claim be used on this machine only, like a local disk.
+fn bind(quorum: &Quorum, claim: &str, machine: &str) -> anyhow::Result<()> {
+    let claim = get(&["pvc", claim, "-n", quorum.namespace()])?;
+    let volume = claim["spec"]["volumeName"].as_str().unwrap();
+    let here = json!({"key": "kubernetes.io/hostname", "operator": "In", "values": [machine]});
+    let terms = json!({"required": {"nodeSelectorTerms": [{"matchExpressions": [here]}]}});
+    let patch = json!({"spec": {"nodeAffinity": terms}}).to_string();
+    kubectl(&["patch", "pv", volume, "--type=merge", "-p", &patch]).map(drop)
+}
+
+/// The directory of the pod's member, if that is a voter.
+fn voting(status: &Value, pod: &str) -> Option<String> {
+    let mut members = status["members"].as_array()?.iter();
+    let is_voter = |member: &Value| member["role"] == "Leader" || member["role"] == "Follower";
+    let member = members.find(|member| member["podName"] == pod && is_voter(member))?;
+    Some(member["directoryId"].as_str()?.to_owned())
+}
+
+fn now_ms() -> u64 {
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// The name of a machine that takes pods again when this is dropped, however the test ends.
+struct Machine(String);
+
+impl Machine {
+    fn of(quorum: &Quorum, pod: &str) -> anyhow::Result<Self> {
+        let node = quorum.pods()?[pod]["spec"]["nodeName"].clone();
+        Ok(Self(node.as_str().unwrap().to_owned()))
+    }
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        let _ = kubectl(&["uncordon", &self.0]);
+        // There may be no such taint.
+        let _ = kubectl(&["taint", "node", &self.0, &format!("{OUT_OF_SERVICE}-")]);
+    }
+}

@@ -1,0 +1,128 @@
+//! A quorum hibernates and starts again with all its data. A protected one is not deleted by mistake.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use dmq_rig::kube::{Load, Namespace, Operator, Quorum, get, kubectl, kubectl_refused, until};
+use serde_json::Value;
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {minReadySeconds: 1}";
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn a_quorum_hibernates_and_a_protected_one_stays() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-hibernate")?;
+    let quorum = Quorum::apply(namespace.name(), "meta", SPEC)?;
+    quorum.wait_settled()?;
+    let loaded = &quorum.read_pod("meta-0", "/quorum")?["security"];
+    let modes = [&loaded["peers"]["mode"], &loaded["server"]["mode"]];
+    assert_eq!(
+        modes,
+        ["required", "disabled"],
+        "the defaults of a new quorum"
+    );
+    let load = Load::start(namespace.name(), "load", "meta-controller")?;
+    load.wait_more(200)?;
+    load.stop()?;
+    until("the last write has arrived everywhere", || {
+        let topics = topics(&quorum, "meta-0")?;
+        Ok((topics == self::topics(&quorum, "meta-2")?).then_some(()))
+    })?;
+    hibernates(&quorum)?;
+    is_protected(&quorum)?;
+    namespace.passed();
+    Ok(())
+}
+
+fn hibernates(quorum: &Quorum) -> anyhow::Result<()> {
+    let (topics, claims) = (topics(quorum, "meta-0")?, claims(quorum)?);
+    let term = quorum.leader()?.1;
+    let began = Instant::now();
+    quorum.reapply(&format!("{SPEC}\n  hibernate: true"))?;
+    let status = quorum.wait_status("no pod is left", |status| {
+        status["phase"] == "Hibernated" && status["replicas"] == 0
+    })?;
+    println!("FIGURE stopped: {:.1} s", began.elapsed().as_secs_f64());
+    assert!(quorum.pods()?.is_empty());
+    let ready = Quorum::condition(&status, "Ready").unwrap();
+    assert_eq!((ready.0, ready.1), ("False", "Hibernated"));
+    assert_eq!(Quorum::condition(&status, "Stalled"), None);
+    let told = quorum.describe()?;
+    assert!(!told.contains("Warning"), "{told}");
+
+    let began = Instant::now();
+    quorum.reapply(SPEC)?;
+    quorum.wait_settled()?;
+    println!(
+        "FIGURE started again: {:.1} s",
+        began.elapsed().as_secs_f64()
+    );
+    assert_eq!(self::topics(quorum, "meta-1")?, topics);
+    assert_eq!(self::claims(quorum)?, claims, "the volumes are the same");
+    let elections = quorum.leader()?.1 - term;
+    assert!(
+        elections <= 2,
+        "{elections} terms: at most a hand-over before, and one election after"
+    );
+    let told = quorum.describe()?;
+    assert!(!told.contains("Lost"), "{told}");
+    Ok(())
+}
+
+fn is_protected(quorum: &Quorum) -> anyhow::Result<()> {
+    let (name, space) = (quorum.name(), quorum.namespace());
+    quorum.reapply(&format!("{SPEC}\n  deletionProtection: true"))?;
+    until("the volumes would outlive the object", || {
+        Ok(owners(quorum)?.is_empty().then_some(()))
+    })?;
+    let delete = ["delete", "dmqmc", name, "-n", space];
+    let refusal = kubectl_refused(&delete)?;
+    assert!(
+        refusal.contains("spec.deletionProtection"),
+        "it says how to delete it all the same: {refusal}"
+    );
+    quorum.reapply(&format!("{SPEC}\n  deletionProtection: false"))?;
+    until("the volumes go with the object again", || {
+        Ok((owners(quorum)?.len() == 6).then_some(()))
+    })?;
+    kubectl(&delete).map(drop)
+}
+
+fn topics(quorum: &Quorum, pod: &str) -> anyhow::Result<Value> {
+    quorum.read_pod(pod, "/topics?limit=1000")
+}
+
+fn volumes(quorum: &Quorum) -> anyhow::Result<Vec<Value>> {
+    let list = get(&["pvc", "-n", quorum.namespace()])?;
+    Ok(list["items"].as_array().cloned().unwrap_or_default())
+}
+
+/// The uid of each claim by its name.
+fn claims(quorum: &Quorum) -> anyhow::Result<BTreeMap<String, String>> {
+    let claims = volumes(quorum)?;
+    let claims = claims.iter().map(|claim| {
+        let text = |key: &str| {
+            claim["metadata"][key]
+                .as_str()
+                .unwrap_or_default()
+                .to_owned()
+        };
+        (text("name"), text("uid"))
+    });
+    Ok(claims.collect())
+}
+
+/// The claims that are deleted with the object.
+fn owners(quorum: &Quorum) -> anyhow::Result<Vec<Value>> {
+    let mut claims = volumes(quorum)?;
+    claims.retain(|claim| !claim["metadata"]["ownerReferences"].is_null());
+    Ok(claims)
+}

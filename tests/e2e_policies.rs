@@ -1,0 +1,104 @@
+//! The NetworkPolicies of a quorum, enforced: members and the named clients get in, and a stranger does not.
+
+use dmq_rig::kube::{Namespace, Operator, Quorum, apply, kubectl, until};
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi}
+  updateStrategy: {minReadySeconds: 1}";
+
+const REST: u16 = 8080;
+const METRICS: u16 = 8090;
+/// Forwards requests to the controller.
+const CONTROLLER: u16 = 8091;
+const PEERS: u16 = 9093;
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn a_stranger_reaches_neither_the_peers_port_nor_a_closed_rest_port() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-policies")?;
+    let space = namespace.name();
+    let shop = "clients: [{podSelector: {matchLabels: {app: shop}}}]";
+    let quorum = Quorum::apply(
+        space,
+        "meta",
+        &format!("{SPEC}\n  networkPolicy: {{{shop}}}"),
+    )?;
+    for pod in ["shop", "stranger"] {
+        apply(space, &visitor(pod))?;
+    }
+    // The members and the operator get in, or nothing would settle.
+    quorum.wait_settled()?;
+    for pod in ["shop", "stranger"] {
+        let ready = [
+            "wait",
+            "-n",
+            space,
+            "--for=condition=Ready",
+            "--timeout=300s",
+        ];
+        kubectl(&[&ready[..], &[&format!("pod/{pod}")]].concat())?;
+    }
+
+    until("the stranger is kept out, and the shop gets in", || {
+        let strangers = reached(&quorum, "stranger")?;
+        let shops = reached(&quorum, "shop")?;
+        Ok((strangers == [METRICS] && shops == [REST, METRICS, CONTROLLER]).then_some(()))
+    })?;
+
+    // It was the policies that kept the stranger out.
+    quorum.reapply(&format!("{SPEC}\n  networkPolicy: {{enabled: false}}"))?;
+    until("without policies everybody gets in", || {
+        let strangers = reached(&quorum, "stranger")?;
+        Ok((strangers == [REST, METRICS, CONTROLLER, PEERS]).then_some(()))
+    })?;
+    namespace.passed();
+    Ok(())
+}
+
+/// A pod that only waits. Its image has a shell.
+fn visitor(name: &str) -> String {
+    format!(
+        "apiVersion: v1
+kind: Pod
+metadata: {{name: {name}, labels: {{app: {name}}}}}
+spec:
+  terminationGracePeriodSeconds: 1
+  enableServiceLinks: false
+  containers:
+  - name: shell
+    image: docker.io/library/postgres:15
+    imagePullPolicy: IfNotPresent
+    command: [sh, -c, 'trap exit TERM; while :; do sleep 1; done']
+"
+    )
+}
+
+/// The ports that a pod can connect to on every member.
+fn reached(quorum: &Quorum, from: &str) -> anyhow::Result<Vec<u16>> {
+    let pods = quorum.pods()?;
+    let addresses: Vec<&str> = pods
+        .values()
+        .filter_map(|pod| pod["status"]["podIP"].as_str())
+        .collect();
+    anyhow::ensure!(addresses.len() == 3, "{addresses:?}");
+    // No port speaks the protocol of `psql`, which says whether it was let in. A policy refuses or drops, as its engine likes.
+    let script = format!(
+        r#"for port in {REST} {METRICS} {CONTROLLER} {PEERS}; do
+             for address in {}; do
+               told=$(psql "host=$address port=$port connect_timeout=3 sslmode=disable" 2>&1)
+               case $told in *refused*|*timeout*|*unreachable*) ;; *) echo $port ;; esac
+             done
+           done"#,
+        addresses.join(" ")
+    );
+    let space = quorum.namespace();
+    let told = kubectl(&["exec", "-n", space, from, "--", "sh", "-c", &script])?;
+    let lines: Vec<u16> = told.lines().map(str::parse).collect::<Result<_, _>>()?;
+    let mut ports = lines.clone();
+    ports.dedup();
+    // A port is open on all members or on none.
+    let open = |port: &u16| lines.iter().filter(|line| *line == port).count() == addresses.len();
+    anyhow::ensure!(ports.iter().all(open), "not on every member: {lines:?}");
+    Ok(ports)
+}

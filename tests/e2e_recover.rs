@@ -1,0 +1,142 @@
+//! Two of three volumes are lost for good. The quorum goes on from the third with everything that this had, also while the operator
+//! dies, and has three voters again.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::time::Instant;
+
+use dmq_rig::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
+use serde_json::Value;
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {minReadySeconds: 1}";
+/// Not the first one: others have to start before it.
+const SURVIVOR: &str = "meta-1";
+const ANNOTATION: &str = "dmq.io/recover-quorum";
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn a_quorum_goes_on_from_the_last_volume() -> anyhow::Result<()> {
+    let operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-recover")?;
+    let quorum = Quorum::apply(namespace.name(), "meta", SPEC)?;
+    quorum.wait_settled()?;
+    let load = Load::start(namespace.name(), "load", "meta-controller")?;
+    let written = load.wait_more(300)?.acked;
+    let term = quorum.leader()?.1;
+
+    let began = Instant::now();
+    lose_volumes(&quorum, &["meta-0", "meta-2"])?;
+    load.stop()?;
+    let command = told_command(&quorum)?;
+    println!(
+        "FIGURE the loss is reported after {:.1} s",
+        began.elapsed().as_secs_f64()
+    );
+    let (id, epochs) = topic(&quorum)?;
+    assert!(epochs.iter().sum::<u64>() > 0, "{written} writes");
+    refuses(&quorum, "another:1", "does not name this cluster")?;
+    refuses(
+        &quorum,
+        &command.replace(":1", ":2"),
+        "names no pod that answers",
+    )?;
+
+    let began = Instant::now();
+    quorum.annotate(&format!("{ANNOTATION}={command}"))?;
+    until("the pods stop", || {
+        Ok((quorum.status()?["phase"] == "Recovering").then_some(()))
+    })?;
+    operator.kill()?;
+    quorum.wait_status("the survivor leads", |status| {
+        status["leader"]["podName"] == SURVIVOR && status["term"].as_i64() > Some(term)
+    })?;
+    let serves = began.elapsed().as_secs_f64();
+    let status = quorum.wait_status("three voters are healthy", |status| {
+        let ready = Quorum::condition(status, "Ready").is_some_and(|ready| ready.0 == "True");
+        ready && status["voters"] == 3
+    })?;
+    println!(
+        "FIGURE recovered: the survivor leads after {serves:.1} s, three voters are healthy after {:.1} s",
+        began.elapsed().as_secs_f64()
+    );
+    assert_eq!(status["healthyVoters"], 3, "{status:#}");
+    let (id_now, epochs_now) = topic(&quorum)?;
+    assert_eq!(id_now, id);
+    let is_lost = |(now, before): (&u64, &u64)| now < before;
+    assert!(
+        !epochs_now.iter().zip(&epochs).any(is_lost),
+        "{epochs:?}, then {epochs_now:?}"
+    );
+    let load = Load::start(namespace.name(), "load-again", "meta-controller")?;
+    // The members note a hash of their state at every index that 1,024 divides.
+    load.wait_more(1_100)?;
+    load.stop()?;
+    quorum.same_state_everywhere()?;
+    quorum.wait_described(&["RecoveryStarted", "RecoveryCompleted", "MemberPromoted"])?;
+    the_request_counts_once(&quorum)?;
+    namespace.passed();
+    Ok(())
+}
+
+fn lose_volumes(quorum: &Quorum, pods: &[&str]) -> anyhow::Result<()> {
+    let space = quorum.namespace();
+    for pod in pods {
+        let (log, data) = (format!("log-{pod}"), format!("data-{pod}"));
+        kubectl(&["delete", "pvc", &log, &data, "--wait=false", "-n", space])?;
+    }
+    let arguments = ["delete", "pod", "-n", space, "--grace-period=0", "--force"];
+    kubectl(&[&arguments[..], pods].concat()).map(drop)
+}
+
+/// The value of the annotation in the command that the condition `Stalled` tells.
+fn told_command(quorum: &Quorum) -> anyhow::Result<String> {
+    let mut told = None;
+    quorum.wait_status("the loss is reported with a command", |status| {
+        let stalled = Quorum::condition(status, "Stalled");
+        let message = stalled.filter(|stalled| stalled.1 == "QuorumLost");
+        told = message.and_then(|(.., message)| {
+            let mut lines = message.lines();
+            let line =
+                lines.find(|line| line.starts_with("kubectl") && line.contains(ANNOTATION))?;
+            Some(line.split_once(&format!("{ANNOTATION}="))?.1.to_owned())
+        });
+        told.is_some()
+    })?;
+    told.ok_or_else(|| anyhow::anyhow!("no command"))
+}
+
+/// A wrong request changes nothing and says what to do.
+fn refuses(quorum: &Quorum, request: &str, why: &str) -> anyhow::Result<()> {
+    quorum.annotate(&format!("{ANNOTATION}={request}"))?;
+    let status = quorum.wait_status("the request is refused", |status| {
+        let stalled = Quorum::condition(status, "Stalled");
+        stalled.is_some_and(|stalled| stalled.2.contains(why))
+    })?;
+    assert_eq!(status["operation"], Value::Null, "{status:#}");
+    Ok(())
+}
+
+/// The topic that the load changes as the survivor has it: its id, and the epoch of each partition, which counts the changes. The load
+/// deletes all its other topics, and a deletion that nobody confirmed may count after the recovery.
+fn topic(quorum: &Quorum) -> anyhow::Result<(Value, Vec<u64>)> {
+    let topic = quorum.read_pod(SURVIVOR, "/topics/load")?;
+    let partitions = topic["partitions"].as_array().into_iter().flatten();
+    let epochs = partitions.filter_map(|partition| partition["partitionEpoch"].as_u64());
+    Ok((topic["topicId"].clone(), epochs.collect()))
+}
+
+/// The annotation stays, and the operator has answered it.
+fn the_request_counts_once(quorum: &Quorum) -> anyhow::Result<()> {
+    let object = quorum.object()?;
+    let request = &object["metadata"]["annotations"][ANNOTATION];
+    assert!(request.is_string());
+    assert_eq!(&object["status"]["recoveryRequest"], request);
+    until("the operation has ended", || {
+        Ok(quorum.status()?["operation"].is_null().then_some(()))
+    })
+}

@@ -1,0 +1,111 @@
+//! Quorums begin with a backup: in a new namespace, from an object of their own namespace, and not with a damaged file.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::time::Instant;
+
+use dmq_rig::kube::{
+    Load, Namespace, Operator, Quorum, allow_s3, apply, get, kubectl, start_s3, until,
+};
+use serde_json::Value;
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {minReadySeconds: 1}";
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn a_quorum_begins_with_a_backup_once() -> anyhow::Result<()> {
+    let operator = Operator::install()?;
+    let (old, new) = (Namespace::new("e2e-old")?, Namespace::new("e2e-new")?);
+    let destination = start_s3(old.name())?;
+    let spec = format!("{SPEC}\n  replicas: 1\n  backup: {{destination: {destination}}}");
+    let quorum = Quorum::apply(old.name(), "meta", &spec)?;
+    quorum.wait_settled()?;
+    let load = Load::start(old.name(), "load", "meta-controller")?;
+    load.wait_more(300)?;
+    load.stop()?;
+    let status = back_up(old.name())?;
+    let (location, checksum) = (&status["location"], &status["checksum"]);
+
+    allow_s3(new.name())?;
+    let file = |location: &Value, more: &str| {
+        format!(
+            "{SPEC}\n  bootstrap: {{restoreFrom: {{file: {{destination: {destination}, location: {location}{more}}}}}}}"
+        )
+    };
+    let began = Instant::now();
+    let more = format!(", checksum: {checksum}");
+    let restored = Quorum::apply(new.name(), "meta", &file(location, &more))?;
+    let status = restored.wait_settled()?;
+    let took = began.elapsed().as_secs_f64();
+    println!("FIGURE three voters from a backup: {took:.1} s");
+    assert_eq!(
+        (&status["voters"], &status["learners"]),
+        (&3.into(), &0.into())
+    );
+    assert_eq!(status["clusterId"], quorum.status()?["clusterId"]);
+    same_topics(&quorum, &restored)?;
+    let incarnation = incarnation(&restored)?;
+    assert!(incarnation.starts_with("2-"), "{incarnation}");
+
+    // Another operator finds the quorum and restores nothing.
+    operator.kill()?;
+    operator.wait_available()?;
+    let load = Load::start(new.name(), "load", "meta-controller")?;
+    load.wait_more(50)?;
+    load.stop()?;
+    restored.wait_settled()?;
+    assert_eq!(self::incarnation(&restored)?, incarnation);
+    let pods = kubectl(&["get", "pods", "-n", new.name(), "-o", "name"])?;
+    assert!(!pods.contains("meta-restore"), "{pods}");
+
+    let copy = format!(
+        "{SPEC}\n  replicas: 1\n  bootstrap: {{restoreFrom: {{backup: {{name: by-hand}}}}}}"
+    );
+    let copy = Quorum::apply(old.name(), "copy", &copy)?;
+    copy.wait_settled()?;
+    same_topics(&quorum, &copy)?;
+
+    let damaged = file(location, &format!(", checksum: '{}'", "0".repeat(64)));
+    let refused = Quorum::apply(old.name(), "damaged", &damaged)?;
+    let status = refused.wait_status("the file is refused", |status| {
+        Quorum::condition(status, "Stalled").is_some_and(|it| it.1 == "RestoreRejected")
+    })?;
+    let (_, _, message) = Quorum::condition(&status, "Stalled").unwrap();
+    println!("{message}");
+    assert!(message.contains("is damaged"), "{message}");
+    for namespace in [old, new] {
+        namespace.passed();
+    }
+    Ok(())
+}
+
+/// Backs the quorum `meta` up, and returns the status of the backup.
+fn back_up(place: &str) -> anyhow::Result<Value> {
+    let backup = "{apiVersion: dmq.io/v1alpha1, kind: DmqMetadataBackup, metadata: {name: by-hand}, spec: {clusterName: meta}}";
+    apply(place, backup)?;
+    until("the backup is complete", || {
+        let status = get(&["dmqmb", "by-hand", "-n", place])?["status"].clone();
+        Ok((status["phase"] == "Completed").then_some(status))
+    })
+}
+
+fn same_topics(old: &Quorum, new: &Quorum) -> anyhow::Result<()> {
+    let topics = |quorum: &Quorum| {
+        let service = format!("{}-controller", quorum.name());
+        quorum.read(&service, "/topics?consistency=linearizable")
+    };
+    let (before, after) = (topics(old)?, topics(new)?);
+    assert!(before["total"].as_u64() > Some(0), "{before}");
+    assert_eq!(before["total"], after["total"]);
+    Ok(())
+}
+
+fn incarnation(quorum: &Quorum) -> anyhow::Result<String> {
+    let said = quorum.read("meta-controller", "/quorum")?;
+    Ok(said["incarnation"].as_str().unwrap_or_default().to_owned())
+}

@@ -1,0 +1,406 @@
+//! TLS and accounts on Kubernetes: switched on, renewed, given new authorities and switched off under continuous writes, with the
+//! operator killed in each step. The test plays cert-manager: it reads the Certificate and writes the Secret.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::client::{http_builder, trusting};
+use dmq_operator::certificates::{authority_of, bundle, issue, new_authority, text};
+use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until};
+use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::jiff::Timestamp;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {minReadySeconds: 0}";
+const TOKEN: &str = "t0p-secret";
+const CERT_MANAGER: &str = "
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: certificates.cert-manager.io}
+spec:
+  group: cert-manager.io
+  names: {kind: Certificate, plural: certificates}
+  scope: Namespaced
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]";
+
+struct Story {
+    operator: Operator,
+    quorum: Quorum,
+}
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn tls_and_accounts_come_and_go_under_writes() -> anyhow::Result<()> {
+    let operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-secure")?;
+    let space = namespace.name();
+    let quorum = Quorum::apply(
+        space,
+        "meta",
+        &format!("{SPEC}\n  tls: {{peers: {{mode: Disabled}}}}"),
+    )?;
+    quorum.wait_settled()?;
+    let story = Story { operator, quorum };
+    story.write_users("admin")?;
+
+    let plain = Load::start(space, "plain", "meta-controller")?;
+    story.change("TLS on", json!({
+        "tls": {"peers": {"mode": "SelfManaged"}, "clients": {"allowPlaintext": true, "dnsNames": ["localhost"]}},
+        "auth": {"usersSecretRef": {"name": "users"}, "tokens": ["broker", "writer", "reader"], "required": false},
+    }))?;
+    finish(plain)?;
+    let secure = Load::start_secure(space, "secure", "meta", "users")?;
+    story.change(
+        "TLS and accounts required",
+        json!({"tls": {"clients": {"allowPlaintext": false}}, "auth": {"required": true}}),
+    )?;
+
+    let pods = story.quorum.pod_uids()?;
+    story.tokens_have_their_roles()?;
+    story.a_backup_is_made()?;
+    story.the_certificate_is_renewed()?;
+    story.a_leaked_authority_is_replaced()?;
+    story.cert_manager_takes_over_the_peers()?;
+    let secure = story.the_user_brings_the_clients_certificate(secure)?;
+    assert_eq!(
+        story.quorum.pod_uids()?,
+        pods,
+        "no pod was restarted for that"
+    );
+
+    story.change("TLS off for peers", json!({"tls": {"peers": {"mode": "Disabled"}, "clients": {"allowPlaintext": true}}, "auth": null}))?;
+    finish(secure)?;
+    let plain = Load::start(space, "plain", "meta-controller")?;
+    story.change("TLS off for clients", json!({"tls": null}))?;
+    story.quorum.same_state_everywhere()?;
+    finish(plain)?;
+    let loaded = &story.quorum.read_pod("meta-0", "/quorum")?["security"];
+    assert_eq!(
+        [&loaded["peers"]["mode"], &loaded["server"]["mode"]],
+        ["disabled"; 2]
+    );
+    namespace.passed();
+    Ok(())
+}
+
+fn finish(load: Load) -> anyhow::Result<()> {
+    let report = load.wait_more(50)?;
+    println!(
+        "FIGURE {} writes, largest gap between two: {} ms",
+        report.acked,
+        report.max_gap.as_millis()
+    );
+    ensure!(report.failed == 0, "{report:?}");
+    load.stop()
+}
+
+impl Story {
+    fn tokens_have_their_roles(&self) -> anyhow::Result<()> {
+        let token = |role: &str| self.text(&format!("meta-{role}-token"), "token");
+        let loaded = self.loaded()?;
+        assert_eq!(
+            [&loaded["peers"]["mode"], &loaded["server"]["mode"]],
+            ["required"; 2]
+        );
+        for role in ["reader", "broker", "writer"] {
+            let (status, said) = self.call(Method::PUT, "/features", &token(role)?)?;
+            ensure!(
+                status == 403 && said.to_string().contains(&format!("has the role {role}")),
+                "{said}"
+            );
+        }
+        // A token can be replaced also while the accounts of the user are broken.
+        self.write_users("chief")?;
+        let told = self
+            .quorum
+            .wait_described(&["AccountsUnusable", "`role` is `chief`"])?;
+        let leaked = token("reader")?;
+        kubectl(&[
+            "delete",
+            "secret",
+            "meta-reader-token",
+            "-n",
+            self.quorum.namespace(),
+        ])?;
+        self.quorum.annotate("look=1")?;
+        until("only the new token is taken", || {
+            let status = |token: &str| {
+                self.call(Method::GET, "/brokers", token)
+                    .map(|answer| answer.0)
+            };
+            Ok((status(&leaked)? == 401 && status(&token("reader")?)? == 200).then_some(()))
+        })?;
+        let shown = format!("{told}{}{:?}", Operator::log(), self.quorum.pods()?);
+        for secret in [TOKEN, &leaked, &token("reader")?, "PRIVATE KEY"] {
+            ensure!(!shown.contains(secret), "{secret} is shown");
+        }
+        self.write_users("admin")
+    }
+
+    fn a_backup_is_made(&self) -> anyhow::Result<()> {
+        let space = self.quorum.namespace();
+        let spec = format!("{{clusterName: meta, destination: {}}}", start_s3(space)?);
+        apply(
+            space,
+            &format!(
+                "apiVersion: dmq.io/v1alpha1\nkind: DmqMetadataBackup\nmetadata: {{name: one}}\nspec: {spec}"
+            ),
+        )?;
+        until("the backup is complete", || {
+            Ok(
+                (get(&["dmqmb", "one", "-n", space])?["status"]["phase"] == "Completed")
+                    .then_some(()),
+            )
+        })
+    }
+
+    /// A shorter life makes the certificate due at once.
+    fn the_certificate_is_renewed(&self) -> anyhow::Result<()> {
+        let before = self.loaded()?["peers"].clone();
+        self.patch(&json!({"tls": {"peers": {"certificateDays": 45}}}))?;
+        until("the node has another certificate", || {
+            Ok((self.loaded()?["peers"]["certificate"] != before["certificate"]).then_some(()))
+        })?;
+        assert_eq!(
+            self.loaded()?["peers"]["authorities"],
+            before["authorities"]
+        );
+        let end = bundle(&self.secret("meta-mounted-peers")?)
+            .unwrap()
+            .leaf
+            .not_after;
+        self.quorum
+            .wait_described(&["CertificateRotated", &end.to_string()])?;
+        let line = format!("port=\"peers\"}} {}", end.as_second());
+        until("the metrics have the date", || {
+            Ok(self.operator.metrics()?.contains(&line).then_some(()))
+        })
+    }
+
+    fn a_leaked_authority_is_replaced(&self) -> anyhow::Result<()> {
+        kubectl(&[
+            "delete",
+            "secret",
+            "meta-peers-authority",
+            "-n",
+            self.quorum.namespace(),
+        ])?;
+        self.killed_in_each_step("a new authority for peers", || {
+            let new = authority_of(&self.secret("meta-peers-authority")?).unwrap();
+            self.trusts_only("peers", &new.fingerprint)
+        })
+    }
+
+    fn cert_manager_takes_over_the_peers(&self) -> anyhow::Result<()> {
+        let space = self.quorum.namespace();
+        kubectl(&[
+            "delete",
+            "crd",
+            "certificates.cert-manager.io",
+            "--ignore-not-found",
+        ])?;
+        self.patch(
+            &json!({"tls": {"peers": {"mode": "CertManager", "issuerRef": {"name": "ours"}}}}),
+        )?;
+        self.quorum
+            .wait_described(&["cert-manager is not installed"])?;
+        apply(space, CERT_MANAGER)?;
+        let request = until("a certificate is requested", || {
+            Ok(Some(
+                get(&[
+                    "certificates.cert-manager.io",
+                    "meta-peers-issued",
+                    "-n",
+                    space,
+                ])?["spec"]
+                    .clone(),
+            ))
+        })?;
+        assert_eq!(
+            [&request["issuerRef"]["name"], &request["duration"]],
+            ["ours", "1080h0m0s"]
+        );
+        let names = serde_json::from_value(request["uris"].clone())?;
+        let authority =
+            self.write_certificate(request["secretName"].as_str().unwrap(), &names, 45)?;
+        until("the node has dropped the old authority", || {
+            Ok((self.loaded()?["peers"]["authorities"] == json!([authority])).then_some(()))
+        })
+    }
+
+    /// Returns clients that trust the new authority too.
+    fn the_user_brings_the_clients_certificate(&self, old: Load) -> anyhow::Result<Load> {
+        let space = self.quorum.namespace();
+        let mut names: BTreeSet<String> = [
+            "localhost".to_owned(),
+            "meta-controller".to_owned(),
+            format!("meta.{space}.svc"),
+        ]
+        .into();
+        self.write_certificate("mine", &names, 20)?;
+        self.patch(
+            &json!({"tls": {"clients": {"mode": "Secrets", "secretRef": {"name": "mine"}}}}),
+        )?;
+        self.quorum.wait_described(&[
+            "CertificateUnusable",
+            "lacks the subject alternative names meta-0.meta-raft",
+        ])?;
+        names.insert(format!("*.meta-raft.{space}.svc.cluster.local"));
+        let authority = self.write_certificate("mine", &names, 20)?;
+        self.quorum
+            .wait_described(&["Clients must trust the new authority"])?;
+        finish(old)?;
+        let new = Load::start_secure(space, "secure", "meta", "users")?;
+        self.patch(&json!({"tls": {"clients": {"authorityNoticeSeconds": 0}}}))?;
+        self.operator.kill()?;
+        until("the old authority is dropped", || {
+            Ok(self.trusts_only("clients", &authority)?.then_some(()))
+        })?;
+        self.quorum
+            .wait_described(&["Warning  CertificateExpiring"])?;
+        Ok(new)
+    }
+
+    /// Changes the spec, and waits until all of it is in place.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "every caller makes the value for this call"
+    )]
+    fn change(&self, what: &str, spec: Value) -> anyhow::Result<()> {
+        self.patch(&spec)?;
+        self.killed_in_each_step(what, || {
+            let object = self.quorum.object()?;
+            let status = &object["status"];
+            let is_ready =
+                Quorum::condition(status, "Ready").is_some_and(|ready| ready.0 == "True");
+            Ok(is_ready && status["observedGeneration"] == object["metadata"]["generation"])
+        })
+    }
+
+    /// Kills the operator at once, and whenever it has changed the pod template or the peers' Secret.
+    fn killed_in_each_step(
+        &self,
+        what: &str,
+        is_done: impl Fn() -> anyhow::Result<bool>,
+    ) -> anyhow::Result<()> {
+        let (began, mut steps) = (Instant::now(), Vec::new());
+        // Each step has the whole patience of a wait.
+        while let Some(step) = until(what, || {
+            let set = get(&["sts", "meta", "-n", self.quorum.namespace()])?;
+            let secret = self.secret("meta-mounted-peers").ok();
+            let step = (
+                set["metadata"]["generation"].clone(),
+                secret.map(|secret| secret.metadata.resource_version),
+            );
+            if steps.last() == Some(&step) {
+                return Ok(is_done()?.then_some(None));
+            }
+            Ok(Some(Some(step)))
+        })? {
+            steps.push(step);
+            self.operator.kill()?;
+        }
+        println!(
+            "FIGURE {what}: {:.1} s, the operator died {} times",
+            began.elapsed().as_secs_f64(),
+            steps.len()
+        );
+        Ok(())
+    }
+
+    fn trusts_only(&self, port: &str, authority: &str) -> anyhow::Result<bool> {
+        let mounted = bundle(&self.secret(&format!("meta-mounted-{port}"))?).unwrap();
+        Ok(mounted.authorities.iter().eq([authority]))
+    }
+
+    fn patch(&self, spec: &Value) -> anyhow::Result<()> {
+        let patch = json!({"spec": spec}).to_string();
+        kubectl(&[
+            "patch",
+            "dmqmc",
+            "meta",
+            "-n",
+            self.quorum.namespace(),
+            "--type=merge",
+            "-p",
+            &patch,
+        ])
+        .map(drop)
+    }
+
+    /// The account of the load, as Windows saves it.
+    fn write_users(&self, role: &str) -> anyhow::Result<()> {
+        let hash = dmq_api::accounts::hash(TOKEN);
+        let file =
+            format!("\u{feff}accounts:\r\n- {{name: load, role: {role}, tokens: ['{hash}']}}\r\n");
+        self.write_secret("users", &[("accounts.yaml", &file), ("token", TOKEN)])
+    }
+
+    /// Writes a certificate from a new authority. Returns the fingerprint of that authority.
+    fn write_certificate(
+        &self,
+        name: &str,
+        names: &BTreeSet<String>,
+        days: i32,
+    ) -> anyhow::Result<String> {
+        let authority = new_authority(name, 365, Timestamp::now())?;
+        let pair = issue(&authority, names, days, Timestamp::now())?;
+        self.write_secret(name, &pair.with(&authority.certificate))?;
+        Ok(bundle(&self.secret(name)?).unwrap().signer.fingerprint)
+    }
+
+    /// The annotation spares the test the 30 s until the operator's next look.
+    fn write_secret(&self, name: &str, data: &[(&str, &str)]) -> anyhow::Result<()> {
+        let data: Value = data.iter().copied().collect();
+        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
+        apply(self.quorum.namespace(), &secret.to_string())?;
+        self.quorum.annotate(&format!("look={}", Timestamp::now()))
+    }
+
+    fn secret(&self, name: &str) -> anyhow::Result<Secret> {
+        Ok(serde_json::from_value(get(&[
+            "secret",
+            name,
+            "-n",
+            self.quorum.namespace(),
+        ])?)?)
+    }
+
+    fn text(&self, name: &str, key: &str) -> anyhow::Result<String> {
+        Ok(text(&self.secret(name)?, key)
+            .ok()
+            .context("no such key")?
+            .to_owned())
+    }
+
+    /// What the node of `meta-0` has loaded.
+    fn loaded(&self) -> anyhow::Result<Value> {
+        let (status, quorum) = self.call(Method::GET, "/quorum", TOKEN)?;
+        ensure!(status == 200, "{quorum}");
+        Ok(quorum["security"].clone())
+    }
+
+    /// Asks that node as a user does: by a forwarded port, with the published authorities.
+    fn call(&self, method: Method, path: &str, token: &str) -> anyhow::Result<(u16, Value)> {
+        let (_forward, address) = self.quorum.forward("meta-0")?;
+        let tls = trusting(self.text("meta-client-ca", "ca.crt")?.as_bytes())?;
+        let http = http_builder().tls_backend_preconfigured(tls).build()?;
+        let url = format!(
+            "https://{}/api/v1/metadata{path}",
+            address.replace("127.0.0.1", "localhost")
+        );
+        tokio::runtime::Runtime::new()?.block_on(async {
+            let answer = http.request(method, url).bearer_auth(token).send().await?;
+            Ok((answer.status().as_u16(), answer.json().await?))
+        })
+    }
+}

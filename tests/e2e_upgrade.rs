@@ -1,0 +1,149 @@
+//! From the first release to this build under continuous writes: one pod, an approval, the others, the feature level, and no way back.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use dmq_rig::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {type: Supervised, minReadySeconds: 1}";
+/// The image with the program of the first release.
+const FIRST: &str = "  image: {tag: 0.0.9}";
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn the_first_release_becomes_this_one_under_writes() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-upgrade")?;
+    let quorum = Quorum::apply(namespace.name(), "meta", &format!("{SPEC}\n{FIRST}"))?;
+    quorum.wait_settled()?;
+    assert_eq!(
+        feature_level(&quorum)?,
+        1,
+        "the first release knows no other"
+    );
+    let load = Load::start(namespace.name(), "load", "meta-controller")?;
+    only_the_plan_is_told(&quorum)?;
+    an_upgrade_asks_after_its_first_pod(&quorum, &load)?;
+    an_older_release_is_refused(&quorum)?;
+    quorum.same_state_everywhere()?;
+    load.stop()?;
+    namespace.passed();
+    Ok(())
+}
+
+/// The operator gets another default image. The window opens only on the 29th of February.
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
+fn a_new_operator_waits_for_the_maintenance_window() -> anyhow::Result<()> {
+    let operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-window")?;
+    let window = "updateStrategy: {maintenanceWindow: {schedule: 0 0 29 2 *}, ";
+    let spec = SPEC.replace("updateStrategy: {", window);
+    let quorum = Quorum::apply(namespace.name(), "meta", &format!("  replicas: 1\n{spec}"))?;
+    quorum.wait_settled()?;
+    let before = quorum.pod_uids()?;
+    operator.upgrade(&["--set=defaults.nodeRepository=example.test/dmq-metadata"])?;
+    let status = quorum.wait_status("the change waits", |status| {
+        let up_to_date = Quorum::condition(status, "UpToDate");
+        up_to_date.is_some_and(|one| one.1 == "MaintenanceWindow")
+    })?;
+    println!("{}", Quorum::condition(&status, "UpToDate").unwrap().2);
+    let ready = Quorum::condition(&status, "Ready").unwrap();
+    assert_eq!(ready.0, "True", "{ready:?}");
+    operator.upgrade(&[])?;
+    quorum.wait_for("UpToDate")?;
+    assert_eq!(quorum.pod_uids()?, before);
+    namespace.passed();
+    Ok(())
+}
+
+fn feature_level(quorum: &Quorum) -> anyhow::Result<u64> {
+    let features = quorum.read("meta", "/features")?;
+    Ok(features["featureLevel"].as_u64().unwrap_or_default())
+}
+
+fn only_the_plan_is_told(quorum: &Quorum) -> anyhow::Result<()> {
+    let before = quorum.pod_uids()?;
+    quorum.annotate("dmq.io/plan-only=true")?;
+    quorum.reapply(SPEC)?;
+    let status = quorum.wait_status("the plan is told", |status| {
+        let paused = Quorum::condition(status, "Paused");
+        paused.is_some_and(|paused| paused.1 == "PlanOnly" && paused.2.contains("replace the pods"))
+    })?;
+    println!("{}", Quorum::condition(&status, "Paused").unwrap().2);
+    assert_eq!(quorum.pod_uids()?, before);
+    quorum.annotate("dmq.io/plan-only-")
+}
+
+fn an_upgrade_asks_after_its_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
+    let (before, began) = (quorum.pod_uids()?, Instant::now());
+    let status = quorum.wait_status("the operator asks for an approval", |status| {
+        Quorum::condition(status, "Stalled").is_some_and(|one| one.1 == "ApprovalRequired")
+    })?;
+    let asked = began.elapsed();
+    assert_eq!(status["updatedReplicas"], 1, "{status:#}");
+    assert_eq!(replaced(quorum, &before)?, 1, "{status:#}");
+    load.wait_more(200)?;
+    assert_eq!(feature_level(quorum)?, 1, "not before the roll is complete");
+    let (_, _, message) = Quorum::condition(&status, "Stalled").unwrap();
+    println!("{message}");
+    let command = message.lines().last().unwrap();
+    let words: Vec<&str> = command.split_whitespace().skip(1).collect();
+    kubectl(&words)?;
+    let approved = Instant::now();
+    let status = quorum.wait_settled()?;
+    println!(
+        "FIGURE upgrade of 3: {:.1} s to the question, {:.1} s from the approval to Ready",
+        asked.as_secs_f64(),
+        approved.elapsed().as_secs_f64()
+    );
+    assert_eq!(replaced(quorum, &before)?, 3, "{status:#}");
+    // It is raised in the first pass after the roll.
+    quorum.wait_described(&["FeatureLevelRaised"])?;
+    assert!(feature_level(quorum)? > 1, "{status:#}");
+    let report = load.wait_more(50)?;
+    println!(
+        "FIGURE largest gap between two writes during the upgrade: {} ms",
+        report.max_gap.as_millis()
+    );
+    anyhow::ensure!(report.failed == 0, "{report:?}");
+    Ok(())
+}
+
+fn an_older_release_is_refused(quorum: &Quorum) -> anyhow::Result<()> {
+    let before = quorum.pod_uids()?;
+    quorum.reapply(&format!("{SPEC}\n{FIRST}"))?;
+    let parts = [
+        "UpgradeRejected",
+        "version 0.0.9 is not rolled out",
+        "feature level",
+    ];
+    quorum.wait_described(&parts)?;
+    assert_eq!(quorum.pod_uids()?, before);
+    quorum.reapply(SPEC)?;
+    quorum.wait_settled()?;
+    until("the refusal is gone", || {
+        let status = quorum.status()?;
+        Ok(Quorum::condition(&status, "Stalled")
+            .is_none()
+            .then_some(()))
+    })?;
+    assert_eq!(quorum.pod_uids()?, before);
+    Ok(())
+}
+
+/// Number of pods that are not those of before.
+fn replaced(quorum: &Quorum, before: &BTreeMap<String, String>) -> anyhow::Result<usize> {
+    let now = quorum.pod_uids()?;
+    Ok(now
+        .values()
+        .filter(|uid| !before.values().any(|old| old == *uid))
+        .count())
+}

@@ -1,0 +1,202 @@
+//! Snapshots on their way from a node into a real S3 server and back.
+
+use std::collections::BTreeMap;
+use std::process::Command;
+
+use anyhow::Context as _;
+use dmq_api::client::{Client, SnapshotDownload};
+use dmq_operator::backup::copy::copy;
+use dmq_operator::backup::store::Place;
+use dmq_operator::error::Error;
+use dmq_rig::harness::{
+    Process, Quorum, QuorumOptions, free_port, play_brokers, server_binary, wait_until,
+};
+use k8s_openapi::ByteString;
+use k8s_openapi::api::core::v1::Secret;
+use serde_json::json;
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpListener;
+
+const BUCKET: &str = "dmq";
+const SECRET: &str = "t0p-secret";
+
+/// A server with one empty bucket.
+struct Store {
+    url: String,
+    _process: Process,
+    _folder: TempDir,
+}
+
+impl Store {
+    async fn start() -> anyhow::Result<Self> {
+        let program = std::env::var("DMQ_TEST_S3_BIN").context("DMQ_TEST_S3_BIN")?;
+        let folder = tempfile::tempdir()?;
+        let address = format!("127.0.0.1:{}", free_port()?);
+        let mut command = Command::new(program);
+        command.args([
+            "-backend=memory",
+            "-initialbucket",
+            BUCKET,
+            "-host",
+            &address,
+        ]);
+        let process = Process::start(&mut command, folder.path().join("log"))?;
+        let url = format!("http://{address}");
+        wait_until("the S3 server answers", async || {
+            Ok(dmq_api::client::http_builder()
+                .build()?
+                .get(&url)
+                .send()
+                .await
+                .is_ok()
+                .then_some(()))
+        })
+        .await?;
+        Ok(Self {
+            url,
+            _process: process,
+            _folder: folder,
+        })
+    }
+
+    /// The place of a file in a bucket, as the operator opens it for a backup.
+    fn place(&self, bucket: &str, file: &str) -> anyhow::Result<Place> {
+        let destination = serde_json::from_value(json!({"s3": {
+            "bucket": bucket, "prefix": "shop/nightly", "endpoint": self.url, "credentialsSecretRef": {"name": "login"},
+        }}))?;
+        let value = |key: &str, text: &str| (key.to_owned(), ByteString(text.into()));
+        let values = [value("accessKeyId", "id"), value("secretAccessKey", SECRET)];
+        let secret = Secret {
+            data: Some(BTreeMap::from(values)),
+            ..Secret::default()
+        };
+        Ok(Place::open(&destination, Some(&secret), file)?)
+    }
+
+    /// What others find in the bucket.
+    async fn get(&self, file: &str) -> anyhow::Result<Option<Vec<u8>>> {
+        let url = format!("{}/{BUCKET}/shop/nightly/{file}", self.url);
+        let answer = dmq_api::client::http_builder()
+            .build()?
+            .get(url)
+            .send()
+            .await?;
+        if answer.status() == 404 {
+            return Ok(None);
+        }
+        Ok(Some(answer.error_for_status()?.bytes().await?.to_vec()))
+    }
+}
+
+/// Asks a node that sends `sent` bytes of `file`, and says the length and checksum of all of it.
+async fn download(file: &[u8], sent: usize) -> anyhow::Result<SnapshotDownload> {
+    let listener = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}", listener.local_addr()?);
+    let head = format!(
+        "HTTP/1.1 200 OK\r\ncontent-length: {}\r\nx-metadata-sha256: {}\r\nx-metadata-index: 42\r\n\
+         x-metadata-term: 7\r\nx-metadata-cluster-id: shop\r\n\r\n",
+        file.len(),
+        sha256(file)?
+    );
+    let answer = [head.as_bytes(), &file[..sent]].concat();
+    tokio::spawn(async move {
+        let (mut connection, _) = listener.accept().await?;
+        // The request fits into one packet.
+        let asked = connection.read(&mut [0; 4096]).await?;
+        assert_ne!(asked, 0, "no request");
+        connection.write_all(&answer).await
+    });
+    Ok(Client::new([&url])?.snapshot_of(&url).await?)
+}
+
+/// As `sha256sum` says it.
+fn sha256(bytes: &[u8]) -> anyhow::Result<String> {
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("file");
+    std::fs::write(&file, bytes)?;
+    let output = Command::new("sha256sum").arg(&file).output()?;
+    let text = String::from_utf8(output.stdout)?;
+    let hash = text.split_whitespace().next();
+    Ok(hash.context("sha256sum")?.to_owned())
+}
+
+/// More than two parts, and no two of them the same.
+fn large_file() -> Vec<u8> {
+    (0..5_000_000_u32).flat_map(u32::to_le_bytes).collect()
+}
+
+#[tokio::test]
+#[ignore = "needs an S3 server: cargo xtask test s3"]
+async fn a_file_of_several_parts_arrives_whole_or_not_at_all() -> anyhow::Result<()> {
+    let store = Store::start().await?;
+    let file = large_file();
+    let place = store.place(BUCKET, "whole")?;
+    assert_eq!(place.location(), "s3://dmq/shop/nightly/whole");
+    let head = copy(download(&file, file.len()).await?, &place).await?;
+    assert_eq!((head.bytes, head.index, head.term), (20_000_000, 42, 7));
+    assert!(store.get("whole").await? == Some(file.clone()));
+    place.delete().await?;
+    assert!(store.get("whole").await?.is_none());
+    // What is gone already can be deleted again.
+    place.delete().await?;
+
+    // The node dies behind the second part.
+    let place = store.place(BUCKET, "cut")?;
+    let error = copy(download(&file, 18_000_000).await?, &place).await;
+    let error = error.expect_err("it was cut");
+    assert!(error.to_string().contains("broke off"), "{error}");
+    assert!(store.get("cut").await?.is_none());
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs an S3 server: cargo xtask test s3"]
+async fn a_refusal_names_the_reason_and_no_secret() -> anyhow::Result<()> {
+    let store = Store::start().await?;
+    let place = store.place("other", "file")?;
+    let error = copy(download(b"few", 3).await?, &place).await;
+    let error = error.expect_err("there is no such bucket");
+    let text = error.to_string();
+    assert!(matches!(error, Error::Unusable(_)), "{error:?}");
+    let refusal = "404 Not Found: NoSuchBucket";
+    assert_eq!(text, format!("s3://other/shop/nightly/file: {refusal}"));
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server and an S3 server: cargo xtask test s3"]
+async fn a_quorum_begins_anew_from_its_file_in_the_store() -> anyhow::Result<()> {
+    let store = Store::start().await?;
+    let options = QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    };
+    let mut quorum = Quorum::start(&options).await?;
+    let rest = quorum.rest(1)?;
+    play_brokers(&rest).await?;
+    let topic = json!({"topicName": "kept", "numPartitions": 1, "replicationFactor": 1});
+    rest.post("/topics", &topic).await?.success()?;
+    let state = rest.get("/state-hash").await?.success()?;
+    let state = state.json["stateHash"].as_str().context("stateHash")?;
+
+    let node = format!("http://127.0.0.1:{}", quorum.node(1)?.rest_port);
+    let download = Client::new([&node])?.snapshot_of(&node).await?;
+    let head = copy(download, &store.place(BUCKET, "real")?).await?;
+    let file = store.get("real").await?.context("no file")?;
+    assert_eq!(sha256(&file)?, head.sha256);
+
+    let folder = tempfile::tempdir()?;
+    std::fs::write(folder.path().join("quorum.backup"), file)?;
+    let restored = Command::new(server_binary()?)
+        .args(["restore", "--node-id=1", "quorum.backup"])
+        .env("DMQ_KRAFT_RAFT_LOG_DIR", folder.path().join("data"))
+        .current_dir(folder.path())
+        .output()?;
+    let said = String::from_utf8_lossy(&restored.stdout);
+    assert!(
+        restored.status.success() && said.contains(state),
+        "{restored:?}"
+    );
+    Ok(())
+}
