@@ -200,3 +200,9 @@ fn a_controller_that_is_merely_slow_stays_in_office() {
         assert!(total.commits > 250, "{total}");
     }
 }
+
+/// In this run a bit flips on a node that ended between the receipt of a snapshot and the write of its start point.
+#[test]
+fn a_start_that_completes_a_snapshot_is_no_loss_of_data() {
+    sim::run(0x164).unwrap_or_else(|failure| panic!("{failure}"));
+}

@@ -78,22 +78,16 @@ impl World {
 }
 
 impl SimNode {
-    /// What a start finds on a disk of this node: what the log holds, if a member comes up with it.
+    /// What a start finds on a disk of this node: what the log holds, if a member comes up with it. The member starts
+    /// first, because a start completes the installation of a snapshot and so changes the log.
     fn inspect(&self, disk: &SimDisk, params: &Params) -> Result<Recovered, String> {
         let root = self.root();
         let options = LogOptions::default();
-        let recovered = {
-            let dir = DataDir::open(disk, &root).map_err(|error| error.to_string())?;
-            Log::open(&dir, options)
-                .map_err(|error| error.to_string())?
-                .1
-        };
-        let dir = DataDir::open(disk, &root).map_err(|error| error.to_string())?;
+        let open = || DataDir::open(disk, &root).map_err(|error| error.to_string());
         let settings = settings(params, self.member(), 1);
-        match Member::open(&dir, settings, options) {
-            Ok(_) => Ok(recovered),
-            Err(error) => Err(error.to_string()),
-        }
+        Member::open(&open()?, settings, options).map_err(|error| error.to_string())?;
+        let (_, recovered) = Log::open(&open()?, options).map_err(|error| error.to_string())?;
+        Ok(recovered)
     }
 
     /// A byte of the disk, most often one of the log that is in use.
