@@ -19,6 +19,7 @@ pub mod apt;
 pub mod cluster;
 pub mod image;
 pub mod process;
+pub mod progress;
 pub mod release;
 pub mod s3;
 pub mod workspace;

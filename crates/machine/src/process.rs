@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process_group};
 
+use crate::progress;
+
 /// How long a child may be silent before a line says that it still runs.
 const HEARTBEAT: Duration = Duration::from_secs(30);
 
@@ -51,7 +53,7 @@ pub fn stream(
     let mut kept = String::new();
     let mut show = |is_error: bool, text: &str| match shown {
         Shown::WhenOver => kept.extend([text, "\n"]),
-        Shown::AtOnce if is_error => eprintln!("{text}"),
+        Shown::AtOnce if is_error => progress::above(|| eprintln!("{text}")),
         Shown::AtOnce => say(text),
     };
     show(true, &format!("$ {label}"));
@@ -163,7 +165,7 @@ fn wait(
             }
             Err(RecvTimeoutError::Timeout) => {
                 let seconds = started.elapsed().as_secs();
-                eprintln!("... `{label}` still runs after {seconds} s");
+                progress::above(|| eprintln!("... `{label}` still runs after {seconds} s"));
             }
         }
     }
@@ -203,9 +205,11 @@ pub fn output(mut command: Command) -> anyhow::Result<String> {
 
 /// Prints one line at once, also into a pipe.
 pub fn say(line: &str) {
-    let mut out = std::io::stdout().lock();
-    let _ = writeln!(out, "{line}");
-    let _ = out.flush();
+    progress::above(|| {
+        let mut out = std::io::stdout().lock();
+        let _ = writeln!(out, "{line}");
+        let _ = out.flush();
+    });
 }
 
 /// This program for a command that starts it again. Its path would not do: a build may have put another file there.

@@ -7,6 +7,7 @@ use anyhow::{Context as _, ensure};
 use cargo_metadata::{Artifact, Message, Metadata, MetadataCommand, Package};
 
 use crate::process::{self, describe};
+use crate::progress;
 
 /// The profile of every test build, so that dependencies are compiled once: optimised, with assertions.
 pub const TEST_PROFILE: &str = "dev";
@@ -86,9 +87,9 @@ pub(crate) fn build_command(profile: &str, programs: &[&str]) -> Command {
     command
 }
 
-/// Builds the server in the tests' profile and returns its path.
+/// Builds the server and `dmqctl` in the tests' profile, and returns the path of the server.
 pub fn build_server() -> anyhow::Result<PathBuf> {
-    Ok(build(TEST_PROFILE, &[SERVER_BINARY])?.join(SERVER_BINARY))
+    Ok(build(TEST_PROFILE, &[SERVER_BINARY, "dmqctl"])?.join(SERVER_BINARY))
 }
 
 /// The folder in which `cargo` puts the programs of a profile.
@@ -100,11 +101,11 @@ pub fn programs_of(profile: &str) -> anyhow::Result<PathBuf> {
 /// Runs a `cargo` command that builds, shows its progress, and returns what it built. `what` names that in the error.
 pub fn artifacts(mut command: Command, what: &str) -> anyhow::Result<Vec<Artifact>> {
     command.arg("--message-format=json-render-diagnostics");
-    eprintln!("$ {}", describe(&command));
-    let output = command
-        .stderr(Stdio::inherit())
-        .output()
-        .context("cannot start cargo")?;
+    let output = progress::hidden(|| {
+        eprintln!("$ {}", describe(&command));
+        command.stderr(Stdio::inherit()).output()
+    })
+    .context("cannot start cargo")?;
     ensure!(output.status.success(), "{what} do not compile");
     let mut artifacts = Vec::new();
     for message in Message::parse_stream(output.stdout.as_slice()) {

@@ -1,4 +1,5 @@
-//! The programs of Kubernetes, built once from the modules that `tests/cluster/go.mod` names, and kept.
+//! The programs of Kubernetes, installed once and kept. Go builds them from the modules that `tests/cluster/go.mod` names, unless
+//! `micromamba` can install them.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -32,6 +33,14 @@ const PROGRAMS: [Program; 10] = [
     ("kubelet", "k8s.io/kubernetes/cmd/kubelet"),
 ];
 
+/// Builds of conda-forge. They take seconds instead of minutes, and have all programs but `etcd` and `kube-router`.
+const PACKAGES: [&str; 4] = [
+    "kubernetes-server=1.34.3",
+    "kubernetes-client=1.34.3",
+    "kubernetes-helm=3.19.0",
+    "coredns=1.8.4",
+];
+
 /// The folder that holds the named programs, after building those that are missing.
 pub(super) fn provide(wanted: &[&str]) -> anyhow::Result<PathBuf> {
     let folder = folder()?;
@@ -44,6 +53,11 @@ pub(super) fn provide(wanted: &[&str]) -> anyhow::Result<PathBuf> {
         // Another process may be building the same; then nothing is left to do.
         let turn = fs::File::open(&folder)?;
         turn.lock()?;
+        if let Err(error) = install_packages(&folder) {
+            process::say(&format!(
+                "Go builds the programs, because conda-forge is not at hand: {error:#}"
+            ));
+        }
         let missing: Vec<Program> = missing().collect();
         if !missing.is_empty() {
             build(&missing, &folder)?;
@@ -65,7 +79,8 @@ pub(super) fn built(name: &str) -> Option<PathBuf> {
 
 /// One folder for each set of versions, and for each way to link them.
 fn folder() -> anyhow::Result<PathBuf> {
-    let key = hash((read("go.sum")? + &link_flags(&read("go.mod")?)?).as_bytes());
+    let key =
+        hash((read("go.sum")? + &link_flags(&read("go.mod")?)? + &PACKAGES.concat()).as_bytes());
     Ok(workspace::cache()?.join("cluster").join(&key[..16]))
 }
 
@@ -76,6 +91,37 @@ fn module() -> PathBuf {
 fn read(name: &str) -> anyhow::Result<String> {
     let file = module().join(name);
     fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))
+}
+
+/// Links those programs into the folder that [`PACKAGES`] have. Helm is linked last, and so marks a complete installation.
+fn install_packages(folder: &Path) -> anyhow::Result<()> {
+    if folder.join("helm").is_symlink() {
+        return Ok(());
+    }
+    let prefix = folder.join("conda");
+    // A killed installation leaves a folder that `micromamba` refuses.
+    let _ = fs::remove_dir_all(&prefix);
+    let mut command = Command::new("micromamba");
+    command.args([
+        "create",
+        "--yes",
+        "--quiet",
+        "--override-channels",
+        "--channel=conda-forge",
+        "--prefix",
+    ]);
+    command.arg(&prefix).args(PACKAGES);
+    process::run(command)?;
+    let mut names = PROGRAMS.map(|(name, _)| name);
+    names.sort_by_key(|name| *name == "helm");
+    for name in names {
+        let (program, link) = (Path::new("conda/bin").join(name), folder.join(name));
+        if folder.join(&program).is_file() {
+            let _ = fs::remove_file(&link);
+            std::os::unix::fs::symlink(program, link)?;
+        }
+    }
+    Ok(())
 }
 
 /// Builds in a folder of its own and moves finished programs. A killed build leaves no half-written program.
@@ -185,6 +231,18 @@ mod tests {
              -X helm.sh/helm/v3/pkg/chartutil.k8sVersionMajor=1 -X helm.sh/helm/v3/pkg/chartutil.k8sVersionMinor=34 \
              -X helm.sh/helm/v3/pkg/lint/rules.k8sVersionMajor=1 -X helm.sh/helm/v3/pkg/lint/rules.k8sVersionMinor=34"
         );
+    }
+
+    #[test]
+    fn the_packages_have_the_minor_versions_of_the_modules() {
+        let modules = read("go.mod").unwrap();
+        let ours = ["k8s.io/kubernetes", "k8s.io/kubernetes", "helm.sh/helm/v3"];
+        for (package, module) in PACKAGES.iter().zip(ours) {
+            let (minor, _) = version_of(&modules, module).unwrap()[1..]
+                .rsplit_once('.')
+                .unwrap();
+            assert!(package.contains(&format!("={minor}.")), "{package}");
+        }
     }
 
     #[test]

@@ -16,6 +16,7 @@ use super::{Options, Running, binaries, images, owner};
 use crate::apt;
 use crate::image::Archive;
 use crate::process::{output, own_program, say};
+use crate::progress::Steps;
 
 /// Programs that a cluster runs, and the Debian packages that have them.
 const PROGRAMS: [(&str, &str); 9] = [
@@ -32,9 +33,14 @@ const PROGRAMS: [(&str, &str); 9] = [
 
 /// Starts the cluster, or finds it running and loads the images that have changed.
 pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running> {
+    let steps = Steps::new(4);
+    steps.begin("checking the machine");
     check_machine(&cluster.run)?;
+    steps.begin("getting the programs of Kubernetes");
     let bin = binaries::provide_all()?;
+    steps.begin("building the images");
     let archives = images::archives(options.kept_images)?;
+    steps.begin("starting the nodes");
     let _turn = take_turn()?;
     let mut owner = None;
     if is_healthy(cluster) {

@@ -1,4 +1,4 @@
-//! Our own images: one static program each and nothing else, as the Dockerfile makes them, and those that only tests need.
+//! Our own images: static programs and nothing else, as the Dockerfile makes them, and those that only tests need.
 
 use std::fs;
 
@@ -78,6 +78,8 @@ const RECIPES: [Recipe; 8] = [
 
 /// The server of the first release. It is not made of these sources, and the only one that needs libraries.
 const FIRST: &str = "dmq-metadata of the first release";
+/// Lies beside the server, for `kubectl exec`.
+const CTL: &str = "dmqctl";
 /// The only program that is not ours.
 const S3: &str = "gofakes3";
 
@@ -89,6 +91,7 @@ impl Recipe {
     fn run(&self, tag: &str) -> Value {
         json!({
             "User": USER,
+            "Env": ["PATH=/"],
             "Entrypoint": [format!("/{}", self.entry_point())],
             "Labels": {
                 "org.opencontainers.image.title": self.title,
@@ -102,7 +105,8 @@ impl Recipe {
 /// Builds the programs and packs each image that changed.
 pub(super) fn archives(store: &Store) -> anyhow::Result<Vec<Archive>> {
     let version = version()?;
-    let mut programs = binaries::build(&["dmq-load", "dmq-metadata", "dmq-operator", "dmq-pause"])?;
+    let mut programs =
+        binaries::build(&["dmq-load", "dmq-metadata", "dmq-operator", "dmq-pause", CTL])?;
     programs.insert(S3.to_owned(), fs::read(s3::server()?)?);
     let (first, libraries) = first::files()?;
     programs.insert(FIRST.to_owned(), first);
@@ -110,6 +114,9 @@ pub(super) fn archives(store: &Store) -> anyhow::Result<Vec<Archive>> {
         let tag = recipe.tag.unwrap_or(&version);
         let reference = format!("{}:{tag}", recipe.repository);
         let mut files = vec![(recipe.entry_point(), 0o755, &programs[recipe.program][..])];
+        if recipe.program == "dmq-metadata" {
+            files.push((CTL, 0o755, &programs[CTL][..]));
+        }
         if recipe.program == FIRST {
             files.extend(
                 libraries
