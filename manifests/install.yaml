@@ -170,6 +170,31 @@ spec:
                       messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
                       reason: FieldValueInvalid
                       rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                  claim:
+                    description: A PersistentVolumeClaim.
+                    properties:
+                      name:
+                        description: Name of a PersistentVolumeClaim of the same namespace. The claim must exist.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      prefix:
+                        description: Folder on the volume, such as dmq/production.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .name
+                      messageExpression: "\"name is '\" + self.name + \"', but must consist of a-z 0-9 . - and begin and end with a letter or digit\""
+                      reason: FieldValueInvalid
+                      rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                    - fieldPath: .prefix
+                      messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                   gcs:
                     description: Google Cloud Storage.
                     properties:
@@ -264,9 +289,9 @@ spec:
                       rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                 type: object
                 x-kubernetes-validations:
-                - message: destination takes exactly one of s3, gcs and azure
+                - message: destination takes exactly one of s3, gcs, azure and claim
                   reason: FieldValueInvalid
-                  rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+                  rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
             required:
             - clusterName
             type: object
@@ -524,6 +549,31 @@ spec:
                           messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
                           reason: FieldValueInvalid
                           rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                      claim:
+                        description: A PersistentVolumeClaim.
+                        properties:
+                          name:
+                            description: Name of a PersistentVolumeClaim of the same namespace. The claim must exist.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          prefix:
+                            description: Folder on the volume, such as dmq/production.
+                            maxLength: 256
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                        x-kubernetes-validations:
+                        - fieldPath: .name
+                          messageExpression: "\"name is '\" + self.name + \"', but must consist of a-z 0-9 . - and begin and end with a letter or digit\""
+                          reason: FieldValueInvalid
+                          rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                        - fieldPath: .prefix
+                          messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                          reason: FieldValueInvalid
+                          rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                       gcs:
                         description: Google Cloud Storage.
                         properties:
@@ -618,9 +668,9 @@ spec:
                           rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                     type: object
                     x-kubernetes-validations:
-                    - message: destination takes exactly one of s3, gcs and azure
+                    - message: destination takes exactly one of s3, gcs, azure and claim
                       reason: FieldValueInvalid
-                      rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+                      rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
                   retention:
                     default: 7
                     description: How many completed backups of the schedule are kept, 1 to 1000. The operator deletes older ones with their files. It never deletes a backup that a user made.
@@ -713,6 +763,31 @@ spec:
                                   messageExpression: "\"container is '\" + self.container + \"', but must consist of a-z 0-9 . _ - and begin and end with a letter or digit\""
                                   reason: FieldValueInvalid
                                   rule: self.container.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
+                                - fieldPath: .prefix
+                                  messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                                  reason: FieldValueInvalid
+                                  rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                              claim:
+                                description: A PersistentVolumeClaim.
+                                properties:
+                                  name:
+                                    description: Name of a PersistentVolumeClaim of the same namespace. The claim must exist.
+                                    maxLength: 253
+                                    minLength: 1
+                                    type: string
+                                  prefix:
+                                    description: Folder on the volume, such as dmq/production.
+                                    maxLength: 256
+                                    minLength: 1
+                                    type: string
+                                required:
+                                - name
+                                type: object
+                                x-kubernetes-validations:
+                                - fieldPath: .name
+                                  messageExpression: "\"name is '\" + self.name + \"', but must consist of a-z 0-9 . - and begin and end with a letter or digit\""
+                                  reason: FieldValueInvalid
+                                  rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
                                 - fieldPath: .prefix
                                   messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
                                   reason: FieldValueInvalid
@@ -811,9 +886,9 @@ spec:
                                   rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                             type: object
                             x-kubernetes-validations:
-                            - message: destination takes exactly one of s3, gcs and azure
+                            - message: destination takes exactly one of s3, gcs, azure and claim
                               reason: FieldValueInvalid
-                              rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+                              rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
                           location:
                             description: The file, as `status.location` of its `DmqMetadataBackup` shows it, such as `s3://my-backups/dmq/meta-1.backup`.
                             maxLength: 1024
@@ -827,7 +902,7 @@ spec:
                         - fieldPath: .location
                           messageExpression: "\"location is '\" + self.location + \"', but must be a whole location, such as s3://my-backups/dmq/meta-1.backup\""
                           reason: FieldValueInvalid
-                          rule: self.location.matches('^(s3|gs|https)://[^/ ]+/[^ ]+$')
+                          rule: self.location.matches('^(s3|gs|https|claim)://[^/ ]+/[^ ]+$')
                         - fieldPath: .checksum
                           messageExpression: "\"checksum is '\" + self.checksum + \"', but must be 64 hexadecimal digits\""
                           reason: FieldValueInvalid
@@ -861,13 +936,13 @@ spec:
                 additionalProperties:
                   maxLength: 256
                   type: string
-                description: "Further configuration of the nodes, with values as text: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries. A change restarts the nodes one by one."
+                description: "Further configuration of the nodes, with values as text: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, server.page. A change restarts the nodes one by one."
                 maxProperties: 16
                 type: object
                 x-kubernetes-validations:
-                - message: config takes log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms and dmq.kraft.raft.kept-entries only; the operator sets the other keys
+                - message: config takes log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries and server.page only; the operator sets the other keys
                   reason: FieldValueInvalid
-                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.snapshot-interval-ms', 'log.format', 'log.level'])
+                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.snapshot-interval-ms', 'log.format', 'log.level', 'server.page'])
                 - message: broker.session-timeout-ms must be a number from 100 to 3600000
                   reason: FieldValueInvalid
                   rule: "!('broker.session-timeout-ms' in self) || (self['broker.session-timeout-ms'].matches('^[0-9]{1,13}$') && int(self['broker.session-timeout-ms']) >= 100 && int(self['broker.session-timeout-ms']) <= 3600000)"
@@ -880,6 +955,9 @@ spec:
                 - message: log.format must be human or json
                   reason: FieldValueInvalid
                   rule: "!('log.format' in self) || self['log.format'] in ['human', 'json']"
+                - message: server.page must be true or false
+                  reason: FieldValueInvalid
+                  rule: "!('server.page' in self) || self['server.page'] in ['true', 'false']"
                 - message: log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug
                   reason: FieldValueInvalid
                   rule: "!('log.level' in self) || self['log.level'].matches('^([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)(,([a-z0-9_:]+=)?(off|error|warn|info|debug|trace))*$')"
@@ -942,6 +1020,32 @@ spec:
                   messageExpression: "\"digest is '\" + self.digest + \"', but must be sha256: and 64 hexadecimal digits\""
                   reason: FieldValueInvalid
                   rule: "!has(self.digest) || self.digest.matches('^sha256:[a-f0-9]{64}$')"
+              monitoring:
+                description: "Scraping and alerts by the Prometheus Operator; `{}` switches both on. Left out: none."
+                properties:
+                  intervalSeconds:
+                    default: 30
+                    description: Seconds between two scrapes, 1 to 120.
+                    format: int32
+                    maximum: 120
+                    minimum: 1
+                    type: integer
+                  labels:
+                    additionalProperties:
+                      maxLength: 63
+                      type: string
+                    description: Labels of both objects, such as the label `release` that a Prometheus selects by.
+                    maxProperties: 32
+                    type: object
+                  podMonitor:
+                    default: true
+                    description: Create a `PodMonitor` for the nodes.
+                    type: boolean
+                  prometheusRule:
+                    default: true
+                    description: Create a `PrometheusRule` with the alerts. The alerts select the job `<namespace>/<name>`.
+                    type: boolean
+                type: object
               networkPolicy:
                 default:
                   enabled: true
@@ -2727,6 +2831,10 @@ rules:
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [list, create, patch]
+  # For `spec.monitoring`.
+  - apiGroups: [monitoring.coreos.com]
+    resources: [podmonitors, prometheusrules]
+    verbs: [get, create, patch, delete]
   # Pods are watched, labelled as controller, and deleted to be replaced. Those that the operator creates do one task.
   - apiGroups: [""]
     resources: [pods]

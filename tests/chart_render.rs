@@ -396,6 +396,14 @@ fn needed_where_quorums_live() -> BTreeSet<String> {
         ("/persistentvolumeclaims", "list create patch delete"),
         ("/secrets", "get create update"),
         ("cert-manager.io/certificates", "list create patch"),
+        (
+            "monitoring.coreos.com/podmonitors",
+            "get create patch delete",
+        ),
+        (
+            "monitoring.coreos.com/prometheusrules",
+            "get create patch delete",
+        ),
         ("apps/statefulsets", can_be_switched_off),
         ("policy/poddisruptionbudgets", can_be_switched_off),
         ("networking.k8s.io/networkpolicies", can_be_switched_off),

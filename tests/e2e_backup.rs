@@ -1,4 +1,4 @@
-//! Backups on Kubernetes: a schedule, a backup by hand, the retention, and an operator that dies meanwhile.
+//! Backups on Kubernetes: a schedule, a backup by hand, the retention, a claim as destination, and an operator that dies meanwhile.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::BTreeSet;
@@ -15,10 +15,21 @@ const SCHEDULE: &str = "  backup:
     retention: 2
     destination: ";
 
+const CLAIM: &str = "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}";
+const ON_CLAIM: &str = "{claim: {name: backups, prefix: a/b}}";
+
 #[test]
 #[ignore = "needs a Kubernetes: cargo xtask test e2e"]
 fn backups_are_made_kept_and_deleted() -> anyhow::Result<()> {
     let operator = Operator::install()?;
+    // Both parts wait for their schedules most of the time.
+    std::thread::scope(|scope| {
+        let on_claim = scope.spawn(on_a_claim);
+        in_a_bucket(&operator).and(on_claim.join().unwrap())
+    })
+}
+
+fn in_a_bucket(operator: &Operator) -> anyhow::Result<()> {
     let namespace = Namespace::new("e2e-backup")?;
     let place = namespace.name();
     let schedule = format!("{SCHEDULE}{}", start_s3(place)?);
@@ -26,7 +37,7 @@ fn backups_are_made_kept_and_deleted() -> anyhow::Result<()> {
     quorum.wait_settled()?;
     let _load = Load::start(place, "load", "meta-controller")?;
 
-    by_hand(place)?;
+    by_hand(place, "s3://dmq/e2e")?;
     let healthy = |status: &Value| {
         Quorum::condition(status, "BackupHealthy").is_some_and(|health| health.0 == "True")
     };
@@ -55,12 +66,87 @@ fn backups_are_made_kept_and_deleted() -> anyhow::Result<()> {
     })?;
     assert!(status.to_string().contains("NoSuchBucket"), "{status:#}");
     assert!(!(status.to_string() + &Operator::log()).contains("t0p-secret"));
+    let unhealthy = format!("dmq_backup_healthy{{namespace=\"{place}\",name=\"meta\"}} 0");
+    // A new annotation begins a pass at once.
+    quorum.annotate("test=look")?;
+    until("the metric shows the failure", || {
+        Ok(operator
+            .metrics()
+            .is_ok_and(|text| text.contains(&unhealthy))
+            .then_some(()))
+    })?;
+    namespace.passed();
+    Ok(())
+}
+
+/// The pods of the backups must pass TLS, accounts and a NetworkPolicy.
+fn on_a_claim() -> anyhow::Result<()> {
+    let namespace = Namespace::new("e2e-claim")?;
+    let place = namespace.name();
+    apply(place, CLAIM)?;
+    let closed = "tls: {clients: {}}\n  auth: {}\n  networkPolicy: {clients: [{podSelector: {matchLabels: {app: broker}}}]}";
+    let one = |name: &str, more: &str| {
+        Quorum::apply(place, name, &format!("{SPEC}\n  replicas: 1\n  {more}"))
+    };
+    let schedule =
+        format!("backup: {{schedule: '* * * * *', retention: 1, destination: {ON_CLAIM}}}");
+    let quorum = one("meta", &format!("{closed}\n  {schedule}"))?;
+    let cluster_id = quorum.wait_settled()?["clusterId"].clone();
+    by_hand(place, "claim://backups/a/b")?;
+    let first = until("the schedule made a backup", || {
+        let list = get(&["dmqmb", "-n", place])?;
+        let mut all = list["items"].as_array().into_iter().flatten();
+        Ok(all
+            .find(|one| {
+                one["metadata"]["name"] != "by-hand" && one["status"]["phase"] == "Completed"
+            })
+            .cloned())
+    })?;
+
+    let copy = one(
+        "copy",
+        "bootstrap: {restoreFrom: {backup: {name: by-hand}}}",
+    )?;
+    assert_eq!(copy.wait_settled()?["clusterId"], cluster_id);
+    apply(
+        place,
+        "{apiVersion: dmq.io/v1alpha1, kind: DmqMetadataBackup, metadata: {name: astray}, spec: {clusterName: meta, destination: {claim: {name: other}}}}",
+    )?;
+    let failed = until("a claim that does not exist is refused", || {
+        let status = get(&["dmqmb", "astray", "-n", place])?["status"].clone();
+        Ok((status["phase"] == "Failed").then(|| status.to_string()))
+    })?;
+    assert!(
+        failed.contains("destination.claim.name is 'other'"),
+        "{failed}"
+    );
+
+    let (name, location) = (
+        first["metadata"]["name"].as_str().unwrap(),
+        &first["status"]["location"],
+    );
+    until("the first backup is past the retention", || {
+        Ok((!completed(place)?.contains(name)).then_some(()))
+    })?;
+    let late = one(
+        "late",
+        &format!(
+            "bootstrap: {{restoreFrom: {{file: {{destination: {ON_CLAIM}, location: {location}}}}}}}"
+        ),
+    )?;
+    late.wait_status("its file is gone", |status| {
+        status.to_string().contains("No such file")
+    })?;
+    until("no pod of a backup is left", || {
+        let pods = kubectl(&["get", "pods", "-n", place, "-o", "name"])?;
+        Ok((!pods.contains("-save") && !pods.contains("-discard")).then_some(()))
+    })?;
     namespace.passed();
     Ok(())
 }
 
 /// A backup that a user makes, with the destination of the quorum.
-fn by_hand(place: &str) -> anyhow::Result<()> {
+fn by_hand(place: &str, folder: &str) -> anyhow::Result<()> {
     let backup = "{apiVersion: dmq.io/v1alpha1, kind: DmqMetadataBackup, metadata: {name: by-hand}, spec: {clusterName: meta}}";
     apply(place, backup)?;
     until("the backup is complete", || {
@@ -70,7 +156,10 @@ fn by_hand(place: &str) -> anyhow::Result<()> {
     assert!(status["size"].as_u64() > Some(0), "{status:#}");
     assert_eq!(status["checksum"].as_str().unwrap().len(), 64);
     let location = status["location"].as_str().unwrap();
-    assert!(location.starts_with("s3://dmq/e2e/by-hand-"), "{location}");
+    assert!(
+        location.starts_with(&format!("{folder}/by-hand-")),
+        "{location}"
+    );
     let printed = kubectl(&["get", "dmqmb", "-n", place])?;
     let header: Vec<&str> = printed.lines().next().unwrap().split_whitespace().collect();
     assert_eq!(header, ["NAME", "CLUSTER", "PHASE", "INDEX", "SIZE", "AGE"]);

@@ -65,6 +65,11 @@ dmq-operator-crds:
   keep: true
 
 metrics:
+  podMonitor:
+    # A PodMonitor for the operator. The alert for backups needs the operator's metrics.
+    enabled: false
+    # Its further labels, such as the label `release` that a Prometheus selects by.
+    labels: {}
   service:
     # A Service for the metrics of the operator.
     enabled: true

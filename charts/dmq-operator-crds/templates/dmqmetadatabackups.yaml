@@ -106,6 +106,31 @@ spec:
                       messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
                       reason: FieldValueInvalid
                       rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
+                  claim:
+                    description: A PersistentVolumeClaim.
+                    properties:
+                      name:
+                        description: Name of a PersistentVolumeClaim of the same namespace. The claim must exist.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      prefix:
+                        description: Folder on the volume, such as dmq/production.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-validations:
+                    - fieldPath: .name
+                      messageExpression: "\"name is '\" + self.name + \"', but must consist of a-z 0-9 . - and begin and end with a letter or digit\""
+                      reason: FieldValueInvalid
+                      rule: self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')
+                    - fieldPath: .prefix
+                      messageExpression: "\"prefix is '\" + self.prefix + \"', but must consist of names with / between them; a name has A-Z a-z 0-9 . _ - and does not begin with a dot\""
+                      reason: FieldValueInvalid
+                      rule: "!has(self.prefix) || self.prefix.matches('^[A-Za-z0-9_-][A-Za-z0-9._-]*(/[A-Za-z0-9_-][A-Za-z0-9._-]*)*$')"
                   gcs:
                     description: Google Cloud Storage.
                     properties:
@@ -200,9 +225,9 @@ spec:
                       rule: "!has(self.endpoint) || self.endpoint.matches('^https?://([A-Za-z0-9][A-Za-z0-9.-]*|\\\\[[0-9a-fA-F:.]+\\\\])(:[0-9]{1,5})?$')"
                 type: object
                 x-kubernetes-validations:
-                - message: destination takes exactly one of s3, gcs and azure
+                - message: destination takes exactly one of s3, gcs, azure and claim
                   reason: FieldValueInvalid
-                  rule: "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)"
+                  rule: "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)"
             required:
             - clusterName
             type: object

@@ -8,7 +8,7 @@ use kube::CustomResource;
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
-pub use self::destination::{Azure, Destination, DestinationKind, Gcs, S3};
+pub use self::destination::{Azure, Claim, Destination, DestinationKind, Gcs, S3};
 pub use self::schedule::BackupSettings;
 pub(crate) use self::schedule::cron_line;
 use crate::rule::{Says, rule};
@@ -137,6 +137,12 @@ impl DmqMetadataBackup {
     pub fn phase(&self) -> BackupPhase {
         let status = self.status.as_ref();
         status.and_then(|status| status.phase).unwrap_or_default()
+    }
+
+    /// The first part of the uid. It tells backups of the same name apart.
+    pub fn short_uid(&self) -> &str {
+        let uid = self.metadata.uid.as_deref().unwrap_or_default();
+        uid.split('-').next().unwrap_or_default()
     }
 
     /// Nothing more happens to it.

@@ -79,7 +79,7 @@ fn file_rules(schema: &mut Schema) {
     rule(
         schema,
         "location",
-        "self.location.matches('^(s3|gs|https)://[^/ ]+/[^ ]+$')",
+        "self.location.matches('^(s3|gs|https|claim)://[^/ ]+/[^ ]+$')",
         Says::Must("be a whole location, such as s3://my-backups/dmq/meta-1.backup"),
     );
     rule(

@@ -11,6 +11,7 @@ use crate::backup::BackupSettings;
 use crate::bootstrap::{Bootstrap, RestoreFrom};
 use crate::config;
 use crate::image::Image;
+use crate::monitoring::Monitoring;
 use crate::names;
 use crate::pod::PodSettings;
 use crate::policy::{NetworkPolicySettings, PodDisruptionBudgetSettings, UpdateStrategy};
@@ -132,6 +133,9 @@ pub struct DmqMetadataClusterSpec {
     /// The NetworkPolicies of the pods.
     #[serde(default)]
     pub network_policy: NetworkPolicySettings,
+    /// Scraping and alerts by the Prometheus Operator; `{}` switches both on. Left out: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub monitoring: Option<Monitoring>,
     /// Scheduling, resources and metadata of the pods. A change restarts the nodes one by one.
     #[serde(default)]
     pub pod: PodSettings,
@@ -213,6 +217,7 @@ impl Default for DmqMetadataClusterSpec {
             network_policy: NetworkPolicySettings::default(),
             pod: PodSettings::default(),
             backup: None,
+            monitoring: None,
             tls: None,
             auth: None,
         }
@@ -258,6 +263,14 @@ impl DmqMetadataCluster {
     /// What a user asks for by an annotation, without the spaces and quotes that a shell or an editor left around it.
     pub fn request(&self, key: &str) -> Option<&str> {
         self.annotation(key).map(names::bare)
+    }
+
+    /// Whether the annotation `dmq.io/plan-only` forbids changes. Every value but a clear no counts, because the operator must not
+    /// act by mistake.
+    pub fn is_plan_only(&self) -> bool {
+        let is_no = |text: &str| ["false", "no", "off", "0"].contains(&&*text.to_ascii_lowercase());
+        let text = self.request(names::annotation::PLAN_ONLY);
+        text.is_some_and(|text| !is_no(text))
     }
 
     /// `kubectl delete` was called.

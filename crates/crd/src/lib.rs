@@ -15,6 +15,7 @@ pub mod condition;
 pub mod config;
 pub mod definition;
 mod image;
+mod monitoring;
 pub mod names;
 mod pod;
 mod policy;
@@ -35,6 +36,7 @@ pub use self::backup::{DmqMetadataBackup, DmqMetadataBackupSpec, DmqMetadataBack
 pub use self::bootstrap::{BackupFile, BackupRef, Bootstrap, RestoreFrom};
 pub use self::cluster::{DmqMetadataCluster, DmqMetadataClusterSpec};
 pub use self::image::{Image, PullPolicy};
+pub use self::monitoring::Monitoring;
 pub use self::pod::PodSettings;
 pub use self::policy::{NetworkPolicySettings, PodDisruptionBudgetSettings, UpdateStrategy};
 pub use self::raft::Raft;

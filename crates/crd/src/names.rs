@@ -24,7 +24,7 @@ pub mod label {
     pub const CLUSTER: &str = "dmq.io/cluster";
     /// `dmq-operator` on everything of ours.
     pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-    /// Part of the whole: `metadata`.
+    /// Part of the whole: `metadata`, or `backup` on a pod that writes to a claim.
     pub const COMPONENT: &str = "app.kubernetes.io/component";
     /// `true` on the pod that the Service `<name>-controller` selects, absent elsewhere.
     pub const CONTROLLER: &str = "dmq.io/controller";

@@ -5,7 +5,7 @@
   bad: [{clusterName: other}, {clusterName: meta, destination: {gcs: {bucket: dmq, credentialsSecretRef: {name: login}}}}]
   good: [{clusterName: meta}]
 - at: spec.destination
-  says: "destination takes exactly one of s3, gcs and azure"
+  says: "destination takes exactly one of s3, gcs, azure and claim"
   bad:
     - {clusterName: meta, destination: {}}
     - {clusterName: meta, destination: {s3: {bucket: dmq, credentialsSecretRef: {name: login}}, gcs: {bucket: dmq, credentialsSecretRef: {name: login}}}}
@@ -46,3 +46,11 @@
   says: "but must consist of a-z 0-9 . _ - and begin and end with a letter or digit"
   bad: [{clusterName: meta, destination: {azure: {account: shop, container: "dmq/a", credentialsSecretRef: {name: login}}}}]
   good: [{clusterName: meta, destination: {azure: {account: shop, container: dmq-backups, credentialsSecretRef: {name: login}}}}]
+- at: spec.destination.claim.name
+  says: "but must consist of a-z 0-9 . - and begin and end with a letter or digit"
+  bad: [{clusterName: meta, destination: {claim: {name: Backups}}}, {clusterName: meta, destination: {claim: {name: other/backups}}}]
+  good: [{clusterName: meta, destination: {claim: {name: backups}}}]
+- at: spec.destination.claim.prefix
+  says: "a name has A-Z a-z 0-9 . _ - and does not begin with a dot"
+  bad: [{clusterName: meta, destination: {claim: {name: backups, prefix: ../etc}}}]
+  good: [{clusterName: meta, destination: {claim: {name: backups, prefix: dmq/production}}}]

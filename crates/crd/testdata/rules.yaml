@@ -249,7 +249,7 @@
 
 # --- config
 - at: spec.config
-  says: "config takes log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms and dmq.kraft.raft.kept-entries only; the operator sets the other keys"
+  says: "config takes log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries and server.page only; the operator sets the other keys"
   bad: [{config: {server.port: "80"}}, {config: {log-level: info}}]
   good: [{config: {log.level: info, log.format: json}}, {config: {}}]
 - at: spec.config
@@ -268,6 +268,10 @@
   says: "log.format must be human or json"
   bad: [{config: {log.format: xml}}]
   good: [{config: {log.format: human}}]
+- at: spec.config
+  says: "server.page must be true or false"
+  bad: [{config: {server.page: "off"}}]
+  good: [{config: {server.page: "false"}}]
 - at: spec.config
   says: "log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
   bad: [{config: {log.level: loud}}, {config: {log.level: "info,"}}, {config: {log.level: INFO}}]

@@ -36,7 +36,7 @@ pub struct Args {
         default_value = "docker.io/library/postgres:15"
     )]
     pub postgres_image: String,
-    /// The operator's own image, with a tag. It fetches backups that quorums begin with.
+    /// The operator's own image, with a tag. It restores backups, and writes backups to claims.
     #[arg(
         long,
         env = "DMQ_OPERATOR_IMAGE",
@@ -127,9 +127,47 @@ fn log_filter(text: &str) -> Result<String, &'static str> {
 pub enum Command {
     /// Checks that the CRD is installed and that a replica holds the Lease.
     Check,
-    /// Fetches the file of a backup. The operator runs this in a pod that restores a quorum.
+    /// The commands of the operator's own pods.
+    #[command(flatten)]
+    Task(Task),
+}
+
+/// Commands that the operator runs in pods beside a quorum.
+#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
+pub enum Task {
+    /// Fetches the file of a backup for a restore.
     #[command(hide = true)]
     Fetch(FetchArgs),
+    /// Writes a backup to a mounted claim.
+    #[command(hide = true)]
+    Save(SaveArgs),
+    /// Deletes a backup from a mounted claim.
+    #[command(hide = true)]
+    Discard {
+        /// The file.
+        #[arg(long)]
+        file: PathBuf,
+    },
+}
+
+/// `save`.
+#[derive(Clone, Debug, PartialEq, Eq, clap::Args)]
+pub struct SaveArgs {
+    /// REST address of the quorum.
+    #[arg(long)]
+    pub url: String,
+    /// File with an admin token.
+    #[arg(long)]
+    pub token_file: PathBuf,
+    /// The authorities of the REST port.
+    #[arg(long)]
+    pub ca_file: Option<PathBuf>,
+    /// Where the backup goes.
+    #[arg(long)]
+    pub file: PathBuf,
+    /// Where index, term and checksum go, as JSON.
+    #[arg(long)]
+    pub result_file: PathBuf,
 }
 
 /// `fetch`.
@@ -144,9 +182,9 @@ pub struct FetchArgs {
     /// SHA-256 that the file must have.
     #[arg(long)]
     pub checksum: Option<String>,
-    /// Folder with a file for each key of the Secret that the destination names.
+    /// Where the Secret or the claim of the destination is mounted.
     #[arg(long)]
-    pub credentials: PathBuf,
+    pub mount: PathBuf,
     /// Where the file goes.
     #[arg(long)]
     pub file: PathBuf,

@@ -1,5 +1,5 @@
 //! Backups of the quorums. The schedule of a quorum makes objects of the kind `DmqMetadataBackup`, and each object, also one
-//! that a user made, becomes a file in an object store.
+//! that a user made, becomes a file in an object store or on a claim.
 //!
 //! These passes are apart from those that run the quorums: a quorum in trouble can still be backed up, and a slow store delays
 //! nothing else. One backup is one pass, however long it takes. So a backup that its operator did not finish begins again with the
@@ -7,8 +7,9 @@
 //!
 //! Reading order: [`plan`] (pure: what is due, what goes, how the backups of a quorum are), `scheduled` (carries that out), `single`
 //! (one backup), `source` (the member that is asked), [`copy`] (from the member into the store), [`store`] (the destinations),
-//! `transport` (their HTTP), [`fetch`] (the way back).
+//! `transport` (their HTTP), `claim` and [`volume`] (pods that write to a claim), [`fetch`] (the way back).
 
+pub(crate) mod claim;
 pub mod copy;
 pub mod fetch;
 pub mod plan;
@@ -17,6 +18,7 @@ mod single;
 mod source;
 pub mod store;
 mod transport;
+pub mod volume;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +39,7 @@ use tokio::time::sleep;
 use crate::error::Error;
 use crate::key::Key;
 use crate::process::{Stop, api, is_served};
+use crate::settings::Settings;
 
 /// Backups that are written at the same time, in all namespaces together. Each holds a few parts of its file in memory.
 const BACKUPS_MAX: usize = 2;
@@ -48,6 +51,7 @@ const END: Duration = Duration::from_secs(5);
 /// What all passes share.
 pub(crate) struct Backups {
     client: Client,
+    settings: Arc<Settings>,
     /// The name of this operator in `status.operator`.
     release: String,
     stop: Stop,
@@ -56,8 +60,14 @@ pub(crate) struct Backups {
 }
 
 /// Backs quorums up until `stop`. No namespaces: all.
-pub(crate) async fn run(client: Client, namespaces: Vec<String>, release: String, stop: Stop) {
-    let backups = Arc::new(Backups::new(client, release, stop.clone()));
+pub(crate) async fn run(
+    client: Client,
+    settings: Arc<Settings>,
+    namespaces: Vec<String>,
+    release: String,
+    stop: Stop,
+) {
+    let backups = Arc::new(Backups::new(client, settings, release, stop.clone()));
     let scopes: Vec<Option<&str>> = match namespaces.as_slice() {
         [] => vec![None],
         names => names.iter().map(|name| Some(name.as_str())).collect(),
@@ -78,9 +88,10 @@ pub(crate) async fn run(client: Client, namespaces: Vec<String>, release: String
 }
 
 impl Backups {
-    fn new(client: Client, release: String, stop: Stop) -> Self {
+    fn new(client: Client, settings: Arc<Settings>, release: String, stop: Stop) -> Self {
         Self {
             client,
+            settings,
             release,
             stop,
             places: Semaphore::new(BACKUPS_MAX),
@@ -141,7 +152,10 @@ impl Backups {
 }
 
 /// A controller whose passes begin when the spec of an object changes. A pass writes the status, which must not begin the next one.
-fn controller<K>(client: &Client, namespace: Option<&str>) -> Controller<PartialObjectMeta<K>>
+pub(crate) fn controller<K>(
+    client: &Client,
+    namespace: Option<&str>,
+) -> Controller<PartialObjectMeta<K>>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + std::fmt::Debug + Send + Sync + 'static,

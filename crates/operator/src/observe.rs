@@ -34,6 +34,7 @@ use self::members::{Question, Target};
 pub use self::pods::pods as live_pods;
 use self::reads::{FirstReads, Reader};
 pub use self::security::{Secrets, source_name};
+pub(crate) use self::tasks::task;
 pub use self::token::Token;
 use crate::access::{Access, pods_with_tls};
 use crate::context::Context;

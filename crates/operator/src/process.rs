@@ -14,6 +14,7 @@ pub mod health;
 mod lease;
 mod logging;
 pub mod metrics;
+mod monitoring;
 pub mod ownership;
 mod reconcile;
 
@@ -37,11 +38,12 @@ pub(crate) use self::definition::is_served;
 use self::health::Readiness;
 use self::lease::Lease;
 use self::metrics::Metrics;
-use crate::args::{Args, Command, FetchArgs};
+use crate::args::{Args, Command, Task};
 use crate::backup;
 use crate::context::Context;
 use crate::error::Error;
 use crate::nodes::Nodes;
+use crate::settings::Settings;
 
 /// Time for running passes to end when the process stops.
 const DRAIN: Duration = Duration::from_secs(10);
@@ -52,8 +54,8 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 
 /// Runs the command line.
 pub fn main(args: &Args) -> ExitCode {
-    if let Some(Command::Fetch(fetch)) = &args.command {
-        return fetch_backup(fetch);
+    if let Some(Command::Task(task)) = &args.command {
+        return run_task(task);
     }
     let runtime = logging::start(args).and_then(|()| {
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -81,10 +83,17 @@ pub fn main(args: &Args) -> ExitCode {
 }
 
 /// Runs in a pod of a quorum, whose status quotes the last words of this program. So they are plain text.
-fn fetch_backup(args: &FetchArgs) -> ExitCode {
+fn run_task(task: &Task) -> ExitCode {
+    let work = async {
+        match task {
+            Task::Fetch(args) => backup::fetch::fetch(args).await,
+            Task::Save(args) => backup::volume::save(args).await,
+            Task::Discard { file } => backup::volume::discard(file),
+        }
+    };
     let runtime = tokio::runtime::Runtime::new();
     let runtime = runtime.map_err(|error| Error::BrokeOff(error.to_string()));
-    match runtime.and_then(|runtime| runtime.block_on(backup::fetch::fetch(args))) {
+    match runtime.and_then(|runtime| runtime.block_on(work)) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             let _ = writeln!(std::io::stderr(), "{error}");
@@ -149,7 +158,9 @@ impl Process<'_> {
     async fn lead(&self, lease: Option<Lease>, stop: Stop) -> anyhow::Result<()> {
         tracing::info!("this replica acts");
         self.metrics.lead(true);
-        let controllers = self.controllers().await?;
+        let resolver = tokio::fs::read_to_string(RESOLV_CONF).await;
+        let settings = Arc::new(self.args.settings(&resolver.unwrap_or_default()));
+        let controllers = self.controllers(&settings)?;
         let stores: Vec<_> = controllers.iter().map(Scoped::store).collect();
         let working = join_all(
             controllers
@@ -157,7 +168,13 @@ impl Process<'_> {
                 .map(|controller| controller.run(stop.clone())),
         );
         let (client, release) = (self.client.clone(), self.args.release());
-        let backups = backup::run(client, self.args.namespaces(), release, stop.clone());
+        let backups = backup::run(
+            client,
+            settings,
+            self.args.namespaces(),
+            release,
+            stop.clone(),
+        );
         let working = join(working, backups);
         let known = async {
             self.readiness.wait_for("the first list of objects");
@@ -193,14 +210,12 @@ impl Process<'_> {
     }
 
     /// One controller for each namespace, or one for all namespaces.
-    async fn controllers(&self) -> anyhow::Result<Vec<Scoped>> {
-        let resolver = tokio::fs::read_to_string(RESOLV_CONF).await;
-        let settings = Arc::new(self.args.settings(&resolver.unwrap_or_default()));
+    fn controllers(&self, settings: &Arc<Settings>) -> anyhow::Result<Vec<Scoped>> {
         let nodes = Arc::new(Nodes::new().context("the HTTP client")?);
         let scoped = |namespace: Option<&str>| {
             let (context, triggers) = Context::new(
                 self.client.clone(),
-                Arc::clone(&settings),
+                Arc::clone(settings),
                 Arc::clone(&nodes),
                 Arc::clone(&self.metrics),
                 &self.args.pod_name,

@@ -3,9 +3,10 @@
 //!
 //! Reading order: [`Desired`], `effective` (the spec with its defaults), `config` (the configuration file of the nodes),
 //! `stateful_set` -> `pod` -> `node` and `sidecar`, `marked`, `services`, `policy`, `security`, `create_once` (objects that never change), `task` (pods for one
-//! task) -> `restore`,
+//! task) -> `restore`, `backup`, `monitoring`,
 //! `kept` (children that may outlive the object), `invalid`.
 
+mod backup;
 mod child;
 mod config;
 mod create_once;
@@ -15,6 +16,7 @@ mod invalid;
 mod kept;
 mod marked;
 mod meta;
+mod monitoring;
 mod node;
 mod pod;
 mod policy;
@@ -37,6 +39,7 @@ use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::ApiResource;
 
+pub use self::backup::BackupTask;
 pub use self::child::{Child, digest};
 pub use self::create_once::{
     forgetting, kept_settings, other_beginning, parse_identity, parse_recovery, parse_voters,
@@ -45,6 +48,7 @@ pub use self::effective::{cluster_domain, cluster_id, image, rest_url, version};
 pub use self::invalid::invalid;
 pub use self::marked::{APPLIED, MarkedStatefulSet};
 pub use self::meta::{Desired, FIRST_INCARNATION, Size};
+pub use self::monitoring::monitoring_kinds;
 pub use self::node::{FORMAT, NODE};
 pub use self::pod::KUBECTL_RESTARTED_AT;
 pub use self::security::service_host;

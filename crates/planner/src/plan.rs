@@ -64,7 +64,7 @@ use crate::observed::Observed;
 /// The plan for what was observed.
 pub fn plan(observed: &Observed) -> Plan {
     let plan = next_steps(observed);
-    if preview::is_asked(observed)
+    if observed.cluster.is_plan_only()
         && !matches!(plan.report.stage, Stage::Deleting | Stage::Suspended)
     {
         return preview::in_words(observed, plan);

@@ -26,6 +26,7 @@ rbac:
   create: true
   aggregateToUsers: false
 metrics:
+  podMonitor: { enabled: true, labels: { release: prometheus } }
   service:
     enabled: true
     annotations: { prometheus.io/scrape: "true" }

@@ -165,6 +165,10 @@ rules:
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [list, create, patch]
+  # For `spec.monitoring`.
+  - apiGroups: [monitoring.coreos.com]
+    resources: [podmonitors, prometheusrules]
+    verbs: [get, create, patch, delete]
   # Pods are watched, labelled as controller, and deleted to be replaced. Those that the operator creates do one task.
   - apiGroups: [""]
     resources: [pods]
@@ -429,6 +433,32 @@ metadata:
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
     helm.sh/chart: dmq-operator-0.1.0
+---
+# Source: dmq-operator/templates/podmonitor.yaml
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: dmq-operator
+  namespace: dmq-system
+  labels:
+    app.kubernetes.io/name: dmq-operator
+    app.kubernetes.io/instance: dmq-operator
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/part-of: dmq
+    helm.sh/chart: dmq-operator-0.1.0
+    release: prometheus
+spec:
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: dmq-operator
+      app.kubernetes.io/instance: dmq-operator
+      app.kubernetes.io/component: operator
+  podMetricsEndpoints:
+    # The label `namespace` must stay that of the quorum.
+    - port: health
+      honorLabels: true
 ---
 # Source: dmq-operator/templates/tests/check.yaml
 # `helm test`: the kind is served, and a pod of the operator holds the Lease.

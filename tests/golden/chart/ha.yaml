@@ -138,6 +138,10 @@ rules:
   - apiGroups: [cert-manager.io]
     resources: [certificates]
     verbs: [list, create, patch]
+  # For `spec.monitoring`.
+  - apiGroups: [monitoring.coreos.com]
+    resources: [podmonitors, prometheusrules]
+    verbs: [get, create, patch, delete]
   # Pods are watched, labelled as controller, and deleted to be replaced. Those that the operator creates do one task.
   - apiGroups: [""]
     resources: [pods]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::rule::{Says, rule};
 use crate::store::SecretRef;
 
-/// An object store: exactly one of `s3`, `gcs` and `azure`.
+/// An object store or a volume: exactly one of `s3`, `gcs`, `azure` and `claim`.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase", default)]
 #[schemars(transform = kinds)]
@@ -20,14 +20,17 @@ pub struct Destination {
     /// Azure Blob Storage.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub azure: Option<Azure>,
+    /// A PersistentVolumeClaim.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub claim: Option<Claim>,
 }
 
 fn kinds(schema: &mut Schema) {
     rule(
         schema,
         "",
-        "[has(self.s3), has(self.gcs), has(self.azure)].exists_one(given, given)",
-        Says::Invalid("destination takes exactly one of s3, gcs and azure"),
+        "[has(self.s3), has(self.gcs), has(self.azure), has(self.claim)].exists_one(given, given)",
+        Says::Invalid("destination takes exactly one of s3, gcs, azure and claim"),
     );
 }
 
@@ -40,25 +43,29 @@ pub enum DestinationKind<'a> {
     Gcs(&'a Gcs),
     /// Azure Blob Storage.
     Azure(&'a Azure),
+    /// A PersistentVolumeClaim.
+    Claim(&'a Claim),
 }
 
 impl Destination {
     /// The kind. `None` if there is not exactly one, which the API server refuses.
     pub fn kind(&self) -> Option<DestinationKind<'_>> {
-        match (&self.s3, &self.gcs, &self.azure) {
-            (Some(s3), None, None) => Some(DestinationKind::S3(s3)),
-            (None, Some(gcs), None) => Some(DestinationKind::Gcs(gcs)),
-            (None, None, Some(azure)) => Some(DestinationKind::Azure(azure)),
+        match (&self.s3, &self.gcs, &self.azure, &self.claim) {
+            (Some(s3), None, None, None) => Some(DestinationKind::S3(s3)),
+            (None, Some(gcs), None, None) => Some(DestinationKind::Gcs(gcs)),
+            (None, None, Some(azure), None) => Some(DestinationKind::Azure(azure)),
+            (None, None, None, Some(claim)) => Some(DestinationKind::Claim(claim)),
             _ => None,
         }
     }
 
-    /// The Secret with the credentials.
+    /// The Secret with the credentials. A claim needs none.
     pub fn credentials(&self) -> Option<&SecretRef> {
         Some(match self.kind()? {
             DestinationKind::S3(s3) => &s3.credentials_secret_ref,
             DestinationKind::Gcs(gcs) => &gcs.credentials_secret_ref,
             DestinationKind::Azure(azure) => &azure.credentials_secret_ref,
+            DestinationKind::Claim(_) => return None,
         })
     }
 }
@@ -155,6 +162,30 @@ fn azure_rules(schema: &mut Schema) {
         Says::Must("consist of a-z 0-9"),
     );
     bucket_rule(schema, "container");
+    prefix_rule(schema);
+}
+
+/// A PersistentVolumeClaim.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+#[schemars(transform = claim_rules)]
+pub struct Claim {
+    /// Name of a PersistentVolumeClaim of the same namespace. The claim must exist.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// Folder on the volume, such as dmq/production.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub prefix: Option<String>,
+}
+
+fn claim_rules(schema: &mut Schema) {
+    rule(
+        schema,
+        "name",
+        "self.name.matches('^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$')",
+        Says::Must("consist of a-z 0-9 . - and begin and end with a letter or digit"),
+    );
     prefix_rule(schema);
 }
 

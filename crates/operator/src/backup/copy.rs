@@ -16,9 +16,7 @@ const PARTS_MAX: usize = 2;
 /// Writes the file and reads it back. An object exists only after the whole file has arrived with the right checksum, and if what
 /// is read back differs, it is deleted.
 pub async fn copy(download: SnapshotDownload, place: &Place) -> Result<SnapshotHead, Error> {
-    let head = download.head().ok_or_else(|| {
-        Error::BrokeOff("the member does not say length and checksum of its snapshot".to_owned())
-    })?;
+    let head = head_of(&download)?;
     let upload = place.store().put_multipart(place.path()).await;
     let upload = upload.map_err(|error| place.error(&error))?;
     let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
@@ -33,6 +31,12 @@ pub async fn copy(download: SnapshotDownload, place: &Place) -> Result<SnapshotH
         return Err(error);
     }
     Ok(head)
+}
+
+pub(super) fn head_of(download: &SnapshotDownload) -> Result<SnapshotHead, Error> {
+    download.head().ok_or_else(|| {
+        Error::BrokeOff("the member does not say length and checksum of its snapshot".to_owned())
+    })
 }
 
 async fn fill(

@@ -13,7 +13,8 @@ use sha2::{Digest as _, Sha256};
 use tokio::fs::{self, File};
 use tokio::io::AsyncWriteExt as _;
 
-use super::store::Place;
+use super::store::{Place, path_in};
+use super::volume::sha256;
 use crate::args::FetchArgs;
 use crate::error::Error;
 
@@ -21,19 +22,38 @@ use crate::error::Error;
 pub async fn fetch(args: &FetchArgs) -> Result<(), Error> {
     let destination: Destination = serde_json::from_str(&args.destination)
         .map_err(|error| Error::Unusable(format!("--destination is no destination: {error}")))?;
-    let secret = secret(&args.credentials).await.map_err(|error| {
-        let folder = args.credentials.display();
-        Error::Unusable(format!("--credentials={folder} cannot be read: {error}"))
-    })?;
-    let place = Place::find(&destination, Some(&secret), &args.location)?;
-    let found = download(&place, &args.file).await?;
+    let found = if destination.claim.is_some() {
+        from_claim(&destination, args).await?
+    } else {
+        from_store(&destination, args).await?
+    };
     match &args.checksum {
         Some(wanted) if !wanted.eq_ignore_ascii_case(&found) => Err(Error::Unusable(format!(
             "{} is damaged or another file: its SHA-256 is {found}, not {wanted}",
-            place.location()
+            args.location
         ))),
         _ => Ok(()),
     }
+}
+
+/// Returns the SHA-256 of the file.
+async fn from_claim(destination: &Destination, args: &FetchArgs) -> Result<String, Error> {
+    let unusable = |why: String| Error::Unusable(format!("{}: {why}", args.location));
+    let path = path_in(destination, &args.location)
+        .ok_or_else(|| unusable("the file does not lie on the claim".to_owned()))?;
+    let copied = fs::copy(args.mount.join(path.as_ref()), &args.file).await;
+    copied.map_err(|error| unusable(error.to_string()))?;
+    sha256(&args.file)
+}
+
+/// Returns the SHA-256 of the file.
+async fn from_store(destination: &Destination, args: &FetchArgs) -> Result<String, Error> {
+    let secret = secret(&args.mount).await.map_err(|error| {
+        let folder = args.mount.display();
+        Error::Unusable(format!("--mount={folder} cannot be read: {error}"))
+    })?;
+    let place = Place::find(destination, Some(&secret), &args.location)?;
+    download(&place, &args.file).await
 }
 
 /// Reads a mounted Secret, which has a file for each key. Files with a dot at the front are Kubernetes' own.

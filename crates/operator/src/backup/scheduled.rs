@@ -16,6 +16,7 @@ use kube::runtime::controller::Action as Next;
 use kube::{Resource as _, ResourceExt as _};
 use serde_json::json;
 
+use super::claim::OnClaim;
 use super::plan::{Health, plan};
 use super::single::now;
 use super::store::Place;
@@ -62,8 +63,14 @@ pub(super) async fn reconcile(
     if let Some(due) = plan.create {
         pass.create(due).await?;
     }
+    // Each attempt at a destination that is away takes minutes, and the next backup waits for this pass.
+    let mut away = Vec::new();
     for backup in plan.delete {
+        if away.contains(&&backup.spec.destination) {
+            continue;
+        }
         if let Err(error) = pass.delete(backup).await {
+            away.extend((!error.is_lasting()).then_some(&backup.spec.destination));
             let name = backup.name_any();
             let kept = format!(" Backup {name} cannot be deleted: {error}.");
             plan.health.message.push_str(&kept);
@@ -120,8 +127,12 @@ impl Pass<'_> {
     /// Deletes the file first: an object that is still there names it.
     async fn delete(&self, backup: &DmqMetadataBackup) -> Result<(), Error> {
         if let Some(destination) = &backup.spec.destination {
-            let place = Place::of(&self.backups.client, backup, destination).await?;
-            place.delete().await?;
+            if let Some(file) = OnClaim::of(self.backups, self.cluster, backup, destination) {
+                Box::pin(file.discard()).await?;
+            } else {
+                let place = Place::of(&self.backups.client, backup, destination).await?;
+                place.delete().await?;
+            }
         }
         let name = backup.name_any();
         let how = DeleteParams {

@@ -15,6 +15,7 @@ use kube::core::PartialObjectMeta;
 use kube::runtime::controller::Action as Next;
 use serde_json::json;
 
+use super::claim::OnClaim;
 use super::plan::{Step, step};
 use super::store::Place;
 use super::{Backups, PAUSE, copy, source};
@@ -133,6 +134,9 @@ impl Pass<'_> {
                     .to_owned(),
             ));
         };
+        if let Some(file) = OnClaim::of(self.backups, cluster, self.backup, destination) {
+            return Box::pin(file.save()).await;
+        }
         let place = Place::of(&self.backups.client, self.backup, destination).await?;
         let download = source::download(&self.backups.client, cluster).await?;
         let head = copy::copy(download, &place).await?;

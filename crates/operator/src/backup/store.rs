@@ -26,7 +26,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// The place of this backup's file. Its name has a part of the object's uid, so no other backup has the same.
+    /// The place of this backup's file.
     pub(super) async fn of(
         client: &Client,
         backup: &DmqMetadataBackup,
@@ -37,10 +37,7 @@ impl Place {
         let wanted = secret(destination)?;
         let found = secrets.get_opt(&wanted.name).await;
         let found = found.doing(format!("reading Secret {}", wanted.name))?;
-        let uid = backup.uid().unwrap_or_default();
-        let uid = uid.split('-').next().unwrap_or_default();
-        let file = format!("{}-{uid}.backup", backup.name_any());
-        Self::open(destination, found.as_ref(), &file)
+        Self::open(destination, found.as_ref(), &file_name(backup))
     }
 
     /// The place of the file with this name.
@@ -49,14 +46,7 @@ impl Place {
         secret: Option<&Secret>,
         file: &str,
     ) -> Result<Self, Error> {
-        let prefix = match destination.kind() {
-            Some(DestinationKind::S3(s3)) => &s3.prefix,
-            Some(DestinationKind::Gcs(gcs)) => &gcs.prefix,
-            Some(DestinationKind::Azure(azure)) => &azure.prefix,
-            None => return Err(not_one()),
-        };
-        let path = Path::from(format!("{}/{file}", prefix.as_deref().unwrap_or_default()));
-        Self::at(destination, secret, path)
+        Self::at(destination, secret, path_of(destination, file)?)
     }
 
     /// The place of the file that [`Self::location`] named.
@@ -85,7 +75,7 @@ impl Place {
             Some(DestinationKind::S3(s3)) => amazon(s3, &values)?,
             Some(DestinationKind::Gcs(gcs)) => google(gcs, &values)?,
             Some(DestinationKind::Azure(azure)) => microsoft(azure, &values)?,
-            None => return Err(not_one()),
+            Some(DestinationKind::Claim(_)) | None => return Err(not_one()),
         };
         Ok(Self {
             store,
@@ -143,10 +133,30 @@ impl Place {
     }
 }
 
+/// The name has a part of the object's uid, so no other backup has the same.
+pub(super) fn file_name(backup: &DmqMetadataBackup) -> String {
+    format!("{}-{}.backup", backup.name_any(), backup.short_uid())
+}
+
+/// The path of the file with this name.
+pub(super) fn path_of(destination: &Destination, file: &str) -> Result<Path, Error> {
+    let prefix = match destination.kind().ok_or_else(not_one)? {
+        DestinationKind::S3(s3) => &s3.prefix,
+        DestinationKind::Gcs(gcs) => &gcs.prefix,
+        DestinationKind::Azure(azure) => &azure.prefix,
+        DestinationKind::Claim(claim) => &claim.prefix,
+    };
+    Ok(Path::from(format!(
+        "{}/{file}",
+        prefix.as_deref().unwrap_or_default()
+    )))
+}
+
 /// What the locations of all files in a destination begin with.
-fn root(destination: &Destination) -> Option<String> {
+pub(super) fn root(destination: &Destination) -> Option<String> {
     Some(match destination.kind()? {
         DestinationKind::S3(s3) => format!("s3://{}", s3.bucket),
+        DestinationKind::Claim(claim) => format!("claim://{}", claim.name),
         DestinationKind::Gcs(gcs) => format!("gs://{}", gcs.bucket),
         DestinationKind::Azure(azure) => {
             let (account, container) = (&azure.account, &azure.container);
@@ -161,7 +171,7 @@ pub(crate) fn path_in(destination: &Destination, location: &str) -> Option<Path>
     Path::parse(path.strip_prefix('/')?).ok()
 }
 
-/// The Secret that a destination names, and the keys that it must have.
+/// The Secret that an object store needs, and the keys that it must have.
 pub(crate) fn secret(destination: &Destination) -> Result<Wanted, Error> {
     let wanted = |field: &'static str, reference: &dmq_crd::SecretRef, keys| Wanted {
         field,
@@ -184,12 +194,12 @@ pub(crate) fn secret(destination: &Destination) -> Result<Wanted, Error> {
             &azure.credentials_secret_ref,
             &["accountKey"],
         )),
-        None => Err(not_one()),
+        Some(DestinationKind::Claim(_)) | None => Err(not_one()),
     }
 }
 
 fn not_one() -> Error {
-    Error::Unusable("destination takes exactly one of s3, gcs and azure".to_owned())
+    Error::Unusable("destination takes exactly one of s3, gcs, azure and claim".to_owned())
 }
 
 /// The values of a Secret. They must never be printed.

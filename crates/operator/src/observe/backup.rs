@@ -7,7 +7,7 @@ use kube::ResourceExt as _;
 
 use super::reads::Reader;
 use super::secrets::problem;
-use crate::backup::store;
+use crate::backup::{claim, store};
 use crate::error::Error;
 
 impl Reader<'_> {
@@ -25,18 +25,30 @@ impl Reader<'_> {
         let Ok(file) = file else {
             return Ok(file);
         };
-        let wanted = match store::secret(&file.destination) {
-            Ok(wanted) => wanted,
-            Err(error) => return Ok(Err(error.to_string())),
-        };
-        let found = self.get::<Secret>(&wanted.name).await?;
-        Ok(match problem(&wanted, found.as_ref()) {
-            Some(problem) => Err(format!("{}: {problem}", wanted.field)),
+        Ok(match self.lack(cluster, &file.destination).await? {
+            Some(lack) => Err(lack),
             None if store::path_in(&file.destination, &file.location).is_none() => {
                 Err(elsewhere(&file.location))
             }
             None => Ok(file),
         })
+    }
+
+    /// Why the claim or the Secret of a destination cannot be used.
+    async fn lack(
+        &self,
+        cluster: &DmqMetadataCluster,
+        destination: &Destination,
+    ) -> Result<Option<String>, Error> {
+        if let Some(named) = &destination.claim {
+            return claim::missing(self.client, cluster.in_namespace(), named).await;
+        }
+        let wanted = match store::secret(destination) {
+            Ok(wanted) => wanted,
+            Err(error) => return Ok(Some(error.to_string())),
+        };
+        let found = self.get::<Secret>(&wanted.name).await?;
+        Ok(problem(&wanted, found.as_ref()).map(|problem| format!("{}: {problem}", wanted.field)))
     }
 
     async fn file_of(

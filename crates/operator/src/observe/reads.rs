@@ -26,7 +26,7 @@ use crate::plan;
 
 /// Reads everything that belongs to one object.
 pub(super) struct Reader<'a> {
-    client: &'a Client,
+    pub(super) client: &'a Client,
     key: &'a Key,
 }
 

@@ -17,7 +17,7 @@ pub(super) fn tasks(live: &[Pod], owner: &str) -> BTreeMap<String, TaskPod> {
     ours.map(|pod| (pod.name_any(), task(pod))).collect()
 }
 
-fn task(live: &Pod) -> TaskPod {
+pub(crate) fn task(live: &Pod) -> TaskPod {
     let status = live.status.as_ref();
     let phase = status.and_then(|status| status.phase.as_deref());
     let first = status.and_then(|status| status.init_container_statuses.as_ref());

@@ -1,6 +1,6 @@
 //! The watches that trigger passes.
 
-use std::future::{Future, ready};
+use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,6 +21,7 @@ use kube::{Api, Client, Resource, ResourceExt};
 use tokio::sync::mpsc;
 
 use super::reconcile::{on_error, reconcile};
+use super::{Stop, monitoring};
 use crate::context::Context;
 use crate::key::Key;
 use crate::observe::instance;
@@ -38,6 +39,7 @@ pub(super) struct Scoped {
     context: Arc<Context>,
     controller: Controller<Guarded>,
     store: Store<Guarded>,
+    namespace: Option<String>,
 }
 
 impl Scoped {
@@ -74,6 +76,7 @@ impl Scoped {
             context: Arc::new(context),
             controller,
             store,
+            namespace: namespace.map(str::to_owned),
         }
     }
 
@@ -83,16 +86,22 @@ impl Scoped {
     }
 
     /// Runs until `stop`, and then until the running passes have ended.
-    pub(super) async fn run(self, stop: impl Future<Output = ()> + Send + Sync + 'static) {
+    pub(super) async fn run(self, stop: Stop) {
         let context = Arc::clone(&self.context);
-        self.controller
+        let monitoring = monitoring::run(
+            Arc::clone(&context),
+            self.namespace.as_deref(),
+            stop.clone(),
+        );
+        let quorums = self
+            .controller
             .graceful_shutdown_on(stop)
             .run(reconcile, on_error, self.context)
             .for_each(|result| {
                 handle(&context, result.err());
                 ready(())
-            })
-            .await;
+            });
+        tokio::join!(quorums, monitoring);
     }
 }
 

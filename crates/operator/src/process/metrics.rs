@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use dmq_crd::DmqMetadataClusterStatus;
-use dmq_crd::condition::{AVAILABLE, QUORUM_HEALTHY};
+use dmq_crd::condition::{AVAILABLE, BACKUP_HEALTHY, QUORUM_HEALTHY};
 use dmq_crd::status::{OperationType, Phase};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::encoding::text::encode;
@@ -103,6 +103,7 @@ pub struct Metrics {
     info: Family<Info, Gauge>,
     healthy: Family<Object, Gauge>,
     available: Family<Object, Gauge>,
+    backup: Family<Object, Gauge>,
     streams: Gauge,
     shown: Mutex<HashMap<Key, Info>>,
 }
@@ -123,6 +124,7 @@ impl Default for Metrics {
             info: Family::default(),
             healthy: Family::default(),
             available: Family::default(),
+            backup: Family::default(),
             streams: Gauge::default(),
             shown: Mutex::default(),
         };
@@ -187,6 +189,11 @@ impl Metrics {
     fn register_quorums(&mut self) {
         let registry = &mut self.registry;
         self.certificates.register(registry);
+        registry.register(
+            "dmq_backup_healthy",
+            "0 if the last backup of the schedule failed or is overdue",
+            self.backup.clone(),
+        );
         registry.register(
             "dmq_cluster_info",
             "Leader, term, phase and version of a quorum",
@@ -276,9 +283,20 @@ impl Metrics {
         available.set(is_true(AVAILABLE));
     }
 
+    /// Shows the condition `BackupHealthy`. Other passes write the condition, so only the stored status has it.
+    pub fn show_backups(&self, key: &Key, stored: Option<&DmqMetadataClusterStatus>) {
+        if let Some(condition) = stored.and_then(|status| status.condition(BACKUP_HEALTHY)) {
+            let healthy = self.backup.get_or_create_owned(&object(key));
+            healthy.set(i64::from(condition.status != "False"));
+        } else {
+            self.backup.remove(&object(key));
+        }
+    }
+
     /// Removes the metrics of an object.
     pub fn forget(&self, key: &Key) {
         self.certificates.forget(key);
+        self.backup.remove(&object(key));
         let mut shown = self.shown.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(info) = shown.remove(key) {
             self.info.remove(&info);

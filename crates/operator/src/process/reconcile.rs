@@ -95,6 +95,7 @@ async fn pass(context: &Context, key: &Key) -> Result<Next, Error> {
     let had_failed = context.failures.add_to(&mut plan.report, key, deadline);
     let (next, outcome) = carry_out(context, key, &seen, &plan).await?;
     context.metrics.show(key, &next);
+    context.metrics.show_backups(key, cluster.status.as_ref());
     let security = &seen.observed.security;
     context.metrics.certificates.show(key, security, &next);
     context.failures.note(key, &outcome);

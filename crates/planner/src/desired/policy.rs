@@ -63,17 +63,27 @@ impl Desired<'_> {
         self.policy(names::clients_policy(self.name()), rules)
     }
 
-    /// The peers of the spec, the members and the operator. Without peers in the spec, all peers.
+    /// The peers of the spec, the members, the operator and its pods for backups. Without peers in the spec, all peers.
     fn with_own_peers(&self, given: &[NetworkPolicyPeer]) -> Option<Vec<NetworkPolicyPeer>> {
         if given.is_empty() {
             return None;
         }
-        Some([&[self.members(), self.operator()], given].concat())
+        Some([&[self.members(), self.operator(), self.backups()], given].concat())
     }
 
     fn members(&self) -> NetworkPolicyPeer {
         NetworkPolicyPeer {
             pod_selector: Some(self.label_selector()),
+            ..NetworkPolicyPeer::default()
+        }
+    }
+
+    fn backups(&self) -> NetworkPolicyPeer {
+        NetworkPolicyPeer {
+            pod_selector: Some(LabelSelector {
+                match_labels: Some(self.backup_labels()),
+                ..LabelSelector::default()
+            }),
             ..NetworkPolicyPeer::default()
         }
     }

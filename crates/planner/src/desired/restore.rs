@@ -5,21 +5,19 @@ use dmq_crd::{BackupFile, RestoreFrom, names};
 use k8s_openapi::api::core::v1::{Container, Pod};
 use serde_json::json;
 
+use super::backup::LAST_WORDS;
 use super::meta::Desired;
-use super::node::{confined, pull_policy};
 use super::task::Task;
-use super::volumes::{empty, mount, mount_read_only, secret};
+use super::volumes::{claimed, empty, mount, mount_read_only, secret};
 
 /// Volume of the file.
 const BACKUP: &str = "backup";
-/// Volume of the credentials for its store.
-const LOGIN: &str = "backup-login";
+/// Volume of the credentials for its store, or of its claim.
+const SOURCE: &str = "backup-source";
 /// Mount of [`BACKUP`].
 const BACKUP_DIR: &str = "/var/lib/dmq/backup";
-/// Mount of [`LOGIN`].
-const LOGIN_DIR: &str = "/etc/dmq-backup";
-/// Whatever a container leaves here becomes part of its status.
-const LAST_WORDS: &str = "/dev/termination-log";
+/// Mount of [`SOURCE`].
+const SOURCE_DIR: &str = "/etc/dmq-backup";
 
 impl Desired<'_> {
     /// The pod that restores this file.
@@ -44,7 +42,9 @@ impl Desired<'_> {
                 .credentials()
                 .map(|login| login.name.clone());
             let volumes = spec.volumes.get_or_insert_default();
-            volumes.extend(login.map(|name| secret(LOGIN, name, &[])));
+            volumes.extend(login.map(|name| secret(SOURCE, name, &[])));
+            let claim = file.destination.claim.as_ref();
+            volumes.extend(claim.map(|claim| claimed(SOURCE, claim.name.clone())));
             spec.init_containers = Some(vec![self.fetch(file)]);
         }
         pod
@@ -52,30 +52,18 @@ impl Desired<'_> {
 
     fn fetch(&self, file: &BackupFile) -> Container {
         let mut command = vec![
-            "fetch".to_owned(),
             format!("--destination={}", json!(file.destination)),
             format!("--location={}", file.location),
-            format!("--credentials={LOGIN_DIR}"),
+            format!("--mount={SOURCE_DIR}"),
             format!("--file={}", path()),
         ];
         let checksum = file.checksum.as_ref();
         command.extend(checksum.map(|checksum| format!("--checksum={checksum}")));
-        // Kubernetes takes `$(NAME)` for a variable, and two dollars for one.
-        let command = command.iter().map(|argument| argument.replace('$', "$$"));
-        Container {
-            name: "fetch".to_owned(),
-            image: Some(self.settings.operator_image.clone()),
-            image_pull_policy: Some(pull_policy(self)),
-            args: Some(command.collect()),
-            resources: self.cluster.spec.pod.resources.clone(),
-            security_context: Some(confined()),
-            termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
-            volume_mounts: Some(vec![
-                mount(BACKUP, BACKUP_DIR),
-                mount_read_only(LOGIN, LOGIN_DIR),
-            ]),
-            ..Container::default()
-        }
+        let mounts = vec![
+            mount(BACKUP, BACKUP_DIR),
+            mount_read_only(SOURCE, SOURCE_DIR),
+        ];
+        self.operator_container("fetch", &command, mounts)
     }
 }
 

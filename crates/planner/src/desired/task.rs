@@ -3,13 +3,11 @@
 //! Kubernetes runs the command again until it succeeds, so a command must go on from where an earlier run was killed.
 
 use dmq_crd::names::{self, label};
-use k8s_openapi::api::core::v1::{
-    Container, PersistentVolumeClaimVolumeSource, Pod, PodSpec, Volume, VolumeMount,
-};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume, VolumeMount};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
 use super::meta::Desired;
-use super::volumes::{DATA, LOG};
+use super::volumes::{DATA, LOG, claimed};
 use super::{node, pod};
 
 /// One task.
@@ -43,7 +41,8 @@ impl Desired<'_> {
             let mut mounts = containers.iter().flat_map(|one| &one.volume_mounts);
             mounts.any(|mounts| mounts.iter().any(|mount| mount.name == *name))
         });
-        let claims = claims.map(|name| claim(name, self.name(), task.ordinal));
+        let claims =
+            claims.map(|name| claimed(name, names::claim(name, self.name(), task.ordinal)));
         let mut volumes = spec.volumes.take().unwrap_or_default();
         volumes.extend(claims);
         volumes.extend(task.volumes.iter().map(|(volume, _)| volume.clone()));
@@ -87,16 +86,5 @@ fn container(node: Container, task: &Task) -> Container {
         readiness_probe: None,
         volume_mounts: Some(mounts),
         ..node
-    }
-}
-
-fn claim(template: &str, name: &str, ordinal: i32) -> Volume {
-    Volume {
-        name: template.to_owned(),
-        persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
-            claim_name: names::claim(template, name, ordinal),
-            read_only: None,
-        }),
-        ..Volume::default()
     }
 }

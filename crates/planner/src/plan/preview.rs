@@ -1,16 +1,9 @@
 //! The annotation `dmq.io/plan-only`: the plan is told in words, and nothing is done.
 
-use dmq_crd::names::{self, annotation};
+use dmq_crd::names;
 
 use super::types::{Action, MemberChange, Plan, Report, Stage};
 use crate::observed::Observed;
-
-/// Whether the annotation is set. Only a clear no counts as one, because the operator must not act by mistake.
-pub(super) fn is_asked(observed: &Observed) -> bool {
-    let text = observed.cluster.request(annotation::PLAN_ONLY);
-    let is_no = |text: &str| ["false", "no", "off", "0"].contains(&&*text.to_ascii_lowercase());
-    text.is_some_and(|text| !is_no(text))
-}
 
 /// The same plan as words for the condition `Paused`.
 pub(super) fn in_words(observed: &Observed, plan: Plan) -> Plan {

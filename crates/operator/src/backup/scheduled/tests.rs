@@ -43,7 +43,7 @@ async fn writes(quorum: Value, backups: Value) -> Vec<Sent> {
     let (context, _triggers) = api.context();
     let release = "dmq-system/dmq-operator".to_owned();
     let stop = pending().boxed().shared();
-    let backups = Backups::new(context.client.clone(), release, stop);
+    let backups = Backups::new(context.client.clone(), context.settings, release, stop);
     reconcile(Arc::new(object), Arc::new(backups))
         .await
         .unwrap();

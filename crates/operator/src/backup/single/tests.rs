@@ -33,7 +33,7 @@ async fn statuses(quorum: Option<Value>, status: Value) -> (Vec<Value>, Next) {
     let (context, _triggers) = api.context();
     let release = "dmq-system/dmq-operator".to_owned();
     let stop = pending().boxed().shared();
-    let backups = Backups::new(context.client.clone(), release, stop);
+    let backups = Backups::new(context.client.clone(), context.settings, release, stop);
     let next = reconcile(Arc::new(object), Arc::new(backups)).await;
     let mut sent = api.sent();
     sent.retain(|sent| sent.method != "GET");

@@ -79,7 +79,7 @@ async fn a_missing_secret_or_key_is_named() {
         (
             json!({}),
             None,
-            "destination takes exactly one of s3, gcs and azure",
+            "destination takes exactly one of s3, gcs, azure and claim",
         ),
     ] {
         assert_eq!(open(&destination, secret).unwrap_err(), expected);

@@ -45,8 +45,8 @@ fn one_container_fetches_the_file_and_only_it_has_the_credentials() {
         "{said}"
     );
     let mounts = |container: &Value| container["volumeMounts"].to_string();
-    assert!(mounts(fetch).contains("backup-login"));
-    assert!(!mounts(restore).contains("backup-login"));
+    assert!(mounts(fetch).contains("backup-source"));
+    assert!(!mounts(restore).contains("backup-source"));
     let login = spec["volumes"].as_array().unwrap().last().unwrap();
     assert_eq!(login["secret"]["secretName"], "login");
 

@@ -358,6 +358,7 @@ fn view(id: u32, term: u64) -> QuorumResponse {
         ready: true,
         stopping: false,
         security: None,
+        disk: None,
         alarms: Vec::new(),
     }
 }

@@ -268,6 +268,12 @@ spec:
           kubernetes.io/metadata.name: dmq-system
     - podSelector:
         matchLabels:
+          app.kubernetes.io/component: backup
+          app.kubernetes.io/managed-by: dmq-operator
+          app.kubernetes.io/name: dmq-metadata
+          dmq.io/cluster: meta
+    - podSelector:
+        matchLabels:
           role: broker
     ports:
     - port: rest
@@ -282,6 +288,12 @@ spec:
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: dmq-system
+    - podSelector:
+        matchLabels:
+          app.kubernetes.io/component: backup
+          app.kubernetes.io/managed-by: dmq-operator
+          app.kubernetes.io/name: dmq-metadata
+          dmq.io/cluster: meta
     - namespaceSelector:
         matchLabels:
           kubernetes.io/metadata.name: monitoring

@@ -255,6 +255,7 @@ impl World {
             ready: true,
             stopping: self.stopping(ordinal),
             security: None,
+            disk: None,
             alarms: Vec::new(),
         }
     }

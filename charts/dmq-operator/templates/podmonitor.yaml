@@ -1,0 +1,21 @@
+{{- /* `helm upgrade --reuse-values` from an earlier release has no such value. */}}
+{{- if (.Values.metrics.podMonitor).enabled }}
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "dmq-operator.fullname" . }}
+  namespace: {{ .Release.Namespace }}
+  labels:
+    {{- include "dmq-operator.labels" . | nindent 4 }}
+    {{- with .Values.metrics.podMonitor.labels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "dmq-operator.selectorLabels" . | nindent 6 }}
+  podMetricsEndpoints:
+    # The label `namespace` must stay that of the quorum.
+    - port: health
+      honorLabels: true
+{{- end }}

@@ -1,0 +1,166 @@
+//! `dmq-operator save` and `discard`: the commands of the pods that mount a claim for backups.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use dmq_api::client::{Client, ClientError, SnapshotDownload, SnapshotHead, trusting};
+use sha2::{Digest as _, Sha256};
+
+use crate::args::SaveArgs;
+use crate::error::{Doing as _, Error};
+
+/// Attempts to reach the quorum, with a second between two.
+const ATTEMPTS: u32 = 20;
+
+/// Fetches a new snapshot. The file gets its name only when it is durable and has the right checksum.
+pub async fn save(args: &SaveArgs) -> Result<(), Error> {
+    let download = ask(&client(args)?, &args.url).await;
+    let download = download.doing(format!("asking {} for a snapshot", args.url))?;
+    let part = part_of(&args.file);
+    let head = write(download, &part).await.inspect_err(|_| {
+        // A full volume must not stay full.
+        let _ = fs::remove_file(&part);
+    })?;
+    rename_durably(&part, &args.file).map_err(at(&args.file))?;
+    fs::write(&args.result_file, serde_json::json!(head).to_string()).map_err(at(&args.result_file))
+}
+
+/// Deletes the file, and the rest of an attempt that was killed.
+pub fn discard(file: &Path) -> Result<(), Error> {
+    for path in [file, &part_of(file)] {
+        match fs::remove_file(path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            removed => removed.map_err(at(path))?,
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn sha256(file: &Path) -> Result<String, Error> {
+    let mut hash = Sha256::new();
+    File::open(file)
+        .and_then(|mut file| io::copy(&mut file, &mut hash))
+        .map_err(at(file))?;
+    Ok(format!("{:x}", hash.finalize()))
+}
+
+fn client(args: &SaveArgs) -> Result<Client, Error> {
+    let token = fs::read_to_string(&args.token_file).map_err(at(&args.token_file))?;
+    let client = Client::new([&args.url]).and_then(|client| client.with_token(&token));
+    let client = client.doing("making the client")?;
+    let Some(file) = &args.ca_file else {
+        return Ok(client);
+    };
+    let tls = trusting(&fs::read(file).map_err(at(file))?);
+    tls.and_then(|tls| client.with_tls(tls)).doing("--ca-file")
+}
+
+/// A NetworkPolicy lets a new pod in only after some seconds.
+async fn ask(client: &Client, url: &str) -> Result<SnapshotDownload, ClientError> {
+    for _ in 1..ATTEMPTS {
+        match client.snapshot_of(url).await {
+            Err(ClientError::Transport(_)) => tokio::time::sleep(Duration::from_secs(1)).await,
+            answered => return answered,
+        }
+    }
+    client.snapshot_of(url).await
+}
+
+async fn write(mut download: SnapshotDownload, part: &Path) -> Result<SnapshotHead, Error> {
+    let head = super::copy::head_of(&download)?;
+    fs::create_dir_all(part.parent().unwrap_or(part)).map_err(at(part))?;
+    let mut file = File::create(part).map_err(at(part))?;
+    while let Some(piece) = download.next().await.doing("fetching the snapshot")? {
+        file.write_all(&piece).map_err(at(part))?;
+    }
+    file.sync_all().map_err(at(part))?;
+    let (found, wanted) = (sha256(part)?, &head.sha256);
+    if found != *wanted {
+        return Err(Error::BrokeOff(format!(
+            "the file has SHA-256 {found}, not {wanted}"
+        )));
+    }
+    Ok(head)
+}
+
+/// The folders of the prefix may be new too, so every folder up to the mount is synced.
+fn rename_durably(part: &Path, file: &Path) -> io::Result<()> {
+    fs::rename(part, file)?;
+    let device = |path: &Path| {
+        path.metadata()
+            .map(|found| std::os::unix::fs::MetadataExt::dev(&found))
+            .ok()
+    };
+    let mut folders = file
+        .ancestors()
+        .skip(1)
+        .take_while(|folder| device(folder) == device(file));
+    folders.try_for_each(|folder| File::open(folder)?.sync_all())
+}
+
+fn part_of(file: &Path) -> PathBuf {
+    file.with_extension("part")
+}
+
+fn at(path: &Path) -> impl Fn(io::Error) -> Error {
+    move |error| Error::BrokeOff(format!("{}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Saves from a node that announces the checksum of `whole` and sends `sent`.
+    async fn save_from(folder: &Path, sent: &'static str) -> Result<(), Error> {
+        let headers = [
+            (
+                "x-metadata-sha256",
+                format!("{:x}", Sha256::digest("whole")),
+            ),
+            ("x-metadata-index", "7".to_owned()),
+            ("x-metadata-term", "2".to_owned()),
+            ("x-metadata-cluster-id", "dmq".to_owned()),
+        ];
+        let node = axum::Router::new().fallback((headers, sent));
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(axum::serve(listener, node).into_future());
+        fs::write(folder.join("token"), "t").unwrap();
+        save(&SaveArgs {
+            url,
+            token_file: folder.join("token"),
+            ca_file: None,
+            file: folder.join("a/b/x.backup"),
+            result_file: folder.join("result"),
+        })
+        .await
+    }
+
+    #[tokio::test]
+    async fn only_a_whole_file_gets_its_name() {
+        let folder = tempfile::tempdir().unwrap();
+        let (folder, file) = (folder.path(), folder.path().join("a/b/x.backup"));
+        let files = || fs::read_dir(folder.join("a/b")).unwrap().count();
+        let error = save_from(folder, "wh0le").await.unwrap_err();
+        assert!(error.to_string().contains("SHA-256"), "{error}");
+        assert_eq!(files(), 0);
+
+        save_from(folder, "whole").await.unwrap();
+        save_from(folder, "wh0le").await.unwrap_err();
+        assert_eq!(
+            (fs::read_to_string(&file).unwrap(), files()),
+            ("whole".to_owned(), 1)
+        );
+        let head: SnapshotHead =
+            serde_json::from_slice(&fs::read(folder.join("result")).unwrap()).unwrap();
+        assert_eq!((head.index, head.bytes), (7, 5));
+
+        fs::write(part_of(&file), "wh").unwrap();
+        for _ in 0..2 {
+            discard(&file).unwrap();
+            assert_eq!(files(), 0);
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! Keeps the objects of `spec.monitoring`. These passes are apart from the others, so a missing Prometheus Operator delays no quorum.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_crd::DmqMetadataCluster;
+use dmq_crd::names::FIELD_MANAGER;
+use futures::StreamExt as _;
+use kube::api::{DeleteParams, Patch, PatchParams};
+use kube::core::{ApiResource, DynamicObject, PartialObjectMeta};
+use kube::runtime::controller::Action as Next;
+use kube::{Api, ResourceExt as _};
+
+use super::{Stop, events};
+use crate::backup::controller;
+use crate::context::Context;
+use crate::desired::{Desired, monitoring_kinds};
+use crate::error::{Doing as _, Error};
+use crate::key::Key;
+
+/// Pause between two passes. The next pass undoes what others changed.
+const PAUSE: Duration = Duration::from_mins(1);
+
+/// Runs until `stop`. No namespace: all.
+pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>, stop: Stop) {
+    let passes = controller::<DmqMetadataCluster>(&context.client, namespace)
+        .run(reconcile, |_, _, _| Next::requeue(PAUSE), context)
+        .for_each(async |_| {});
+    tokio::select! { () = passes => {} () = stop => {} }
+}
+
+async fn reconcile(
+    object: Arc<PartialObjectMeta<DmqMetadataCluster>>,
+    context: Arc<Context>,
+) -> Result<Next, Error> {
+    let key = Key::of(object.as_ref());
+    let clusters: Api<DmqMetadataCluster> = Api::namespaced(context.client.clone(), &key.namespace);
+    let found = clusters
+        .get_opt(&key.name)
+        .await
+        .doing("reading the DmqMetadataCluster")?;
+    let Some(cluster) = found.filter(|cluster| !cluster.is_deleted()) else {
+        return Ok(Next::await_change());
+    };
+    if !may_act(&cluster, &context.release) {
+        return Ok(Next::requeue(PAUSE));
+    }
+    let wanted = Desired::new(&cluster, &context.settings, "").monitoring();
+    let mut looks_again = cluster.spec.monitoring.is_some();
+    for (kind, wanted) in monitoring_kinds().iter().zip(wanted) {
+        if let Err(error) = keep(&context, &cluster, kind, wanted).await {
+            events::failed(&context, &cluster, &error).await;
+            looks_again = true;
+        }
+    }
+    Ok(if looks_again {
+        Next::requeue(PAUSE)
+    } else {
+        Next::await_change()
+    })
+}
+
+fn may_act(cluster: &DmqMetadataCluster, release: &str) -> bool {
+    let operator = cluster
+        .status
+        .as_ref()
+        .and_then(|status| status.operator.as_ref());
+    operator.is_none_or(|operator| operator == release)
+        && !cluster.spec.suspend
+        && !cluster.is_plan_only()
+}
+
+/// Applies or deletes one object. An object of another owner stays as it is.
+async fn keep(
+    context: &Context,
+    cluster: &DmqMetadataCluster,
+    kind: &ApiResource,
+    wanted: Option<DynamicObject>,
+) -> Result<(), Error> {
+    let api: Api<DynamicObject> =
+        Api::namespaced_with(context.client.clone(), cluster.in_namespace(), kind);
+    let (name, kind) = (cluster.instance(), &kind.kind);
+    let live = match api.get(name).await {
+        // An operator with the rights of an earlier release has made no such object.
+        Err(kube::Error::Api(status))
+            if status.code == 404 || (status.code == 403 && wanted.is_none()) =>
+        {
+            None
+        }
+        live => Some(live.doing(format!("reading {kind} {name}"))?),
+    };
+    let is_ours = live.map(|live| {
+        live.owner_references()
+            .iter()
+            .any(|owner| owner.uid == cluster.object_uid())
+    });
+    match (wanted, is_ours) {
+        (None, Some(true)) => api
+            .delete(name, &DeleteParams::default())
+            .await
+            .map(drop)
+            .doing(format!("deleting {kind} {name}")),
+        (None, _) => Ok(()),
+        (Some(_), Some(false)) => Err(Error::Unusable(format!(
+            "spec.monitoring: {kind} {name} has another owner: delete that object, or switch the field off"
+        ))),
+        (Some(wanted), _) => match api
+            .patch(
+                name,
+                &PatchParams::apply(FIELD_MANAGER).force(),
+                &Patch::Apply(wanted),
+            )
+            .await
+        {
+            Err(kube::Error::Api(status)) if status.code == 404 => Err(Error::Unusable(format!(
+                "spec.monitoring: Kubernetes does not know the kind {kind}: install the Prometheus Operator"
+            ))),
+            applied => applied
+                .map(drop)
+                .doing(format!("spec.monitoring: applying {kind} {name}")),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::fixture::{Api, failure};
+
+    /// The writes of one pass. `owner`: the uid that owns both objects, if they exist.
+    async fn writes(spec: Value, owner: Option<&'static str>) -> Vec<String> {
+        let cluster = json!({
+            "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster",
+            "metadata": {"name": "meta", "namespace": "n", "uid": "ours"}, "spec": spec,
+        });
+        let object = serde_json::from_value(cluster.clone()).unwrap();
+        let api = Api::new(move |sent| match (sent.method.as_str(), owner) {
+            _ if sent.path.contains("dmq.io") => (200, cluster.clone()),
+            ("GET", None) => failure(404, "NotFound"),
+            _ => (
+                200,
+                json!({"metadata": {"ownerReferences": [{"uid": owner}]}}),
+            ),
+        });
+        reconcile(Arc::new(object), Arc::new(api.context().0))
+            .await
+            .unwrap();
+        let sent = api.sent().into_iter().filter(|sent| sent.method != "GET");
+        sent.map(|sent| format!("{} {}", sent.method, sent.path.split('/').nth(6).unwrap()))
+            .collect()
+    }
+
+    #[tokio::test]
+    async fn the_objects_follow_the_spec() {
+        assert_eq!(
+            writes(json!({"monitoring": {}}), None).await,
+            ["PATCH podmonitors", "PATCH prometheusrules"]
+        );
+        assert_eq!(
+            writes(json!({"monitoring": {}, "hibernate": true}), Some("ours")).await,
+            ["PATCH podmonitors", "DELETE prometheusrules"]
+        );
+        assert_eq!(
+            writes(json!({}), Some("ours")).await,
+            ["DELETE podmonitors", "DELETE prometheusrules"]
+        );
+        assert!(
+            writes(json!({"monitoring": {}, "suspend": true}), None)
+                .await
+                .is_empty()
+        );
+    }
+
+    #[tokio::test]
+    async fn objects_of_another_owner_stay() {
+        assert!(writes(json!({}), Some("theirs")).await.is_empty());
+        assert_eq!(
+            writes(json!({"monitoring": {}}), Some("theirs")).await,
+            ["POST events"; 2]
+        );
+    }
+}

@@ -1,0 +1,136 @@
+//! Pods for backups on a claim. The operator cannot mount a volume of another namespace, so a pod writes or deletes each file.
+
+use std::collections::BTreeMap;
+
+use dmq_crd::DmqMetadataBackup;
+use dmq_crd::names::{self, key, label};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume, VolumeMount};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::Resource as _;
+
+use super::meta::Desired;
+use super::node::{confined, pull_policy};
+use super::volumes::{OPERATOR_TOKEN, TOKEN_DIR, claimed, mount, mount_read_only, secret};
+use super::{pod, service_host};
+
+/// Whatever a container leaves here becomes part of its status.
+pub(super) const LAST_WORDS: &str = "/dev/termination-log";
+/// Mount of the claim.
+const CLAIM_DIR: &str = "/var/lib/dmq/backups";
+/// Mount of the authorities of the REST port.
+const AUTHORITIES_DIR: &str = "/etc/dmq-client-ca";
+/// Kubernetes ends a pod after this time.
+const SECONDS_MAX: i64 = 3600;
+
+/// One file on a claim.
+#[derive(Clone, Copy, Debug)]
+pub struct BackupTask<'a> {
+    /// The owner of the pod.
+    pub backup: &'a DmqMetadataBackup,
+    /// Name of the claim.
+    pub claim: &'a str,
+    /// Path of the file on the volume.
+    pub path: &'a str,
+}
+
+impl Desired<'_> {
+    /// The pod that fetches a new snapshot from the quorum's Service and writes the file.
+    pub fn save_pod(&self, task: BackupTask<'_>, with_tls: bool) -> Pod {
+        let scheme = if with_tls { "https" } else { "http" };
+        let (host, port) = (
+            service_host(self.cluster),
+            self.cluster.spec.service.rest_port,
+        );
+        let mut flags = vec![
+            format!("--url={scheme}://{host}:{port}"),
+            format!("--token-file={TOKEN_DIR}/{}", key::TOKEN),
+            format!("--result-file={LAST_WORDS}"),
+        ];
+        let token = secret(OPERATOR_TOKEN, names::operator_token(self.name()), &[]);
+        let mut secrets = vec![(token, mount_read_only(OPERATOR_TOKEN, TOKEN_DIR))];
+        if with_tls {
+            flags.push(format!("--ca-file={AUTHORITIES_DIR}/{}", key::AUTHORITIES));
+            let authorities = secret("client-ca", names::client_ca(self.name()), &[]);
+            secrets.push((authorities, mount_read_only("client-ca", AUTHORITIES_DIR)));
+        }
+        self.backup_pod(task, "save", flags, secrets)
+    }
+
+    /// The pod that deletes the file.
+    pub fn discard_pod(&self, task: BackupTask<'_>) -> Pod {
+        self.backup_pod(task, "discard", Vec::new(), Vec::new())
+    }
+
+    fn backup_pod(
+        &self,
+        task: BackupTask<'_>,
+        verb: &str,
+        flags: Vec<String>,
+        mut volumes: Vec<(Volume, VolumeMount)>,
+    ) -> Pod {
+        volumes.push((
+            claimed("backups", task.claim.to_owned()),
+            mount("backups", CLAIM_DIR),
+        ));
+        let (volumes, mounts) = volumes.into_iter().unzip();
+        let mut arguments = vec![format!("--file={CLAIM_DIR}/{}", task.path)];
+        arguments.extend(flags);
+        let mut labels = self.cluster.spec.pod.labels.clone();
+        labels.extend(self.backup_labels());
+        let template = pod::template(self);
+        Pod {
+            metadata: ObjectMeta {
+                labels: Some(labels),
+                annotations: Some(self.cluster.spec.pod.annotations.clone()),
+                owner_references: task.backup.owner_ref(&()).map(|owner| vec![owner]),
+                ..self.meta(format!(
+                    "{}-{}-{verb}",
+                    self.name(),
+                    task.backup.short_uid()
+                ))
+            },
+            spec: Some(PodSpec {
+                restart_policy: Some("Never".to_owned()),
+                active_deadline_seconds: Some(SECONDS_MAX),
+                termination_grace_period_seconds: Some(1),
+                // The pod goes where its volume is. A rule that keeps the members apart could leave no machine for it.
+                affinity: None,
+                topology_spread_constraints: None,
+                init_containers: None,
+                containers: vec![self.operator_container(verb, &arguments, mounts)],
+                volumes: Some(volumes),
+                ..template.spec.unwrap_or_default()
+            }),
+            status: None,
+        }
+    }
+
+    /// A container that runs one command of the operator's program.
+    pub(super) fn operator_container(
+        &self,
+        verb: &str,
+        arguments: &[String],
+        mounts: Vec<VolumeMount>,
+    ) -> Container {
+        // Kubernetes takes `$(NAME)` for a variable, and two dollars for one.
+        let arguments = arguments.iter().map(|argument| argument.replace('$', "$$"));
+        Container {
+            name: verb.to_owned(),
+            image: Some(self.settings.operator_image.clone()),
+            image_pull_policy: Some(pull_policy(self)),
+            args: Some(std::iter::once(verb.to_owned()).chain(arguments).collect()),
+            resources: self.cluster.spec.pod.resources.clone(),
+            security_context: Some(confined()),
+            termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
+            volume_mounts: Some(mounts),
+            ..Container::default()
+        }
+    }
+
+    /// No Service selects these labels. The NetworkPolicy of the REST port lets them in.
+    pub(super) fn backup_labels(&self) -> BTreeMap<String, String> {
+        let mut labels = self.kept_labels();
+        labels.insert(label::COMPONENT.to_owned(), "backup".to_owned());
+        labels
+    }
+}

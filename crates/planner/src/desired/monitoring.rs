@@ -1,0 +1,74 @@
+//! The objects of `spec.monitoring`.
+
+use dmq_crd::Monitoring;
+use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
+use serde_json::{Value, json};
+
+use super::meta::Desired;
+use super::node::MANAGEMENT;
+
+/// The alerts for plain machines. Each quorum gets a copy with narrower selectors.
+const ALERTS: &str = include_str!("alerts.yaml");
+/// How the alerts select the metrics of nodes.
+const OF_NODES: &str = r#"job=~"dmq-metadata.*""#;
+/// How the alerts select the metrics of backups.
+const OF_BACKUPS: &str = r#"name=~".*""#;
+
+/// `PodMonitor` and `PrometheusRule`.
+pub fn monitoring_kinds() -> [ApiResource; 2] {
+    ["PodMonitor", "PrometheusRule"].map(|kind| {
+        ApiResource::from_gvk(&GroupVersionKind::gvk("monitoring.coreos.com", "v1", kind))
+    })
+}
+
+impl Desired<'_> {
+    /// One object for each of [`monitoring_kinds`]; `None`: the object must not exist.
+    pub fn monitoring(&self) -> [Option<DynamicObject>; 2] {
+        let Some(settings) = &self.cluster.spec.monitoring else {
+            return [None, None];
+        };
+        let [monitor, rule] = monitoring_kinds();
+        // A quorum that hibernates has no controller, and that is no failure.
+        let has_alerts = settings.prometheus_rule && !self.cluster.spec.hibernate;
+        [
+            settings
+                .pod_monitor
+                .then(|| self.object(&monitor, settings, &self.scrapes(settings))),
+            has_alerts.then(|| self.object(&rule, settings, &self.alerts())),
+        ]
+    }
+
+    fn scrapes(&self, settings: &Monitoring) -> Value {
+        let interval = format!("{}s", settings.interval_seconds);
+        // The address of a pod changes at every restart, and its name does not.
+        let instance = json!({"action": "replace", "sourceLabels": ["__meta_kubernetes_pod_name"], "targetLabel": "instance"});
+        json!({
+            "selector": self.label_selector(),
+            "podMetricsEndpoints": [{"port": MANAGEMENT, "interval": interval, "relabelings": [instance]}],
+        })
+    }
+
+    fn alerts(&self) -> Value {
+        let (namespace, name) = (self.namespace(), self.name());
+        let text = ALERTS
+            .replace(
+                OF_NODES,
+                &format!(r#"namespace="{namespace}",job="{namespace}/{name}""#),
+            )
+            .replace(
+                OF_BACKUPS,
+                &format!(r#"namespace="{namespace}",name="{name}""#),
+            );
+        // A test reads the file, and names of Kubernetes need no quoting.
+        serde_yaml::from_str(&text).unwrap_or_default()
+    }
+
+    fn object(&self, kind: &ApiResource, settings: &Monitoring, spec: &Value) -> DynamicObject {
+        let mut object = DynamicObject::new(self.name(), kind).data(json!({"spec": spec}));
+        let mut labels = settings.labels.clone();
+        labels.extend(self.labels());
+        object.metadata = self.meta(self.name().to_owned());
+        object.metadata.labels = Some(labels);
+        object
+    }
+}

@@ -1,0 +1,84 @@
+# Alerts for quorums of DMQ Metadata. Each quorum is one job whose name begins with `dmq-metadata`.
+# On Kubernetes `spec.monitoring` makes a PrometheusRule of this file.
+groups:
+  - name: dmq-metadata
+    rules:
+      - alert: DmqNoController
+        expr: |
+          (count by (namespace, job) (up{job=~"dmq-metadata.*"})
+          unless on (namespace, job) dmq_raft_current_state{job=~"dmq-metadata.*",state="LEADER"} == 1)
+          or absent(up{job=~"dmq-metadata.*"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The quorum has no controller and refuses writes.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqnocontroller
+      - alert: DmqOneFailureLeft
+        expr: |
+          dmq_raft_healthy_voters{job=~"dmq-metadata.*"} < dmq_raft_number_of_voters{job=~"dmq-metadata.*"}
+          and dmq_raft_healthy_voters{job=~"dmq-metadata.*"} <= floor(dmq_raft_number_of_voters{job=~"dmq-metadata.*"} / 2) + 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Voters are down or behind. One more failure stops the quorum.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqonefailureleft
+      - alert: DmqDiskAlmostFull
+        expr: |
+          dmq_log_disk_available_bytes{job=~"dmq-metadata.*"} / dmq_log_disk_size_bytes{job=~"dmq-metadata.*"} < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Less than 15 % of the log's disk is free.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqdiskalmostfull
+      - alert: DmqSlowFsync
+        expr: |
+          histogram_quantile(0.99, rate(dmq_log_fsync_seconds_bucket{job=~"dmq-metadata.*"}[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The 99th percentile of durable writes is above 100 ms.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqslowfsync
+      - alert: DmqCertificateExpires
+        expr: |
+          dmq_tls_certificate_expiry_timestamp_seconds{job=~"dmq-metadata.*"} - time() < clamp_max(
+            (dmq_tls_certificate_expiry_timestamp_seconds{job=~"dmq-metadata.*"} - dmq_tls_certificate_start_timestamp_seconds{job=~"dmq-metadata.*"}) / 5,
+            14 * 86400)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A certificate of the node expires soon.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqcertificateexpires
+      - alert: DmqBackupFailed
+        expr: |
+          dmq_backup_healthy{name=~".*"} == 0
+          or time() - dmq_backup_success_timestamp_seconds{name=~".*"} > 26 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The last backup failed or is overdue.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqbackupfailed
+      - alert: DmqProjectionUnhealthy
+        expr: |
+          dmq_projection_healthy{job=~"dmq-metadata.*"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The database of the node is away or behind. SQL readers see an old state.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqprojectionunhealthy
+      - alert: DmqNodeAlarm
+        expr: |
+          dmq_alarm{job=~"dmq-metadata.*"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node has raised an alarm.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqnodealarm
+      - alert: DmqOfflinePartitions
+        expr: |
+          dmq_controller_offline_partitions{job=~"dmq-metadata.*"} > 0
+          and ignoring (state) dmq_raft_current_state{job=~"dmq-metadata.*",state="LEADER"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Partitions have no leader.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqofflinepartitions

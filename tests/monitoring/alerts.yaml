@@ -1,0 +1,142 @@
+# Cases for `promtool test rules`. In each case the job `dmq-metadata` has a fault, and the job `dmq-metadata-well` stays just clear of it.
+rule_files: [../../manifests/monitoring/alerts.yaml]
+evaluation_interval: 1m
+tests:
+  - name: no controller, and a short election
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x10 0x20'}
+      - {series: 'up{job="dmq-metadata-well"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata-well",state="LEADER"}', values: '1x19 0 1x9'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqNoController",job="dmq-metadata"}', value: 1}]
+  - name: no node answers
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '0x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqNoController",job="dmq-metadata"}', value: 1}]
+  - name: no pod exists
+    interval: 1m
+    input_series: []
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqNoController"}', value: 1}]
+  - name: two of three voters, four of five, and a single node
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_raft_number_of_voters{job="dmq-metadata"}', values: '3x30'}
+      - {series: 'dmq_raft_number_of_voters{job="dmq-metadata-well"}', values: '5x30'}
+      - {series: 'dmq_raft_healthy_voters{job="dmq-metadata"}', values: '2x30'}
+      - {series: 'dmq_raft_healthy_voters{job="dmq-metadata-well"}', values: '4x30'}
+      - {series: 'dmq_raft_number_of_voters{job="dmq-metadata-well",instance="single"}', values: '1x30'}
+      - {series: 'dmq_raft_healthy_voters{job="dmq-metadata-well",instance="single"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqOneFailureLeft",job="dmq-metadata"}', value: 1}]
+  - name: 14 and 16 percent free
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_log_disk_size_bytes{job="dmq-metadata"}', values: '100x30'}
+      - {series: 'dmq_log_disk_size_bytes{job="dmq-metadata-well"}', values: '100x30'}
+      - {series: 'dmq_log_disk_available_bytes{job="dmq-metadata"}', values: '14x30'}
+      - {series: 'dmq_log_disk_available_bytes{job="dmq-metadata-well"}', values: '16x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqDiskAlmostFull",job="dmq-metadata"}', value: 1}]
+  - name: 20 and 5 slow writes of 1000
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="0.1"}', values: '0+980x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.1"}', values: '0+995x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="0.2"}', values: '0+1000x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.2"}', values: '0+1000x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="+Inf"}', values: '0+1000x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="+Inf"}', values: '0+1000x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqSlowFsync",job="dmq-metadata"}', value: 1}]
+  - name: 13 and 15 days left of a year, and one day of two
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_tls_certificate_start_timestamp_seconds{job="dmq-metadata"}', values: '-30000000x30'}
+      - {series: 'dmq_tls_certificate_start_timestamp_seconds{job="dmq-metadata-well"}', values: '-30000000x30'}
+      - {series: 'dmq_tls_certificate_expiry_timestamp_seconds{job="dmq-metadata"}', values: '1123200x30'}
+      - {series: 'dmq_tls_certificate_expiry_timestamp_seconds{job="dmq-metadata-well"}', values: '1296000x30'}
+      - {series: 'dmq_tls_certificate_start_timestamp_seconds{job="dmq-metadata-well",port="short"}', values: '-86400x30'}
+      - {series: 'dmq_tls_certificate_expiry_timestamp_seconds{job="dmq-metadata-well",port="short"}', values: '86400x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqCertificateExpires",job="dmq-metadata"}', value: 1}]
+  - name: the operator reports a failed backup
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_backup_healthy{job="dmq-metadata"}', values: '0x30'}
+      - {series: 'dmq_backup_healthy{job="dmq-metadata-well"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqBackupFailed",job="dmq-metadata"}', value: 1}]
+  - name: backups of 27 and 24 hours ago
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_backup_success_timestamp_seconds{job="dmq-metadata"}', values: '-97200x30'}
+      - {series: 'dmq_backup_success_timestamp_seconds{job="dmq-metadata-well"}', values: '-86400x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqBackupFailed",job="dmq-metadata"}', value: 1}]
+  - name: a database is away for 20 and for 5 minutes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_projection_healthy{job="dmq-metadata"}', values: '0x30'}
+      - {series: 'dmq_projection_healthy{job="dmq-metadata-well"}', values: '1x15 0x15'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqProjectionUnhealthy",job="dmq-metadata"}', value: 1}]
+  - name: an alarm
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_alarm{job="dmq-metadata",alarm="NO_SPACE"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqNodeAlarm",job="dmq-metadata"}', value: 1}]
+  - name: offline partitions on the controller, and on a node that is cut off
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_controller_offline_partitions{job="dmq-metadata"}', values: '2x30'}
+      - {series: 'dmq_controller_offline_partitions{job="dmq-metadata-well"}', values: '2x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqOfflinePartitions",job="dmq-metadata"}', value: 1}]
