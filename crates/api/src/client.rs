@@ -50,6 +50,7 @@ pub struct Client {
     http: reqwest::Client,
     nodes: Vec<String>,
     token: Option<HeaderValue>,
+    key: Option<HeaderValue>,
     deadline: Duration,
     controller: Mutex<Option<String>>,
 }
@@ -95,14 +96,19 @@ impl Client {
             http,
             nodes,
             token: None,
+            key: None,
             deadline: DEADLINE_DEFAULT,
             controller,
         })
     }
 
     /// The same client, with the settings for `https://` addresses: see [`trusting`].
-    pub fn with_tls(mut self, tls: rustls::ClientConfig) -> Result<Self, ClientError> {
-        let builder = http_builder().tls_backend_preconfigured(tls);
+    pub fn with_tls(self, tls: rustls::ClientConfig) -> Result<Self, ClientError> {
+        self.with_http(http_builder().tls_backend_preconfigured(tls))
+    }
+
+    /// The same client, with the connections of a changed [`http_builder`].
+    pub fn with_http(mut self, builder: reqwest::ClientBuilder) -> Result<Self, ClientError> {
         self.http = transport(builder).map_err(ClientError::Transport)?;
         Ok(self)
     }
@@ -123,6 +129,22 @@ impl Client {
     #[must_use]
     pub fn with_deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;
+        self
+    }
+
+    /// The same client, with other addresses to begin with. Open connections stay.
+    #[must_use]
+    pub fn with_nodes(mut self, first: &str, others: &[String]) -> Self {
+        self.nodes = vec![first.to_owned()];
+        self.nodes
+            .extend(others.iter().filter(|node| *node != first).cloned());
+        self
+    }
+
+    /// The same client for one write, which another process may repeat under this `Idempotency-Key`.
+    #[must_use]
+    pub fn with_key(mut self, key: Option<HeaderValue>) -> Self {
+        self.key = key;
         self
     }
 
@@ -156,7 +178,8 @@ impl Client {
             .transpose()
             .map_err(ClientError::Encode)?;
         let mut call = Call::new(method, path, body.map(Bytes::from));
-        call.key = HeaderValue::from_str(&Uuid::new_v4().to_string()).ok();
+        let random = || HeaderValue::from_str(&Uuid::new_v4().to_string()).ok();
+        call.key = self.key.clone().or_else(random);
         self.until_deadline(&call, Target::Controller).await
     }
 
@@ -330,7 +353,7 @@ async fn rejected(response: reqwest::Response) -> Failure {
 }
 
 /// A permissive node advertises `http://`. A client that came by TLS must not send its token there in plain text.
-fn as_secure_as(asked: &str, leader: String) -> String {
+pub fn as_secure_as(asked: &str, leader: String) -> String {
     match leader.strip_prefix("http://") {
         Some(rest) if asked.starts_with("https://") => format!("https://{rest}"),
         _ => leader,
@@ -338,7 +361,7 @@ fn as_secure_as(asked: &str, leader: String) -> String {
 }
 
 /// `http://host:port` or `https://host:port`, without a slash at the end.
-fn address(text: &str) -> Result<String, ClientError> {
+pub fn address(text: &str) -> Result<String, ClientError> {
     let trimmed = text.trim_end_matches('/');
     let is_http = trimmed.parse::<http::Uri>().is_ok_and(|uri| {
         matches!(uri.scheme_str(), Some("http" | "https"))

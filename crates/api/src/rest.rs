@@ -8,6 +8,7 @@ pub mod membership;
 pub mod query;
 pub mod quorum;
 pub mod security;
+pub mod summary;
 pub mod topics;
 
 /// Prefix of all routes but health and metrics.

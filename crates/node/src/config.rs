@@ -126,6 +126,8 @@ pub struct ServerConfig {
     /// `server.idle-timeout-ms`: a REST connection without a request is closed after this time.
     /// Common proxies keep theirs for 60 s and must not meet a closed one.
     pub idle_timeout: Duration,
+    /// `server.page`: whether `/` has the page for browsers.
+    pub has_page: bool,
     /// `server.controller-port`: passes every request on to the present controller. Default: none.
     pub controller_port: Option<u16>,
 }

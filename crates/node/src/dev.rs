@@ -15,6 +15,7 @@ use tokio::io::AsyncBufReadExt;
 
 use crate::cli::DevArgs;
 use crate::exit::Failure;
+use crate::progress;
 use crate::shutdown::Signals;
 use children::Children;
 use console::{Console, Order};
@@ -41,7 +42,9 @@ pub async fn run(args: DevArgs) -> Result<(), Failure> {
     let result = attend(&plan, &mut children, &args).await;
     brokers.abort_all();
     console::say("stopping all nodes");
+    let line = progress::step("waiting for the nodes");
     children.stop_all().await;
+    drop(line);
     postgres::stop(database).await;
     result
 }

@@ -23,6 +23,7 @@ pub mod member;
 pub mod metrics;
 pub mod node;
 pub mod peers;
+mod progress;
 pub mod projector;
 pub mod queue;
 pub mod rest;

@@ -1,6 +1,7 @@
 //! Everything that `/metrics` shows. Names follow Kafka's controller and Raft metrics in snake case, with
 //! the prefix `dmq_`.
 
+mod certificates;
 mod families;
 mod routes;
 
@@ -9,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::Counts;
 use dmq_replica::{Counters, Status};
 use prometheus_client::metrics::counter::Counter;
@@ -16,6 +18,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
 
+use self::certificates::CertificateGauges;
 use self::families::StatusGauges;
 use self::routes::RouteFamilies;
 pub use self::routes::RouteMetrics;
@@ -36,6 +39,7 @@ pub struct Metrics {
     /// The database.
     pub projection: ProjectionMetrics,
     status: StatusGauges,
+    certificates: CertificateGauges,
     routes: RouteFamilies,
 }
 
@@ -110,6 +114,9 @@ impl Metrics {
             projection: ProjectionMetrics::new(registry.sub_registry_with_prefix("projection")),
             status: StatusGauges::new(&mut registry),
             routes: RouteFamilies::new(registry.sub_registry_with_prefix("rest")),
+            certificates: CertificateGauges::new(
+                registry.sub_registry_with_prefix("tls_certificate"),
+            ),
             registry,
         }
     }
@@ -117,6 +124,16 @@ impl Metrics {
     /// Sets the gauges of state.
     pub fn observe_status(&self, status: &Status, counts: Counts) {
         self.status.observe(status, counts);
+    }
+
+    /// Sets the gauges of the disk.
+    pub fn observe_disk(&self, disk: Option<DiskResponse>) {
+        self.status.observe_disk(disk);
+    }
+
+    /// Sets the gauges of a port's certificate. `valid` is in seconds since 1970.
+    pub fn observe_certificate(&self, port: &'static str, valid: &std::ops::Range<u64>) {
+        self.certificates.observe(port, valid);
     }
 
     /// The counters of a path template, looked up once.

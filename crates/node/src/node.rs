@@ -182,6 +182,8 @@ impl Servers {
             tls: parts.tls.clone(),
             idle_timeout: config.server.idle_timeout,
             forwarding: parts.forwarding(config),
+            directory: config.node_dir(),
+            has_page: config.server.has_page,
         };
         let rest = {
             let _on_clients = clients.enter();

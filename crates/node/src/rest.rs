@@ -2,7 +2,7 @@
 //!
 //! Reading order: `router` (which route leads where), `openapi` (how routes are described), one file per group of
 //! routes (`topics`, `partitions`, `brokers`, `controller`, `cluster`, `quorum`, `snapshots`, `events`, `probes`, `features`,
-//! `health`, `page`), `submit` (what all writes share), `admission` (who may use it), `extract`, `body`, `json`, `value` and `misfit` (what is
+//! `summary`, `health`, `page`), `submit` (what all writes share), `admission` (who may use it), `extract`, `body`, `json`, `value` and `misfit` (what is
 //! taken from a request), `respond`, `large` and `error` (what leaves), `server`, `secure` and `wire` (connections),
 //! `controller_port`, `forward` and `connector` (requests that another node answers).
 
@@ -15,6 +15,7 @@ mod connector;
 mod controller;
 mod controller_port;
 mod convert;
+mod disk;
 mod error;
 mod events;
 mod extract;
@@ -39,6 +40,7 @@ mod server;
 mod snapshots;
 mod state;
 mod submit;
+mod summary;
 mod topics;
 mod value;
 mod wire;
@@ -80,6 +82,10 @@ pub struct Settings {
     pub idle_timeout: Duration,
     /// The way to other nodes.
     pub forwarding: Forwarding,
+    /// The node's data directory.
+    pub directory: PathBuf,
+    /// Whether `/` has the page for browsers.
+    pub has_page: bool,
 }
 
 /// The REST interface of one member; serves any number of listeners.
@@ -116,6 +122,8 @@ impl Rest {
                 )),
                 tls: settings.tls,
                 metrics,
+                disk: disk::follow(settings.directory),
+                has_page: settings.has_page,
             },
             idle_timeout: settings.idle_timeout,
             connections: Arc::default(),

@@ -5,6 +5,7 @@ mod files;
 #[cfg(test)]
 pub(crate) mod files_test;
 mod port;
+mod validity;
 
 use std::io;
 

@@ -113,6 +113,8 @@ async fn served(
         wrong_tokens_per_second: 20,
         tls: dmq_node::rest::NodeTls::default(),
         idle_timeout: Duration::from_mins(1),
+        directory: "no such folder".into(),
+        has_page: true,
         forwarding: Forwarding {
             addresses: Arc::new(|_| Vec::new()),
             controller_port: None,

@@ -17,6 +17,7 @@ pub const SPEC_CONFIG: &[Setting] = &[
     BROKER_SESSION_TIMEOUT_MS,
     SNAPSHOT_INTERVAL_MS,
     KEPT_ENTRIES,
+    SERVER_PAGE,
 ];
 
 /// How the environment variables of settings begin: with `SERVER` for `server.port`. Other programs have variables that begin with
@@ -82,6 +83,8 @@ settings! {
         "REST address told to clients; the default has https if tls.server.mode is required";
     IDLE_TIMEOUT_MS = "server.idle-timeout-ms", Number(1000, 86_400_000), "75000",
         "A REST connection without a request is closed after this time, which is to be longer than that of proxies before it";
+    SERVER_PAGE = "server.page", OneOf(&["true", "false"]), "true",
+        "Whether the REST port has a page for browsers at /";
     CONTROLLER_PORT = "server.controller-port", Number(1, 65_535), "",
         "Port that passes every request of the API on to the present controller. Also read from DMQ_SERVER_CONTROLLER_PORT";
     MANAGEMENT_PORT = "management.port", Number(1, 65_535), "",

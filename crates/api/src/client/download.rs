@@ -20,7 +20,7 @@ pub struct SnapshotDownload {
 }
 
 /// What a node says of a snapshot file before it sends it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct SnapshotHead {
     /// Length in bytes.
     pub bytes: u64,

@@ -71,6 +71,19 @@ pub struct QuorumResponse {
     /// TLS and accounts of the node. Absent if its release has neither.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub security: Option<SecurityResponse>,
+    /// The disk of the node's log, a few seconds ago. Absent if the node does not know it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskResponse>,
+}
+
+/// The file system of a node's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct DiskResponse {
+    /// Size of the file system.
+    pub size_bytes: u64,
+    /// What the node can still write.
+    pub available_bytes: u64,
 }
 
 /// A member of the quorum.

@@ -13,6 +13,7 @@ use super::print;
 use crate::auth;
 use crate::cli::BackupArgs;
 use crate::exit::{Exit, Failure, root_cause};
+use crate::progress;
 
 /// Fetches the file, checks it, and only then gives it its name.
 pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {
@@ -24,10 +25,15 @@ pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {
     };
     let part = tempfile::Builder::new().suffix(".part").tempfile_in(folder);
     let mut part = part.map_err(|error| cannot_write(&args.file, &error))?;
+    let line = progress::step("1/3 the node takes a snapshot");
     let download = client.snapshot_of(&args.url).await;
+    drop(line);
     let download = download.map_err(|error| refused(&args.url, &error))?;
     fill(part.as_file_mut(), download, &args.file).await?;
-    let backup = Backup::read(&FileDisk, part.path()).map_err(Failure::failed)?;
+    let backup = progress::during("3/3 checking the file", || {
+        Backup::read(&FileDisk, part.path())
+    })
+    .map_err(Failure::failed)?;
     place(part, args)
         .and_then(|()| FileDisk.sync_dir(folder))
         .map_err(|error| cannot_write(&args.file, &error))?;
@@ -109,7 +115,9 @@ async fn fill(file: &mut File, mut download: SnapshotDownload, name: &Path) -> R
         let cause = root_cause(&error);
         Failure::failed(format!("the backup broke off, try again: {cause}"))
     };
+    let line = progress::bytes("2/3 fetching", download.head().map_or(0, |head| head.bytes));
     while let Some(piece) = download.next().await.map_err(broke_off)? {
+        line.inc(piece.len() as u64);
         file.write_all(&piece)
             .map_err(|error| cannot_write(name, &error))?;
     }

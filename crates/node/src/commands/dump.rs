@@ -10,11 +10,41 @@ use dmq_raft::{Configuration, Entry, EntryKind};
 
 use super::print;
 use crate::exit::{Exit, Failure};
+use crate::progress;
 
 /// Checks every frame of a log and says what it found.
 pub fn verify_log(root: &Path) -> Result<(), Failure> {
-    let report = verify(&FileDisk, root, &mut |_| {}).map_err(damaged)?;
-    summary(&report)
+    let line = progress::bytes("checking the log", 0);
+    let mut segment = 0..0;
+    let report = verify(&FileDisk, root, &mut |visit| match visit {
+        Visit::Segment { file, .. } => {
+            if segment.end == 0 {
+                line.set_length(size_of_segments(file));
+            }
+            segment = segment.end..segment.end + size(file);
+        }
+        Visit::Frame { offset, .. } => line.set_position(segment.start + offset),
+    });
+    drop(line);
+    summary(&report.map_err(damaged)?)
+}
+
+/// The size of this segment and of all segments beside it.
+fn size_of_segments(first: &Path) -> u64 {
+    let entries = first
+        .with_file_name("")
+        .read_dir()
+        .into_iter()
+        .flatten()
+        .flatten();
+    let segments = entries
+        .map(|entry| entry.path())
+        .filter(|file| file.extension() == first.extension());
+    segments.map(|file| size(&file)).sum()
+}
+
+fn size(file: &Path) -> u64 {
+    file.metadata().map_or(0, |found| found.len())
 }
 
 /// Prints every record of a log, then what `verify` says.

@@ -12,12 +12,16 @@ use super::{print, tell_next};
 use crate::cli::RecoverArgs;
 use crate::config::{IdentityConfig, Sources};
 use crate::exit::{Exit, Failure};
+use crate::progress;
 
 /// Says what the node knows and what may be lost; with the cluster id it goes on and does it.
 pub fn recover(args: &RecoverArgs) -> Result<(), Failure> {
     let sources = Sources::of_process(args.node.config.clone(), args.node.keys());
     let root = IdentityConfig::load_node_dir(&sources)?;
-    let mut found = Recovery::find(&FileDisk, &root).map_err(|error| refused(&error))?;
+    let mut found = progress::during("1/2 reading snapshot and log", || {
+        Recovery::find(&FileDisk, &root)
+    })
+    .map_err(|error| refused(&error))?;
     print(format_args!("{}: {}", root.display(), found.identity()))?;
     if let Some(next) = args.incarnation {
         if is_begun(&found, next) {
@@ -31,10 +35,11 @@ pub fn recover(args: &RecoverArgs) -> Result<(), Failure> {
         Recovery::Done(_, origin) => tell_done(origin)?,
     }
     check_force(args, found.identity())?;
-    let recovered = found.finish().map_err(|error| {
-        give_up(&root);
-        refused(&error)
-    })?;
+    let recovered =
+        progress::during("2/2 writing the new history", || found.finish()).map_err(|error| {
+            give_up(&root);
+            refused(&error)
+        })?;
     tell_recovered(&recovered)
 }
 

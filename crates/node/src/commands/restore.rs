@@ -13,6 +13,7 @@ use super::{print, tell_next};
 use crate::cli::RestoreArgs;
 use crate::config::{RestoreConfig, Sources};
 use crate::exit::{Exit, Failure};
+use crate::progress;
 
 /// An incarnation that is further from the backup's is a typing mistake.
 const HISTORIES_MAX: u64 = 1_000;
@@ -26,7 +27,10 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     if config.of_pod {
         refuse_other_nodes(&config.log_dir, config.node_id)?;
     }
-    let backup = Backup::read(&FileDisk, &args.file).map_err(refused)?;
+    let backup = progress::during("1/2 checking the file", || {
+        Backup::read(&FileDisk, &args.file)
+    })
+    .map_err(refused)?;
     tell(&args.file, &backup)?;
     check_cluster(&config, &backup)?;
     check_latest(args.last_incarnation, &backup)?;
@@ -49,9 +53,10 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         .first_member(&FileDisk, config.node_id, latest)
         .map_err(refused)?;
     check_database(&config, &identity)?;
-    let view = backup
-        .restore(&FileDisk, &root, &identity, &FormatOptions::default())
-        .map_err(refused)?;
+    let view = progress::during("2/2 writing the data directory", || {
+        backup.restore(&FileDisk, &root, &identity, &FormatOptions::default())
+    })
+    .map_err(refused)?;
     print(format_args!("{}: restored ({identity})", root.display()))?;
     print(format_args!(
         "  the new history begins at {} with state hash {}; epochs of partitions are higher than in the backup",

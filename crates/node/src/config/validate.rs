@@ -8,7 +8,7 @@ use dmq_settings::table::{
     ADMIN_TOKEN_FILE, ADVERTISED_URL, AUTH_FILE, BROKER_SESSION_TIMEOUT_MS, CLUSTER_NODES,
     CONTROLLER_PORT, ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS,
     HEARTBEATS_PER_ELECTION_TIMEOUT_MIN, IDLE_TIMEOUT_MS, KEPT_ENTRIES, LOG_FORMAT, LOG_LEVEL,
-    MANAGEMENT_PORT, SERVER_HOST, SERVER_PORT, SNAPSHOT_BYTES, SNAPSHOT_INTERVAL_MS,
+    MANAGEMENT_PORT, SERVER_HOST, SERVER_PAGE, SERVER_PORT, SNAPSHOT_BYTES, SNAPSHOT_INTERVAL_MS,
     STORE_PASSWORD_FILE, STORE_URL, STORE_USER, WRONG_TOKENS_PER_SECOND,
 };
 
@@ -96,6 +96,7 @@ fn server(values: &Values<'_>, own: &NodeAddress) -> Result<ServerConfig, Config
         host,
         port,
         advertised_url,
+        has_page: values.flag(SERVER_PAGE)?,
         idle_timeout: values.millis(IDLE_TIMEOUT_MS)?,
         controller_port: values.optional(CONTROLLER_PORT)?.map(narrow),
     })

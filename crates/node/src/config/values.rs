@@ -78,6 +78,14 @@ impl Values<'_> {
         Ok(Some(text))
     }
 
+    /// `true` or `false` in any letter case.
+    pub(super) fn flag(&self, key: Setting) -> Result<bool, ConfigError> {
+        let text = self.text(key)?.unwrap_or_else(|| key.default.to_owned());
+        text.to_ascii_lowercase()
+            .parse()
+            .map_err(|_| self.invalid(key, text, "true or false"))
+    }
+
     /// A path as a shell would have made it.
     pub(super) fn path(&self, key: Setting) -> Result<Option<PathBuf>, ConfigError> {
         let expand =

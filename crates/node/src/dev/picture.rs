@@ -151,14 +151,21 @@ impl Picture {
     pub(super) fn what_to_try(&self) -> Vec<String> {
         let Some((row, _)) = self.leader() else {
             if self.led_by.is_none() {
-                return vec!["  The nodes are starting.".to_owned()];
+                let up = self.rows.iter().filter(|row| row.view.is_some()).count();
+                return vec![format!(
+                    "  The nodes are starting. Up so far: {up} of {}.",
+                    self.rows.len()
+                )];
             }
             return vec![
                 "  No controller at the moment: writes get 503, local reads go on.".to_owned(),
             ];
         };
         let api = format!("http://localhost:{}/api/v1/metadata", row.rest_port);
-        let mut lines = vec!["  Try in another terminal:".to_owned()];
+        let mut lines = vec![
+            format!("  Open in a browser: http://localhost:{}/", row.rest_port),
+            "  Try in another terminal:".to_owned(),
+        ];
         if self.brokers > 0 {
             lines.push(format!(
                 "    curl -X POST {api}/topics -H 'Content-Type: application/json' -d '{CREATE_BODY}'"
@@ -281,14 +288,15 @@ mod tests {
             Some(view(2, follower, 1)),
             Some(view(3, follower, 1)),
         ]);
-        assert!(picture.what_to_try()[1].contains("localhost:8080/api/v1/metadata/topics"));
+        assert!(picture.what_to_try()[0].ends_with("browser: http://localhost:8080/"));
+        assert!(picture.what_to_try()[2].contains("localhost:8080/api/v1/metadata/topics"));
         // The old controller still believes in itself while the new one leads a higher term.
         picture.observe_nodes(vec![
             Some(view(1, leader, 1)),
             Some(view(2, leader, 2)),
             Some(view(3, follower, 2)),
         ]);
-        assert!(picture.what_to_try()[1].contains("localhost:8081/api/v1/metadata/topics"));
+        assert!(picture.what_to_try()[2].contains("localhost:8081/api/v1/metadata/topics"));
         assert_eq!(picture.controller(), Some(2));
     }
 

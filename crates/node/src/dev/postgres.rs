@@ -6,6 +6,7 @@ use super::console;
 use super::plan::Plan;
 use crate::cli::DevArgs;
 use crate::exit::Failure;
+use crate::progress;
 
 /// Starts the server if it is wanted, and points every node of the plan to its database.
 pub(super) async fn start(
@@ -16,6 +17,7 @@ pub(super) async fn start(
         return Ok(None);
     }
     console::say("starting PostgreSQL");
+    let _line = progress::step("waiting for PostgreSQL");
     let server = PostgresServer::start_in(&plan.data_dir.join("postgres"))
         .await
         .map_err(|error| Failure::failed(format!("--postgres: {error}")))?;

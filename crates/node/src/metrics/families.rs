@@ -2,9 +2,11 @@
 
 use std::sync::atomic::AtomicU64;
 
+use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::{Counts, FeatureLevel};
-use dmq_raft::{MemberId, Role};
+use dmq_raft::{MemberId, PeerStatus, Role};
 use dmq_replica::Status;
+use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX};
 use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::family::Family;
@@ -25,16 +27,15 @@ const STATES: [(Role, &str); 6] = [
     (Role::Learner, "OBSERVER"),
 ];
 
-/// A count of things in the image. It is left out until the image answers reads: 0 would say that there are none.
+/// A count that is left out while the node does not know it: 0 would say that there are none.
 #[derive(Clone, Debug, Default)]
 struct Count(Number);
 
 impl Count {
     const UNKNOWN: u64 = u64::MAX;
 
-    fn set(&self, count: Option<usize>) {
-        self.0
-            .set(count.map_or(Self::UNKNOWN, |count| count as u64));
+    fn set(&self, count: Option<u64>) {
+        self.0.set(count.unwrap_or(Self::UNKNOWN));
     }
 }
 
@@ -67,9 +68,10 @@ struct MemberLabel {
     node_id: u32,
 }
 
-/// Defines a struct of plain gauges, registered under the names of its fields.
+/// Defines a struct of plain gauges, registered under the names of its fields. `also` gives a gauge a second name: Kafka's names
+/// end with `_count`, and Prometheus keeps that ending for histograms.
 macro_rules! gauges {
-    ($(#[$doc:meta])* $name:ident of $kind:ident { $($field:ident: $help:literal,)* }) => {
+    ($(#[$doc:meta])* $name:ident of $kind:ident { $($field:ident $(also $other:ident)?: $help:literal,)* }) => {
         $(#[$doc])*
         #[derive(Debug)]
         struct $name {
@@ -82,6 +84,7 @@ macro_rules! gauges {
                     $($field: {
                         let gauge = $kind::default();
                         registry.register(stringify!($field), $help, gauge.clone());
+                        $(registry.register(stringify!($other), $help, gauge.clone());)?
                         gauge
                     },)*
                 }
@@ -110,7 +113,7 @@ gauges! {
 gauges! {
     /// The metadata, by Kafka's names.
     Controller of Number {
-        active_controller_count: "1 on the controller, 0 elsewhere",
+        active_controller_count also active: "1 on the controller, 0 elsewhere",
         last_applied_index: "Index of the image",
         last_committed_index: "Commit index known here",
         feature_level: "Version of command semantics in force",
@@ -121,12 +124,12 @@ gauges! {
 gauges! {
     /// What the image holds, by Kafka's names.
     Image of Count {
-        active_broker_count: "Brokers that serve",
-        fenced_broker_count: "Brokers that are fenced",
-        global_topic_count: "Topics",
-        global_partition_count: "Partitions",
-        offline_partitions_count: "Partitions without a leader",
-        preferred_replica_imbalance_count: "Partitions not led by their first replica",
+        active_broker_count also active_brokers: "Brokers that serve",
+        fenced_broker_count also fenced_brokers: "Brokers that are fenced",
+        global_topic_count also topics: "Topics",
+        global_partition_count also partitions: "Partitions",
+        offline_partitions_count also offline_partitions: "Partitions without a leader",
+        preferred_replica_imbalance_count also imbalanced_partitions: "Partitions not led by their first replica",
         dedup_entries: "Answers remembered for repeated requests",
     }
 }
@@ -149,6 +152,15 @@ gauges! {
     }
 }
 
+gauges! {
+    /// What a node does not always know.
+    Measured of Count {
+        raft_healthy_voters: "Voters that answer and have caught up, on the controller",
+        log_disk_size_bytes: "Size of the file system of the log",
+        log_disk_available_bytes: "What the node can still write to the file system of the log",
+    }
+}
+
 /// All gauges of state.
 #[derive(Debug)]
 pub(super) struct StatusGauges {
@@ -157,6 +169,7 @@ pub(super) struct StatusGauges {
     image: Image,
     projection: Projection,
     node: Node,
+    measured: Measured,
     state: Family<StateLabel, Number>,
     alarms: Family<AlarmLabel, Number>,
     member_lag: Family<MemberLabel, Number>,
@@ -189,6 +202,7 @@ impl StatusGauges {
             image: Image::new(registry.sub_registry_with_prefix("controller")),
             projection: Projection::new(registry.sub_registry_with_prefix("projection")),
             node: Node::new(registry.sub_registry_with_prefix("node")),
+            measured: Measured::new(registry),
             state,
             alarms,
             member_lag,
@@ -214,7 +228,19 @@ impl StatusGauges {
             let alarm = alarm_name(*kind);
             self.alarms.get_or_create(&AlarmLabel { alarm }).set(1);
         }
+        self.measured
+            .raft_healthy_voters
+            .set(status.is_leader().then(|| healthy_voters(status)));
         self.observe_members(status);
+    }
+
+    pub(super) fn observe_disk(&self, disk: Option<DiskResponse>) {
+        self.measured
+            .log_disk_size_bytes
+            .set(disk.map(|disk| disk.size_bytes));
+        self.measured
+            .log_disk_available_bytes
+            .set(disk.map(|disk| disk.available_bytes));
     }
 
     fn observe_members(&self, status: &Status) {
@@ -240,6 +266,20 @@ impl StatusGauges {
                 .set(silence.as_secs_f64());
         }
     }
+}
+
+fn healthy_voters(status: &Status) -> u64 {
+    let keeps_up = |progress: PeerStatus| {
+        let answers = last_contact(progress)
+            .is_some_and(|silence| silence.as_millis() <= CONTACT_MAX_MS.into());
+        answers && status.last.index.0.saturating_sub(progress.matched.0) <= LAG_MAX
+    };
+    let voters = status.configuration.1.voters.iter();
+    voters
+        .filter(|voter| {
+            **voter == status.identity.member || status.progress(**voter).is_some_and(keeps_up)
+        })
+        .count() as u64
 }
 
 impl Raft {
@@ -275,7 +315,7 @@ impl Controller {
 
 impl Image {
     fn observe(&self, counts: Option<Counts>) {
-        let count = |of: fn(&Counts) -> usize| counts.as_ref().map(of);
+        let count = |of: fn(&Counts) -> usize| counts.as_ref().map(|counts| of(counts) as u64);
         self.active_broker_count
             .set(count(|counts| counts.active_brokers));
         self.fenced_broker_count

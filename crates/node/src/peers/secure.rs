@@ -22,7 +22,7 @@ const HTTP2: &[u8] = b"h2";
 
 /// How this node speaks to its peers. Clones share it.
 #[derive(Clone, Default)]
-pub struct PeerTls(Option<Arc<PortTls>>);
+pub struct PeerTls(pub(crate) Option<Arc<PortTls>>);
 
 /// What is spoken on a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -74,6 +74,10 @@ fn up() -> Result<Response, ApiError> {
 pub(super) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiError> {
     app.metrics
         .observe_status(&app.handle.status(), app.handle.view().image.counts());
+    app.metrics.observe_disk(*app.disk.borrow());
+    for (port, valid) in app.tls.validities() {
+        app.metrics.observe_certificate(port, &valid);
+    }
     let text = app.metrics.encode();
     let text = text.map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
     Ok(with_type(text.into(), metrics::CONTENT_TYPE))

@@ -71,6 +71,7 @@ pub(super) async fn get_quorum(
             management: app.tls.management.report(),
             accounts: app.gate.accounts_fingerprint(),
         }),
+        disk: *app.disk.borrow(),
         ..quorum(&status)
     })?;
     Ok(respond::stamped(
@@ -121,6 +122,7 @@ pub(super) fn quorum(status: &PublishedStatus) -> QuorumResponse {
         stopping: status.stopping,
         alarms: convert::alarms(status),
         security: None,
+        disk: None,
     }
 }
 

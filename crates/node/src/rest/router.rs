@@ -7,7 +7,6 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
 use dmq_api::rest::PREFIX;
 use dmq_api::status::Code;
 use http::Method;
@@ -21,7 +20,7 @@ use super::openapi::{Description, describe_errors};
 use super::state::App;
 use super::{
     admission, brokers, cluster, controller, controller_port, events, features, health, membership,
-    page, partitions, probes, quorum, snapshots, topics,
+    page, partitions, probes, quorum, snapshots, summary, topics,
 };
 use crate::metrics::RouteMetrics;
 
@@ -81,9 +80,9 @@ pub(super) fn router(app: App, surface: Surface) -> Router {
         let layer = from_fn_with_state(app.clone(), controller_port::pass_on);
         router = router.route_layer(layer);
     }
-    if matches!(surface, Surface::Full | Surface::Api) {
+    if app.has_page && matches!(surface, Surface::Full | Surface::Api) {
         // The page is for people: the description leaves it out.
-        router = router.route("/", get(page::get_page));
+        router = router.merge(page::routes());
     }
     router
         .fallback(no_such_path)
@@ -126,6 +125,7 @@ fn metadata_routes() -> Vec<Routes> {
         controller::routes(),
         topics::routes(),
         partitions::routes(),
+        summary::routes(),
         brokers::routes(),
         cluster::routes(),
         quorum::routes(),

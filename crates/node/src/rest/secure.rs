@@ -1,6 +1,7 @@
 //! TLS on the ports that speak HTTP. The first byte of a connection tells TLS from plain text.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -59,6 +60,18 @@ impl NodeTls {
             server: HttpTls::server(config.server_tls.as_ref(), own)?,
             management: HttpTls::management(config.management_tls.as_ref(), own)?,
         })
+    }
+
+    /// The ports with TLS, and the time in which the certificate of each is valid.
+    pub(super) fn validities(&self) -> impl Iterator<Item = (&'static str, Range<u64>)> {
+        let ports = [
+            ("peers", &self.peers.0),
+            ("server", &self.server.0),
+            ("management", &self.management.0),
+        ];
+        ports
+            .into_iter()
+            .filter_map(|(name, tls)| Some((name, tls.as_ref()?.validity()?)))
     }
 
     /// Uses changed files from now on, for ever. Open connections stay.

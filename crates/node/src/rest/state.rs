@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use axum::extract::FromRef;
+use dmq_api::rest::quorum::DiskResponse;
+use tokio::sync::watch;
 
 use super::events::EventLog;
 use super::forward::Forwarder;
@@ -26,6 +28,10 @@ pub(super) struct App {
     pub(super) tls: NodeTls,
     /// Where requests are counted.
     pub(super) metrics: Arc<Metrics>,
+    /// The disk of the log.
+    pub(super) disk: watch::Receiver<Option<DiskResponse>>,
+    /// `server.page`.
+    pub(super) has_page: bool,
 }
 
 impl FromRef<App> for Arc<EventLog> {

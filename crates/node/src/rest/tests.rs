@@ -12,3 +12,4 @@ mod probes;
 mod secure;
 mod shapes;
 mod snapshots;
+mod summary;

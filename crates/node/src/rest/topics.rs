@@ -202,7 +202,7 @@ pub(super) async fn list_topics(
     State(handle): State<Handle>,
     Params(query): Params<ListTopicsQuery>,
 ) -> Result<Response, ApiError> {
-    let limit = page_length(query.limit)?;
+    let limit = page_length(query.limit, LIMIT_MAX)?;
     let after = query
         .after
         .as_deref()
@@ -215,11 +215,11 @@ pub(super) async fn list_topics(
     respond::viewed(&view, &page(&view.image, after.as_ref(), prefix, limit))
 }
 
-fn page_length(given: Option<u32>) -> Result<usize, ApiError> {
+pub(super) fn page_length(given: Option<u32>, most: u32) -> Result<usize, ApiError> {
     match given.unwrap_or(LIMIT_DEFAULT) {
-        limit @ 1..=LIMIT_MAX => Ok(limit as usize),
+        limit if (1..=most).contains(&limit) => Ok(limit as usize),
         limit => {
-            let rule = format!("1 to {LIMIT_MAX}");
+            let rule = format!("1 to {most}");
             Err(ApiError::invalid("limit", limit, &rule))
         }
     }

@@ -1,5 +1,6 @@
 //! The keys that a port uses now. They follow the port's files.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
@@ -10,6 +11,7 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::{ClientConfig, ServerConfig};
 
 use super::files::Contents;
+use super::validity::validity;
 use super::{Material, Members, TlsFiles, Unusable};
 use crate::config::TlsConfig;
 use crate::follow::follow;
@@ -23,7 +25,14 @@ pub(crate) struct PortTls {
     pub(crate) config: TlsConfig,
     pub(crate) own: NodeIdentity,
     make: MakeKeys,
-    now: ArcSwap<(Keys, TlsResponse)>,
+    now: ArcSwap<Loaded>,
+}
+
+/// What was made of one version of the files.
+struct Loaded {
+    keys: Keys,
+    report: TlsResponse,
+    validity: Option<Range<u64>>,
 }
 
 /// Both sides of a handshake, made from the same files.
@@ -46,7 +55,7 @@ impl PortTls {
             return Ok(None);
         };
         let now = load(config, own, make, &config.files.read()?)?;
-        warn_of_fault(config, &now.0);
+        warn_of_fault(config, &now.keys);
         Ok(Some(Arc::new(Self {
             config: config.clone(),
             own: own.clone(),
@@ -57,17 +66,22 @@ impl PortTls {
 
     /// The settings for the next caller.
     pub(crate) fn accepts(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.now.load().0.accepts)
+        Arc::clone(&self.now.load().keys.accepts)
     }
 
     /// The settings for the next call to another node.
     pub(crate) fn calls(&self) -> Option<ClientConfig> {
-        self.now.load().0.calls.clone()
+        self.now.load().keys.calls.clone()
     }
 
     /// The mode, and the fingerprints in use.
     pub(crate) fn report(&self) -> TlsResponse {
-        self.now.load().1.clone()
+        self.now.load().report.clone()
+    }
+
+    /// The time in which the certificate in use is valid.
+    pub(crate) fn validity(&self) -> Option<Range<u64>> {
+        self.now.load().validity.clone()
     }
 
     /// Uses changed files from now on, for ever. Open connections stay. `what` names the files in the log.
@@ -81,12 +95,13 @@ impl PortTls {
         let now = load(&self.config, &self.own, self.make, contents)?;
         let before = self.now.load();
         // A certificate that works is not given up for one that does not. But nothing may delay the removal of an authority.
-        let still_works = before.0.fault.is_none() && before.1.authorities == now.1.authorities;
-        if let Some(fault) = now.0.fault.as_ref().filter(|_| still_works) {
+        let still_works =
+            before.keys.fault.is_none() && before.report.authorities == now.report.authorities;
+        if let Some(fault) = now.keys.fault.as_ref().filter(|_| still_works) {
             return Err(self.config.files.certificate.unusable(fault));
         }
-        if before.0.fault != now.0.fault {
-            warn_of_fault(&self.config, &now.0);
+        if before.keys.fault != now.keys.fault {
+            warn_of_fault(&self.config, &now.keys);
         }
         self.now.store(Arc::new(now));
         Ok(())
@@ -109,7 +124,7 @@ fn load(
     own: &NodeIdentity,
     make: MakeKeys,
     contents: &Contents,
-) -> Result<(Keys, TlsResponse), Unusable> {
+) -> Result<Loaded, Unusable> {
     let material = config.files.material(contents)?;
     let keys = make(&config.files, own, &material)?;
     let report = TlsResponse {
@@ -121,7 +136,12 @@ fn load(
         certificate: material.chain.first().map(|leaf| fingerprint(leaf)),
         authorities: material.fingerprints,
     };
-    Ok((keys, report))
+    let validity = material.chain.first().and_then(validity);
+    Ok(Loaded {
+        keys,
+        report,
+        validity,
+    })
 }
 
 /// No session is resumed on either side: the authorities may have changed since the last connection.

@@ -449,6 +449,8 @@ impl Rig {
             wrong_tokens_per_second: u64::MAX,
             tls: crate::rest::NodeTls::default(),
             idle_timeout: Duration::from_mins(1),
+            directory: "no such folder".into(),
+            has_page: true,
             forwarding,
         };
         change(&mut settings);

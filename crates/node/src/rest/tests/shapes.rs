@@ -355,34 +355,22 @@ async fn the_controller_is_named_on_every_node() {
 }
 
 #[tokio::test]
-async fn a_browser_finds_a_page_whose_values_are_text() {
-    let rig = Rig::new();
-    let page = rig.get("//").await;
+async fn a_browser_finds_a_page_unless_it_is_switched_off() {
+    let page = Rig::new().get("//").await;
     assert_eq!(
         page.header("content-type"),
         Some("text/html; charset=utf-8")
     );
     assert!(
-        page.text.contains("This node is the controller"),
-        "{}",
-        page.text
+        page.header("content-security-policy")
+            .unwrap()
+            .starts_with("default-src 'none'")
     );
-    rig.publish(|status| {
-        status.role = Role::Follower;
-        status.leader = Some(member(2));
-        status.leader_url = Some("http://x\"><script>'&".to_owned());
-    });
-    let text = rig.get("//").await.text;
-    assert!(
-        text.contains("Node 1 of cluster dmq is a follower"),
-        "{text}"
-    );
-    let url = "http://x&quot;&gt;&lt;script&gt;&#39;&amp;";
-    assert!(
-        text.contains(&format!("<a href=\"{url}/\">{url}</a>")),
-        "{text}"
-    );
-    assert!(!text.contains("<script"), "{text}");
+    let without = Rig::with_settings(&[], |settings| settings.has_page = false);
+    for path in ["//", "//page/main.js"] {
+        assert_eq!(Rig::new().get(path).await.status, 200);
+        without.get(path).await.assert_problem(404, "NOT_FOUND");
+    }
 }
 
 #[tokio::test]

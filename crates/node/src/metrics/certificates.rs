@@ -1,0 +1,39 @@
+//! When the certificates of the ports begin and expire.
+
+use std::ops::Range;
+use std::sync::atomic::AtomicU64;
+
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+type ByPort = Family<[(&'static str, &'static str); 1], Gauge<u64, AtomicU64>>;
+
+/// A port without TLS has none of these metrics.
+#[derive(Debug, Default)]
+pub(super) struct CertificateGauges {
+    start: ByPort,
+    expiry: ByPort,
+}
+
+impl CertificateGauges {
+    pub(super) fn new(registry: &mut Registry) -> Self {
+        let gauges = Self::default();
+        registry.register(
+            "start_timestamp_seconds",
+            "When the certificate in use became valid",
+            gauges.start.clone(),
+        );
+        registry.register(
+            "expiry_timestamp_seconds",
+            "When the certificate in use expires",
+            gauges.expiry.clone(),
+        );
+        gauges
+    }
+
+    pub(super) fn observe(&self, port: &'static str, valid: &Range<u64>) {
+        self.start.get_or_create(&[("port", port)]).set(valid.start);
+        self.expiry.get_or_create(&[("port", port)]).set(valid.end);
+    }
+}

@@ -1,0 +1,40 @@
+// Builds and replaces parts of the page. Every string becomes a text node, so no name can become markup.
+
+export const byId = (id) => document.getElementById(id);
+
+export function element(tag, properties, ...children) {
+  const made = Object.assign(document.createElement(tag), properties);
+  made.append(...children);
+  return made;
+}
+
+// Replaces only the children that differ, so a selection and the keyboard's focus outlive an update.
+export function fill(id, ...children) {
+  const parent = byId(id);
+  const focused = parent.contains(document.activeElement) ? document.activeElement : null;
+  const next = [...element("div", {}, ...children.filter((child) => child !== "")).childNodes];
+  next.forEach((child, at) => {
+    const old = parent.childNodes[at];
+    if (!old) parent.append(child);
+    else if (!old.isEqualNode(child)) old.replaceWith(child);
+  });
+  while (parent.childNodes.length > next.length) parent.lastChild.remove();
+  if (focused && !focused.isConnected) {
+    [...parent.querySelectorAll("a")].find((link) => link.href === focused.href)?.focus({ preventScroll: true });
+  }
+}
+
+// Each cell takes the alignment of its heading.
+export function fillTable(id, rows) {
+  const headings = byId(id).parentNode.tHead.rows[0].cells;
+  const cell = (content, at) => element("td", { className: headings[at].className }, content ?? "–");
+  fill(id, ...rows.map((row) => element("tr", {}, ...row.map(cell))));
+}
+
+export function fillList(id, facts) {
+  const pair = ([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value));
+  fill(id, ...Object.entries(facts).map(pair));
+}
+
+// `tone` is good, warn or bad.
+export const toned = (tone, text) => element("span", { className: tone }, text);

@@ -1,0 +1,108 @@
+//! The summary, and the list of partitions.
+
+use serde_json::{Value, json};
+
+use super::fake::Rig;
+
+/// Broker 2 is fenced: `b` has two under-replicated partitions, and `c-Old` an offline one.
+async fn troubled() -> Rig {
+    let rig = Rig::new();
+    rig.member.broker(1);
+    rig.member.broker(2);
+    rig.member.broker(3);
+    for (name, assignments) in [
+        ("c-Old", json!([[1], [2]])),
+        ("a", json!([[1]])),
+        ("b", json!([[1, 2], [1, 3], [2, 1]])),
+    ] {
+        let body = json!({"topicName": name, "assignments": assignments});
+        assert_eq!(
+            rig.json("POST", "/topics", &body.to_string()).await.status,
+            200
+        );
+    }
+    rig.member.fence(2);
+    rig
+}
+
+fn column(rows: &Value, field: &str) -> Value {
+    rows.as_array()
+        .unwrap()
+        .iter()
+        .map(|row| row[field].clone())
+        .collect()
+}
+
+#[tokio::test]
+async fn topics_that_need_attention_come_first() {
+    let rig = troubled().await;
+    let all = rig.get("/summary?search=").await.json();
+    assert_eq!(
+        column(&all["topics"], "topicName"),
+        json!(["c-Old", "b", "a"])
+    );
+    assert_eq!(
+        column(&all["topics"], "offlinePartitions"),
+        json!([1, 0, 0])
+    );
+    assert_eq!(
+        column(&all["topics"], "underReplicatedPartitions"),
+        json!([0, 2, 0])
+    );
+    for (query, matching) in [("search=+oL", 1), ("limit=1", 3)] {
+        let expected = json!({
+            "totalTopics": 3, "totalPartitions": 6, "offlinePartitions": 1, "underReplicatedPartitions": 2,
+            "matchingTopics": matching, "topics": [all["topics"][0]],
+        });
+        assert_eq!(rig.get(&format!("/summary?{query}")).await.json(), expected);
+    }
+}
+
+#[tokio::test]
+async fn pages_of_every_length_have_each_partition_once() {
+    let rig = troubled().await;
+    for (filter, expected) in [
+        ("offline=false", "a:0 b:0 b:1 b:2 c-Old:0 c-Old:1"),
+        ("offline=true", "c-Old:1"),
+        ("underReplicated=true", "b:0 b:2"),
+        ("offline=true&underReplicated=true", "b:0 b:2 c-Old:1"),
+    ] {
+        for limit in 1..=7 {
+            let (mut seen, mut after) = (Vec::new(), Some(String::new()));
+            while let Some(position) = after {
+                let page = rig
+                    .get(&format!("/partitions?{filter}&limit={limit}{position}"))
+                    .await
+                    .json();
+                let rows = page["partitions"].as_array().unwrap();
+                assert!((1..=limit).contains(&rows.len()));
+                seen.extend(rows.iter().map(|row| {
+                    format!(
+                        "{}:{}",
+                        row["topicName"].as_str().unwrap(),
+                        row["partitionId"]
+                    )
+                }));
+                after = page["next"].as_str().map(|next| format!("&after={next}"));
+            }
+            assert_eq!(seen.join(" "), expected, "{filter}, {limit}");
+        }
+    }
+    let behind_deleted = rig.get("/partitions?after=bb:9").await.json();
+    assert_eq!(
+        column(&behind_deleted["partitions"], "partitionId"),
+        json!([0, 1])
+    );
+}
+
+#[tokio::test]
+async fn a_bad_parameter_is_named() {
+    for (path, field) in [
+        ("/partitions?after=a", "after"),
+        ("/partitions?after=a:-1", "after"),
+        ("/partitions?limit=10001", "limit"),
+        ("/summary?limit=0", "limit"),
+    ] {
+        assert_eq!(Rig::new().get(path).await.json()["field"], field, "{path}");
+    }
+}
