@@ -1,4 +1,4 @@
-# The images of DMQ Metadata: one static program each on an empty root, run by a user without rights.
+# The images of DMQ Metadata: static programs on an empty root, run by a user without rights.
 #
 #   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.1.0 .
 #   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.1.0 .
@@ -21,13 +21,14 @@ RUN set -eu; \
     RUSTFLAGS='-C target-feature=+crt-static -C strip=debuginfo' \
         cargo build --locked --profile production --target "$target" \
         --package dmq-node --bin dmq-metadata \
+        --package dmq-ctl --bin dmqctl \
         --package dmq-operator --bin dmq-operator; \
     mkdir /programs; \
-    mv "target/$target/production/dmq-metadata" "target/$target/production/dmq-operator" /programs/; \
+    for program in dmq-metadata dmqctl dmq-operator; do mv "target/$target/production/$program" /programs/; done; \
     rm -rf target
 
 FROM scratch AS local
-COPY dmq-* /programs/
+COPY dmq* /programs/
 
 FROM ${BINARIES} AS programs
 
@@ -36,7 +37,8 @@ ARG VERSION=0.1.0
 LABEL org.opencontainers.image.title="A node of the DMQ metadata quorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=programs /programs/dmq-metadata /dmq-metadata
+COPY --from=programs /programs/dmq-metadata /programs/dmqctl /
+ENV PATH=/
 USER 65532:65532
 ENTRYPOINT ["/dmq-metadata"]
 
@@ -46,5 +48,6 @@ LABEL org.opencontainers.image.title="The Kubernetes operator of DMQ Metadata" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
 COPY --from=programs /programs/dmq-operator /dmq-operator
+ENV PATH=/
 USER 65532:65532
 ENTRYPOINT ["/dmq-operator"]

@@ -1,0 +1,159 @@
+//! The command line of `dmqctl`.
+
+use std::path::PathBuf;
+
+use clap::{CommandFactory as _, Parser, Subcommand};
+
+use crate::connect::Connection;
+use crate::output::{Format, write};
+use crate::{brokers, check, contexts, partitions, quorum, topics, watch};
+
+/// Shows and changes the metadata of a DMQ cluster.
+#[derive(Parser)]
+#[command(name = "dmqctl", version)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    command: Command,
+    #[command(flatten)]
+    target: Target,
+    #[command(flatten)]
+    options: Options,
+}
+
+/// Which quorum to ask.
+#[derive(Default, clap::Args)]
+#[command(next_help_heading = "Which quorum")]
+pub(crate) struct Target {
+    #[arg(long = "url", value_name = "URL", value_delimiter = ',', global = true)]
+    #[arg(
+        help = "Addresses of nodes, separated by commas [env: DMQ_URL] [default: localhost:8080]"
+    )]
+    pub(crate) urls: Vec<String>,
+    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(help = "File with a token [env: DMQ_TOKEN has the token itself]")]
+    pub(crate) token_file: Option<PathBuf>,
+    /// The authorities of the nodes' certificates, for https.
+    #[arg(long, value_name = "FILE", global = true)]
+    pub(crate) ca_file: Option<PathBuf>,
+    /// Use this context, and ignore the environment.
+    #[arg(long, value_name = "NAME", global = true)]
+    pub(crate) context: Option<String>,
+}
+
+/// What both names of the program take.
+#[derive(Clone, Copy, clap::Args)]
+#[command(next_help_heading = "All commands")]
+pub(crate) struct Options {
+    /// Form of the output.
+    #[arg(
+        short,
+        long,
+        value_enum,
+        value_name = "FORM",
+        default_value = "table",
+        ignore_case = true,
+        global = true
+    )]
+    pub(crate) output: Format,
+    /// Read the node's own state. That needs no majority, and the state may be old.
+    #[arg(long, global = true)]
+    pub(crate) local: bool,
+    /// Time for one request with all its repeats.
+    #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds, global = true)]
+    pub(crate) timeout: u64,
+}
+
+#[derive(Subcommand)]
+enum Command {
+    #[command(flatten)]
+    Metadata(Metadata),
+    /// Shows the quorum, moves leadership, takes a snapshot.
+    #[command(subcommand)]
+    Quorum(quorum::Command),
+    /// Prints a line whenever the controller, a broker or a topic has changed.
+    Watch,
+    /// Says whether the cluster is healthy. The exit status is 0 or 1.
+    Check,
+    /// Keeps the addresses of quorums under names.
+    #[command(subcommand, alias = "context")]
+    Contexts(contexts::Command),
+    /// Prints the script that completes commands in a shell.
+    Completion {
+        #[arg(ignore_case = true)]
+        shell: clap_complete::Shell,
+    },
+}
+
+/// The commands that the plugin has too.
+#[derive(Subcommand)]
+pub(crate) enum Metadata {
+    /// Lists, shows, creates and deletes topics.
+    #[command(subcommand, alias = "topic")]
+    Topics(topics::Command),
+    /// Lists partitions.
+    #[command(subcommand, alias = "partition")]
+    Partitions(partitions::Command),
+    /// Lists and shows brokers.
+    #[command(subcommand, alias = "broker")]
+    Brokers(brokers::Command),
+}
+
+impl Args {
+    pub(crate) async fn run(self) -> anyhow::Result<()> {
+        let format = self.options.output;
+        let connect =
+            async || Connection::open(&contexts::access(&self.target)?, self.options).await;
+        match self.command {
+            Command::Metadata(command) => command.run(connect().await?, format).await,
+            Command::Quorum(command) => command.run(&connect().await?, format).await,
+            Command::Watch => watch::run(connect().await?, format).await,
+            Command::Check => check::run(connect().await, format).await,
+            Command::Contexts(command) => command.run(&self.target, format),
+            Command::Completion { shell } => {
+                let mut script = Vec::new();
+                clap_complete::generate(shell, &mut Self::command(), "dmqctl", &mut script);
+                write(&String::from_utf8(script)?)
+            }
+        }
+    }
+}
+
+impl Metadata {
+    pub(crate) async fn run(self, connection: Connection, format: Format) -> anyhow::Result<()> {
+        match self {
+            Self::Topics(command) => command.run(connection, format).await,
+            Self::Partitions(command) => command.run(&connection, format).await,
+            Self::Brokers(command) => command.run(&connection, format).await,
+        }
+    }
+}
+
+/// Users of `kubectl` write `30s`.
+fn seconds(text: &str) -> Result<u64, &'static str> {
+    let number = text.strip_suffix('s').unwrap_or(text).parse().ok();
+    number
+        .filter(|number| (1..=3600).contains(number))
+        .ok_or("write whole seconds from 1 to 3600")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_manual_has_every_command() {
+        let folder = std::env::var("CARGO_MANIFEST_DIR").unwrap();
+        let manual = std::fs::read_to_string(format!("{folder}/../../docs/tools.md")).unwrap();
+        for program in [Args::command(), crate::plugin::Args::command()] {
+            for command in program.get_subcommands() {
+                let verbs = command
+                    .get_subcommands()
+                    .map(|verb| format!("`{command} {verb}"));
+                for words in verbs.chain([format!("`{command}")]) {
+                    assert!(manual.contains(&words), "{words}");
+                }
+            }
+            program.debug_assert();
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! `check`: one verdict for scripts, and its reasons.
+
+use std::fmt;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::rest::quorum::QuorumResponse;
+use dmq_api::rest::summary::Summary;
+use futures::future::join_all;
+use serde_json::json;
+
+use crate::advice::explain;
+use crate::connect::Connection;
+use crate::output::{Format, line, note, or_dash, write};
+use crate::quorum::{State, percent_used, state};
+
+/// The alert `DmqDiskAlmostFull` has the same limit.
+const DISK_PERCENT_MAX: u64 = 85;
+
+/// The verdict is printed, and the exit status is 1.
+#[derive(Debug)]
+pub(crate) struct Unhealthy;
+
+pub(crate) async fn run(
+    connection: anyhow::Result<Connection>,
+    format: Format,
+) -> anyhow::Result<()> {
+    let found = async { reasons(&connection?).await }.await;
+    let reasons = found.unwrap_or_else(|error| vec![explain(&error)]);
+    let healthy = reasons.is_empty();
+    let verdict = if healthy { "healthy" } else { "unhealthy" };
+    let printed = format.one(
+        &json!({"healthy": healthy, "reasons": reasons}),
+        verdict,
+        || {
+            let word = console::style(verdict);
+            write(&format!(
+                "{}\n",
+                if healthy { word.green() } else { word.red() }
+            ))?;
+            reasons
+                .iter()
+                .flat_map(|reason| reason.lines())
+                .try_for_each(|reason| line(&format!("  {reason}")))
+        },
+    );
+    // A closed pipe must not change the verdict.
+    ensure!(healthy, Unhealthy);
+    printed
+}
+
+async fn reasons(connection: &Connection) -> anyhow::Result<Vec<String>> {
+    let confirmed = connection
+        .client
+        .read::<QuorumResponse>("/quorum?consistency=linearizable")
+        .await;
+    let confirmed = confirmed.context("no majority confirms a controller")?.body;
+    let view = connection.controller_view(&confirmed).await;
+    let view = view.with_context(|| format!("the controller at {} does not answer here: use an address that leads to the controller", or_dash(confirmed.leader_url)))?;
+    let own = join_all(
+        view.voters
+            .iter()
+            .map(|voter| connection.ask_member(voter, "/quorum")),
+    )
+    .await;
+    let mut reasons = Vec::new();
+    for (voter, own) in view.voters.iter().zip(own) {
+        let id = voter.id;
+        match state(&view, voter) {
+            Some(State::Down) => reasons.push(format!(
+                "node {id} does not answer the controller: start it, or replace it"
+            )),
+            Some(State::Behind) => reasons.push(format!(
+                "node {id} lacks {} entries: look at its disk and network",
+                or_dash(voter.lag)
+            )),
+            _ if own.is_none() => note(&format!(
+                "Node {id} does not answer here, so its disk, alarms and database are not checked."
+            )),
+            _ => {}
+        }
+        reasons.extend(own.iter().flat_map(of_node));
+    }
+    reasons.extend(of_partitions(&connection.read("/summary?limit=1").await?));
+    Ok(reasons)
+}
+
+fn of_node(own: &QuorumResponse) -> Vec<String> {
+    let id = own.node_id;
+    let mut reasons: Vec<String> = own
+        .alarms
+        .iter()
+        .map(|alarm| format!("node {id} has the alarm {alarm}: read its log"))
+        .collect();
+    if !own.projection.healthy {
+        let why = own
+            .projection
+            .error
+            .as_deref()
+            .unwrap_or("read the node's log");
+        reasons.push(format!(
+            "the database of node {id} is away or behind: {why}"
+        ));
+    }
+    if let Some(used) = own
+        .disk
+        .map(percent_used)
+        .filter(|used| *used > DISK_PERCENT_MAX)
+    {
+        reasons.push(format!(
+            "the disk of node {id} is {used}% full: free space, or grow the volume"
+        ));
+    }
+    reasons
+}
+
+fn of_partitions(summary: &Summary) -> impl Iterator<Item = String> + use<> {
+    let counts = [
+        (summary.offline_partitions, "offline"),
+        (summary.under_replicated_partitions, "under-replicated"),
+    ];
+    counts
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, kind)| {
+            format!("{kind} partitions: {count}; see `dmqctl partitions list --{kind}`")
+        })
+}
+
+impl fmt::Display for Unhealthy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the cluster is unhealthy")
+    }
+}

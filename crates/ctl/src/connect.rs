@@ -1,0 +1,209 @@
+//! The first contact with a quorum, and the reads that several commands share.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::client::{Client, ClientError, address, as_secure_as, http_builder, trusting};
+use dmq_api::rest::PREFIX;
+use dmq_api::rest::controller::NodeState;
+use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use serde::de::DeserializeOwned;
+use tokio::time::timeout;
+
+use crate::args::Options;
+
+/// Time for a member to say something of itself.
+const ASK: Duration = Duration::from_secs(3);
+
+/// The way to a quorum.
+pub(crate) struct Access {
+    pub(crate) urls: Vec<String>,
+    pub(crate) token: Option<String>,
+    /// In PEM.
+    pub(crate) authorities: Option<String>,
+    /// A port-forward on the loopback stands for this host. No other address of the quorum can be reached then.
+    pub(crate) forwarded_host: Option<String>,
+}
+
+/// A quorum of which one node has answered.
+pub(crate) struct Connection {
+    pub(crate) client: Client,
+    /// The node that answered first.
+    pub(crate) url: String,
+    /// What that node said.
+    pub(crate) first: QuorumResponse,
+    /// The given addresses, then those of the members.
+    known: Vec<String>,
+    options: Options,
+}
+
+impl Connection {
+    /// Asks all given nodes at once. The first answer names the other members, which take over if that node fails.
+    pub(crate) async fn open(access: &Access, options: Options) -> anyhow::Result<Self> {
+        let limit = Duration::from_secs(options.timeout);
+        let client = client(access)?.with_deadline(limit);
+        let (url, first) = first_answer(&client, &access.urls, limit).await?;
+        let mut known = access.urls.clone();
+        if access.forwarded_host.is_none() {
+            known.extend(urls(&url, &first));
+        }
+        Ok(Self {
+            client: client.with_nodes(&url, &known),
+            url,
+            first,
+            known,
+            options,
+        })
+    }
+
+    /// Goes on with the member that answers first now, if there is one.
+    pub(crate) async fn reopen(mut self) -> Self {
+        if let Ok((url, first)) = first_answer(&self.client, &self.known, ASK).await {
+            self.known.extend(urls(&url, &first));
+            self.known.sort();
+            self.known.dedup();
+            self.client = self.client.with_nodes(&url, &self.known);
+            (self.url, self.first) = (url, first);
+        }
+        self
+    }
+
+    /// Reads metadata. Without `--local` the answer has every write that was answered before.
+    pub(crate) async fn read<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+        let joint = if path.contains('?') { '&' } else { '?' };
+        let consistency = if self.options.local {
+            "local"
+        } else {
+            "linearizable"
+        };
+        Ok(self
+            .client
+            .read(&format!("{path}{joint}consistency={consistency}"))
+            .await?
+            .body)
+    }
+
+    /// The quorum as the controller sees it. Only the controller knows the lag of the members.
+    pub(crate) async fn controller_view(&self, seen: &QuorumResponse) -> Option<QuorumResponse> {
+        if seen.state == NodeState::Leader {
+            return Some(seen.clone());
+        }
+        let view: QuorumResponse = self.ask(seen.leader_url.as_ref(), "/quorum").await?;
+        (view.state == NodeState::Leader && view.cluster_id == seen.cluster_id).then_some(view)
+    }
+
+    /// What a member says of itself; `None` if the member cannot be reached from here.
+    pub(crate) async fn ask_member<T: DeserializeOwned>(
+        &self,
+        member: &MemberResponse,
+        path: &str,
+    ) -> Option<T> {
+        let url = if member.id == self.first.node_id {
+            Some(&self.url)
+        } else {
+            member.url.as_ref()
+        };
+        self.ask(url, path).await
+    }
+
+    async fn ask<T: DeserializeOwned>(&self, url: Option<&String>, path: &str) -> Option<T> {
+        let url = as_secure_as(&self.url, url?.clone());
+        Some(
+            timeout(ASK, self.client.ask(&url, path))
+                .await
+                .ok()?
+                .ok()?
+                .body,
+        )
+    }
+}
+
+/// An address as people type or paste it, with a scheme and without a path.
+pub(crate) fn whole_url(text: &str, has_authorities: bool) -> anyhow::Result<String> {
+    let url = text
+        .trim()
+        .trim_end_matches('/')
+        .trim_end_matches(PREFIX)
+        .to_ascii_lowercase();
+    let scheme = match (url.contains("://"), has_authorities) {
+        (true, _) => "",
+        (false, true) => "https://",
+        (false, false) => "http://",
+    };
+    ensure!(
+        has_authorities || !url.starts_with("https:"),
+        "{url}: name the authority of the node's certificate by --ca-file"
+    );
+    Ok(address(&format!("{scheme}{url}"))?)
+}
+
+fn urls(asked: &str, quorum: &QuorumResponse) -> impl Iterator<Item = String> {
+    quorum
+        .voters
+        .iter()
+        .filter_map(|voter| Some(as_secure_as(asked, voter.url.clone()?)))
+}
+
+fn client(access: &Access) -> anyhow::Result<Client> {
+    let mut http = http_builder();
+    if let Some(authorities) = &access.authorities {
+        http =
+            http.tls_backend_preconfigured(trusting(authorities.as_bytes()).context("--ca-file")?);
+    }
+    if let Some(host) = &access.forwarded_host {
+        http = http.resolve(host, (Ipv4Addr::LOCALHOST, 0).into());
+    }
+    let client = Client::new(&access.urls)?.with_http(http)?;
+    Ok(match &access.token {
+        Some(token) => client.with_token(token)?,
+        None => client,
+    })
+}
+
+async fn first_answer(
+    client: &Client,
+    urls: &[String],
+    limit: Duration,
+) -> anyhow::Result<(String, QuorumResponse)> {
+    let ask = |url| async move {
+        let answer = timeout(limit, client.quorum_of(url)).await;
+        (url, answer.unwrap_or(Err(ClientError::Silent(limit))))
+    };
+    let mut answers: FuturesUnordered<_> = urls.iter().map(String::as_str).map(ask).collect();
+    let mut errors = Vec::new();
+    while let Some((url, answer)) = answers.next().await {
+        match answer {
+            Ok(answer) => return Ok((url.to_owned(), answer.body)),
+            Err(error) => errors.push((url, error)),
+        }
+    }
+    // A refusal says more than a closed port.
+    let (url, error) = errors
+        .into_iter()
+        .max_by_key(|(_, error)| error.problem().is_some())
+        .context("there is no address")?;
+    Err(error).context(url.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_taken_as_people_type_it() {
+        for typed in [
+            "node:80",
+            " HTTP://Node:80/\r",
+            "http://node:80/api/v1/metadata/",
+        ] {
+            assert_eq!(whole_url(typed, false).unwrap(), "http://node:80");
+        }
+        assert_eq!(whole_url("node:80", true).unwrap(), "https://node:80");
+        for refused in ["https://node:80", "ftp://node", "node/topics", "a b"] {
+            assert!(whole_url(refused, false).is_err(), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! The file of contexts, and the choice between flags, environment and file.
+
+use std::collections::BTreeMap;
+use std::io::{ErrorKind, Write as _};
+use std::path::{Path, PathBuf, absolute};
+use std::{env, fs};
+
+use anyhow::{Context as _, ensure};
+use clap::Subcommand;
+use serde::{Deserialize, Serialize};
+
+use crate::args::Target;
+use crate::connect::{Access, whole_url};
+use crate::output::{Format, line};
+use crate::table::Table;
+
+/// Node 1 of `dmq-metadata dev`, and the node of the same pod.
+const URL_DEFAULT: &str = "localhost:8080";
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Lists the contexts.
+    List,
+    /// Stores --url, --token-file and --ca-file under a name.
+    Set { name: String },
+    /// Makes a context the current one.
+    Use { name: String },
+    /// Deletes a context.
+    Delete { name: String },
+}
+
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct File {
+    current: Option<String>,
+    contexts: BTreeMap<String, Context>,
+}
+
+/// A context names the file of its token, so the file of contexts holds no secret.
+#[derive(Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Context {
+    urls: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token_file: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ca_file: Option<PathBuf>,
+}
+
+/// Flags come first, then the environment, then the current context. An address from a flag or from the environment never gets the
+/// token of the current context.
+pub(crate) fn access(target: &Target) -> anyhow::Result<Access> {
+    let inherited = |name| variable(name).filter(|_| target.context.is_none());
+    let mut context = match (&target.context, inherited("DMQ_URL")) {
+        (Some(name), _) => File::read()?.get(name)?,
+        _ if !target.urls.is_empty() => Context::default(),
+        (None, Some(urls)) => Context::at(&urls),
+        (None, None) => File::read()?.current()?,
+    };
+    context.take_flags(target)?;
+    let token = match inherited("DMQ_TOKEN").filter(|_| target.token_file.is_none()) {
+        None => context.token_file.as_deref().map(token).transpose()?,
+        inherited => inherited,
+    };
+    let authorities = context.ca_file.as_deref().map(read).transpose()?;
+    Ok(Access {
+        urls: context.whole_urls()?,
+        token,
+        authorities,
+        forwarded_host: None,
+    })
+}
+
+/// A variable of the environment that is not blank.
+pub(crate) fn variable(name: &str) -> Option<String> {
+    env::var(name).ok().filter(|value| !value.trim().is_empty())
+}
+
+impl Command {
+    pub(crate) fn run(self, target: &Target, format: Format) -> anyhow::Result<()> {
+        let mut file = File::read()?;
+        let done = match self {
+            Self::List => return format.list(&file, &file.table(), "contexts"),
+            Self::Set { name } => {
+                let context = file.contexts.entry(name.clone()).or_default();
+                context.take_flags(target)?;
+                context.whole_urls()?;
+                format!(
+                    "context {name} stored; `dmqctl contexts use {name}` makes it the current one"
+                )
+            }
+            Self::Use { name } => {
+                file.get(&name)?;
+                format!("the current context is {}", file.current.insert(name))
+            }
+            Self::Delete { name } => {
+                file.get(&name)?;
+                file.contexts.remove(&name);
+                file.current.take_if(|current| *current == name);
+                format!("context {name} deleted")
+            }
+        };
+        let path =
+            path().context("set HOME or DMQCTL_CONFIG: the file of contexts has no place")?;
+        file.write(&path)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        line(&done)
+    }
+}
+
+impl File {
+    fn read() -> anyhow::Result<Self> {
+        let Some(path) = path() else {
+            return Ok(Self::default());
+        };
+        let text = match fs::read_to_string(&path) {
+            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
+            text => text.with_context(|| format!("cannot read {}", path.display()))?,
+        };
+        let file: Option<Self> = serde_yaml::from_str(text.trim_start_matches('\u{feff}'))
+            .with_context(|| format!("correct {}", path.display()))?;
+        Ok(file.unwrap_or_default())
+    }
+
+    fn write(&self, path: &Path) -> anyhow::Result<()> {
+        // A link to the file stays a link.
+        let path = path.canonicalize().or_else(|_| absolute(path))?;
+        let folder = path.parent().context("the path has no folder")?;
+        fs::create_dir_all(folder)?;
+        let mut part = tempfile::NamedTempFile::new_in(folder)?;
+        part.write_all(serde_yaml::to_string(self)?.as_bytes())?;
+        part.as_file().sync_all()?;
+        part.persist(&path)?;
+        Ok(())
+    }
+
+    fn current(&self) -> anyhow::Result<Context> {
+        self.current
+            .as_ref()
+            .map_or_else(|| Ok(Context::at(URL_DEFAULT)), |name| self.get(name))
+    }
+
+    fn get(&self, name: &str) -> anyhow::Result<Context> {
+        self.contexts
+            .get(name)
+            .cloned()
+            .with_context(|| format!("there is no context '{name}': see `dmqctl contexts list`"))
+    }
+
+    fn table(&self) -> Table {
+        let rows = self.contexts.iter().map(|(name, context)| {
+            let mark = if self.current.as_ref() == Some(name) {
+                "*"
+            } else {
+                ""
+            };
+            vec![name.clone(), mark.to_owned(), context.urls.join(",")]
+        });
+        Table::new("NAME CURRENT URLS", "", rows)
+    }
+}
+
+impl Context {
+    fn at(urls: &str) -> Self {
+        Self {
+            urls: urls.split(',').map(str::to_owned).collect(),
+            ..Self::default()
+        }
+    }
+
+    fn take_flags(&mut self, target: &Target) -> anyhow::Result<()> {
+        if !target.urls.is_empty() {
+            self.urls.clone_from(&target.urls);
+        }
+        for (own, flag) in [
+            (&mut self.token_file, &target.token_file),
+            (&mut self.ca_file, &target.ca_file),
+        ] {
+            if let Some(file) = flag {
+                *own = Some(absolute(file)?);
+            }
+        }
+        Ok(())
+    }
+
+    fn whole_urls(&self) -> anyhow::Result<Vec<String>> {
+        let given = self.urls.iter().filter(|url| !url.trim().is_empty());
+        let urls = given
+            .map(|url| whole_url(url, self.ca_file.is_some()))
+            .collect::<anyhow::Result<Vec<_>>>()?;
+        ensure!(!urls.is_empty(), "name the address of a node by --url");
+        Ok(urls)
+    }
+}
+
+fn path() -> Option<PathBuf> {
+    let folder = || variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")? + "/.config"));
+    variable("DMQCTL_CONFIG")
+        .or_else(|| Some(folder()? + "/dmq/contexts.yaml"))
+        .map(PathBuf::from)
+}
+
+/// The first line that is no comment.
+fn token(file: &Path) -> anyhow::Result<String> {
+    let text = read(file)?;
+    let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let token = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
+    token
+        .map(str::to_owned)
+        .with_context(|| format!("{} holds no token", file.display()))
+}
+
+fn read(file: &Path) -> anyhow::Result<String> {
+    fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
+}

@@ -1,0 +1,49 @@
+//! `dmqctl`, the command line of a quorum. Under the name `kubectl-dmq` the same program is a plugin of `kubectl`.
+//!
+//! Reading order: `args`, `contexts` and `connect` (which quorum), one file for each command, `output` and `table`, `advice`, `plugin`.
+
+mod advice;
+mod args;
+mod brokers;
+mod check;
+mod connect;
+mod contexts;
+mod output;
+mod partitions;
+mod plugin;
+mod quorum;
+mod table;
+mod topics;
+mod watch;
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Parser as _;
+
+fn main() -> ExitCode {
+    match run() {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) if error.is::<output::ReaderLeft>() => ExitCode::SUCCESS,
+        Err(error) if error.is::<check::Unhealthy>() => ExitCode::FAILURE,
+        Err(error) => {
+            output::note(&format!("error: {}", advice::explain(&error)));
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run() -> anyhow::Result<()> {
+    let program = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
+    let result = if program.ends_with("kubectl-dmq") {
+        runtime.block_on(plugin::Args::parse().run())
+    } else {
+        runtime.block_on(args::Args::parse().run())
+    };
+    // The lookup of a name may still wait for a DNS server.
+    runtime.shutdown_background();
+    result
+}

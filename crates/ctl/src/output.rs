@@ -1,0 +1,132 @@
+//! Everything that is printed. Results go to standard output, and remarks to standard error.
+
+use std::fmt::{self, Display};
+use std::io::{self, ErrorKind, Write as _};
+
+use clap::ValueEnum;
+use serde::Serialize;
+
+use crate::table::Table;
+
+/// `--output`.
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    Table,
+    Wide,
+    Json,
+    Yaml,
+    Name,
+}
+
+/// The reader of a pipe has enough (`| head`). That is no failure.
+#[derive(Debug)]
+pub(crate) struct ReaderLeft;
+
+impl Format {
+    /// Prints a list. `nouns` names the rows.
+    pub(crate) fn list(
+        self,
+        value: &impl Serialize,
+        table: &Table,
+        nouns: &str,
+    ) -> anyhow::Result<()> {
+        if self == Self::Name {
+            return write(&table.names());
+        }
+        self.one(value, "", || {
+            if table.is_empty() {
+                note(&format!("No {nouns} found."));
+            }
+            self.table(table)
+        })
+    }
+
+    /// Prints one thing: as data, as its name, or by `for_people`.
+    pub(crate) fn one(
+        self,
+        value: &impl Serialize,
+        name: impl Display,
+        for_people: impl FnOnce() -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        match self {
+            Self::Json => write(&(serde_json::to_string_pretty(value)? + "\n")),
+            Self::Yaml => write(&yaml(&serde_json::to_value(value)?)?),
+            Self::Name => line(&name.to_string()),
+            Self::Table | Self::Wide => for_people(),
+        }
+    }
+
+    /// Prints a table. Only a terminal gets shortened cells, and `wide` shortens nothing.
+    pub(crate) fn table(self, table: &Table) -> anyhow::Result<()> {
+        let is_wide = self == Self::Wide;
+        let columns = console::Term::stdout().size_checked().filter(|_| !is_wide);
+        write(&table.render(is_wide, columns.map(|(_, columns)| columns.into())))
+    }
+}
+
+/// The same fields and values as in JSON.
+pub(crate) fn yaml(value: &serde_json::Value) -> anyhow::Result<String> {
+    Ok(serde_yaml::to_string(value)?)
+}
+
+/// Prints names and values, one pair a line.
+pub(crate) fn facts(facts: &[(&str, String)]) -> anyhow::Result<()> {
+    let width = facts
+        .iter()
+        .map(|(name, _)| name.len() + 1)
+        .max()
+        .unwrap_or(0);
+    facts
+        .iter()
+        .try_for_each(|(name, value)| line(&format!("{:width$}  {value}", format!("{name}:"))))
+}
+
+pub(crate) fn line(text: &str) -> anyhow::Result<()> {
+    write(&(printable(text) + "\n"))
+}
+
+pub(crate) fn write(text: &str) -> anyhow::Result<()> {
+    match io::stdout().lock().write_all(text.as_bytes()) {
+        Err(error) if error.kind() == ErrorKind::BrokenPipe => Err(anyhow::anyhow!(ReaderLeft)),
+        written => Ok(written?),
+    }
+}
+
+pub(crate) fn note(text: &str) {
+    for line in text.lines() {
+        let _ = writeln!(io::stderr(), "{}", printable(line));
+    }
+}
+
+/// Users' text must not steer the terminal, so control characters are spelled out.
+pub(crate) fn printable(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for letter in text.chars() {
+        if letter.is_control() {
+            shown.extend(letter.escape_default());
+        } else {
+            shown.push(letter);
+        }
+    }
+    shown
+}
+
+pub(crate) fn or_dash(value: Option<impl Display>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
+pub(crate) fn joined(values: impl IntoIterator<Item = impl Display>) -> String {
+    let values: Vec<String> = values.into_iter().map(|value| value.to_string()).collect();
+    or_dash((!values.is_empty()).then(|| values.join(",")))
+}
+
+/// Milliseconds since 1970 as a time in UTC.
+pub(crate) fn time(milliseconds: i64) -> String {
+    or_dash(jiff::Timestamp::from_second(milliseconds / 1000).ok())
+}
+
+impl Display for ReaderLeft {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("standard output is closed")
+    }
+}

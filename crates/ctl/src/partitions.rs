@@ -1,0 +1,112 @@
+//! `partitions`.
+
+use clap::Subcommand;
+use dmq_api::rest::summary::{PartitionList, TopicPartition};
+use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
+
+use crate::connect::Connection;
+use crate::output::{Format, joined, or_dash};
+use crate::table::Table;
+use crate::topics;
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Lists partitions by topic and number.
+    List(Filter),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Filter {
+    /// Only the partitions of this topic.
+    #[arg(long, value_parser = topics::name)]
+    topic: Option<String>,
+    /// Partitions with a replica that is not in sync.
+    #[arg(long)]
+    under_replicated: bool,
+    /// Partitions without a leader.
+    #[arg(long)]
+    offline: bool,
+}
+
+impl Command {
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let Self::List(filter) = self;
+        let mut partitions = match &filter.topic {
+            Some(topic) => of(&topics::get(connection, topic).await?),
+            None => of_all_topics(connection, &filter).await?,
+        };
+        partitions.retain(|row| filter.takes(&row.partition));
+        format.list(&partitions, &table(&partitions), "partitions")
+    }
+}
+
+pub(crate) fn of(topic: &TopicResponse) -> Vec<TopicPartition> {
+    let partitions = topic.partitions.iter().cloned();
+    partitions
+        .map(|partition| TopicPartition {
+            topic_name: topic.topic_name.clone(),
+            partition,
+        })
+        .collect()
+}
+
+pub(crate) fn table(partitions: &[TopicPartition]) -> Table {
+    let rows = partitions.iter().map(
+        |TopicPartition {
+             topic_name,
+             partition,
+         }| {
+            let state = match partition.leader_id {
+                None => "Offline",
+                Some(_) if is_under_replicated(partition) => "UnderReplicated",
+                Some(_) => "InSync",
+            };
+            vec![
+                topic_name.clone(),
+                partition.partition_id.to_string(),
+                state.to_owned(),
+                or_dash(partition.leader_id),
+                joined(&partition.replicas),
+                joined(&partition.isr),
+                partition.leader_epoch.to_string(),
+                partition.partition_epoch.to_string(),
+            ]
+        },
+    );
+    Table::new(
+        "TOPIC PARTITION STATE LEADER REPLICAS ISR",
+        "LEADER-EPOCH PARTITION-EPOCH",
+        rows,
+    )
+    .named_by(2)
+}
+
+async fn of_all_topics(
+    connection: &Connection,
+    filter: &Filter,
+) -> anyhow::Result<Vec<TopicPartition>> {
+    let path = format!(
+        "/partitions?limit=10000&offline={}&underReplicated={}",
+        filter.offline, filter.under_replicated
+    );
+    let (mut partitions, mut position) = (Vec::new(), Some(String::new()));
+    while let Some(after) = position {
+        let page: PartitionList = connection.read(&format!("{path}{after}")).await?;
+        partitions.extend(page.partitions);
+        position = page.next.map(|next| format!("&after={next}"));
+    }
+    Ok(partitions)
+}
+
+impl Filter {
+    fn takes(&self, partition: &PartitionResponse) -> bool {
+        let takes_all = !self.offline && !self.under_replicated;
+        takes_all
+            || (self.offline && partition.leader_id.is_none())
+            || (self.under_replicated && is_under_replicated(partition))
+    }
+}
+
+fn is_under_replicated(partition: &PartitionResponse) -> bool {
+    partition.isr.len() < partition.replicas.len()
+}

@@ -1,0 +1,260 @@
+//! `status`: one screen of what the operator and the nodes know.
+
+use std::collections::BTreeMap;
+
+use dmq_api::rest::controller::NodeState;
+use dmq_api::rest::quorum::QuorumResponse;
+use dmq_crd::DmqMetadataClusterStatus as Status;
+use dmq_crd::condition::{PAUSED, READY, RECONCILING, STALLED, UP_TO_DATE};
+use dmq_crd::status::Role;
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::forward::Forwarder;
+use crate::output::{facts, line, note, or_dash};
+use crate::quorum::disk_cell;
+use crate::table::Table;
+
+const EVENTS_SHOWN: usize = 5;
+
+/// What each node says of itself, by pod.
+type Views = BTreeMap<String, QuorumResponse>;
+
+pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
+    let (cluster, format) = (forwarder.cluster, forwarder.options.output);
+    let status = cluster.status.clone().unwrap_or_default();
+    let (views, events) = tokio::join!(views(forwarder), events(forwarder));
+    let now = Timestamp::now();
+    format.one(
+        &json!({"status": status, "nodes": views, "events": events}),
+        cluster.instance(),
+        || {
+            let name = format!("{}/{}", cluster.in_namespace(), cluster.instance());
+            facts(&[vec![("Quorum", name)], overview(&status, now)].concat())?;
+            line("")?;
+            format.table(&members(&status, &views))?;
+            line("")?;
+            let troubles = troubles(&status);
+            line(if troubles.is_empty() {
+                "Nothing needs attention."
+            } else {
+                "Needs attention:"
+            })?;
+            troubles
+                .iter()
+                .try_for_each(|trouble| line(&format!("  {trouble}")))?;
+            line("")?;
+            format.table(&event_table(&events, now))
+        },
+    )
+}
+
+/// The screen matters most in a failure, so a part that cannot be read is only a remark.
+async fn views(forwarder: &Forwarder<'_>) -> Views {
+    let all = forwarder
+        .views()
+        .await
+        .inspect_err(|error| note(&format!("Lag and disk are unknown: {error:#}")));
+    let answered = all
+        .unwrap_or_default()
+        .into_iter()
+        .filter_map(|(pod, view)| {
+            let view = view
+                .inspect_err(|why| note(&format!("{pod} cannot be asked: {why}")))
+                .ok()?;
+            Some((pod, view))
+        });
+    answered.collect()
+}
+
+async fn events(forwarder: &Forwarder<'_>) -> Vec<Value> {
+    let ours = format!(
+        "--field-selector=involvedObject.uid={}",
+        forwarder.cluster.object_uid()
+    );
+    let events = forwarder.kubectl.list(&["events", &ours]).await;
+    let mut events = events
+        .inspect_err(|error| note(&format!("The events are unknown: {error:#}")))
+        .unwrap_or_default();
+    events.sort_by_key(last_seen);
+    events.split_off(events.len().saturating_sub(EVENTS_SHOWN))
+}
+
+fn overview(status: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
+    let controller = status.leader.as_ref().map(|leader| {
+        format!(
+            "{} in term {}, since {} ({})",
+            leader.pod_name,
+            or_dash(status.term),
+            leader.since.0,
+            age(leader.since.0, now)
+        )
+    });
+    let voters = status.voters.map(|voters| {
+        format!(
+            "{} of {voters} healthy, {} may fail",
+            or_dash(status.healthy_voters),
+            or_dash(status.failures_tolerated)
+        )
+    });
+    let operation = status.operation.as_ref().map(|it| {
+        format!(
+            "{:?} of {} for {}: {}",
+            it.type_,
+            it.pod_name,
+            age(it.started_at.0, now),
+            it.reason
+        )
+    });
+    let work = status
+        .condition(RECONCILING)
+        .map(|condition| condition.message.clone());
+    vec![
+        (
+            "Status",
+            or_dash(status.phase.map(|phase| format!("{phase:?}"))),
+        ),
+        ("Controller", or_dash(controller)),
+        ("Voters", or_dash(voters)),
+        ("Operation", or_dash(operation.or(work))),
+    ]
+}
+
+fn members(status: &Status, views: &Views) -> Table {
+    let controller = views
+        .values()
+        .filter(|view| view.state == NodeState::Leader)
+        .max_by_key(|view| view.term);
+    let rows = status.members.iter().map(|member| {
+        let mut known = controller
+            .iter()
+            .flat_map(|view| view.voters.iter().chain(&view.observers));
+        let lag = known
+            .find(|seen| seen.directory_id.to_string() == member.directory_id)
+            .and_then(|seen| seen.lag);
+        let role = match member.role {
+            Role::Leader => "Controller".to_owned(),
+            Role::Learner => "Observer".to_owned(),
+            other => format!("{other:?}"),
+        };
+        let state = if member.healthy { "Up" } else { "Unhealthy" };
+        vec![
+            member.pod_name.clone(),
+            role,
+            state.to_owned(),
+            or_dash(member.version.as_ref()),
+            or_dash(lag),
+            disk_cell(views.get(&member.pod_name).and_then(|view| view.disk)),
+            or_dash(member.machine.as_ref()),
+            member.id.to_string(),
+            or_dash(member.revision.as_ref()),
+        ]
+    });
+    Table::new(
+        "POD ROLE STATE VERSION LAG DISK-USED MACHINE",
+        "NODE-ID REVISION",
+        rows,
+    )
+}
+
+/// The conditions that need a human, and what is wrong with each member.
+fn troubles(status: &Status) -> Vec<String> {
+    let conditions = status
+        .conditions
+        .iter()
+        .filter(|condition| match &*condition.type_ {
+            STALLED | PAUSED => condition.status == "True",
+            // These only repeat the other conditions or the operation.
+            READY | RECONCILING => false,
+            // A roll that does not run waits for an approval or for its window.
+            UP_TO_DATE => condition.status == "False" && status.operation.is_none(),
+            _ => condition.status == "False",
+        });
+    let conditions =
+        conditions.map(|it| format!("{}={} ({}): {}", it.type_, it.status, it.reason, it.message));
+    let members = status
+        .members
+        .iter()
+        .filter_map(|member| Some(format!("{}: {}", member.pod_name, member.message.as_ref()?)));
+    let unseen = status
+        .observed_generation
+        .is_none_or(|generation| generation < 1);
+    let unseen = unseen.then(|| {
+        "No operator has looked at this object: check that one runs and watches the namespace."
+            .to_owned()
+    });
+    conditions.chain(members).chain(unseen).collect()
+}
+
+fn event_table(events: &[Value], now: Timestamp) -> Table {
+    let rows = events.iter().map(|event| {
+        let text = |field: &str| or_dash(event[field].as_str());
+        vec![
+            or_dash(last_seen(event).map(|seen| age(seen, now))),
+            text("reason"),
+            text("message"),
+            text("type"),
+        ]
+    });
+    Table::new("AGE EVENT MESSAGE", "TYPE", rows)
+}
+
+fn last_seen(event: &Value) -> Option<Timestamp> {
+    let times = [
+        &event["series"]["lastObservedTime"],
+        &event["eventTime"],
+        &event["lastTimestamp"],
+    ];
+    times
+        .into_iter()
+        .find_map(|time| time.as_str()?.parse().ok())
+}
+
+fn age(since: Timestamp, now: Timestamp) -> String {
+    match (now.as_second() - since.as_second()).max(0) {
+        seconds @ ..120 => format!("{seconds}s"),
+        seconds @ ..7200 => format!("{}m", seconds / 60),
+        seconds @ ..172_800 => format!("{}h", seconds / 3600),
+        seconds => format!("{}d", seconds / 86400),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_screen_has_the_operation_and_only_the_conditions_for_humans() {
+        let then = "2026-01-01T00:00:00Z";
+        let conditions = [
+            ("Ready", "False"),
+            ("Available", "True"),
+            ("Paused", "False"),
+            ("UpToDate", "False"),
+            ("BackupHealthy", "False"),
+            ("Stalled", "True"),
+        ];
+        let conditions = conditions.map(|(kind, status)| json!({"type": kind, "status": status, "reason": "Why", "message": "do this", "lastTransitionTime": then}));
+        let operation = json!({"type": "Restart", "podName": "meta-1", "podUid": "u", "reason": "new image", "startedAt": then});
+        let status = serde_json::from_value(
+            json!({"observedGeneration": 1, "conditions": conditions, "operation": operation}),
+        )
+        .unwrap();
+        assert_eq!(
+            troubles(&status),
+            [
+                "BackupHealthy=False (Why): do this",
+                "Stalled=True (Why): do this"
+            ]
+        );
+        let shown = overview(&status, "2026-01-01T00:05:30Z".parse().unwrap());
+        assert!(
+            shown.contains(&(
+                "Operation",
+                "Restart of meta-1 for 5m: new image".to_owned()
+            )),
+            "{shown:?}"
+        );
+        assert!(troubles(&Status::default())[0].starts_with("No operator"));
+    }
+}

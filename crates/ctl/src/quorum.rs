@@ -1,0 +1,215 @@
+//! `quorum`.
+
+use anyhow::Context as _;
+use clap::Subcommand;
+use dmq_api::rest::controller::{ControllerResponse, NodeState};
+use dmq_api::rest::quorum::{DiskResponse, MemberResponse, QuorumResponse, TransferRequest};
+use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX, majority};
+use futures::future::{join, join_all};
+use serde::Serialize;
+
+use crate::connect::Connection;
+use crate::output::{Format, facts, joined, line, note, or_dash};
+use crate::table::Table;
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Shows the controller, the term and how many voters may fail.
+    Status,
+    /// Lists the members with version, lag and disk.
+    Members,
+    /// Moves leadership to another voter.
+    Transfer {
+        /// Node id of the next controller. Default: the voter with the least lag.
+        node: Option<u32>,
+    },
+    /// Lets the controller take a snapshot now.
+    Snapshot,
+}
+
+/// How a member is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(crate) enum State {
+    Up,
+    Behind,
+    Down,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Member<'a> {
+    #[serde(flatten)]
+    seen: &'a MemberResponse,
+    role: &'static str,
+    state: State,
+    version: Option<String>,
+    disk: Option<DiskResponse>,
+}
+
+impl Command {
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        match self {
+            Self::Status => status(&best_view(connection).await, format),
+            Self::Members => members(connection, &best_view(connection).await, format).await,
+            Self::Transfer { node } => {
+                let request = TransferRequest {
+                    target: node,
+                    expected_term: None,
+                };
+                let done = connection
+                    .client
+                    .transfer(&request)
+                    .await
+                    .context("the transfer was not confirmed")?
+                    .body;
+                let said = format!(
+                    "node {} is the controller in term {}",
+                    done.leader_id, done.term
+                );
+                format.one(&done, done.leader_id, || line(&said))
+            }
+            Self::Snapshot => {
+                let taken = connection.client.take_snapshot().await?.body;
+                let said = format!(
+                    "snapshot taken at index {}: {} bytes",
+                    taken.index, taken.size_bytes
+                );
+                format.one(&taken, taken.index, || line(&said))
+            }
+        }
+    }
+}
+
+/// The controller's judgement of a member. `None`: the view is not the controller's.
+pub(crate) fn state(view: &QuorumResponse, member: &MemberResponse) -> Option<State> {
+    let state = match (member.last_contact_ms, member.lag) {
+        _ if member.id == view.node_id => State::Up,
+        (Some(..=CONTACT_MAX_MS), Some(..=LAG_MAX)) => State::Up,
+        (Some(..=CONTACT_MAX_MS), _) => State::Behind,
+        _ => State::Down,
+    };
+    (view.state == NodeState::Leader).then_some(state)
+}
+
+pub(crate) fn percent_used(disk: DiskResponse) -> u64 {
+    100_u64.saturating_sub(disk.available_bytes / (disk.size_bytes / 100).max(1))
+}
+
+/// The column `DISK-USED`.
+pub(crate) fn disk_cell(disk: Option<DiskResponse>) -> String {
+    or_dash(disk.map(|disk| format!("{}%", percent_used(disk))))
+}
+
+async fn best_view(connection: &Connection) -> QuorumResponse {
+    connection
+        .controller_view(&connection.first)
+        .await
+        .unwrap_or_else(|| {
+            note(&format!(
+                "No controller answers here. This is the view of node {}.",
+                connection.first.node_id
+            ));
+            connection.first.clone()
+        })
+}
+
+fn status(view: &QuorumResponse, format: Format) -> anyhow::Result<()> {
+    let ids = |members: &[MemberResponse]| joined(members.iter().map(|member| member.id));
+    let up = view
+        .voters
+        .iter()
+        .filter(|voter| state(view, voter) == Some(State::Up))
+        .count();
+    let tolerated =
+        (view.state == NodeState::Leader).then(|| up.saturating_sub(majority(view.voters.len())));
+    let controller = view
+        .leader_id
+        .map(|id| format!("node {id} at {}", or_dash(view.leader_url.as_ref())));
+    format.one(view, &view.cluster_id, || {
+        facts(&[
+            ("Cluster", view.cluster_id.clone()),
+            ("Controller", or_dash(controller)),
+            ("Term", view.term.to_string()),
+            ("Commit index", view.commit_index.to_string()),
+            ("Voters", ids(&view.voters)),
+            ("Observers", ids(&view.observers)),
+            ("Failures tolerated", or_dash(tolerated)),
+            ("Largest lag", or_dash(view.max_follower_lag)),
+            ("Alarms", joined(&view.alarms)),
+        ])
+    })
+}
+
+async fn members(
+    connection: &Connection,
+    view: &QuorumResponse,
+    format: Format,
+) -> anyhow::Result<()> {
+    let leaving = view
+        .outgoing_voters
+        .iter()
+        .flatten()
+        .filter(|old| !view.voters.contains(old));
+    let all = view.voters.iter().chain(leaving).chain(&view.observers);
+    let members = join_all(all.map(|seen| member(connection, view, seen))).await;
+    let rows = members.iter().map(
+        |Member {
+             seen,
+             role,
+             state,
+             version,
+             disk,
+         }| {
+            vec![
+                seen.id.to_string(),
+                (*role).to_owned(),
+                format!("{state:?}"),
+                or_dash(seen.lag),
+                or_dash(version.as_ref()),
+                disk_cell(*disk),
+                or_dash(seen.url.as_ref()),
+                or_dash(seen.peer_address.as_ref()),
+                seen.directory_id.to_string(),
+            ]
+        },
+    );
+    format.list(
+        &members,
+        &Table::new(
+            "ID ROLE STATE LAG VERSION DISK-USED URL",
+            "PEER DIRECTORY",
+            rows,
+        ),
+        "members",
+    )
+}
+
+async fn member<'a>(
+    connection: &Connection,
+    view: &QuorumResponse,
+    seen: &'a MemberResponse,
+) -> Member<'a> {
+    let (program, own) = join(
+        connection.ask_member::<ControllerResponse>(seen, "/controller"),
+        connection.ask_member::<QuorumResponse>(seen, "/quorum"),
+    )
+    .await;
+    let role = if view.leader_id == Some(seen.id) {
+        "Controller"
+    } else if view.observers.contains(seen) {
+        "Observer"
+    } else {
+        "Follower"
+    };
+    Member {
+        seen,
+        role,
+        state: state(view, seen).unwrap_or(if own.is_some() {
+            State::Up
+        } else {
+            State::Down
+        }),
+        version: program.map(|program| program.version),
+        disk: own.and_then(|own| own.disk),
+    }
+}

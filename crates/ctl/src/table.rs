@@ -1,0 +1,164 @@
+//! Tables in the manner of `kubectl get`: one line for each row, and no frames.
+
+use console::{Style, measure_text_width, truncate_str};
+
+use crate::output::printable;
+
+/// Blanks between two columns.
+const GAP: usize = 2;
+/// No column is shortened below this width.
+const WIDTH_MIN: usize = 12;
+
+pub(crate) struct Table {
+    /// The headings come first.
+    rows: Vec<Vec<String>>,
+    /// Number of columns without `--output wide`.
+    usual: usize,
+    /// Number of columns that name a row.
+    naming: usize,
+}
+
+impl Table {
+    /// Both lists of headings are separated by blanks. The first column names a row.
+    pub(crate) fn new(usual: &str, wide: &str, rows: impl Iterator<Item = Vec<String>>) -> Self {
+        let headings = format!("{usual} {wide}")
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect();
+        let rows = rows.map(|row| row.iter().map(|cell| printable(cell)).collect());
+        Self {
+            rows: std::iter::once(headings).chain(rows).collect(),
+            usual: usual.split_whitespace().count(),
+            naming: 1,
+        }
+    }
+
+    /// The same table. So many columns name a row.
+    pub(crate) fn named_by(self, naming: usize) -> Self {
+        Self { naming, ..self }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.rows.len() == 1
+    }
+
+    pub(crate) fn names(&self) -> String {
+        self.rows[1..]
+            .iter()
+            .map(|row| row[..self.naming].join(":") + "\n")
+            .collect()
+    }
+
+    /// No line is longer than `limit`.
+    pub(crate) fn render(&self, is_wide: bool, limit: Option<usize>) -> String {
+        if self.is_empty() {
+            return String::new();
+        }
+        let columns = if is_wide {
+            self.rows[0].len()
+        } else {
+            self.usual
+        };
+        let widest = |at: usize| {
+            self.rows
+                .iter()
+                .map(|row| measure_text_width(&row[at]))
+                .max()
+        };
+        let widths = fit(
+            (0..columns).filter_map(widest).collect(),
+            limit.unwrap_or(usize::MAX),
+        );
+        self.rows
+            .iter()
+            .map(|row| self.line(row, &widths))
+            .collect()
+    }
+
+    fn line(&self, row: &[String], widths: &[usize]) -> String {
+        let mut line = String::new();
+        for ((cell, heading), &width) in row.iter().zip(&self.rows[0]).zip(widths) {
+            let shown = if measure_text_width(cell) > width {
+                truncate_str(cell, width, "…")
+            } else {
+                cell.into()
+            };
+            line += &style(heading, cell).apply_to(&shown).to_string();
+            line += &" ".repeat(width.saturating_sub(measure_text_width(&shown)) + GAP);
+        }
+        line.trim_end().to_owned() + "\n"
+    }
+}
+
+/// Leaves out the last columns if even short ones have no room. Then shortens the widest columns.
+fn fit(mut widths: Vec<usize>, limit: usize) -> Vec<usize> {
+    let fits = |widths: &[usize], most: usize| {
+        widths
+            .iter()
+            .map(|width| most.min(*width) + GAP)
+            .sum::<usize>()
+            - GAP
+            <= limit
+    };
+    while widths.len() > 1 && !fits(&widths, WIDTH_MIN) {
+        widths.pop();
+    }
+    let widest = widths.iter().copied().max().unwrap_or(1);
+    let most = (1..=widest)
+        .rev()
+        .find(|most| fits(&widths, *most))
+        .unwrap_or(1);
+    widths.into_iter().map(|width| width.min(most)).collect()
+}
+
+/// `console` leaves colours out in a pipe and with `NO_COLOR`.
+fn style(heading: &str, cell: &str) -> Style {
+    match (heading, cell) {
+        ("STATE", "Offline" | "Down") => Style::new().red(),
+        ("STATE", "UnderReplicated" | "Fenced" | "Behind" | "Unhealthy") => Style::new().yellow(),
+        ("ROLE", "Controller") => Style::new().green(),
+        _ => Style::new(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    #[test]
+    fn the_widest_column_gives_way_first() {
+        let row = ["a-rather-long-topic-name", "3", "x"]
+            .map(str::to_owned)
+            .to_vec();
+        let table = Table::new("NAME SIZE", "ID", [row].into_iter());
+        assert_eq!(
+            table.render(false, Some(20)),
+            "NAME            SIZE\na-rather-long…  3\n"
+        );
+        assert_eq!(table.render(false, Some(15)), "NAME\na-rather-long-…\n");
+        assert!(
+            table
+                .render(true, None)
+                .ends_with("a-rather-long-topic-name  3     x\n")
+        );
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+
+        #[test]
+        fn every_row_is_one_line_that_fits(
+            rows in prop::collection::vec(prop::collection::vec("[a-c é語\\n\\t\\x1b\\[m]{0,40}", 3), 1..5),
+            limit in 1..120_usize,
+        ) {
+            let text = Table::new("A B C", "", rows.iter().cloned()).render(false, Some(limit));
+            prop_assert_eq!(text.lines().count(), rows.len() + 1);
+            for line in text.lines() {
+                prop_assert!(measure_text_width(line) <= limit && !line.contains(char::is_control), "{line:?}");
+            }
+        }
+    }
+}

@@ -1,0 +1,208 @@
+//! `topics`.
+
+use clap::Subcommand;
+use dmq_api::client::ClientError;
+use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest, TopicList, TopicResponse};
+use http::HeaderValue;
+use serde_json::json;
+
+use crate::connect::Connection;
+use crate::output::{Format, facts, line, time};
+use crate::partitions;
+use crate::table::Table;
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Lists the topics by name.
+    List {
+        /// Only topics whose names begin so.
+        #[arg(long, value_parser = name)]
+        prefix: Option<String>,
+    },
+    /// Shows a topic with its partitions.
+    #[command(alias = "describe")]
+    Get {
+        /// Name of the topic, or `id:` and its UUID.
+        #[arg(value_parser = name)]
+        name: String,
+    },
+    /// Creates a topic.
+    Create(Create),
+    /// Deletes a topic.
+    Delete {
+        #[command(flatten)]
+        write: Write,
+        /// Succeed if there is no such topic.
+        #[arg(long)]
+        if_exists: bool,
+    },
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Create {
+    #[command(flatten)]
+    write: Write,
+    /// Number of partitions.
+    #[arg(short, long, value_name = "N", default_value_t = 1)]
+    partitions: u32,
+    /// Replicas of each partition.
+    #[arg(short, long, value_name = "N", default_value_t = 3)]
+    replication_factor: u32,
+    /// A setting, such as retention.ms=86400000. May be repeated.
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = setting)]
+    config: Vec<(String, ConfigValue)>,
+    /// Succeed if a topic has this name already.
+    #[arg(long)]
+    if_not_exists: bool,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Write {
+    /// Name of the topic.
+    #[arg(value_parser = name)]
+    name: String,
+    /// A second call with the same key gets the first answer again. Default: a random key.
+    #[arg(long, value_name = "KEY", value_parser = HeaderValue::from_str)]
+    idempotency_key: Option<HeaderValue>,
+}
+
+impl Command {
+    pub(crate) async fn run(self, connection: Connection, format: Format) -> anyhow::Result<()> {
+        match self {
+            Self::List { prefix } => list(&connection, &prefix.unwrap_or_default(), format).await,
+            Self::Get { name } => show(&get(&connection, &name).await?, format),
+            Self::Create(wish) => create(connection, wish, format).await,
+            Self::Delete { write, if_exists } => delete(connection, write, if_exists, format).await,
+        }
+    }
+}
+
+pub(crate) async fn get(connection: &Connection, name: &str) -> anyhow::Result<TopicResponse> {
+    connection.read(&format!("/topics/{name}")).await
+}
+
+/// A name becomes part of a URL, so it must not lead to another route. The node checks the other rules.
+pub(crate) fn name(text: &str) -> Result<String, &'static str> {
+    let is_plain = text
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || "._-:".contains(letter));
+    let is_name = is_plain && !["", ".", ".."].contains(&text) && text.len() <= 249;
+    is_name
+        .then(|| text.to_owned())
+        .ok_or("a name has 1 to 249 of A-Z a-z 0-9 . _ - and is neither . nor ..")
+}
+
+async fn list(connection: &Connection, prefix: &str, format: Format) -> anyhow::Result<()> {
+    let (mut topics, mut position) = (Vec::new(), Some(String::new()));
+    while let Some(after) = position {
+        let page: TopicList = connection
+            .read(&format!("/topics?limit=1000&prefix={prefix}{after}"))
+            .await?;
+        topics.extend(page.topics);
+        position = page.next.map(|next| format!("&after={next}"));
+    }
+    let rows = topics.iter().map(|topic| {
+        vec![
+            topic.topic_name.clone(),
+            topic.num_partitions.to_string(),
+            topic.replication_factor.to_string(),
+            topic.topic_id.to_string(),
+        ]
+    });
+    format.list(
+        &topics,
+        &Table::new("NAME PARTITIONS REPLICAS", "ID", rows),
+        "topics",
+    )
+}
+
+fn show(topic: &TopicResponse, format: Format) -> anyhow::Result<()> {
+    format.one(topic, &topic.topic_name, || {
+        let mut known = vec![
+            ("Name", topic.topic_name.clone()),
+            ("Id", topic.topic_id.to_string()),
+            ("Created", time(topic.created_at)),
+        ];
+        known.extend(
+            topic
+                .configs
+                .iter()
+                .map(|(key, value)| ("Config", format!("{key}={value}"))),
+        );
+        facts(&known)?;
+        line("")?;
+        format.table(&partitions::table(&partitions::of(topic)))
+    })
+}
+
+async fn create(mut connection: Connection, wish: Create, format: Format) -> anyhow::Result<()> {
+    let name = wish.write.name;
+    let request = CreateTopicRequest {
+        topic_name: Some(name.clone()),
+        num_partitions: Some(wish.partitions),
+        replication_factor: Some(wish.replication_factor),
+        configs: Some(wish.config.into_iter().collect()),
+        ..CreateTopicRequest::default()
+    };
+    connection.client = connection.client.with_key(wish.write.idempotency_key);
+    let (topic, done) = match connection.client.create_topic(&request).await {
+        Ok(answer) => (answer.body, "created"),
+        Err(error) if wish.if_not_exists && is(&error, "TOPIC_ALREADY_EXISTS") => {
+            (get(&connection, &name).await?, "exists already")
+        }
+        Err(error) => return Err(failed_write(error, &name)),
+    };
+    format.one(&topic, &name, || line(&format!("topic {name} {done}")))
+}
+
+async fn delete(
+    connection: Connection,
+    write: Write,
+    if_exists: bool,
+    format: Format,
+) -> anyhow::Result<()> {
+    let name = write.name;
+    let (deleted, done) = match connection
+        .client
+        .with_key(write.idempotency_key)
+        .delete_topic(&name)
+        .await
+    {
+        Ok(_) => (true, "deleted"),
+        Err(error)
+            if if_exists
+                && (is(&error, "UNKNOWN_TOPIC_OR_PARTITION") || is(&error, "UNKNOWN_TOPIC_ID")) =>
+        {
+            (false, "does not exist")
+        }
+        Err(error) => return Err(failed_write(error, &name)),
+    };
+    format.one(
+        &json!({"topicName": name, "deleted": deleted}),
+        &name,
+        || line(&format!("topic {name} {done}")),
+    )
+}
+
+fn is(error: &ClientError, code: &str) -> bool {
+    error.problem().is_some_and(|problem| problem.code == code)
+}
+
+/// Only a refusal says that nothing was done.
+fn failed_write(error: ClientError, name: &str) -> anyhow::Error {
+    match error {
+        ClientError::Refused(_) => error.into(),
+        _ => anyhow::Error::new(error)
+            .context(format!("the outcome is unknown (see `topics get {name}`)")),
+    }
+}
+
+fn setting(text: &str) -> Result<(String, ConfigValue), &'static str> {
+    let (key, value) = text
+        .split_once('=')
+        .ok_or("write KEY=VALUE, such as retention.ms=86400000")?;
+    Ok((
+        key.trim().to_owned(),
+        ConfigValue::Text(value.trim().to_owned()),
+    ))
+}

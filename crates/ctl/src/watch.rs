@@ -1,0 +1,148 @@
+//! `watch`: compares the state of the cluster with the state of a moment ago.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use dmq_api::rest::brokers::BrokerResponse;
+use dmq_api::rest::controller::ControllerResponse;
+use dmq_api::rest::summary::{Summary, TOPICS_MAX, TopicHealth};
+use jiff::Timestamp;
+use serde_json::json;
+
+use crate::advice::explain;
+use crate::connect::Connection;
+use crate::output::{Format, line, note, time, write, yaml};
+
+/// Shortest pause between two looks.
+const PAUSE: Duration = Duration::from_millis(500);
+/// Longest pause. A slow node is asked less often.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
+const CONTROLLER: &str = "controller";
+
+/// The state of each object in words, by a name such as `topic/orders`.
+#[derive(Clone, Default)]
+struct Seen {
+    index: u64,
+    objects: BTreeMap<String, String>,
+}
+
+/// Runs until the user ends the program.
+pub(crate) async fn run(mut connection: Connection, format: Format) -> anyhow::Result<()> {
+    let mut before = look(&connection, &Seen::default()).await?;
+    print(format, (CONTROLLER, "present", &before.objects[CONTROLLER]))?;
+    let (mut pause, mut is_lost) = (PAUSE, false);
+    loop {
+        tokio::time::sleep(pause).await;
+        let began = Instant::now();
+        match look(&connection, &before).await {
+            Ok(now) => {
+                changes(&before, &now).try_for_each(|change| print(format, change))?;
+                (before, is_lost) = (now, false);
+                pause = (began.elapsed() * 4).clamp(PAUSE, PAUSE_MAX);
+            }
+            Err(error) => {
+                if !is_lost {
+                    let why = explain(&error);
+                    note(&format!(
+                        "{}: {}; trying all members",
+                        connection.url,
+                        why.lines().next().unwrap_or_default()
+                    ));
+                }
+                (connection, is_lost) = (connection.reopen().await, true);
+            }
+        }
+    }
+}
+
+async fn look(connection: &Connection, before: &Seen) -> anyhow::Result<Seen> {
+    let node: ControllerResponse = connection
+        .client
+        .ask(&connection.url, "/controller")
+        .await?
+        .body;
+    // Another member may be behind the one that was asked before.
+    let mut now = if node.applied_index > before.index {
+        metadata(connection).await?
+    } else {
+        before.clone()
+    };
+    let leads = node.leader_id.map_or_else(
+        || "none".to_owned(),
+        |id| format!("node {id} in term {}", node.term),
+    );
+    now.objects.insert(CONTROLLER.to_owned(), leads);
+    Ok(now)
+}
+
+async fn metadata(connection: &Connection) -> anyhow::Result<Seen> {
+    let Connection { client, url, .. } = connection;
+    let summary = client
+        .ask::<Summary>(url, &format!("/summary?limit={TOPICS_MAX}"))
+        .await?;
+    anyhow::ensure!(
+        summary.body.total_topics <= TOPICS_MAX.into(),
+        "watch follows at most {TOPICS_MAX} topics"
+    );
+    let brokers: Vec<BrokerResponse> = client.ask(url, "/brokers").await?.body;
+    Ok(Seen {
+        index: summary.index.unwrap_or_default(),
+        objects: summary
+            .body
+            .topics
+            .iter()
+            .map(topic)
+            .chain(brokers.iter().map(broker))
+            .collect(),
+    })
+}
+
+fn topic(health: &TopicHealth) -> (String, String) {
+    let state = format!(
+        "partitions {}, offline {}, under-replicated {}",
+        health.topic.num_partitions, health.offline_partitions, health.under_replicated_partitions
+    );
+    (format!("topic/{}", health.topic.topic_name), state)
+}
+
+fn broker(broker: &BrokerResponse) -> (String, String) {
+    let state = if broker.fenced { "fenced" } else { "online" };
+    (
+        format!("broker/{}", broker.id),
+        format!(
+            "{state} at {}, epoch {}",
+            broker.address, broker.broker_epoch
+        ),
+    )
+}
+
+/// Object, kind of change, and state.
+type Change<'a> = (&'a str, &'static str, &'a str);
+
+fn changes<'a>(before: &'a Seen, now: &'a Seen) -> impl Iterator<Item = Change<'a>> {
+    let present = now
+        .objects
+        .iter()
+        .filter_map(|(name, state)| match before.objects.get(name) {
+            None => Some((&**name, "added", &**state)),
+            Some(old) => (old != state).then_some((&**name, "changed", &**state)),
+        });
+    let gone = before
+        .objects
+        .keys()
+        .filter(|name| !now.objects.contains_key(*name));
+    present.chain(gone.map(|name| (&**name, "deleted", "")))
+}
+
+fn print(format: Format, (object, change, state): Change<'_>) -> anyhow::Result<()> {
+    let time = time(Timestamp::now().as_millisecond());
+    let event = json!({"time": time, "object": object, "change": change, "state": state});
+    match format {
+        Format::Json => write(&format!("{event}\n")),
+        Format::Yaml => write(&format!("---\n{}", yaml(&event)?)),
+        Format::Name => line(object),
+        Format::Table | Format::Wide => {
+            line(format!("{time}  {change:7}  {object}  {state}").trim_end())
+        }
+    }
+}
