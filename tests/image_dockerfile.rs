@@ -1,4 +1,4 @@
-//! The Dockerfile and `cargo xtask images` make the same thing: one static program, one user without rights, nothing else.
+//! The Dockerfile and `cargo xtask images` make the same thing: static programs, one user without rights, nothing else.
 
 use std::path::Path;
 
@@ -19,6 +19,7 @@ fn essence(run: &Value) -> Value {
         "User",
         "Entrypoint",
         "Cmd",
+        "Env",
         "Labels",
         "ExposedPorts",
         "Volumes",
@@ -58,12 +59,12 @@ async fn the_dockerfile_and_the_archives_are_the_same_images() -> anyhow::Result
     let docker = Docker::start().await?;
     let programs = tempfile::tempdir()?;
     for name in NAMES {
-        let contents = Archive::of(&reference(name))?.contents()?;
-        let program = contents[name].contents.clone().unwrap_or_default();
-        let path = programs.path().join(name);
-        std::fs::write(&path, program)?;
-        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-        std::fs::set_permissions(&path, executable)?;
+        for (file, program) in Archive::of(&reference(name))?.contents()? {
+            let path = programs.path().join(file);
+            std::fs::write(&path, program.contents.unwrap_or_default())?;
+            let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+            std::fs::set_permissions(&path, executable)?;
+        }
     }
     for name in NAMES {
         let built = build(&docker, name, programs.path())?;
@@ -93,11 +94,16 @@ async fn docker_loads_the_archives() -> anyhow::Result<()> {
 
 #[test]
 #[ignore = "needs container images: cargo xtask test image"]
-fn an_image_is_one_program_for_a_user_without_rights() -> anyhow::Result<()> {
+fn an_image_has_only_its_programs_for_a_user_without_rights() -> anyhow::Result<()> {
     for name in NAMES {
         let image = Archive::of(&reference(name))?;
         let contents = image.contents()?;
-        assert_eq!(contents.keys().collect::<Vec<_>>(), [name]);
+        let expected: &[&str] = if name == "dmq-metadata" {
+            &[name, "dmqctl"]
+        } else {
+            &[name]
+        };
+        assert_eq!(contents.keys().collect::<Vec<_>>(), expected);
         assert_eq!((contents[name].mode, contents[name].owner), (0o755, (0, 0)));
         let run = image.run()?;
         assert_eq!(run["User"], "65532:65532");

@@ -113,6 +113,14 @@ impl Dev {
         })
     }
 
+    /// Lets a shell find `dmqctl`, and `dmqctl` the first node.
+    fn environment(&self) -> anyhow::Result<BTreeMap<String, String>> {
+        let programs = server_binary()?.with_file_name("");
+        let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
+        let url = self.ports.put_into("localhost:8080");
+        Ok([("PATH".to_owned(), path), ("DMQ_URL".to_owned(), url)].into())
+    }
+
     fn type_key(&mut self, key: &str) -> anyhow::Result<()> {
         let input = self.child.stdin.as_mut().context("no standard input")?;
         Ok(writeln!(input, "{key}")?)
@@ -156,7 +164,7 @@ async fn the_tour_works_line_by_line() -> anyhow::Result<()> {
     let line = blocks_marked("tour:dev")?.concat();
     assert_eq!(line.trim(), "cargo run --release -- dev");
     let mut dev = Dev::start(&[])?;
-    let mut variables = BTreeMap::new();
+    let mut variables = dev.environment()?;
     let first_term = dev.controlled_by(&[0, 1, 2]).await?;
     wait_until("the played brokers are there", async || {
         let list = Rest::new(dev.ports.rest)?.get("/brokers").await?.json;
@@ -173,8 +181,8 @@ async fn the_tour_works_line_by_line() -> anyhow::Result<()> {
         bail!("the tour has other blocks than this test knows");
     };
     let said = type_block(&dev.ports.put_into(first), &mut variables)?;
-    assert!(said[0].contains("\"isLeader\":true"), "{}", said[0]);
-    assert!(said[1].contains("\"topicName\":\"orders\""), "{}", said[1]);
+    assert!(said[0].contains("node 1 at http"), "{}", said[0]);
+    assert_eq!(said[1], "topic orders created\n");
     assert!(said[2].contains("\"numPartitions\":3"), "{}", said[2]);
     let said = type_block(&dev.ports.put_into(refused), &mut variables)?.concat();
     assert!(
@@ -189,8 +197,11 @@ async fn the_tour_works_line_by_line() -> anyhow::Result<()> {
         .ports
         .put_into(&blocks_marked("tour:after-kill")?.concat());
     let said = type_block(&block, &mut variables)?;
-    assert!(said[1].contains("\"topicName\":\"orders\""), "{said:?}");
-    assert!(said[2].contains("\"topicName\":\"payments\""), "{said:?}");
+    assert!(said[0].contains("Controller"), "{said:?}");
+    assert!(
+        said[2].contains("orders") && said[2].contains("payments"),
+        "{said:?}"
+    );
 
     dev.type_key("r")?;
     dev.controlled_by(&[0, 1, 2]).await?;
@@ -208,7 +219,7 @@ async fn the_tour_works_line_by_line() -> anyhow::Result<()> {
         said[0].contains("stateHash") && said[1].contains("stateHash"),
         "{said:?}"
     );
-    assert!(said[2].contains("voters"), "{}", said[2]);
+    assert!(said[2].contains("Controller"), "{}", said[2]);
     assert!(said[4].starts_with("dmq_"), "{}", said[4]);
     assert!(said[5].contains("openapi"), "{}", said[5]);
 

@@ -47,6 +47,11 @@ impl Means {
                 Need::Chaos => environment.extend(chaos::means()?),
                 Need::Curl => apt::provide(&[("curl", "curl")])?,
                 Need::Openssl => apt::provide(&[("openssl", "openssl")])?,
+                Need::Browser => apt::provide(&[
+                    ("chromium", "chromium"),
+                    ("chromedriver", "chromium-driver"),
+                ])?,
+                Need::Prometheus => apt::provide(&[("prometheus", "prometheus")])?,
                 Need::Helm => environment.push(path_with(cluster::helm()?)?),
                 Need::Valgrind => valgrind()?,
                 Need::Images => environment.extend(image::for_tests()?),

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, bail};
 use clap::Args;
+use dmq_machine::progress::Steps;
 
 use crate::cluster::{self, Provider};
 use crate::process::{self, Shown, say};
@@ -121,7 +122,9 @@ fn run_each(
 ) -> anyhow::Result<Vec<Outcome>> {
     let mut means = means::Means::new(options.provider);
     let mut outcomes = Vec::new();
+    let steps = Steps::new(suites.len());
     for suite in suites {
+        steps.begin(&format!("suite {}", suite.name));
         let beside = if shown == Shown::WhenOver {
             " (beside the others, shown when it is over)"
         } else {

@@ -11,7 +11,7 @@ use super::Options;
 pub(super) enum Need {
     /// PostgreSQL's server programs.
     Postgres,
-    /// Our own server, built.
+    /// Our own server and `dmqctl`, built.
     Server,
     /// The server of the first release, built from its own sources.
     FirstServer,
@@ -27,6 +27,10 @@ pub(super) enum Need {
     Helm,
     /// Valgrind, which counts instructions, and a processor that has those of the stored counts.
     Valgrind,
+    /// Chromium and its driver.
+    Browser,
+    /// `prometheus` and `promtool`.
+    Prometheus,
     /// Our images as archives, and what builds and runs them.
     Images,
     /// A cluster of three nodes with our images, `kubectl` and `helm`. All suites share it.
@@ -89,7 +93,7 @@ const PLAIN: Suite = Suite {
 };
 
 /// In the order in which they run: quick ones first, and last those that wait until Kubernetes is built.
-pub(super) const SUITES: [Suite; 21] = [
+pub(super) const SUITES: [Suite; 25] = [
     Suite {
         name: "unit",
         about: "every crate by itself: library tests, scenario scripts, crash tests of the log",
@@ -192,6 +196,15 @@ pub(super) const SUITES: [Suite; 21] = [
         ..PLAIN
     },
     Suite {
+        name: "ctl",
+        about: "dmqctl against real nodes, in a pipe and on a terminal",
+        needs: &[Need::Server],
+        share: seconds(60),
+        short: Some(seconds(60)),
+        threads: Some(2),
+        ..PLAIN
+    },
+    Suite {
         name: "chart",
         about: "what the Helm charts render, and that Helm itself finds no fault",
         needs: &[Need::Helm],
@@ -203,6 +216,22 @@ pub(super) const SUITES: [Suite; 21] = [
         name: "s3",
         about: "backups of a real node in a real S3 server",
         needs: &[Need::Server, Need::S3],
+        share: seconds(60),
+        ..PLAIN
+    },
+    Suite {
+        name: "page",
+        about: "the page in a real browser, compared with REST",
+        needs: &[Need::Server, Need::Browser],
+        share: seconds(120),
+        shows: true,
+        threads: Some(1),
+        ..PLAIN
+    },
+    Suite {
+        name: "monitoring",
+        about: "alerts and dashboard in a real Prometheus that scrapes a quorum",
+        needs: &[Need::Server, Need::Prometheus],
         share: seconds(60),
         ..PLAIN
     },
@@ -254,6 +283,15 @@ pub(super) const SUITES: [Suite; 21] = [
         about: "quorums on a real Kubernetes of three nodes: install, elections, rollouts, drains, bad input",
         needs: &[Need::Kubernetes],
         share: seconds(1200),
+        shows: true,
+        threads: Some(1),
+        ..PLAIN
+    },
+    Suite {
+        name: "plugin",
+        about: "`kubectl dmq` and `spec.monitoring` on a real Kubernetes",
+        needs: &[Need::Kubernetes, Need::Server],
+        share: seconds(180),
         shows: true,
         threads: Some(1),
         ..PLAIN

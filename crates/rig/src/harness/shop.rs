@@ -1,0 +1,79 @@
+//! A small cluster for tests of what people look at.
+
+use std::path::Path;
+
+use dmq_api::rest::security::fingerprint;
+use serde_json::{Value, json};
+
+use super::{Quorum, QuorumOptions, play_brokers, wait_until};
+
+/// The token of [`reader_account`].
+pub const READER_TOKEN: &str = "r3ader-token";
+
+impl Quorum {
+    /// Brokers 101 to 103, and the topics `audit`, `orders` and `sessions`.
+    pub async fn of_shop(options: QuorumOptions) -> anyhow::Result<Self> {
+        let mut quorum = Self::start(&options.with("broker.session-timeout-ms", "3600000")).await?;
+        let controller = quorum.controller().await?;
+        play_brokers(&quorum.rest(controller)?).await?;
+        for (name, assignments) in [
+            ("audit", json!([[101, 102]])),
+            ("orders", json!([[101, 102], [102, 103], [103, 101]])),
+            ("sessions", json!([[101], [103]])),
+        ] {
+            quorum
+                .post(
+                    "/topics",
+                    &json!({"topicName": name, "assignments": assignments}),
+                )
+                .await?;
+        }
+        Ok(quorum)
+    }
+
+    /// Fences broker 103 of the shop. Then `sessions:1` is offline, and `orders:1` and `orders:2` are under-replicated.
+    pub async fn fence_broker(&mut self) -> anyhow::Result<()> {
+        let controller = self.controller().await?;
+        let epoch = self
+            .rest(controller)?
+            .get("/brokers/103")
+            .await?
+            .number("brokerEpoch")?;
+        wait_until("the broker is fenced", async || {
+            let answer = self
+                .post(
+                    "/brokers/103/heartbeat",
+                    &json!({"brokerEpoch": epoch, "wantFence": true}),
+                )
+                .await?;
+            Ok((answer["isFenced"] == true).then_some(()))
+        })
+        .await
+    }
+
+    /// A write that succeeds, at whichever node is the controller.
+    pub async fn post(&self, path: &str, body: &Value) -> anyhow::Result<Value> {
+        let urls = self
+            .rest_ports()
+            .into_iter()
+            .map(|port| format!("http://127.0.0.1:{port}"));
+        let client = dmq_api::client::Client::new(urls)?.with_deadline(super::PATIENCE);
+        Ok(client
+            .write(reqwest::Method::POST, path, Some(body))
+            .await?
+            .body)
+    }
+}
+
+/// Writes an `auth.file` with one reader into a folder, and returns its path.
+pub fn reader_account(folder: &Path) -> anyhow::Result<String> {
+    let (file, hash) = (
+        folder.join("accounts.yaml"),
+        fingerprint(READER_TOKEN.as_bytes()),
+    );
+    std::fs::write(
+        &file,
+        format!("accounts: [{{name: viewer, role: reader, tokens: ['sha256:{hash}']}}]"),
+    )?;
+    Ok(file.display().to_string())
+}

@@ -1,0 +1,129 @@
+//! Lines typed into a shell that has our programs on its `PATH`, and pictures for the docs.
+
+use std::fmt::Write as _;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context as _, ensure};
+
+use crate::harness::server_binary;
+
+/// A shell in a folder of its own, without the user's contexts and tokens.
+pub struct Shell {
+    folder: tempfile::TempDir,
+    url: String,
+}
+
+impl Shell {
+    /// `url` becomes `DMQ_URL`.
+    pub fn new(url: &str) -> anyhow::Result<Self> {
+        let (folder, server) = (tempfile::tempdir()?, server_binary()?);
+        for (name, program) in [
+            ("dmq-metadata", "dmq-metadata"),
+            ("dmqctl", "dmqctl"),
+            ("kubectl-dmq", "dmqctl"),
+        ] {
+            std::os::unix::fs::symlink(server.with_file_name(program), folder.path().join(name))?;
+        }
+        Ok(Self {
+            folder,
+            url: url.to_owned(),
+        })
+    }
+
+    /// The working directory.
+    pub fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// The standard output of a line that succeeds.
+    pub fn out(&self, line: &str) -> anyhow::Result<String> {
+        let output = self.command(line).output()?;
+        ensure!(output.status.success(), "`{line}`: {output:?}");
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    /// All output of a line that ends with this exit status.
+    pub fn ends(&self, status: i32, line: &str) -> anyhow::Result<String> {
+        let output = self.command(line).output()?;
+        ensure!(output.status.code() == Some(status), "`{line}`: {output:?}");
+        Ok(String::from_utf8([output.stdout, output.stderr].concat())?)
+    }
+
+    /// What a terminal of this width gets. The line must have no single quote.
+    pub fn on_terminal(&self, columns: u16, line: &str) -> anyhow::Result<String> {
+        Ok(self
+            .out(&format!(
+                "script -qec 'stty rows 50 cols {columns}; {line}' /dev/null"
+            ))?
+            .replace("\r\n", "\n"))
+    }
+
+    /// The command that runs a line.
+    pub fn command(&self, line: &str) -> Command {
+        let path = format!(
+            "{}:{}",
+            self.folder().display(),
+            std::env::var("PATH").unwrap_or_default()
+        );
+        let mut command = Command::new("bash");
+        command
+            .args(["-eo", "pipefail", "-c", line])
+            .current_dir(self.folder());
+        command.envs([
+            ("PATH", &*path),
+            ("DMQ_URL", &self.url),
+            ("DMQCTL_CONFIG", "contexts.yaml"),
+            ("TERM", "xterm"),
+            ("SHELL", "/bin/sh"),
+        ]);
+        for name in [
+            "DMQ_TOKEN",
+            "NO_COLOR",
+            "CLICOLOR",
+            "CLICOLOR_FORCE",
+            "BASH_ENV",
+        ] {
+            command.env_remove(name);
+        }
+        command
+    }
+}
+
+/// Writes a file of `docs/pictures` if `DMQ_WRITE` is set.
+pub fn keep_picture(name: &str, content: &[u8]) -> anyhow::Result<()> {
+    if std::env::var_os("DMQ_WRITE").is_none() {
+        return Ok(());
+    }
+    std::fs::write(
+        dmq_testkit::checkout().join("docs/pictures").join(name),
+        content,
+    )
+    .context(name.to_owned())
+}
+
+/// A terminal of this width with this text, as SVG.
+pub fn svg(columns: u16, text: &str) -> String {
+    let mut text = text
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace("\x1b[0m", "</tspan>");
+    for (code, colour) in [(31, "#ff8b85"), (32, "#5fd08a"), (33, "#f0b849")] {
+        text = text.replace(
+            &format!("\x1b[{code}m"),
+            &format!("<tspan fill='{colour}'>"),
+        );
+    }
+    let (width, height) = (columns * 8 + 24, text.lines().count() * 18 + 24);
+    let mut svg = format!(
+        "<svg xmlns='http://www.w3.org/2000/svg' width='{width}' height='{height}' font-family='monospace' font-size='13' fill='#e7eaee'>\n<rect width='100%' height='100%' rx='8' fill='#1b2027'/>\n"
+    );
+    for (row, line) in text.lines().enumerate() {
+        let _ = writeln!(
+            svg,
+            "<text x='12' y='{}' xml:space='preserve'>{line}</text>",
+            row * 18 + 26
+        );
+    }
+    svg + "</svg>\n"
+}

@@ -1,0 +1,324 @@
+//! `dmqctl` against real nodes, in a pipe and on a terminal.
+
+use std::fs;
+
+use dmq_rig::harness::{
+    Process, Quorum, QuorumOptions, READER_TOKEN, free_port, reader_account, wait_until,
+};
+use dmq_rig::terminal::Shell;
+use serde_json::{Value, json};
+
+/// A quorum, and a shell that knows only its last node.
+async fn shop(nodes: u32) -> anyhow::Result<(Quorum, Shell)> {
+    let mut quorum = Quorum::of_shop(QuorumOptions {
+        nodes,
+        ..QuorumOptions::default()
+    })
+    .await?;
+    let shell = Shell::new(&url(&mut quorum, nodes)?)?;
+    Ok((quorum, shell))
+}
+
+fn url(quorum: &mut Quorum, node: u32) -> anyhow::Result<String> {
+    Ok(format!("127.0.0.1:{}", quorum.node(node)?.rest_port))
+}
+
+#[track_caller]
+fn has(text: &str, parts: &[&str]) {
+    assert!(
+        parts.iter().all(|part| text.contains(part)),
+        "{parts:?} in\n{text}"
+    );
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn topics_come_and_go_through_a_follower() -> anyhow::Result<()> {
+    let (mut quorum, shell) = shop(3).await?;
+    let create = "dmqctl topics create 007 -p 2 -c retention.ms=60000";
+    for _ in 0..2 {
+        assert_eq!(
+            shell.out(&format!("{create} --idempotency-key one"))?,
+            "topic 007 created\n"
+        );
+    }
+    has(
+        &shell.ends(1, create)?,
+        &["TOPIC_ALREADY_EXISTS", "--if-not-exists"],
+    );
+    has(
+        &shell.out(&format!("{create} --if-not-exists"))?,
+        &["exists already"],
+    );
+    let rest = quorum
+        .rest(3)?
+        .get("/topics/007?consistency=linearizable")
+        .await?
+        .json;
+    assert_eq!(
+        serde_json::from_str::<Value>(&shell.out("dmqctl topics get 007 -o JSON")?)?,
+        rest
+    );
+    assert_eq!(
+        serde_yaml::from_str::<Value>(&shell.out("dmqctl topics get 007 -o yaml")?)?,
+        rest
+    );
+    has(
+        &shell.out("dmqctl topics get 007 -o wide")?,
+        &["retention.ms=60000", "LEADER-EPOCH"],
+    );
+    assert_eq!(
+        shell.out("dmqctl topics list --prefix 0")?,
+        "NAME  PARTITIONS  REPLICAS\n007   2           3\n"
+    );
+
+    has(
+        &shell.ends(2, "dmqctl topics delete ../brokers/101")?,
+        &["../brokers/101", "A-Z"],
+    );
+    assert_eq!(
+        shell.out("dmqctl topics delete 007")?,
+        "topic 007 deleted\n"
+    );
+    has(
+        &shell.ends(1, "dmqctl topics delete 007")?,
+        &["topics list"],
+    );
+    has(
+        &shell.out("dmqctl topics delete 007 --if-exists")?,
+        &["does not exist"],
+    );
+    assert_eq!(
+        shell.out("dmqctl topics list -o name")?,
+        "audit\norders\nsessions\n"
+    );
+    has(
+        &shell.out("dmqctl quorum snapshot")?,
+        &["snapshot taken at index"],
+    );
+    has(
+        &shell.out("dmqctl quorum transfer 2")?,
+        &["node 2 is the controller"],
+    );
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn lists_are_whole_and_fit_their_reader() -> anyhow::Result<()> {
+    let (mut quorum, shell) = shop(1).await?;
+    quorum.fence_broker().await?;
+    assert_eq!(
+        shell.out("dmqctl partitions list --offline -o name")?,
+        "sessions:1\n"
+    );
+    for topic in ["", "--topic orders"] {
+        assert_eq!(
+            shell.out(&format!(
+                "dmqctl partitions list --under-replicated {topic} -o name"
+            ))?,
+            "orders:1\norders:2\n"
+        );
+    }
+    has(
+        &shell.ends(1, "dmqctl check")?,
+        &[
+            "unhealthy",
+            "offline partitions: 1",
+            "under-replicated partitions: 2",
+        ],
+    );
+    has(&shell.out("dmqctl brokers get 103")?, &["103  Fenced"]);
+    has(
+        &shell.on_terminal(80, "dmqctl brokers list")?,
+        &["101  Online", "\x1b[33mFenced"],
+    );
+    assert!(
+        !shell
+            .on_terminal(80, "NO_COLOR=1 dmqctl brokers list")?
+            .contains('\x1b')
+    );
+
+    let long = "z".repeat(200);
+    shell.out(&format!("dmqctl topics create {long} -p 10000 -r 1"))?;
+    let narrow = shell.on_terminal(40, "dmqctl topics list")?;
+    assert!(
+        narrow.lines().all(|line| line.chars().count() <= 40) && narrow.contains("z…  10000"),
+        "{narrow}"
+    );
+    has(&shell.out("dmqctl topics list")?, &[&long]);
+    assert_eq!(
+        shell.out("dmqctl partitions list -o name")?.lines().count(),
+        10_006
+    );
+    assert_eq!(
+        shell.ends(0, "dmqctl partitions list -o name | head -n 1")?,
+        "audit:0\n"
+    );
+    let rest = quorum.rest(1)?;
+    for number in 0..1000 {
+        rest.post(
+            "/topics?ack=applied",
+            &json!({"topicName": format!("t{number}"), "assignments": [[101]]}),
+        )
+        .await?
+        .success()?;
+    }
+    assert_eq!(
+        shell.out("dmqctl topics list -o name")?.lines().count(),
+        1004
+    );
+    let complete = "source <(dmqctl completion bash); COMP_WORDS=(dmqctl topics cr); COMP_CWORD=2; _dmqctl dmqctl cr topics; echo $COMPREPLY";
+    assert_eq!(shell.out(complete)?, "create\n");
+    Ok(())
+}
+
+/// Waits until `check` has these reasons. The disk of this machine may be almost full.
+async fn checked(shell: &Shell, expected: &[&str]) -> anyhow::Result<()> {
+    wait_until(&format!("`check` says {expected:?}"), async || {
+        let output = shell.command("dmqctl check -o json --timeout 2").output()?;
+        let mut reasons: Vec<String> = serde_json::from_value(
+            serde_json::from_slice::<Value>(&output.stdout)?["reasons"].take(),
+        )?;
+        assert_eq!(output.status.code(), Some(i32::from(!reasons.is_empty())));
+        reasons.retain(|reason| !reason.starts_with("the disk of"));
+        let fits = reasons.len() == expected.len()
+            && reasons
+                .iter()
+                .zip(expected)
+                .all(|(reason, part)| reason.contains(part));
+        Ok(fits.then_some(()))
+    })
+    .await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn failures_are_told_and_survived() -> anyhow::Result<()> {
+    let (mut quorum, shell) = shop(3).await?;
+    checked(&shell, &[]).await?;
+    let line = format!("exec dmqctl watch --url {}", url(&mut quorum, 1)?);
+    let watch = Process::start(&mut shell.command(&line), shell.folder().join("watch"))?;
+    let seen = async |part: &str| {
+        wait_until(part, async || {
+            Ok(watch.output().contains(part).then_some(()))
+        })
+        .await
+    };
+    seen("present  controller").await?;
+
+    quorum.node(1)?.kill()?;
+    shell.out("dmqctl topics create after && dmqctl topics delete audit")?;
+    seen("added    topic/after").await?;
+    seen("deleted  topic/audit").await?;
+    seen(&format!(
+        "controller  node {} in term",
+        quorum.controller_among(&[2, 3]).await?
+    ))
+    .await?;
+    checked(&shell, &["node 1 does not answer"]).await?;
+    has(
+        &shell.out("dmqctl quorum status")?,
+        &["Voters:              1,2,3", "Failures tolerated:  0"],
+    );
+    has(
+        &shell.out("dmqctl quorum members")?,
+        &[
+            "1   Follower    Down",
+            "Controller  Up",
+            env!("CARGO_PKG_VERSION"),
+            "%",
+        ],
+    );
+
+    quorum.node(2)?.kill()?;
+    checked(&shell, &["no majority"]).await?;
+    has(
+        &shell.ends(1, "dmqctl topics list --timeout 2s")?,
+        &["--local"],
+    );
+    has(&shell.out("dmqctl topics list --local")?, &["orders"]);
+    quorum.node(3)?.kill()?;
+    checked(&shell, &["--url or DMQ_URL"]).await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn a_context_keeps_address_and_token_together() -> anyhow::Result<()> {
+    let shell = Shell::new("")?;
+    let options = QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    };
+    let mut quorum =
+        Quorum::prepare(&options.with("auth.file", reader_account(shell.folder())?)).await?;
+    quorum.start_all()?;
+    quorum.node(1)?.wait_until_ready().await?;
+    let (url, closed) = (url(&mut quorum, 1)?, format!("127.0.0.1:{}", free_port()?));
+    let status = "dmqctl quorum status";
+    shell.out(&format!(
+        "DMQ_URL={closed},{url} DMQ_TOKEN={READER_TOKEN} {status}"
+    ))?;
+    fs::write(
+        shell.folder().join("token"),
+        format!("\u{feff}{READER_TOKEN}\r\n"),
+    )?;
+    shell.out(&format!("dmqctl contexts set shop --url {url} --token-file token; dmqctl contexts use shop; {status}"))?;
+    shell.out(&format!(
+        "DMQ_URL={closed} DMQ_TOKEN=other {status} --context shop"
+    ))?;
+    has(
+        &shell.ends(1, &format!("{status} --url {url}"))?,
+        &["UNAUTHENTICATED", "DMQ_TOKEN"],
+    );
+    has(&shell.ends(1, "dmqctl topics create a")?, &["FORBIDDEN"]);
+
+    let file = shell.folder().join("contexts.yaml");
+    let text = fs::read_to_string(&file)?;
+    fs::write(&file, text.replace("urls", "ulrs"))?;
+    has(
+        &shell.ends(1, "dmqctl contexts delete shop")?,
+        &["contexts.yaml", "ulrs"],
+    );
+    fs::write(&file, format!("\u{feff}{}", text.replace('\n', "\r\n")))?;
+    has(&shell.out("dmqctl contexts list")?, &["shop  *"]);
+    shell.out("dmqctl contexts delete shop")?;
+    has(
+        &shell.ends(1, "dmqctl contexts use shop")?,
+        &["no context 'shop'"],
+    );
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn only_a_terminal_gets_progress() -> anyhow::Result<()> {
+    let (mut quorum, shell) = shop(1).await?;
+    let shows = |line: &str, step: &str| {
+        has(&shell.on_terminal(100, line)?, &[step]);
+        assert_eq!(shell.out(&format!("{line} 2>&1 >/dev/null"))?, "");
+        anyhow::Ok(())
+    };
+    shows(
+        "dmq-metadata backup --url http://$DMQ_URL --force file",
+        "2/3 fetching",
+    )?;
+    let cluster = shell.out("dmqctl quorum status -o name")?;
+    quorum.node(1)?.stop().await?;
+    shows(
+        &format!(
+            "dmq-metadata log verify {}",
+            quorum.data_directory(1).display()
+        ),
+        "checking the log",
+    )?;
+    let data = quorum.folder().join("data");
+    shows(
+        &format!(
+            "DMQ_KRAFT_RAFT_LOG_DIR={} dmq-metadata recover --node-id 1 --force-cluster-id {}",
+            data.display(),
+            cluster.trim()
+        ),
+        "2/2 writing",
+    )
+}

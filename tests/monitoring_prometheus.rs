@@ -1,0 +1,211 @@
+//! The files of `manifests/monitoring` in a real Prometheus that scrapes a quorum.
+#![allow(clippy::unwrap_used, reason = "a test")]
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use anyhow::{Context as _, ensure};
+use dmq_operator::certificates::{issue, new_authority};
+use dmq_rig::harness::{Process, Quorum, QuorumOptions, Rest, free_port, wait_until};
+use dmq_rig::terminal::Shell;
+use dmq_testkit::checkout;
+use k8s_openapi::jiff::Timestamp;
+use reqwest::{Method, Url};
+use serde_json::{Value, json};
+
+fn read(file: &str) -> String {
+    fs::read_to_string(checkout().join(file)).unwrap()
+}
+
+fn rules() -> Vec<Value> {
+    let file: Value = serde_yaml::from_str(&read("manifests/monitoring/alerts.yaml")).unwrap();
+    file["groups"][0]["rules"].as_array().unwrap().clone()
+}
+
+#[test]
+#[ignore = "needs a server and Prometheus: cargo xtask test monitoring"]
+fn every_alert_has_a_case_and_a_section_of_the_manual() -> anyhow::Result<()> {
+    let (cases, manual) = (
+        read("tests/monitoring/alerts.yaml"),
+        read("docs/operations.md"),
+    );
+    for rule in rules() {
+        let name = rule["alert"].as_str().unwrap();
+        assert!(
+            cases.contains(&format!("alertname=\"{name}\""))
+                && manual.contains(&format!("\n### {name}\n")),
+            "{name}"
+        );
+        assert!(
+            rule["annotations"]["runbook_url"]
+                .as_str()
+                .unwrap()
+                .ends_with(&name.to_lowercase())
+        );
+    }
+    let line = "promtool check config manifests/monitoring/prometheus.yaml; promtool test rules tests/monitoring/alerts.yaml";
+    let output = Shell::new("")?
+        .command(line)
+        .current_dir(checkout())
+        .output()?;
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+    );
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server and Prometheus: cargo xtask test monitoring"]
+async fn dashboard_and_alerts_find_what_a_quorum_exports() -> anyhow::Result<()> {
+    let shell = Shell::new("")?;
+    let mut quorum = Quorum::of_shop(with_certificate(&shell)?).await?;
+    let (_process, port) = prometheus(&shell, &quorum.rest_ports())?;
+    let dashboard: Value = serde_json::from_str(&read("manifests/monitoring/dashboard.json"))?;
+    let targets = dashboard["panels"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .flat_map(|panel| panel["targets"].as_array().unwrap());
+    let queries = targets.map(|target| {
+        target["expr"]
+            .as_str()
+            .unwrap()
+            .replace("$job", "dmq-metadata")
+            .replace("$__rate_interval", "5m")
+    });
+    wait_for(port, "sum(up) == 3").await?;
+    // Latencies exist only for writes between two scrapes.
+    quorum
+        .post(
+            "/topics",
+            &json!({"topicName": "more", "assignments": [[101]]}),
+        )
+        .await?;
+    for query in queries.chain(metrics_of_alerts()) {
+        wait_for(port, &query).await?;
+    }
+    wait_for(
+        port,
+        "count(round((dmq_tls_certificate_expiry_timestamp_seconds - time()) / 86400) == 90) == 3",
+    )
+    .await?;
+    // The disk of this machine may be slow or almost full.
+    wait_for(port, "absent(ALERTS{alertname!~'DmqSlowFsync|DmqDiskAlmostFull'}) and on () dmq_raft_healthy_voters == 3").await?;
+    let controller = quorum.controller().await?;
+    names_follow_the_conventions(&shell, &quorum.rest(controller)?).await?;
+
+    quorum.fence_broker().await?;
+    wait_for(port, "ALERTS{alertname='DmqOfflinePartitions'}").await?;
+    quorum.node(3)?.kill()?;
+    wait_for(port, "ALERTS{alertname='DmqOneFailureLeft'}").await?;
+    quorum.node(2)?.kill()?;
+    wait_for(port, "ALERTS{alertname='DmqNoController'}").await
+}
+
+/// Backups are not a node's, and a healthy node has no alarm.
+fn metrics_of_alerts() -> BTreeSet<String> {
+    let text: String = rules()
+        .iter()
+        .filter_map(|rule| rule["expr"].as_str())
+        .collect();
+    let words = text.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
+    words
+        .filter(|word| {
+            word.starts_with("dmq_") && !word.starts_with("dmq_backup_") && *word != "dmq_alarm"
+        })
+        .map(str::to_owned)
+        .collect()
+}
+
+/// Kafka's names were released, and each has a second name.
+async fn names_follow_the_conventions(shell: &Shell, rest: &Rest) -> anyhow::Result<()> {
+    let mut text = rest.send(Method::GET, "/metrics", None, &[]).await?.text;
+    // `promtool` reads the older text format, in which the comments of a counter have its whole name.
+    for name in text
+        .clone()
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
+    {
+        text = text.replace(&format!(" {name} "), &format!(" {name}_total "));
+    }
+    fs::write(shell.folder().join("metrics"), text)?;
+    let findings = shell.ends(3, "promtool check metrics < metrics")?;
+    let is_kafkas =
+        |line: &str| line.starts_with("dmq_controller_") && line.ends_with("\"_count\" suffix");
+    ensure!(
+        findings.lines().all(is_kafkas) && findings.lines().count() == 7,
+        "{findings}"
+    );
+    Ok(())
+}
+
+fn with_certificate(shell: &Shell) -> anyhow::Result<QuorumOptions> {
+    let authority = new_authority("test", 365, Timestamp::now())?;
+    let pair = issue(
+        &authority,
+        &["localhost".to_owned()].into(),
+        90,
+        Timestamp::now(),
+    )?;
+    let mut options = QuorumOptions::default().with("tls.server.mode", "permissive");
+    for (name, pem) in [
+        ("certificate", pair.certificate),
+        ("key", pair.key),
+        ("ca", authority.certificate),
+    ] {
+        let file = shell.folder().join(name);
+        fs::write(&file, pem)?;
+        options = options.with(
+            &format!("tls.server.{name}-file"),
+            file.display().to_string(),
+        );
+    }
+    Ok(options)
+}
+
+/// A Prometheus with our two files, other ports and a shorter interval.
+fn prometheus(shell: &Shell, ports: &[u16]) -> anyhow::Result<(Process, u16)> {
+    let mut config = read("manifests/monitoring/prometheus.yaml").replace("15s", "1s");
+    for (usual, port) in (8080..).zip(ports) {
+        config = config.replace(&format!("localhost:{usual}"), &format!("127.0.0.1:{port}"));
+    }
+    fs::write(shell.folder().join("prometheus.yaml"), config)?;
+    fs::write(
+        shell.folder().join("alerts.yaml"),
+        read("manifests/monitoring/alerts.yaml"),
+    )?;
+    let port = free_port()?;
+    let line = format!(
+        "exec prometheus --config.file=prometheus.yaml --storage.tsdb.path=data --web.listen-address=127.0.0.1:{port}"
+    );
+    Ok((
+        Process::start(&mut shell.command(&line), shell.folder().join("log"))?,
+        port,
+    ))
+}
+
+/// Waits until a query has a number as its result.
+async fn wait_for(port: u16, query: &str) -> anyhow::Result<()> {
+    let url = Url::parse_with_params(
+        &format!("http://127.0.0.1:{port}/api/v1/query"),
+        [("query", query)],
+    )?;
+    let http = dmq_api::client::http_builder().build()?;
+    let found = wait_until("the query has a result", async || {
+        let Ok(answer) = http.get(url.clone()).send().await else {
+            return Ok(None);
+        };
+        let body: Value = answer.json().await.unwrap_or_default();
+        ensure!(
+            body["errorType"].is_null() || body["errorType"] == "unavailable",
+            "{body}"
+        );
+        Ok(body["data"]["result"][0]["value"][1]
+            .as_str()
+            .filter(|number| *number != "NaN")
+            .map(drop))
+    });
+    found.await.with_context(|| query.to_owned())
+}

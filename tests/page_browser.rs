@@ -1,0 +1,234 @@
+//! The page in a real browser. What it shows is compared with REST.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; its figures are printed"
+)]
+
+use std::time::Instant;
+
+use dmq_rig::browser::{Browser, ENTER, ESCAPE, TAB};
+use dmq_rig::harness::{Quorum, QuorumOptions, READER_TOKEN, Rest, reader_account, wait_until};
+use dmq_rig::terminal::keep_picture;
+use serde_json::{Value, json};
+
+const MARKUP: &str = r#"<img src=x onerror="document.title='run'">&amp;</td>"#;
+
+fn single() -> QuorumOptions {
+    QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    }
+}
+
+async fn says(browser: &Browser, selector: &str, part: &str) -> anyhow::Result<()> {
+    browser
+        .wait(selector, |texts| texts.concat().contains(part))
+        .await
+}
+
+async fn shows_what_rest_says(browser: &Browser, rest: &Rest) -> anyhow::Result<()> {
+    wait_until("the page names the controller of REST", async || {
+        let quorum = rest.get("/quorum").await?.json;
+        let (leader, term) = (&quorum["leaderId"], &quorum["term"]);
+        let shown = browser
+            .texts("#verdict, #members tr, #events li, #facts div")
+            .await?
+            .concat();
+        let parts = [
+            format!("Node {leader} is the controller in term {term}."),
+            format!("{leader}\tcontroller"),
+            format!("Node {leader} leads in term {term}"),
+            format!("SQL index\n{}", quorum["projection"]["index"]),
+        ];
+        Ok(parts.iter().all(|part| shown.contains(part)).then_some(()))
+    })
+    .await?;
+    let cluster = rest
+        .get("/cluster?compact=true&consistency=linearizable")
+        .await?
+        .json;
+    for (list, field, column) in [
+        ("topics", "topicName", 1),
+        ("topics", "numPartitions", 3),
+        ("brokers", "id", 1),
+        ("brokers", "address", 3),
+    ] {
+        let cell = |row: &Value| row[field].to_string().replace('"', "");
+        let expected = sorted(cluster[list].as_array().unwrap().iter().map(cell).collect());
+        browser
+            .wait(&format!("#{list} td:nth-child({column})"), |shown| {
+                sorted(shown.to_vec()) == expected
+            })
+            .await?;
+    }
+    Ok(())
+}
+
+fn sorted(mut texts: Vec<String>) -> Vec<String> {
+    texts.sort();
+    texts
+}
+
+#[tokio::test]
+#[ignore = "needs a server and Chromium: cargo xtask test page"]
+async fn the_page_follows_the_quorum_through_the_loss_of_the_controller() -> anyhow::Result<()> {
+    let browser = Browser::start().await?;
+    let mut quorum = Quorum::of_shop(QuorumOptions::default()).await?;
+    let controller = quorum.controller().await?;
+    let others = quorum.others(controller);
+    let rest = quorum.rest(others[0])?;
+    browser.open(quorum.node(others[0])?.rest_port).await?;
+    shows_what_rest_says(&browser, &rest).await?;
+
+    quorum.fence_broker().await?;
+    let urgent_first = [
+        "sessions\t1 offline\t2\t1",
+        "orders\t2 under-replicated\t3\t2",
+        "audit\tin sync\t1\t2",
+    ];
+    browser
+        .wait("#topics tr", |rows| rows == urgent_first)
+        .await?;
+    says(&browser, "#brokers tr:first-child", "103\tfenced").await?;
+
+    quorum.node(controller)?.kill()?;
+    quorum
+        .post(
+            "/topics",
+            &json!({"topicName": "payments", "numPartitions": 12, "replicationFactor": 2}),
+        )
+        .await?;
+    shows_what_rest_says(&browser, &rest).await?;
+
+    let next = quorum.controller_among(&others).await?;
+    browser.screen(1200, 900, "light").await?;
+    browser.open(quorum.node(next)?.rest_port).await?;
+    says(
+        &browser,
+        "#verdict",
+        &format!("Node {controller} does not answer."),
+    )
+    .await?;
+    keep_picture("page.png", &browser.picture().await?)?;
+    browser.screen(375, 900, "dark").await?;
+    keep_picture("page-phone.png", &browser.picture().await?)?;
+    quorum.node(next)?.kill()?;
+    says(&browser, "#verdict", "This node does not answer.").await?;
+    quorum.node(next)?.start()?;
+    quorum.node(next)?.wait_until_ready().await?;
+    shows_what_rest_says(&browser, &quorum.rest(next)?).await
+}
+
+#[tokio::test]
+#[ignore = "needs a server and Chromium: cargo xtask test page"]
+async fn ten_thousand_topics_on_a_phone_by_keyboard() -> anyhow::Result<()> {
+    let mut quorum = Quorum::of_shop(single()).await?;
+    quorum
+        .post(
+            "/brokers",
+            &json!({"id": 7, "host": "h", "port": 1, "rack": MARKUP}),
+        )
+        .await?;
+    quorum
+        .post(
+            "/topics",
+            &json!({"topicName": "a".repeat(249), "assignments": [[101]]}),
+        )
+        .await?;
+    fill(&quorum.rest(1)?).await?;
+    quorum.fence_broker().await?;
+    let browser = Browser::start().await?;
+    browser.screen(375, 700, "light").await?;
+    let began = Instant::now();
+    browser.open(quorum.node(1)?.rest_port).await?;
+    says(&browser, "#topics-note", "100 of 10,004 topics").await?;
+    println!("FIGURE the page with 10,000 topics: {:?}", began.elapsed());
+    says(&browser, "#topics tr:first-child", "sessions").await?;
+    says(&browser, "#brokers", MARKUP).await?;
+    assert_eq!(browser.value("document.images.length").await?, 0);
+    assert_eq!(
+        browser
+            .value("document.documentElement.scrollWidth")
+            .await?,
+        375
+    );
+    let from_here =
+        "performance.getEntriesByType('resource').every(file => file.name.startsWith(origin))";
+    assert_eq!(browser.value(from_here).await?, true);
+    let brightness = "Number(getComputedStyle(document.body).backgroundColor.match(/[0-9]+/))";
+    assert!(browser.value(brightness).await?.as_u64().unwrap() > 200);
+    browser.screen(375, 700, "dark").await?;
+    assert!(browser.value(brightness).await?.as_u64().unwrap() < 50);
+
+    browser.press("/SSion").await?;
+    browser
+        .wait("#topics a", |names| names == ["sessions"])
+        .await?;
+    browser.press(&format!("{TAB}{TAB}")).await?;
+    // The focus stays on its topic while the rows change.
+    quorum
+        .post(
+            "/topics",
+            &json!({"topicName": "mission", "assignments": [[101]]}),
+        )
+        .await?;
+    says(&browser, "#topics", "mission").await?;
+    browser.press(&ENTER.to_string()).await?;
+    browser
+        .wait("#partitions tr", |rows| {
+            rows == ["1\toffline\t–\t103\t103", "0\tin sync\t101\t101\t101"]
+        })
+        .await?;
+    browser.press(&ESCAPE.to_string()).await?;
+    browser.wait("#topic", <[String]>::is_empty).await?;
+    assert_eq!(
+        browser.value("document.activeElement.innerText").await?,
+        "sessions"
+    );
+    browser
+        .value(&format!(
+            "location.hash = 'topic=' + encodeURIComponent({MARKUP:?})"
+        ))
+        .await?;
+    says(&browser, "#topic-name", MARKUP).await
+}
+
+async fn fill(rest: &Rest) -> anyhow::Result<()> {
+    let mut clients = tokio::task::JoinSet::new();
+    for client in 0..20 {
+        let rest = rest.clone();
+        clients.spawn(async move {
+            for number in 0..500 {
+                let topic = json!({"topicName": format!("filler-{client}-{number}"), "assignments": [[101, 102]]});
+                rest.post("/topics?ack=applied", &topic).await?.success()?;
+            }
+            anyhow::Ok(())
+        });
+    }
+    clients.join_all().await.into_iter().collect()
+}
+
+#[tokio::test]
+#[ignore = "needs a server and Chromium: cargo xtask test page"]
+async fn the_page_asks_for_a_token_and_can_be_switched_off() -> anyhow::Result<()> {
+    let (browser, mut quorum) = (Browser::start().await?, Quorum::of_shop(single()).await?);
+    let accounts = reader_account(&quorum.folder())?;
+    let node = quorum.node(1)?;
+    let mut open_with = async |key: &str, value: &str| {
+        node.stop().await?;
+        node.set(key, value);
+        node.start()?;
+        node.wait_until_ready().await?;
+        browser.open(node.rest_port).await
+    };
+    open_with("auth.file", &accounts).await?;
+    says(&browser, "#verdict", "needs a token").await?;
+    browser.press(&format!("wrong{ENTER}")).await?;
+    says(&browser, "#verdict", "does not know this token").await?;
+    assert!(browser.texts("main").await?.is_empty());
+    browser.press(&format!("{READER_TOKEN}{ENTER}")).await?;
+    says(&browser, "#topics", "orders").await?;
+    open_with("server.page", "False").await?;
+    says(&browser, "body", "no such path").await
+}

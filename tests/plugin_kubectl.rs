@@ -1,0 +1,238 @@
+//! `kubectl dmq` and `spec.monitoring` on a real Kubernetes. The kinds of the Prometheus Operator exist, and that operator does not run.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "a test; the screen is printed"
+)]
+
+use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, until};
+use dmq_rig::terminal::{Shell, keep_picture, svg};
+use serde_json::Value;
+
+const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
+  storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
+  updateStrategy: {minReadySeconds: 0}";
+const SECRET: &str = "t0p-secret";
+
+struct User<'a> {
+    shell: Shell,
+    space: &'a str,
+}
+
+#[test]
+#[ignore = "needs a Kubernetes: cargo xtask test plugin"]
+fn a_quorum_is_looked_at_and_steered() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("shop")?;
+    let user = User {
+        shell: Shell::new("")?,
+        space: namespace.name(),
+    };
+    user.refused("status", "no DmqMetadataCluster")?;
+    let quorum = Quorum::apply(user.space, "meta", SPEC)?;
+    quorum.wait_settled()?;
+    user.changes_topics()?;
+
+    let closed = format!(
+        "{SPEC}\n  replicas: 1\n  tls: {{clients: {{}}}}\n  auth: {{}}\n  pod: {{env: [{{name: MINE, value: {SECRET}}}]}}"
+    );
+    let closed = Quorum::apply(user.space, "closed", &closed)?;
+    user.refused("topics list", "closed,meta")?;
+    user.steers(&quorum)?;
+    closed.wait_settled()?;
+    assert_eq!(user.dmq("topics list -q closed -o json")?, "[]\n");
+    user.gets_a_report_without_secrets()?;
+    user.switches_monitoring_on_and_off(&quorum)?;
+    namespace.passed();
+    Ok(())
+}
+
+impl User<'_> {
+    fn changes_topics(&self) -> anyhow::Result<()> {
+        // The load plays the brokers.
+        let load = Load::start(self.space, "load", "meta-controller")?;
+        load.wait_more(1)?;
+        assert_eq!(
+            self.dmq("topics create orders -r 1")?,
+            "topic orders created\n"
+        );
+        load.stop()?;
+        let within = format!(
+            "kubectl exec -n {} meta-1 -- dmqctl topics delete orders",
+            self.space
+        );
+        assert_eq!(self.shell.out(&within)?, "topic orders deleted\n");
+        self.refused("topics get orders", "UNKNOWN_TOPIC")
+    }
+
+    fn steers(&self, quorum: &Quorum) -> anyhow::Result<()> {
+        let before = quorum.pod_uids()?;
+        self.dmq("restart meta")?;
+        until("every pod is new", || {
+            let now = quorum.pod_uids()?;
+            Ok(before
+                .iter()
+                .all(|(pod, old)| now.get(pod).is_some_and(|new| new != old))
+                .then_some(()))
+        })?;
+        quorum.wait_settled()?;
+        let next = if quorum.leader()?.0 == "meta-2" { 1 } else { 2 };
+        assert_eq!(
+            self.dmq(&format!("promote {next} -q meta -o name"))?,
+            format!("meta-{next}\n")
+        );
+        self.refused("promote 5 -q meta", "meta-5 is no voter")?;
+        let line = format!("kubectl dmq status meta -n {}", self.space);
+        let screen = until(
+            "the screen shows the new controller and three disks",
+            || {
+                let screen = self.shell.on_terminal(100, &line)?;
+                let parts = [
+                    &*format!("Controller:  meta-{next} in term"),
+                    "3 of 3 healthy",
+                    "LeaderChanged",
+                    "0.1.0    0 ",
+                ];
+                Ok((parts.iter().all(|part| screen.contains(part))
+                    && screen.matches('%').count() == 3)
+                    .then_some(screen))
+            },
+        )?;
+        println!("{screen}");
+        let logs = self.dmq("logs meta --tail 1")?;
+        assert!(
+            before
+                .keys()
+                .all(|pod| logs.contains(&format!("[pod/{pod}/"))),
+            "{logs}"
+        );
+        keep_picture(
+            "status.svg",
+            svg(100, &format!("$ {line}\n{screen}")).as_bytes(),
+        )
+    }
+
+    fn gets_a_report_without_secrets(&self) -> anyhow::Result<()> {
+        let file = self.dmq("report closed")?;
+        let (names, all) = (
+            self.shell.out(&format!("tar -tzf {file}"))?,
+            self.shell.out(&format!("tar -Oxzf {file}"))?,
+        );
+        assert!(names.contains("/logs/closed-0-dmq-metadata.log"), "{names}");
+        for part in [
+            "kind: StatefulSet",
+            "kind: PersistentVolumeClaim",
+            "kind: Event",
+            "name: MINE",
+            "commitIndex",
+            "the quorum changed",
+        ] {
+            assert!(all.contains(part), "{part}");
+        }
+        let stored = get(&["secret", "closed-operator-token", "-n", self.space])?;
+        let encoded = stored["data"]["token"].as_str().unwrap();
+        let token = self.shell.out(&format!("base64 -d <<< {encoded}"))?;
+        for part in [SECRET, encoded, token.trim(), "PRIVATE KEY", "# missing"] {
+            assert!(!all.contains(part), "{part}");
+        }
+        Ok(())
+    }
+
+    fn switches_monitoring_on_and_off(&self, quorum: &Quorum) -> anyhow::Result<()> {
+        let (space, kinds) = (
+            self.space,
+            "podmonitors.monitoring.coreos.com prometheusrules.monitoring.coreos.com",
+        );
+        self.shell
+            .out(&format!("kubectl delete crd --ignore-not-found {kinds}"))?;
+        quorum.reapply(&format!("{SPEC}\n  monitoring: {{}}"))?;
+        quorum.wait_described(&["install the Prometheus Operator"])?;
+        quorum.wait_settled()?;
+        for kind in ["PodMonitor", "PrometheusRule"] {
+            apply(space, &definition(kind))?;
+        }
+        let objects = |count: usize| {
+            until("the objects follow the spec", || {
+                let list = self.shell.out(&format!(
+                    "kubectl get -n {space} -o json {}",
+                    kinds.replace(' ', ",")
+                ));
+                let list: Value =
+                    serde_json::from_str(&list.unwrap_or_default()).unwrap_or_default();
+                Ok(list["items"]
+                    .as_array()
+                    .filter(|items| items.len() == count)
+                    .cloned())
+            })
+        };
+        until("the kinds exist", || {
+            Ok(self
+                .shell
+                .out(&format!(
+                    "kubectl wait --for=condition=Established crd {kinds}"
+                ))
+                .ok())
+        })?;
+        quorum.reapply(&format!(
+            "{SPEC}\n  monitoring: {{labels: {{release: main}}}}"
+        ))?;
+        let made = objects(2)?;
+        let pod = &quorum.pods()?["meta-0"];
+        let selector = made[0]["spec"]["selector"]["matchLabels"]
+            .as_object()
+            .unwrap();
+        assert!(
+            selector
+                .iter()
+                .all(|(label, value)| pod["metadata"]["labels"][label] == *value)
+        );
+        let mut ports = pod["spec"]["containers"][0]["ports"]
+            .as_array()
+            .unwrap()
+            .iter();
+        assert!(
+            ports.any(|port| port["name"] == made[0]["spec"]["podMetricsEndpoints"][0]["port"])
+        );
+        for rule in made[1]["spec"]["groups"][0]["rules"].as_array().unwrap() {
+            let query = rule["expr"].as_str().unwrap();
+            assert!(
+                query.contains(&format!("namespace=\"{space}\"")) && !query.contains("=~"),
+                "{query}"
+            );
+        }
+        until("both have the label", || {
+            Ok(objects(2)?
+                .iter()
+                .all(|one| one["metadata"]["labels"]["release"] == "main")
+                .then_some(()))
+        })?;
+        quorum.reapply(SPEC)?;
+        objects(0).map(drop)
+    }
+
+    fn dmq(&self, words: &str) -> anyhow::Result<String> {
+        self.shell
+            .out(&format!("kubectl dmq {words} -n {}", self.space))
+    }
+
+    fn refused(&self, words: &str, why: &str) -> anyhow::Result<()> {
+        let said = self
+            .shell
+            .ends(1, &format!("kubectl dmq {words} -n {}", self.space))?;
+        anyhow::ensure!(said.contains(why), "{said}");
+        Ok(())
+    }
+}
+
+fn definition(kind: &str) -> String {
+    let plural = kind.to_lowercase() + "s";
+    format!("
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {{name: {plural}.monitoring.coreos.com}}
+spec:
+  group: monitoring.coreos.com
+  names: {{kind: {kind}, plural: {plural}}}
+  scope: Namespaced
+  versions: [{{name: v1, served: true, storage: true, schema: {{openAPIV3Schema: {{type: object, x-kubernetes-preserve-unknown-fields: true}}}}}}]")
+}
