@@ -19,7 +19,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Lint and the suites that a user can run
-        run: bash .ci/run --without chaos --without image --without kube --without e2e --without plugin
+        run: bash .ci/run --without chaos --without image --without kube --without e2e
   image:
     runs-on: ubuntu-24.04
     timeout-minutes: 60

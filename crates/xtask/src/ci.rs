@@ -1,9 +1,12 @@
 //! `ci`: everything that must hold before a change lands.
 
+use std::time::Instant;
+
 use crate::suite::{self, Options};
 
 /// Runs what `cargo xtask test` runs, then all other suites, also after a failure.
 pub(crate) fn ci(options: &Options) -> anyhow::Result<()> {
+    let began = Instant::now();
     std::thread::scope(|scope| {
         scope.spawn(|| suite::prepare(options));
         let mut outcomes = suite::run(options)?;
@@ -14,6 +17,6 @@ pub(crate) fn ci(options: &Options) -> anyhow::Result<()> {
             };
             outcomes.extend(suite::run(&rest)?);
         }
-        suite::conclude(&outcomes)
+        suite::conclude(&outcomes, began)
     })
 }

@@ -16,6 +16,7 @@ mod generated;
 mod mutants;
 mod replay;
 mod suite;
+mod workers;
 
 use dmq_machine::{apt, cluster, image, process, release, s3, workspace};
 use dmq_xtask::bench;

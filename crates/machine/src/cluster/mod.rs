@@ -87,7 +87,8 @@ impl Provider {
         }
     }
 
-    fn or_default(wish: Option<Self>) -> Self {
+    /// The wish, or the choice for this machine.
+    pub fn or_default(wish: Option<Self>) -> Self {
         let is_root = rustix::process::geteuid().is_root();
         wish.unwrap_or_else(|| Self::choose(is_root, apt::find("kind").is_some()))
     }

@@ -1,7 +1,9 @@
 //! Ports of the loopback interface that stay free while a node is down.
 
-use std::net::TcpListener;
+use std::collections::VecDeque;
+use std::net::{TcpListener, UdpSocket};
 use std::sync::atomic::{AtomicU16, Ordering};
+use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
 
@@ -13,7 +15,12 @@ const COUNT: u16 = 15_000;
 /// Tests of one program draw from one sequence; programs start at different points of it.
 static DRAWN: AtomicU16 = AtomicU16::new(0);
 
-/// A port that nobody listens on and that no other test of this program was given.
+/// The UDP ports with the numbers that were given out last. They keep other programs from taking these numbers.
+static RESERVED: Mutex<VecDeque<UdpSocket>> = Mutex::new(VecDeque::new());
+/// More than the tests that run together use, and far less than a process may open.
+const RESERVED_MAX: usize = 256;
+
+/// A port without a listener that no other test was given.
 pub fn free_port() -> anyhow::Result<u16> {
     let begin = std::process::id().wrapping_mul(61) % u32::from(COUNT);
     let begin = u16::try_from(begin)?;
@@ -22,8 +29,19 @@ pub fn free_port() -> anyhow::Result<u16> {
             let drawn = DRAWN.fetch_add(1, Ordering::Relaxed) % COUNT;
             FIRST + (begin + drawn) % COUNT
         })
-        .find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok())
+        .find(|port| reserve(*port))
         .context("no free port")
+}
+
+fn reserve(port: u16) -> bool {
+    let address = ("127.0.0.1", port);
+    let Ok(socket) = UdpSocket::bind(address) else {
+        return false;
+    };
+    let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
+    reserved.push_front(socket);
+    reserved.truncate(RESERVED_MAX);
+    TcpListener::bind(address).is_ok()
 }
 
 /// The first of so many free ports in a row.
@@ -40,5 +58,17 @@ pub fn free_ports_in_a_row(count: u16) -> anyhow::Result<u16> {
         {
             return Ok(first);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_is_given_out_once_although_no_node_listens_yet() {
+        let port = free_port().unwrap();
+        assert!(!reserve(port));
+        TcpListener::bind(("127.0.0.1", port)).unwrap();
     }
 }

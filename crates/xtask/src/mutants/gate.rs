@@ -1,19 +1,14 @@
 //! Runs the test that is known to find a mutant, with the mutant and without it. If it misses the mutant, the others are tried, so that
 //! the result names one that finds it.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
-use std::thread;
-
-use anyhow::anyhow;
-
 use super::page;
 use super::program::{Finding, Program};
 use super::seeds::Mutant;
 use crate::process::say;
+use crate::workers;
 
 /// Mutants at the same time.
-const WORKERS: usize = 2;
+const WORKERS: [(); 2] = [(); 2];
 
 /// The result of one mutant.
 pub(super) struct Outcome<'a> {
@@ -47,34 +42,17 @@ pub(super) fn run<'a>(
     programs: &[Program],
     every: bool,
 ) -> anyhow::Result<Vec<Outcome<'a>>> {
-    let next = AtomicUsize::new(0);
-    let outcomes = Mutex::new(Vec::new());
-    let work = || -> anyhow::Result<()> {
-        loop {
-            let place = next.fetch_add(1, Ordering::Relaxed);
-            let (mutant, findings) = match place.checked_sub(1).map(|it| chosen.get(it)) {
-                None => (None, check(all, programs)?),
-                Some(Some(mutant)) => (Some(*mutant), search(mutant, programs, every)?),
-                Some(None) => return Ok(()),
-            };
-            let outcome = Outcome { mutant, findings };
-            say(&page::line(&outcome));
-            let mut outcomes = outcomes.lock().unwrap_or_else(PoisonError::into_inner);
-            outcomes.push((place, outcome));
-        }
-    };
-    thread::scope(|scope| {
-        let workers: Vec<_> = (0..WORKERS).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().try_for_each(|worker| {
-            let done = worker.join();
-            done.unwrap_or_else(|_| Err(anyhow!("a thread panicked")))
-        })
-    })?;
-    let mut outcomes = outcomes
-        .into_inner()
-        .unwrap_or_else(PoisonError::into_inner);
-    outcomes.sort_by_key(|(place, _)| *place);
-    Ok(outcomes.into_iter().map(|(_, outcome)| outcome).collect())
+    let with_each = chosen.iter().copied().map(Some);
+    let runs: Vec<Option<&Mutant>> = std::iter::once(None).chain(with_each).collect();
+    workers::share(&WORKERS, &runs, |(), &mutant| {
+        let findings = match mutant {
+            Some(mutant) => search(mutant, programs, every)?,
+            None => check(all, programs)?,
+        };
+        let outcome = Outcome { mutant, findings };
+        say(&page::line(&outcome));
+        Ok(outcome)
+    })
 }
 
 /// Runs the programs with a mutant until one finds it. The one that is known to find it goes first, with the named test alone.

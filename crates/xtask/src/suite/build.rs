@@ -59,7 +59,7 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
             });
         }
     }
-    // Tests on one cluster follow each other in the same order in every run.
+    // Programs start in the same order in every run.
     programs.sort_by(|a, b| a.target.cmp(&b.target));
     Ok(programs)
 }

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
 
+use super::Options;
 use super::table::{Need, Suite};
 use crate::cluster::{self, Provider, Running};
 use crate::{apt, chaos, image, process, release, s3, workspace};
@@ -12,83 +13,112 @@ use crate::{apt, chaos, image, process, release, s3, workspace};
 /// Variables for the suite's tests.
 pub(super) type Environment = Vec<(&'static str, OsString)>;
 
-/// What has been provided so far. It lasts until the last suite is over.
+/// Clusters of processes that share the tests. More of them would wait for two cores.
+const LOCAL_CLUSTERS: u8 = 3;
+
+/// What has been provided so far. The clusters end with this value.
 pub(super) struct Means {
-    provider: Option<Provider>,
-    /// The one cluster of all suites, or why there is none.
-    cluster: Option<Result<Running, String>>,
+    provider: Provider,
+    clusters_wanted: u8,
+    /// The variables of each need that was met.
+    met: Vec<(Need, Environment)>,
+    /// Each cluster that was started, or why its start failed.
+    clusters: Vec<Result<Running, String>>,
 }
 
 impl Means {
-    /// `provider` is what the command line wants a cluster to be made of.
-    pub(super) fn new(provider: Option<Provider>) -> Self {
+    pub(super) fn new(options: &Options) -> Self {
+        let provider = Provider::or_default(options.provider);
+        let usual = match provider {
+            Provider::Local => LOCAL_CLUSTERS,
+            Provider::Kind => 1,
+        };
         Self {
             provider,
-            cluster: None,
+            clusters_wanted: options.clusters.unwrap_or(usual),
+            met: Vec::new(),
+            clusters: Vec::new(),
         }
     }
 
-    /// Everything that the suite needs, or why it cannot run.
-    pub(super) fn provide(&mut self, suite: &Suite) -> anyhow::Result<Environment> {
-        let mut environment = Environment::new();
+    /// An environment for each program of the suite that may run at a time, or why the suite cannot run.
+    pub(super) fn provide(&mut self, suite: &Suite) -> anyhow::Result<Vec<Environment>> {
+        let mut common = Environment::new();
         for need in suite.needs {
-            match need {
-                Need::Postgres => {
-                    let folder = apt::postgres().context("no PostgreSQL")?;
-                    environment.push(("DMQ_TEST_POSTGRES_BIN", folder.into()));
-                }
-                Need::Server => {
-                    environment.push(("DMQ_METADATA_BIN", workspace::build_server()?.into()));
-                }
-                Need::FirstServer => {
-                    environment.push(("DMQ_FIRST_RELEASE_BIN", release::first_server()?.into()));
-                }
-                Need::S3 => environment.push(("DMQ_TEST_S3_BIN", s3::server()?.into())),
-                Need::Chaos => environment.extend(chaos::means()?),
-                Need::Curl => apt::provide(&[("curl", "curl")])?,
-                Need::Openssl => apt::provide(&[("openssl", "openssl")])?,
-                Need::Browser => apt::provide(&[
-                    ("chromium", "chromium"),
-                    ("chromedriver", "chromium-driver"),
-                ])?,
-                Need::Prometheus => apt::provide(&[("prometheus", "prometheus")])?,
-                Need::Helm => environment.push(path_with(cluster::helm()?)?),
-                Need::Valgrind => valgrind()?,
-                Need::Images => environment.extend(image::for_tests()?),
-                Need::Kubernetes => environment.extend(self.kubernetes()?),
+            if self.met.iter().all(|(met, _)| met != need) {
+                self.met.push((*need, meet(*need)?));
             }
+            let met = self.met.iter().filter(|(met, _)| met == need);
+            common.extend(met.flat_map(|(_, variables)| variables.clone()));
         }
-        Ok(environment)
+        if !suite.wants(Need::Kubernetes) {
+            return Ok(vec![common; suite.programs]);
+        }
+        let numbers = 0..self.clusters_wanted;
+        let with_cluster = |number| Ok([common.clone(), self.cluster(number)?].concat());
+        numbers.map(with_cluster).collect()
     }
 
-    /// Starts the cluster for the first suite that needs it. A start that failed is not tried again.
-    fn kubernetes(&mut self) -> anyhow::Result<Environment> {
-        let options = cluster::Options {
-            nodes: 3,
-            provider: self.provider,
-            name: cluster_name(),
-            kept_images: false,
-            owned: true,
-        };
-        let start = || cluster::up(&options).map_err(|error| format!("{error:#}"));
-        match self.cluster.get_or_insert_with(start) {
-            Ok(running) => Ok(vec![
-                ("KUBECONFIG", running.kubeconfig.clone().into()),
-                path_with(running.bin.clone())?,
-            ]),
-            Err(why) => Err(anyhow!("no Kubernetes: {why}")),
+    /// Starts a cluster for the first suite that needs it. A start that failed is not tried again.
+    fn cluster(&mut self, number: u8) -> anyhow::Result<Environment> {
+        if self.clusters.len() == usize::from(number) {
+            let started = cluster::up(&cluster::Options {
+                nodes: 3,
+                provider: Some(self.provider),
+                name: cluster_name(number),
+                kept_images: false,
+                owned: true,
+            });
+            let started = started.map_err(|error| format!("{error:#}"));
+            self.clusters.push(started);
         }
+        let running = self.clusters[usize::from(number)].as_ref();
+        let running = running.map_err(|why| anyhow!("no Kubernetes: {why}"))?;
+        Ok(vec![
+            ("KUBECONFIG", running.kubeconfig.clone().into()),
+            path_with(running.bin.clone())?,
+        ])
     }
 }
 
 impl Drop for Means {
     fn drop(&mut self) {
-        if matches!(self.cluster, Some(Ok(_)))
-            && let Err(error) = cluster::down(&cluster_name())
-        {
-            process::say(&format!("the cluster of the suites still runs: {error:#}"));
+        for (number, cluster) in (0..).zip(&self.clusters) {
+            if cluster.is_ok()
+                && let Err(error) = cluster::down(&cluster_name(number))
+            {
+                process::say(&format!("a cluster of the suites still runs: {error:#}"));
+            }
         }
     }
+}
+
+/// Installs or builds what is needed, and returns the variables that say where it is.
+fn meet(need: Need) -> anyhow::Result<Environment> {
+    let path = |name, path: PathBuf| vec![(name, path.into())];
+    let install = |programs| apt::provide(programs).map(|()| Environment::new());
+    Ok(match need {
+        Need::Postgres => path(
+            "DMQ_TEST_POSTGRES_BIN",
+            apt::postgres().context("no PostgreSQL")?,
+        ),
+        Need::Server => path("DMQ_METADATA_BIN", workspace::build_server()?),
+        Need::FirstServer => path("DMQ_FIRST_RELEASE_BIN", release::first_server()?),
+        Need::S3 => path("DMQ_TEST_S3_BIN", s3::server()?),
+        Need::Chaos => chaos::means()?,
+        Need::Curl => install(&[("curl", "curl")])?,
+        Need::Openssl => install(&[("openssl", "openssl")])?,
+        Need::Browser => install(&[
+            ("chromium", "chromium"),
+            ("chromedriver", "chromium-driver"),
+        ])?,
+        Need::Prometheus => install(&[("prometheus", "prometheus")])?,
+        Need::Helm => vec![path_with(cluster::helm()?)?],
+        Need::Valgrind => valgrind().map(|()| Environment::new())?,
+        Need::Images => image::for_tests()?,
+        // Each cluster has its own variables.
+        Need::Kubernetes => Environment::new(),
+    })
 }
 
 /// Another processor has other instructions, so their number says nothing.
@@ -99,8 +129,8 @@ fn valgrind() -> anyhow::Result<()> {
 }
 
 /// Suites of two checkouts may run at the same time.
-fn cluster_name() -> String {
-    format!("ci-{}", std::process::id())
+fn cluster_name(number: u8) -> String {
+    format!("ci-{}-{number}", std::process::id())
 }
 
 /// `PATH` with `folder` before all others.

@@ -2,6 +2,7 @@
 
 mod build;
 mod counts;
+mod lanes;
 mod means;
 mod report;
 mod run;
@@ -9,15 +10,13 @@ mod table;
 
 use std::time::{Duration, Instant};
 
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use clap::Args;
-use dmq_machine::progress::Steps;
 
 use crate::cluster::{self, Provider};
-use crate::process::{self, Shown, say};
-use crate::release;
 use crate::workspace::in_ci;
-use build::TestProgram;
+use crate::{process, release, s3};
+use lanes::Lanes;
 use report::Outcome;
 use table::{Need, Suite};
 
@@ -47,6 +46,9 @@ pub(crate) struct Options {
     /// What the cluster of the tests is made of, instead of the choice for this machine.
     #[arg(long, value_enum)]
     pub(crate) provider: Option<Provider>,
+    /// Clusters that share the tests on Kubernetes. Each takes 1 GiB of memory. Default: 3, or 1 with `kind`.
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..=8))]
+    pub(crate) clusters: Option<u8>,
 }
 
 impl Options {
@@ -58,7 +60,8 @@ impl Options {
 
 /// Runs the chosen suites. Fails if a test failed, or, with `CI=true`, if a suite did not run.
 pub(crate) fn test(options: &Options) -> anyhow::Result<()> {
-    conclude(&run(options)?)
+    let began = Instant::now();
+    conclude(&run(options)?, began)
 }
 
 /// Builds what takes long and only the last suites need, at a low priority. Those suites report what goes wrong.
@@ -76,6 +79,9 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
     if is_wanted(Need::FirstServer) {
         let _ = release::first_server();
     }
+    if is_wanted(Need::S3) {
+        let _ = s3::server();
+    }
     Ok(())
 }
 
@@ -85,69 +91,13 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
     let began = Instant::now();
     let tests = build::build(&suites)?;
     let mut outcomes = vec![Outcome::step("build", began.elapsed())];
-    let (alone, together): (Vec<_>, Vec<_>) = suites.iter().partition(|suite| suite.runs_alone());
-    outcomes.extend(run_together(&together, &tests, options)?);
-    outcomes.extend(run_each(&alone, &tests, options, Shown::AtOnce)?);
-    Ok(outcomes)
-}
-
-/// Runs one suite after the other. Beside them, at the lowest priority, run the suites that only compute.
-fn run_together(
-    suites: &[&Suite],
-    tests: &[TestProgram],
-    options: &Options,
-) -> anyhow::Result<Vec<Outcome>> {
-    let (beside, first): (Vec<_>, Vec<_>) = suites.iter().partition(|suite| suite.fits_beside());
-    if first.is_empty() {
-        return run_each(&beside, tests, options, Shown::AtOnce);
-    }
-    std::thread::scope(|scope| {
-        let others = scope.spawn(|| {
-            process::yield_to_others(19)?;
-            run_each(&beside, tests, options, Shown::WhenOver)
-        });
-        let mut outcomes = run_each(&first, tests, options, Shown::AtOnce)?;
-        let others = others.join().map_err(|_| anyhow!("a thread panicked"))?;
-        outcomes.extend(others?);
-        Ok(outcomes)
-    })
-}
-
-/// Runs one suite after the other, each with what it needs.
-fn run_each(
-    suites: &[&Suite],
-    tests: &[TestProgram],
-    options: &Options,
-    shown: Shown,
-) -> anyhow::Result<Vec<Outcome>> {
-    let mut means = means::Means::new(options.provider);
-    let mut outcomes = Vec::new();
-    let steps = Steps::new(suites.len());
-    for suite in suites {
-        steps.begin(&format!("suite {}", suite.name));
-        let beside = if shown == Shown::WhenOver {
-            " (beside the others, shown when it is over)"
-        } else {
-            ""
-        };
-        say(&format!("\n== {}{beside}: {}", suite.name, suite.about));
-        let began = Instant::now();
-        let outcome = if run::has_tests(suite, tests) {
-            match means.provide(suite) {
-                Ok(environment) => run::run(suite, tests, &environment, options, shown)?,
-                Err(why) => Outcome::not_run(suite.name, format!("{why:#}")),
-            }
-        } else {
-            Outcome::not_run(suite.name, "it has no test yet".to_owned())
-        };
-        outcomes.push(outcome.after(began.elapsed()));
-    }
+    outcomes.extend(Lanes::new(&suites, &tests, options).run()?);
     Ok(outcomes)
 }
 
 /// Prints the table of all suites, and fails if one failed.
-pub(crate) fn conclude(outcomes: &[Outcome]) -> anyhow::Result<()> {
-    report::print(outcomes);
+pub(crate) fn conclude(outcomes: &[Outcome], began: Instant) -> anyhow::Result<()> {
+    report::print(outcomes, began.elapsed());
     let failed = outcomes.iter().filter(|outcome| outcome.failed()).count();
     let skipped = outcomes.iter().filter(|outcome| outcome.skipped()).count();
     if failed > 0 {

@@ -74,7 +74,7 @@ impl Outcome {
 
 /// Prints the table and the totals. A suite that did not run counts as one skipped test. A program that failed without a failed
 /// test counts as one failed test.
-pub(super) fn print(outcomes: &[Outcome]) {
+pub(super) fn print(outcomes: &[Outcome], elapsed: Duration) {
     say(&format!("\n{:<10} {:>6} {:>8}", "suite", "tests", "time"));
     let mut total = Counts::default();
     for outcome in outcomes {
@@ -85,6 +85,10 @@ pub(super) fn print(outcomes: &[Outcome]) {
             total.failed += outcome.troubles.len();
         }
     }
+    let (minutes, seconds) = (elapsed.as_secs() / 60, elapsed.as_secs() % 60);
+    say(&format!(
+        "{minutes} min {seconds} s in all; suites run beside each other"
+    ));
     say(&format!(
         "{} passed, {} failed, {} skipped",
         total.passed, total.failed, total.skipped

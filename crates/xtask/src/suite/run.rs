@@ -1,4 +1,4 @@
-//! Runs the programs of one suite one after the other and counts what their closing lines say.
+//! Runs the programs of one suite and counts what their closing lines say.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -10,6 +10,7 @@ use super::report::Outcome;
 use super::table::Suite;
 use super::{Options, search_time};
 use crate::process::{self, End, Shown};
+use crate::workers;
 use crate::workspace::{TEST_PROFILE, cargo};
 
 /// The suite that `cargo` runs.
@@ -20,69 +21,68 @@ const COMMANDS: [&str; 2] = ["lint", super::MUTANTS];
 /// Lines of an error that the table repeats.
 const CAUSE_LINES: usize = 8;
 
-/// Whether a suite has tests. Without any, nothing needs to be provided.
-pub(super) fn has_tests(suite: &Suite, programs: &[TestProgram]) -> bool {
-    suite.name == DOC
-        || COMMANDS.contains(&suite.name)
-        || programs.iter().any(|program| program.suite == suite.name)
-}
-
-/// Runs one suite. When its time is over, the program that still runs is killed as hung.
+/// Runs one suite, with one program at a time in each environment. When the suite's time is over, programs that still run are
+/// killed as hung.
 pub(super) fn run(
     suite: &Suite,
     programs: &[TestProgram],
-    environment: &Environment,
+    environments: &[Environment],
     options: &Options,
     shown: Shown,
 ) -> anyhow::Result<Outcome> {
-    let mine: Vec<&TestProgram> = programs
-        .iter()
-        .filter(|program| program.suite == suite.name)
-        .collect();
+    let jobs = jobs(suite, programs);
+    if jobs.is_empty() {
+        return Ok(Outcome::not_run(suite.name, "it has no test".to_owned()));
+    }
     let search = search_time(suite, options);
-    let commands: Vec<(String, Command)> = match suite.name {
-        DOC => vec![("doc tests".to_owned(), doc_tests())],
-        name if COMMANDS.contains(&name) => vec![(name.to_owned(), own_command(name)?)],
-        _ => {
-            let share = search / u32::try_from(mine.len().max(1))?;
-            mine.iter()
-                .map(|program| (name(program), command(suite, program, share, options)))
-                .collect()
-        }
-    };
-    execute(
-        suite,
-        commands,
-        environment,
-        suite.hung_after(search),
-        shown,
-    )
-}
-
-fn execute(
-    suite: &Suite,
-    commands: Vec<(String, Command)>,
-    environment: &Environment,
-    limit: Duration,
-    shown: Shown,
-) -> anyhow::Result<Outcome> {
-    let started = Instant::now();
-    let mut total = Counts::default();
-    let mut troubles = Vec::new();
-    for (name, mut command) in commands {
+    let share = search / u32::try_from(jobs.len())?;
+    let deadline = Instant::now() + suite.hung_after(search);
+    let results = workers::share(environments, &jobs, |environment, job| {
+        let (name, mut command) = match job {
+            Some(program) => (name(program), command(suite, program, share, options)),
+            None if suite.name == DOC => ("doc tests".to_owned(), doc_tests()),
+            None => (suite.name.to_owned(), own_command(suite.name)?),
+        };
         command.envs(environment.iter().map(|(key, value)| (key, value)));
-        let (mut counts, mut cause) = (None, Vec::new());
-        let left = limit.saturating_sub(started.elapsed());
-        let end = process::stream(command, Some(left), shown, &mut |line| {
-            note_cause(&mut cause, line);
-            if let Some(more) = Counts::of_line(line) {
-                *counts.get_or_insert_default() += more;
-            }
-        })?;
-        troubles.extend(trouble(&name, &end, counts).map(|trouble| trouble + &cause.concat()));
-        total += counts.unwrap_or_default();
+        execute(&name, command, deadline, shown)
+    })?;
+    let (mut total, mut troubles) = (Counts::default(), Vec::new());
+    for (counts, trouble) in results {
+        total += counts;
+        troubles.extend(trouble);
     }
     Ok(Outcome::ran(suite.name, total, troubles))
+}
+
+/// The test programs of a suite, the long ones first. `None` stands for a suite that is one command.
+fn jobs<'a>(suite: &Suite, programs: &'a [TestProgram]) -> Vec<Option<&'a TestProgram>> {
+    if suite.name == DOC || COMMANDS.contains(&suite.name) {
+        return vec![None];
+    }
+    let mine = programs.iter().filter(|one| one.suite == suite.name);
+    let mut mine: Vec<&TestProgram> = mine.collect();
+    let place = |one: &&TestProgram| suite.longest.iter().position(|name| *name == one.target);
+    mine.sort_by_key(|one| place(one).unwrap_or(usize::MAX));
+    mine.into_iter().map(Some).collect()
+}
+
+/// Runs one program. Returns its counts, and what went wrong.
+fn execute(
+    name: &str,
+    command: Command,
+    deadline: Instant,
+    shown: Shown,
+) -> anyhow::Result<(Counts, Option<String>)> {
+    let (mut counts, mut cause) = (None, Vec::new());
+    let left = deadline.saturating_duration_since(Instant::now());
+    let end = process::stream(command, Some(left), shown, &mut |line| {
+        note_cause(&mut cause, line);
+        if let Some(more) = Counts::of_line(line) {
+            *counts.get_or_insert_default() += more;
+        }
+    })?;
+    let trouble = trouble(name, &end, counts).map(|trouble| trouble + &cause.concat());
+    Ok((counts.unwrap_or_default(), trouble))
 }
 
 /// Keeps the first lines of a program's first error. The table repeats them, since the output of a long run may be cut.

@@ -33,8 +33,21 @@ pub(super) enum Need {
     Prometheus,
     /// Our images as archives, and what builds and runs them.
     Images,
-    /// A cluster of three nodes with our images, `kubectl` and `helm`. All suites share it.
+    /// A cluster of three nodes with our images, `kubectl` and `helm`. One program at a time has it.
     Kubernetes,
+}
+
+/// The lanes run beside each other, except the last one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lane {
+    /// Suites that only compute. They have the lowest priority.
+    Computing,
+    /// Suites with real processes on this machine.
+    Nodes,
+    /// Suites on the clusters.
+    Kubernetes,
+    /// Suites whose result depends on the speed of their clients.
+    Alone,
 }
 
 /// One row of the table.
@@ -53,17 +66,23 @@ pub(super) struct Suite {
     pub(super) shows: bool,
     /// How many tests of one executable run at the same time. `None`: the test runner decides.
     pub(super) threads: Option<usize>,
+    /// How many executables run at the same time. On Kubernetes the number of clusters decides.
+    pub(super) programs: usize,
+    /// These executables start first, so that none of them runs alone at the end.
+    pub(super) longest: &'static [&'static str],
 }
 
 impl Suite {
-    /// Whether it only computes. Other suites wait for their nodes most of the time, and it can run meanwhile.
-    pub(super) fn fits_beside(&self) -> bool {
-        self.needs.is_empty()
-    }
-
-    /// Whether its result depends on the speed of its clients.
-    pub(super) fn runs_alone(&self) -> bool {
-        self.wants(Need::Chaos)
+    pub(super) fn lane(&self) -> Lane {
+        if self.needs.is_empty() {
+            Lane::Computing
+        } else if self.wants(Need::Chaos) {
+            Lane::Alone
+        } else if self.wants(Need::Kubernetes) {
+            Lane::Kubernetes
+        } else {
+            Lane::Nodes
+        }
     }
 
     pub(super) fn wants(&self, need: Need) -> bool {
@@ -90,10 +109,12 @@ const PLAIN: Suite = Suite {
     searches: false,
     shows: false,
     threads: None,
+    programs: 1,
+    longest: &[],
 };
 
-/// In the order in which they run: quick ones first, and last those that wait until Kubernetes is built.
-pub(super) const SUITES: [Suite; 25] = [
+/// The suites of a lane start in this order.
+pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "unit",
         about: "every crate by itself: library tests, scenario scripts, crash tests of the log",
@@ -184,6 +205,8 @@ pub(super) const SUITES: [Suite; 25] = [
         short: Some(seconds(300)),
         // They mostly wait for elections and time-outs.
         threads: Some(2),
+        programs: 2,
+        longest: &["process_postgres", "process_minority"],
         ..PLAIN
     },
     Suite {
@@ -281,19 +304,18 @@ pub(super) const SUITES: [Suite; 25] = [
     Suite {
         name: "e2e",
         about: "quorums on a real Kubernetes of three nodes: install, elections, rollouts, drains, bad input",
-        needs: &[Need::Kubernetes],
+        needs: &[Need::Kubernetes, Need::Server],
         share: seconds(1200),
         shows: true,
         threads: Some(1),
-        ..PLAIN
-    },
-    Suite {
-        name: "plugin",
-        about: "`kubectl dmq` and `spec.monitoring` on a real Kubernetes",
-        needs: &[Need::Kubernetes, Need::Server],
-        share: seconds(180),
-        shows: true,
-        threads: Some(1),
+        longest: &[
+            "e2e_secure",
+            "e2e_story",
+            "e2e_operator",
+            "e2e_bad_input",
+            "e2e_backup",
+            "e2e_scale",
+        ],
         ..PLAIN
     },
     Suite {

@@ -20,7 +20,7 @@ struct User<'a> {
 }
 
 #[test]
-#[ignore = "needs a Kubernetes: cargo xtask test plugin"]
+#[ignore = "needs a Kubernetes: cargo xtask test e2e"]
 fn a_quorum_is_looked_at_and_steered() -> anyhow::Result<()> {
     let _operator = Operator::install()?;
     let namespace = Namespace::new("shop")?;
