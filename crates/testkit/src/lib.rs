@@ -7,6 +7,8 @@ mod environment;
 pub mod fuzz;
 mod shrink;
 pub mod sim;
+mod stopwatch;
 pub mod walker;
 
 pub use environment::{checkout, number};
+pub use stopwatch::Stopwatch;

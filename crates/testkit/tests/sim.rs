@@ -9,9 +9,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use dmq_testkit::{number, sim};
+use dmq_testkit::{Stopwatch, number, sim};
 
 /// Seeds that every run covers, whatever the time.
 const SEEDS_MIN: u64 = 6;
@@ -38,9 +38,9 @@ struct Search {
 
 impl Search {
     /// The next seed, if there is still something to look for.
-    fn take(&mut self, begin: Instant, budget: Duration) -> Option<u64> {
+    fn take(&mut self, begin: Stopwatch, budget: Duration) -> Option<u64> {
         let more = self.next < SEEDS_MIN
-            || begin.elapsed() < budget
+            || !begin.has_reached(budget)
             || (self.next < SEEDS_MAX && !self.total.faults.rare(1).is_empty());
         let go_on = more && self.failure.is_none();
         go_on.then(|| {
@@ -63,7 +63,7 @@ impl Search {
         }
     }
 
-    fn print(&self, begin: Instant) {
+    fn print(&self, begin: Stopwatch) {
         println!(
             "{} runs in {} s: {}",
             self.runs,
@@ -128,7 +128,7 @@ fn members_stay_safe_under_faults_and_serve_after_them() {
     }
     let seconds = number("DMQ_TEST_SECONDS").unwrap_or(SECONDS_DEFAULT);
     let first = number("DMQ_TEST_FIRST_SEED").unwrap_or(1);
-    let begin = Instant::now();
+    let begin = Stopwatch::start();
     let search = Mutex::new(Search::default());
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     std::thread::scope(|scope| {

@@ -1,7 +1,7 @@
 //! One target from the corpus on: replay, search, and what is left in the corpus.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 
@@ -56,9 +56,9 @@ pub fn try_input(
 pub fn fuzz(target: &Target, meter: Meter, seed: u64, time: Duration) -> anyhow::Result<Found> {
     let mut inputs = (target.seeds)();
     inputs.extend(corpus(target).inputs()?.into_iter().map(|(_, input)| input));
-    let begin = Instant::now();
+    let begin = crate::Stopwatch::start();
     let searched = Engine::new(target, meter, &inputs, seed).and_then(|mut engine| {
-        engine.search(|_| begin.elapsed() >= time)?;
+        engine.search(|_| begin.has_reached(time))?;
         Ok(engine)
     });
     match searched {

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::fmt;
 use std::panic::catch_unwind;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::action::{act, crowd_out};
 use super::choice::Plan;
@@ -78,9 +78,9 @@ impl fmt::Display for Totals {
 /// Walks from `first_seed` on until the budget is used up. Every seed below the one of the failure was walked: of the walks that broke
 /// a property, it is the one with the smallest seed.
 pub fn walk_on(threads: usize, first_seed: u64, budget: Budget) -> Result<Totals, Failure> {
-    let begin = Instant::now();
+    let begin = crate::Stopwatch::start();
     let (next, failed) = (AtomicU64::new(0), AtomicU64::new(u64::MAX));
-    let enough = |walks| walks >= budget.walks_min && begin.elapsed() >= budget.time;
+    let enough = |walks| walks >= budget.walks_min && begin.has_reached(budget.time);
     let work = || {
         let mut totals = Totals::default();
         loop {

@@ -1,0 +1,61 @@
+//! The time of a search. A busy machine makes a search longer, so the search never gets less than one core's work.
+
+use std::time::{Duration, Instant};
+
+/// Linux counts the CPU time of a process in hundredths of a second.
+const TICK: Duration = Duration::from_millis(10);
+
+/// Measures the time on the clock and the CPU time of this process.
+#[derive(Clone, Copy, Debug)]
+pub struct Stopwatch {
+    began: Instant,
+    computed: Option<Duration>,
+}
+
+impl Stopwatch {
+    /// Starts now.
+    pub fn start() -> Self {
+        Self {
+            began: Instant::now(),
+            computed: cpu_time(),
+        }
+    }
+
+    /// The time on the clock.
+    pub fn elapsed(&self) -> Duration {
+        self.began.elapsed()
+    }
+
+    /// Whether both times have reached `time`. Without `/proc`, only the clock counts.
+    pub fn has_reached(&self, time: Duration) -> bool {
+        let computed = || Some(cpu_time()?.saturating_sub(self.computed?));
+        self.elapsed() >= time && computed().is_none_or(|computed| computed >= time)
+    }
+}
+
+/// User and system time of all threads.
+fn cpu_time() -> Option<Duration> {
+    let text = std::fs::read_to_string("/proc/self/stat").ok()?;
+    let fields = text.rsplit_once(") ")?.1.split(' ');
+    let ticks: Option<u32> = fields
+        .skip(11)
+        .take(2)
+        .map(|it| it.parse::<u32>().ok())
+        .sum();
+    Some(TICK * ticks?)
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_without_the_processor_does_not_count() {
+        let time = Duration::from_hours(1);
+        let mut starved = Stopwatch::start();
+        starved.began = starved.began.checked_sub(time).unwrap_or(starved.began);
+        assert!(!starved.has_reached(time));
+        while !starved.has_reached(2 * TICK) {}
+        assert!(cpu_time().unwrap() >= starved.computed.unwrap() + 2 * TICK);
+    }
+}
