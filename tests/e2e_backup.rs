@@ -137,6 +137,7 @@ fn on_a_claim() -> anyhow::Result<()> {
     late.wait_status("its file is gone", |status| {
         status.to_string().contains("No such file")
     })?;
+    one("meta", closed)?;
     until("no pod of a backup is left", || {
         let pods = kubectl(&["get", "pods", "-n", place, "-o", "name"])?;
         Ok((!pods.contains("-save") && !pods.contains("-discard")).then_some(()))

@@ -18,6 +18,10 @@ use crate::observe::task;
 
 /// Time for a pod to start: the volume is attached, and the image is pulled.
 const START_MAX: Duration = Duration::from_mins(3);
+/// Time for a pod to write a file. The pod of a lost machine never ends by itself.
+const SAVE_MAX: Duration = Duration::from_hours(1);
+/// Time for a pod to delete a file. The schedule waits for it.
+const DISCARD_MAX: Duration = Duration::from_mins(4);
 /// Pause between two looks at a pod.
 const LOOK: Duration = Duration::from_secs(1);
 
@@ -57,11 +61,8 @@ impl<'a> OnClaim<'a> {
         }
         let ours = ListParams::default().labels(&names::selector(self.cluster.instance()));
         let members = self.pods().list(&ours).await.doing("listing pods")?.items;
-        // While TLS comes or goes, every member takes plain text.
-        let with_tls = !members.is_empty() && pods_with_tls(&members).len() == members.len();
-        let said = self
-            .run(&self.desired().save_pod(self.task(), with_tls))
-            .await?;
+        let pod = self.desired().save_pod(self.task(), needs_tls(&members)?);
+        let said = self.run(&pod, SAVE_MAX).await?;
         let head = serde_json::from_str(&said).map_err(|error| {
             Error::BrokeOff(format!("the pod of the backup left no result: {error}"))
         })?;
@@ -71,13 +72,14 @@ impl<'a> OnClaim<'a> {
     /// Deletes the file. A claim that is gone has no files.
     pub(super) async fn discard(&self) -> Result<(), Error> {
         if self.missing().await?.is_none() {
-            self.run(&self.desired().discard_pod(self.task())).await?;
+            self.run(&self.desired().discard_pod(self.task()), DISCARD_MAX)
+                .await?;
         }
         Ok(())
     }
 
     /// Runs the pod, or goes on with the pod that an earlier operator started. Returns the last words of the pod.
-    async fn run(&self, pod: &Pod) -> Result<String, Error> {
+    async fn run(&self, pod: &Pod, limit: Duration) -> Result<String, Error> {
         let (pods, name) = (self.pods(), pod.name_any());
         match pods.create(&PostParams::default(), pod).await {
             Err(kube::Error::Api(status)) if status.is_already_exists() => {}
@@ -91,7 +93,7 @@ impl<'a> OnClaim<'a> {
                     "pod {name} belongs to another object"
                 )));
             }
-            match outcome(&live, began.elapsed()) {
+            match outcome(&live, began.elapsed(), limit) {
                 Some(outcome) => break outcome,
                 None => sleep(LOOK).await,
             }
@@ -142,8 +144,16 @@ pub(crate) async fn missing(
     Ok(found.items.is_empty().then(|| format!("destination.claim.name is '{name}', but this namespace has no PersistentVolumeClaim of that name: create the claim")))
 }
 
+/// While TLS comes or goes, every member takes plain text. Without a member the answer is unknown, and the token must stay here.
+fn needs_tls(members: &[Pod]) -> Result<bool, Error> {
+    if members.is_empty() {
+        return Err(Error::BrokeOff("the quorum has no pod".to_owned()));
+    }
+    Ok(pods_with_tls(members).len() == members.len())
+}
+
 /// The last words of a pod that succeeded, or why the pod failed. `None`: the pod needs more time.
-fn outcome(live: &Pod, waited: Duration) -> Option<Result<String, String>> {
+fn outcome(live: &Pod, waited: Duration, limit: Duration) -> Option<Result<String, String>> {
     let (name, pod) = (live.name_any(), task(live));
     let problem = pod.problem.map(|problem| problem.message);
     // The exit code counts too, because an injected sidecar may keep the pod running.
@@ -153,6 +163,15 @@ fn outcome(live: &Pod, waited: Duration) -> Option<Result<String, String>> {
     if pod.failed || exit_code(live).is_some() {
         let why = pod.message.or(problem).unwrap_or_default();
         return Some(Err(format!("pod {name} failed: {}", why.trim())));
+    }
+    if live.metadata.deletion_timestamp.is_some() {
+        return Some(Err(format!("pod {name} was deleted before its end")));
+    }
+    if waited > limit {
+        let minutes = limit.as_secs() / 60;
+        return Some(Err(format!(
+            "pod {name} did not end within {minutes} minutes"
+        )));
     }
     let runs = live
         .status
@@ -176,10 +195,11 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::fixture::{self, failure};
 
     fn after(waited: Duration, status: &Value) -> Option<Result<String, String>> {
         let pod = json!({"metadata": {"name": "p"}, "status": status});
-        outcome(&serde_json::from_value(pod).unwrap(), waited)
+        outcome(&serde_json::from_value(pod).unwrap(), waited, SAVE_MAX)
     }
 
     #[test]
@@ -201,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_pod_that_does_not_start_is_given_up() {
+    fn a_pod_that_does_not_start_is_given_up_early() {
         let stuck = json!({"phase": "Pending", "conditions": [{"type": "PodScheduled", "status": "False", "message": "no volume"}]});
         assert_eq!(after(START_MAX, &stuck), None);
         assert_eq!(
@@ -209,5 +229,64 @@ mod tests {
             Some(Err("pod p did not start: no volume".to_owned()))
         );
         assert_eq!(after(START_MAX * 2, &json!({"phase": "Running"})), None);
+    }
+
+    #[test]
+    fn the_pod_of_a_lost_machine_is_given_up() {
+        let runs = json!({"phase": "Running"});
+        let late = after(SAVE_MAX * 2, &runs).unwrap().unwrap_err();
+        assert_eq!(late, "pod p did not end within 60 minutes");
+        let evicted = json!({"metadata": {"name": "p", "deletionTimestamp": "2026-01-01T00:00:00Z"}, "status": runs});
+        let evicted = outcome(&serde_json::from_value(evicted).unwrap(), LOOK, SAVE_MAX);
+        assert_eq!(
+            evicted.unwrap().unwrap_err(),
+            "pod p was deleted before its end"
+        );
+    }
+
+    #[test]
+    fn no_token_leaves_before_a_member_shows_its_protection() {
+        assert!(needs_tls(&[]).is_err_and(|error| !error.is_lasting()));
+        let plain = serde_json::from_value(fixture::pod(0, true)).unwrap();
+        assert!(!needs_tls(&[plain]).unwrap());
+    }
+
+    /// Runs a pod whose name is taken by a finished pod of this owner. Returns the result and the methods that were called.
+    async fn beside_a_pod_of(owner: &str) -> (Result<String, String>, Vec<String>) {
+        let pod = |uid: &str| {
+            let owner = json!({"apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataBackup", "name": "now", "uid": uid});
+            json!({"metadata": {"name": "p", "ownerReferences": [owner]}, "status": {"phase": "Succeeded"}})
+        };
+        let live = pod(owner);
+        let api = fixture::Api::new(move |sent| match sent.method.as_str() {
+            "POST" => failure(409, "AlreadyExists"),
+            _ => (200, live.clone()),
+        });
+        let (context, _triggers) = api.context();
+        let stop = futures::FutureExt::shared(futures::FutureExt::boxed(std::future::pending()));
+        let backups = Backups::new(context.client, context.settings, String::new(), stop);
+        let cluster = fixture::seen([true; 3]).observed.cluster;
+        let backup =
+            json!({"metadata": {"name": "now", "uid": "u"}, "spec": {"clusterName": "meta"}});
+        let backup = serde_json::from_value(backup).unwrap();
+        let destination = serde_json::from_value(json!({"claim": {"name": "mine"}})).unwrap();
+        let file = OnClaim::of(&backups, &cluster, &backup, &destination).unwrap();
+        let result = file
+            .run(&serde_json::from_value(pod("u")).unwrap(), SAVE_MAX)
+            .await;
+        let methods = api.sent().into_iter().map(|sent| sent.method).collect();
+        (result.map_err(|error| error.to_string()), methods)
+    }
+
+    #[tokio::test]
+    async fn the_next_operator_takes_over_only_the_pod_of_the_backup() {
+        let (result, methods) = beside_a_pod_of("u").await;
+        assert_eq!(
+            (result, methods.join(" ")),
+            (Ok(String::new()), "POST GET DELETE".to_owned())
+        );
+        let (result, methods) = beside_a_pod_of("other").await;
+        assert_eq!(result.unwrap_err(), "pod p belongs to another object");
+        assert_eq!(methods, ["POST", "GET"]);
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the builders. The cases are in `testdata/desired/<case>/`: `cluster.yaml` is what a user applies, the other files
 //! are the children. `UPDATE_GOLDENS=1 cargo test -p dmq-operator` writes them.
 
+mod backup;
 mod create_once;
 mod golden;
 mod invalid;

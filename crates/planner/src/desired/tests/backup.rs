@@ -1,0 +1,50 @@
+//! The pods that write a backup to a claim, and delete it.
+
+use dmq_crd::names;
+use serde_json::{Value, json};
+
+use super::super::{BackupTask, Desired};
+use super::{cluster, settings};
+
+/// The pods that save with TLS, save without TLS, and discard.
+fn pods() -> [Value; 3] {
+    let (cluster, settings) = (cluster("minimal"), settings());
+    let backup =
+        json!({"metadata": {"name": "now", "uid": "1a-2b"}, "spec": {"clusterName": "meta"}});
+    let task = BackupTask {
+        backup: &serde_json::from_value(backup).unwrap(),
+        claim: "mine",
+        path: "a/$(HOME).backup",
+    };
+    let desired = Desired::new(&cluster, &settings, "");
+    [
+        desired.save_pod(task, true),
+        desired.save_pod(task, false),
+        desired.discard_pod(task),
+    ]
+    .map(|pod| json!(pod))
+}
+
+#[test]
+fn a_pod_mounts_the_claim_and_is_no_member() {
+    for pod in pods() {
+        let claim = pod["spec"]["volumes"].as_array().unwrap().last().unwrap();
+        assert_eq!(claim["persistentVolumeClaim"]["claimName"], "mine");
+        let file = &pod["spec"]["containers"][0]["args"][1];
+        assert_eq!(file, "--file=/var/lib/dmq/backups/a/$$(HOME).backup");
+        assert_eq!(pod["metadata"]["ownerReferences"][0]["uid"], "1a-2b");
+        assert!(pod["metadata"]["labels"][names::label::INSTANCE].is_null());
+    }
+}
+
+#[test]
+fn a_pod_gets_only_the_secrets_that_it_needs() {
+    let has = |pod: Value| {
+        let text = pod["spec"].to_string();
+        ["-operator-token", "-client-ca", "--url=https://"].map(|part| text.contains(part))
+    };
+    assert_eq!(
+        pods().map(has),
+        [[true; 3], [true, false, false], [false; 3]]
+    );
+}
