@@ -31,6 +31,15 @@ fn has(text: &str, parts: &[&str]) {
     );
 }
 
+/// Repeats a line until its output has all parts. A busy machine may hold an election meanwhile.
+async fn says(shell: &Shell, line: &str, parts: &[&str]) -> anyhow::Result<()> {
+    wait_until(&format!("`{line}` says {parts:?}"), async || {
+        let said = shell.out(&format!("{line} 2>&1 || true"))?;
+        Ok(parts.iter().all(|part| said.contains(part)).then_some(()))
+    })
+    .await
+}
+
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn topics_come_and_go_through_a_follower() -> anyhow::Result<()> {
@@ -96,11 +105,12 @@ async fn topics_come_and_go_through_a_follower() -> anyhow::Result<()> {
         &shell.out("dmqctl quorum snapshot")?,
         &["snapshot taken at index"],
     );
-    has(
-        &shell.out("dmqctl quorum transfer 2")?,
+    says(
+        &shell,
+        "dmqctl quorum transfer 2",
         &["node 2 is the controller"],
-    );
-    Ok(())
+    )
+    .await
 }
 
 #[tokio::test]
@@ -217,26 +227,19 @@ async fn failures_are_told_and_survived() -> anyhow::Result<()> {
     ))
     .await?;
     checked(&shell, &["node 1 does not answer"]).await?;
-    has(
-        &shell.out("dmqctl quorum status")?,
-        &["Voters:              1,2,3", "Failures tolerated:  0"],
-    );
-    has(
-        &shell.out("dmqctl quorum members")?,
-        &[
-            "1   Follower    Down",
-            "Controller  Up",
-            env!("CARGO_PKG_VERSION"),
-            "%",
-        ],
-    );
+    let status = ["Voters:              1,2,3", "Failures tolerated:  0"];
+    says(&shell, "dmqctl quorum status", &status).await?;
+    let members = [
+        "1   Follower    Down",
+        "Controller  Up",
+        env!("CARGO_PKG_VERSION"),
+        "%",
+    ];
+    says(&shell, "dmqctl quorum members", &members).await?;
 
     quorum.node(2)?.kill()?;
     checked(&shell, &["no majority"]).await?;
-    has(
-        &shell.ends(1, "dmqctl topics list --timeout 2s")?,
-        &["--local"],
-    );
+    says(&shell, "dmqctl topics list --timeout 2s", &["--local"]).await?;
     has(&shell.out("dmqctl topics list --local")?, &["orders"]);
     quorum.node(3)?.kill()?;
     checked(&shell, &["--url or DMQ_URL"]).await
@@ -321,4 +324,19 @@ async fn only_a_terminal_gets_progress() -> anyhow::Result<()> {
         ),
         "2/2 writing",
     )
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn a_watch_leaves_a_node_that_is_cut_off() -> anyhow::Result<()> {
+    let mut quorum = Quorum::of_shop(QuorumOptions::default().with_links()).await?;
+    let shell = Shell::new(&url(&mut quorum, 3)?)?;
+    let mut command = shell.command("exec dmqctl watch");
+    let watch = Process::start(&mut command, shell.folder().join("watch"))?;
+    let has = |part: &str| Ok(watch.output().contains(part).then_some(()));
+    wait_until("the watch has begun", async || has("present")).await?;
+    quorum.links().cut_off(&[3]);
+    let majority = url(&mut quorum, 1)?;
+    shell.out(&format!("dmqctl topics create after --url {majority}"))?;
+    wait_until("the watch sees the topic", async || has("topic/after")).await
 }

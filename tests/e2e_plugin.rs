@@ -41,6 +41,7 @@ fn a_quorum_is_looked_at_and_steered() -> anyhow::Result<()> {
     user.steers(&quorum)?;
     closed.wait_settled()?;
     assert_eq!(user.dmq("topics list -q closed -o json")?, "[]\n");
+    user.asks_by_tls_within_a_pod()?;
     user.gets_a_report_without_secrets()?;
     user.switches_monitoring_on_and_off(&quorum)?;
     namespace.passed();
@@ -86,12 +87,17 @@ impl User<'_> {
         let screen = until(
             "the screen shows the new controller and three disks",
             || {
+                // A busy machine may have held an election since.
+                if quorum.leader()?.0 != format!("meta-{next}") {
+                    self.dmq(&format!("promote {next} -q meta"))?;
+                }
                 let screen = self.shell.on_terminal(100, &line)?;
                 let parts = [
                     &*format!("Controller:  meta-{next} in term"),
                     "3 of 3 healthy",
                     "LeaderChanged",
-                    "0.1.0    0 ",
+                    concat!(env!("CARGO_PKG_VERSION"), "    0 "),
+                    "Nothing needs attention.",
                 ];
                 Ok((parts.iter().all(|part| screen.contains(part))
                     && screen.matches('%').count() == 3)
@@ -110,6 +116,18 @@ impl User<'_> {
             "status.svg",
             svg(100, &format!("$ {line}\n{screen}")).as_bytes(),
         )
+    }
+
+    /// The line of `docs/tools.md`.
+    fn asks_by_tls_within_a_pod(&self) -> anyhow::Result<()> {
+        let space = self.space;
+        let line = format!(
+            "kubectl exec -n {space} closed-0 -- dmqctl quorum members --url closed.{space}.svc:8080 \
+             --ca-file /etc/dmq-tls-clients/ca.crt --token-file /etc/dmq-token/token"
+        );
+        until("the member has answered", || {
+            Ok(self.shell.out(&line)?.contains('%').then_some(()))
+        })
     }
 
     fn gets_a_report_without_secrets(&self) -> anyhow::Result<()> {

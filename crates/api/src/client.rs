@@ -51,6 +51,7 @@ pub struct Client {
     nodes: Vec<String>,
     token: Option<HeaderValue>,
     key: Option<HeaderValue>,
+    follows: bool,
     deadline: Duration,
     controller: Mutex<Option<String>>,
 }
@@ -97,6 +98,7 @@ impl Client {
             nodes,
             token: None,
             key: None,
+            follows: true,
             deadline: DEADLINE_DEFAULT,
             controller,
         })
@@ -138,6 +140,13 @@ impl Client {
         self.nodes = vec![first.to_owned()];
         self.nodes
             .extend(others.iter().filter(|node| *node != first).cloned());
+        self
+    }
+
+    /// The same client for a tunnel: it never calls an address that a node names. That name may mean another host here.
+    #[must_use]
+    pub fn without_following(mut self) -> Self {
+        self.follows = false;
         self
     }
 
@@ -209,11 +218,11 @@ impl Client {
             };
             let pause = match retry::next_step(&failure, call.may_repeat()) {
                 Step::Stop => return Err(failure.into_error()),
-                Step::Follow(leader) => {
+                Step::Follow(leader) if self.follows => {
                     self.remember(Some(as_secure_as(&node, leader)));
                     backoff.short()
                 }
-                Step::Elsewhere => {
+                Step::Follow(_) | Step::Elsewhere => {
                     self.remember(None);
                     round += 1;
                     backoff.longer()

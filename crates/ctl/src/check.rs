@@ -25,11 +25,16 @@ pub(crate) async fn run(
     format: Format,
 ) -> anyhow::Result<()> {
     let found = async { reasons(&connection?).await }.await;
-    let reasons = found.unwrap_or_else(|error| vec![explain(&error)]);
+    let (reasons, unchecked) = found.unwrap_or_else(|error| (vec![explain(&error)], Vec::new()));
+    for id in &unchecked {
+        note(&format!(
+            "Node {id} does not answer here, so its disk, alarms and database are not checked."
+        ));
+    }
     let healthy = reasons.is_empty();
     let verdict = if healthy { "healthy" } else { "unhealthy" };
     let printed = format.one(
-        &json!({"healthy": healthy, "reasons": reasons}),
+        &json!({"healthy": healthy, "reasons": reasons, "uncheckedNodes": unchecked}),
         verdict,
         || {
             let word = console::style(verdict);
@@ -48,7 +53,8 @@ pub(crate) async fn run(
     printed
 }
 
-async fn reasons(connection: &Connection) -> anyhow::Result<Vec<String>> {
+/// What is wrong, and the ids of the voters that only the controller reaches.
+async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u32>)> {
     let confirmed = connection
         .client
         .read::<QuorumResponse>("/quorum?consistency=linearizable")
@@ -62,7 +68,7 @@ async fn reasons(connection: &Connection) -> anyhow::Result<Vec<String>> {
             .map(|voter| connection.ask_member(voter, "/quorum")),
     )
     .await;
-    let mut reasons = Vec::new();
+    let (mut reasons, mut unchecked) = (Vec::new(), Vec::new());
     for (voter, own) in view.voters.iter().zip(own) {
         let id = voter.id;
         match state(&view, voter) {
@@ -73,15 +79,13 @@ async fn reasons(connection: &Connection) -> anyhow::Result<Vec<String>> {
                 "node {id} lacks {} entries: look at its disk and network",
                 or_dash(voter.lag)
             )),
-            _ if own.is_none() => note(&format!(
-                "Node {id} does not answer here, so its disk, alarms and database are not checked."
-            )),
+            _ if own.is_none() => unchecked.push(id),
             _ => {}
         }
         reasons.extend(own.iter().flat_map(of_node));
     }
     reasons.extend(of_partitions(&connection.read("/summary?limit=1").await?));
-    Ok(reasons)
+    Ok((reasons, unchecked))
 }
 
 fn of_node(own: &QuorumResponse) -> Vec<String> {
@@ -129,5 +133,37 @@ fn of_partitions(summary: &Summary) -> impl Iterator<Item = String> + use<> {
 impl fmt::Display for Unhealthy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("the cluster is unhealthy")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_api::rest::quorum::DiskResponse;
+
+    use super::*;
+    use crate::quorum::tests::view;
+
+    #[test]
+    fn alarm_database_and_disk_of_a_node_are_reasons() {
+        let mut own = view();
+        let disk = |available_bytes| {
+            Some(DiskResponse {
+                size_bytes: 1000,
+                available_bytes,
+            })
+        };
+        own.disk = disk(150);
+        assert_eq!(of_node(&own), [""; 0]);
+        own.alarms = serde_json::from_value(json!(["NOSPACE"])).unwrap();
+        (own.projection.healthy, own.projection.error) = (false, Some("refused".to_owned()));
+        own.disk = disk(140);
+        assert_eq!(
+            of_node(&own),
+            [
+                "node 1 has the alarm NOSPACE: read its log",
+                "the database of node 1 is away or behind: refused",
+                "the disk of node 1 is 86% full: free space, or grow the volume"
+            ]
+        );
     }
 }

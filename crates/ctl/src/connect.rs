@@ -11,6 +11,7 @@ use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use serde::de::DeserializeOwned;
+use serde_json::Value;
 use tokio::time::timeout;
 
 use crate::args::Options;
@@ -59,9 +60,16 @@ impl Connection {
         })
     }
 
-    /// Goes on with the member that answers first now, if there is one.
+    /// Goes on with the first member that knows a controller, if there is one.
     pub(crate) async fn reopen(mut self) -> Self {
-        if let Ok((url, first)) = first_answer(&self.client, &self.known, ASK).await {
+        let ask = async |url: &String| {
+            let view: QuorumResponse = self.ask(Some(url), "/quorum").await?;
+            let is_led = view.leader_id.is_some() && view.cluster_id == self.first.cluster_id;
+            is_led.then(|| (url.clone(), view))
+        };
+        let answers: FuturesUnordered<_> = self.known.iter().map(ask).collect();
+        let found = answers.filter_map(std::future::ready).next().await;
+        if let Some((url, first)) = found {
             self.known.extend(urls(&url, &first));
             self.known.sort();
             self.known.dedup();
@@ -101,12 +109,15 @@ impl Connection {
         member: &MemberResponse,
         path: &str,
     ) -> Option<T> {
-        let url = if member.id == self.first.node_id {
-            Some(&self.url)
-        } else {
-            member.url.as_ref()
-        };
-        self.ask(url, path).await
+        // The given address may be that of a load balancer, so each answer must name its node.
+        let given = (member.id == self.first.node_id).then_some(&self.url);
+        for url in given.into_iter().chain(&member.url) {
+            let answer: Option<Value> = self.ask(Some(url), path).await;
+            if let Some(own) = answer.filter(|it| is_from(it, &self.first.cluster_id, member.id)) {
+                return serde_json::from_value(own).ok();
+            }
+        }
+        None
     }
 
     async fn ask<T: DeserializeOwned>(&self, url: Option<&String>, path: &str) -> Option<T> {
@@ -140,6 +151,10 @@ pub(crate) fn whole_url(text: &str, has_authorities: bool) -> anyhow::Result<Str
     Ok(address(&format!("{scheme}{url}"))?)
 }
 
+fn is_from(answer: &Value, cluster: &str, node: u32) -> bool {
+    answer["clusterId"] == cluster && answer["nodeId"] == node
+}
+
 fn urls(asked: &str, quorum: &QuorumResponse) -> impl Iterator<Item = String> {
     quorum
         .voters
@@ -156,7 +171,10 @@ fn client(access: &Access) -> anyhow::Result<Client> {
     if let Some(host) = &access.forwarded_host {
         http = http.resolve(host, (Ipv4Addr::LOCALHOST, 0).into());
     }
-    let client = Client::new(&access.urls)?.with_http(http)?;
+    let mut client = Client::new(&access.urls)?.with_http(http)?;
+    if access.forwarded_host.is_some() {
+        client = client.without_following();
+    }
     Ok(match &access.token {
         Some(token) => client.with_token(token)?,
         None => client,
@@ -191,6 +209,21 @@ async fn first_answer(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_answer_counts_only_for_its_own_node() {
+        let answer = serde_json::json!({"clusterId": "dmq", "nodeId": 2});
+        let asked = [("dmq", 2), ("dmq", 1), ("other", 2)];
+        let counts = asked.map(|(cluster, node)| is_from(&answer, cluster, node));
+        assert_eq!(counts, [true, false, false]);
+    }
+
+    #[test]
+    fn members_of_a_quorum_with_tls_are_never_asked_in_plain_text() {
+        let view = crate::quorum::tests::view();
+        let found: Vec<String> = urls("https://given:1", &view).collect();
+        assert_eq!(found, ["https://node:8080"]);
+    }
 
     #[test]
     fn an_address_is_taken_as_people_type_it() {

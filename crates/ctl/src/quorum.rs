@@ -213,3 +213,41 @@ async fn member<'a>(
         disk: own.and_then(|own| own.disk),
     }
 }
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The view of a healthy quorum of one node.
+    pub(crate) fn view() -> QuorumResponse {
+        let directory = "135a81a5-8516-45ca-b13d-b10cb558f173";
+        let voter = json!({"id": 1, "directoryId": directory, "url": "http://node:8080", "receivingSnapshot": false, "stopping": false});
+        let view = json!({
+            "clusterId": "dmq", "incarnation": "1", "nodeId": 1, "directoryId": directory, "state": "LEADER", "leaderId": 1, "term": 2,
+            "commitIndex": 8, "lastIndex": 8, "lastTerm": 2, "durableIndex": 8, "appliedIndex": 8, "logStartIndex": 0,
+            "projection": {"index": 8, "lag": 0, "healthy": true, "stopped": false}, "membershipIndex": 1, "committedMembershipIndex": 1,
+            "voters": [voter], "observers": [], "ready": true, "stopping": false, "alarms": [],
+        });
+        serde_json::from_value(view).unwrap()
+    }
+
+    #[test]
+    fn the_controller_judges_a_member_by_contact_and_lag() {
+        let mut view = view();
+        let mut member = view.voters[0].clone();
+        member.id = 2;
+        for (contact, lag, expected) in [
+            (Some(CONTACT_MAX_MS), LAG_MAX, State::Up),
+            (Some(0), LAG_MAX + 1, State::Behind),
+            (Some(CONTACT_MAX_MS + 1), 0, State::Down),
+            (None, 0, State::Down),
+        ] {
+            (member.last_contact_ms, member.lag) = (contact, Some(lag));
+            assert_eq!(state(&view, &member), Some(expected));
+        }
+        view.state = NodeState::Follower;
+        assert_eq!(state(&view, &member), None);
+    }
+}

@@ -18,6 +18,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Longest pause. A slow node is asked less often.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 const CONTROLLER: &str = "controller";
+const NO_CONTROLLER: &str = "none";
 
 /// The state of each object in words, by a name such as `topic/orders`.
 #[derive(Clone, Default)]
@@ -39,6 +40,10 @@ pub(crate) async fn run(mut connection: Connection, format: Format) -> anyhow::R
                 changes(&before, &now).try_for_each(|change| print(format, change))?;
                 (before, is_lost) = (now, false);
                 pause = (began.elapsed() * 4).clamp(PAUSE, PAUSE_MAX);
+                // A node that is cut off still answers, but learns of no change.
+                if before.objects[CONTROLLER] == NO_CONTROLLER {
+                    connection = connection.reopen().await;
+                }
             }
             Err(error) => {
                 if !is_lost {
@@ -68,7 +73,7 @@ async fn look(connection: &Connection, before: &Seen) -> anyhow::Result<Seen> {
         before.clone()
     };
     let leads = node.leader_id.map_or_else(
-        || "none".to_owned(),
+        || NO_CONTROLLER.to_owned(),
         |id| format!("node {id} in term {}", node.term),
     );
     now.objects.insert(CONTROLLER.to_owned(), leads);

@@ -116,6 +116,20 @@ async fn a_write_follows_the_controller_and_the_next_one_goes_there_at_once() {
 }
 
 #[tokio::test]
+async fn a_client_of_a_tunnel_stays_in_the_tunnel() {
+    let stranger = ScriptedNode::start(vec![answer(200, &partition())]).await;
+    let refusal = problem(Code::NotController, Some(&stranger.url));
+    let node = ScriptedNode::start(vec![refusal, answer(200, &partition())]).await;
+    let client = Client::new([node.url.clone()]).unwrap().without_following();
+    let request = UpdatePartitionRequest::default();
+    client
+        .update_partition("orders", 0, &request)
+        .await
+        .unwrap();
+    assert_eq!((node.seen().len(), stranger.seen().len()), (2, 0));
+}
+
+#[tokio::test]
 async fn a_lost_answer_is_asked_for_again_under_the_same_key() {
     let node = ScriptedNode::start(vec![
         String::new(),

@@ -17,6 +17,8 @@ use crate::output::{line, note, yaml};
 const CHILDREN: &str =
     "statefulsets,pods,services,persistentvolumeclaims,poddisruptionbudgets,networkpolicies";
 const TAIL: &str = "--tail=10000";
+/// An injected container may have anything in its log and in its arguments.
+const OUR_CONTAINERS: [&str; 3] = [APP, "format", "postgres"];
 const REDACTED: &str = "REDACTED";
 
 /// A file of the archive, or why it is missing.
@@ -111,13 +113,12 @@ async fn objects(forwarder: &Forwarder<'_>) -> Vec<Part> {
         .collect()
 }
 
-/// Only the logs of our containers: an injected container may log anything.
 async fn logs(kubectl: &Kubectl, pod: &Value) -> Vec<Part> {
     let (name, mut parts) = (name_of(pod), Vec::new());
     let lists =
         ["initContainerStatuses", "containerStatuses"].map(|list| pod["status"][list].as_array());
     for status in lists.into_iter().flatten().flatten() {
-        let Some(container) = [APP, "format", "postgres"]
+        let Some(container) = OUR_CONTAINERS
             .into_iter()
             .find(|ours| status["name"] == *ours)
         else {
@@ -184,6 +185,16 @@ fn redact(value: &mut Value) {
             *given = REDACTED.into();
         }
     }
+    if OUR_CONTAINERS
+        .iter()
+        .all(|ours| value.get("name").is_none_or(|name| name != ours))
+    {
+        for field in ["args", "command"] {
+            if let Some(given) = value.get_mut(field) {
+                *given = REDACTED.into();
+            }
+        }
+    }
     match value {
         Value::Array(items) => items.iter_mut().for_each(redact),
         Value::Object(fields) => fields.values_mut().for_each(redact),
@@ -209,4 +220,21 @@ fn pack(file: &Path, folder: &str, parts: Vec<Part>) -> anyhow::Result<()> {
     }
     archive.into_inner()?.finish()?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_our_containers_keep_their_arguments() {
+        let probe = json!({"exec": {"command": ["login", "secret"]}});
+        let mut containers = json!([
+            {"name": APP, "args": ["serve"]},
+            {"name": "injected", "args": ["--password=secret"], "livenessProbe": probe},
+        ]);
+        redact(&mut containers);
+        assert_eq!(containers[0]["args"], json!(["serve"]));
+        assert!(!containers.to_string().contains("secret"), "{containers}");
+    }
 }

@@ -34,7 +34,8 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             line("")?;
             format.table(&members(&status, &views))?;
             line("")?;
-            let troubles = troubles(&status);
+            let mut troubles = troubles(&status);
+            troubles.extend(outdated(&status, cluster.metadata.generation, &views));
             line(if troubles.is_empty() {
                 "Nothing needs attention."
             } else {
@@ -176,14 +177,28 @@ fn troubles(status: &Status) -> Vec<String> {
         .members
         .iter()
         .filter_map(|member| Some(format!("{}: {}", member.pod_name, member.message.as_ref()?)));
-    let unseen = status
-        .observed_generation
-        .is_none_or(|generation| generation < 1);
-    let unseen = unseen.then(|| {
-        "No operator has looked at this object: check that one runs and watches the namespace."
-            .to_owned()
-    });
-    conditions.chain(members).chain(unseen).collect()
+    conditions.chain(members).collect()
+}
+
+/// Why the stored status may be old. Most of the screen comes from it, and only a running operator writes it.
+fn outdated(status: &Status, generation: Option<i64>, views: &Views) -> Option<String> {
+    let leads = |pod: &String| {
+        views
+            .get(pod)
+            .is_some_and(|view| view.state == NodeState::Leader)
+    };
+    let unconfirmed = status
+        .leader
+        .as_ref()
+        .filter(|leader| !leads(&leader.pod_name));
+    let what = if status.observed_generation < generation {
+        "No operator has read the newest spec".to_owned()
+    } else {
+        format!("{} does not confirm that it leads", unconfirmed?.pod_name)
+    };
+    Some(format!(
+        "{what}, so this screen may be old: check that the operator runs."
+    ))
 }
 
 fn event_table(events: &[Value], now: Timestamp) -> Table {
@@ -255,6 +270,25 @@ mod tests {
             )),
             "{shown:?}"
         );
-        assert!(troubles(&Status::default())[0].starts_with("No operator"));
+    }
+
+    #[test]
+    fn a_status_that_no_operator_keeps_fresh_needs_attention() {
+        let leader =
+            json!({"id": 1, "podName": "meta-0", "endpoint": "", "since": "2026-01-01T00:00:00Z"});
+        let status =
+            serde_json::from_value(json!({"observedGeneration": 2, "leader": leader})).unwrap();
+        let views = Views::from([("meta-0".to_owned(), crate::quorum::tests::view())]);
+        assert_eq!(outdated(&status, Some(2), &views), None);
+        assert!(
+            outdated(&status, Some(3), &views)
+                .unwrap()
+                .starts_with("No operator has read")
+        );
+        assert!(
+            outdated(&status, Some(2), &Views::new())
+                .unwrap()
+                .starts_with("meta-0 does not confirm")
+        );
     }
 }
