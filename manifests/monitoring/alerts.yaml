@@ -32,7 +32,7 @@ groups:
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/operations.md#dmqdiskalmostfull
       - alert: DmqSlowFsync
         expr: |
-          histogram_quantile(0.99, rate(dmq_log_fsync_seconds_bucket{job=~"dmq-metadata.*"}[5m])) > 0.1
+          histogram_quantile(0.99, rate(dmq_log_fsync_seconds_bucket{job=~"dmq-metadata.*"}[5m])) > 0.1024
         for: 10m
         labels: {severity: warning}
         annotations:

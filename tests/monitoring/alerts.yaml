@@ -61,10 +61,11 @@ tests:
     input_series:
       - {series: 'up{job="dmq-metadata"}', values: '1x30'}
       - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
-      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="0.1"}', values: '0+980x30'}
-      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.1"}', values: '0+995x30'}
-      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="0.2"}', values: '0+1000x30'}
-      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.2"}', values: '0+1000x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.0512"}', values: '0x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="0.1024"}', values: '0+980x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.1024"}', values: '0+995x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="0.2048"}', values: '0+1000x30'}
+      - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="0.2048"}', values: '0+1000x30'}
       - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata",le="+Inf"}', values: '0+1000x30'}
       - {series: 'dmq_log_fsync_seconds_bucket{job="dmq-metadata-well",le="+Inf"}', values: '0+1000x30'}
     promql_expr_test:
