@@ -44,10 +44,11 @@ async fn shows_what_rest_says(browser: &Browser, rest: &Rest) -> anyhow::Result<
         Ok(parts.iter().all(|part| shown.contains(part)).then_some(()))
     })
     .await?;
-    let cluster = rest
-        .get("/cluster?compact=true&consistency=linearizable")
-        .await?
-        .json;
+    let cluster = wait_until("a majority confirms the cluster", async || {
+        let path = "/cluster?compact=true&consistency=linearizable";
+        Ok(Some(rest.get(path).await?.json).filter(|cluster| cluster["topics"].is_array()))
+    })
+    .await?;
     for (list, field, column) in [
         ("topics", "topicName", 1),
         ("topics", "numPartitions", 3),
@@ -101,14 +102,17 @@ async fn the_page_follows_the_quorum_through_the_loss_of_the_controller() -> any
         .await?;
     shows_what_rest_says(&browser, &rest).await?;
 
-    let next = quorum.controller_among(&others).await?;
     browser.screen(1200, 900, "light").await?;
-    browser.open(quorum.node(next)?.rest_port).await?;
-    says(
-        &browser,
-        "#verdict",
-        &format!("Node {controller} does not answer."),
-    )
+    let mut next = 0;
+    wait_until("the controller's page names the dead node", async || {
+        let leader = quorum.controller_among(&others).await?;
+        if std::mem::replace(&mut next, leader) != leader {
+            browser.open(quorum.node(leader)?.rest_port).await?;
+        }
+        let verdict = browser.texts("#verdict").await?.concat();
+        let is_named = verdict.contains(&format!("Node {controller} does not answer."));
+        Ok(is_named.then_some(()))
+    })
     .await?;
     keep_picture("page.png", &browser.picture().await?)?;
     browser.screen(375, 900, "dark").await?;

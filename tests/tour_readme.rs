@@ -183,7 +183,8 @@ async fn the_tour_works_line_by_line() -> anyhow::Result<()> {
     let said = type_block(&dev.ports.put_into(first), &mut variables)?;
     assert!(said[0].contains("node 1 at http"), "{}", said[0]);
     assert_eq!(said[1], "topic orders created\n");
-    assert!(said[2].contains("\"numPartitions\":3"), "{}", said[2]);
+    assert!(said[2].contains("\"topicName\":\"audit\""), "{}", said[2]);
+    assert!(said[3].contains("\"numPartitions\":3"), "{}", said[3]);
     let said = type_block(&dev.ports.put_into(refused), &mut variables)?.concat();
     assert!(
         said.contains("503") && said.to_lowercase().contains("x-controller-leader: 1"),

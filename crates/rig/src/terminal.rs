@@ -95,11 +95,9 @@ pub fn keep_picture(name: &str, content: &[u8]) -> anyhow::Result<()> {
     if std::env::var_os("DMQ_WRITE").is_none() {
         return Ok(());
     }
-    std::fs::write(
-        dmq_testkit::checkout().join("docs/pictures").join(name),
-        content,
-    )
-    .context(name.to_owned())
+    let folder = dmq_testkit::checkout().join("docs/pictures");
+    std::fs::create_dir_all(&folder)?;
+    std::fs::write(folder.join(name), content).context(name.to_owned())
 }
 
 /// A terminal of this width with this text, as SVG.
