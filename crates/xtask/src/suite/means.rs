@@ -13,8 +13,8 @@ use crate::{apt, chaos, image, process, release, s3, workspace};
 /// Variables for the suite's tests.
 pub(super) type Environment = Vec<(&'static str, OsString)>;
 
-/// Clusters of processes that share the tests. More of them would wait for two cores.
-const LOCAL_CLUSTERS: u8 = 3;
+/// Clusters of processes that share the tests. Two keep two cores busy.
+const LOCAL_CLUSTERS: u8 = 2;
 
 /// What has been provided so far. The clusters end with this value.
 pub(super) struct Means {

@@ -46,7 +46,7 @@ pub(crate) struct Options {
     /// What the cluster of the tests is made of, instead of the choice for this machine.
     #[arg(long, value_enum)]
     pub(crate) provider: Option<Provider>,
-    /// Clusters that share the tests on Kubernetes. Each takes 1 GiB of memory. Default: 3, or 1 with `kind`.
+    /// Clusters that share the tests on Kubernetes. Each takes a core and 2 GiB of memory. Default: 2, or 1 with `kind`.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=8))]
     pub(crate) clusters: Option<u8>,
 }

@@ -37,15 +37,13 @@ pub(super) enum Need {
     Kubernetes,
 }
 
-/// The lanes run beside each other, except the last one.
+/// The first two lanes run beside each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     /// Suites that only compute. They have the lowest priority.
     Computing,
-    /// Suites with real processes on this machine.
+    /// Suites with real processes or pods, one suite at a time.
     Nodes,
-    /// Suites on the clusters.
-    Kubernetes,
     /// Suites whose result depends on the speed of their clients.
     Alone,
 }
@@ -56,7 +54,7 @@ pub(super) struct Suite {
     pub(super) name: &'static str,
     pub(super) about: &'static str,
     pub(super) needs: &'static [Need],
-    /// Its planned time in CI. A search takes exactly this long. Any suite may take longer, until `hung_after`.
+    /// Its planned time in CI. A search takes this long, and gets at least this much CPU time. Any suite may take longer, until `hung_after`.
     pub(super) share: Duration,
     /// Its planned time in the short run, which has neither names nor `--all`. `None`: the suite is not part of it.
     pub(super) short: Option<Duration>,
@@ -78,8 +76,6 @@ impl Suite {
             Lane::Computing
         } else if self.wants(Need::Chaos) {
             Lane::Alone
-        } else if self.wants(Need::Kubernetes) {
-            Lane::Kubernetes
         } else {
             Lane::Nodes
         }
@@ -91,7 +87,12 @@ impl Suite {
 
     /// How long after its start a suite counts as hung.
     pub(super) fn hung_after(&self, search: Duration) -> Duration {
-        search.max(self.share) * 4 + Duration::from_mins(3)
+        let own = search.max(self.share) * 4 + Duration::from_mins(3);
+        match self.lane() {
+            // The other lane may take the whole processor for so long.
+            Lane::Computing => own + Duration::from_mins(40),
+            Lane::Nodes | Lane::Alone => own,
+        }
     }
 }
 
@@ -309,12 +310,12 @@ pub(super) const SUITES: [Suite; 24] = [
         shows: true,
         threads: Some(1),
         longest: &[
+            "e2e_operator",
             "e2e_secure",
             "e2e_story",
-            "e2e_operator",
             "e2e_bad_input",
-            "e2e_backup",
             "e2e_scale",
+            "e2e_backup",
         ],
         ..PLAIN
     },
