@@ -326,7 +326,8 @@ async fn only_a_terminal_gets_progress() -> anyhow::Result<()> {
     )
 }
 
-#[tokio::test]
+/// The links need threads of their own while the shell blocks this one.
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn a_watch_leaves_a_node_that_is_cut_off() -> anyhow::Result<()> {
     let mut quorum = Quorum::of_shop(QuorumOptions::default().with_links()).await?;
