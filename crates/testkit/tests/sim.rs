@@ -206,3 +206,9 @@ fn a_controller_that_is_merely_slow_stays_in_office() {
 fn a_start_that_completes_a_snapshot_is_no_loss_of_data() {
     sim::run(0x164).unwrap_or_else(|failure| panic!("{failure}"));
 }
+
+/// In this run a node ends at the same point, and its disk is full at the next start.
+#[test]
+fn a_start_that_lacks_room_for_a_snapshot_succeeds_later() {
+    sim::run(0x266).unwrap_or_else(|failure| panic!("{failure}"));
+}

@@ -247,7 +247,10 @@ impl World {
                 return Ok(());
             }
             self.nodes[node].life += 1;
-            if self.note_struck(node) {
+            // A start that completes the installation of a snapshot needs a new segment (DESIGN 6.3).
+            let lacks_room =
+                error.starts_with("no space") && self.time.now <= self.nodes[node].slow_until;
+            if self.note_struck(node) || lacks_room {
                 self.faults.failed_starts += 1;
                 self.bury(node);
                 return Ok(());
