@@ -30,6 +30,8 @@ use crate::rest::{PREFIX, header};
 const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
 /// One attempt has this long: more than a server takes to say that an outcome is unknown.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
+/// While a request waits, its node is asked for a sign of life this often, and has as long to give it.
+const PROBE_INTERVAL: Duration = Duration::from_millis(1_500);
 /// A connection is made within this time, or the node counts as gone. What is sent to the address of a pod that
 /// was deleted is dropped, not refused: only time tells.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -212,7 +214,12 @@ impl Client {
         loop {
             let node = self.choose(target, round);
             let left = ends.saturating_duration_since(Instant::now());
-            let failure = match self.attempt(&node, call, left.min(ATTEMPT_TIMEOUT)).await {
+            let may_leave = call.may_repeat() && self.nodes.len() > 1;
+            let ended = tokio::select! {
+                ended = self.attempt(&node, call, left.min(ATTEMPT_TIMEOUT)) => ended,
+                silence = self.frozen(&node), if may_leave => Err(silence),
+            };
+            let failure = match ended {
                 Ok(raw) => return Ok(raw),
                 Err(failure) => failure,
             };
@@ -234,6 +241,19 @@ impl Client {
                 });
             }
             tokio::time::sleep(pause).await;
+        }
+    }
+
+    /// Ends when the node answers nothing at all. A frozen process keeps its connections open.
+    async fn frozen(&self, node: &str) -> Failure {
+        let probe = Call::new(Method::GET, "/controller", None);
+        loop {
+            tokio::time::sleep(PROBE_INTERVAL).await;
+            if let Err(silence @ Failure::Transport(_)) =
+                self.attempt(node, &probe, PROBE_INTERVAL).await
+            {
+                return silence;
+            }
         }
     }
 

@@ -130,6 +130,22 @@ async fn a_client_of_a_tunnel_stays_in_the_tunnel() {
 }
 
 #[tokio::test]
+async fn a_frozen_node_is_left_before_the_attempt_ends() {
+    let frozen = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let other = ScriptedNode::start(vec![answer(200, &partition())]).await;
+    let nodes = [
+        format!("http://{}", frozen.local_addr().unwrap()),
+        other.url.clone(),
+    ];
+    let client = Client::new(nodes).unwrap().with_deadline(ATTEMPT_TIMEOUT);
+    let request = UpdatePartitionRequest::default();
+    client
+        .update_partition("orders", 0, &request)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
 async fn a_lost_answer_is_asked_for_again_under_the_same_key() {
     let node = ScriptedNode::start(vec![
         String::new(),
