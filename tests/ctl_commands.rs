@@ -218,6 +218,8 @@ async fn failures_are_told_and_survived() -> anyhow::Result<()> {
     seen("present  controller").await?;
 
     quorum.node(1)?.kill()?;
+    // The verdict is right at once, although the controller may have heard the node a moment ago.
+    shell.ends(1, "dmqctl check")?;
     shell.out("dmqctl topics create after && dmqctl topics delete audit")?;
     seen("added    topic/after").await?;
     seen("deleted  topic/audit").await?;
@@ -240,6 +242,9 @@ async fn failures_are_told_and_survived() -> anyhow::Result<()> {
     quorum.node(2)?.kill()?;
     checked(&shell, &["no majority"]).await?;
     says(&shell, "dmqctl topics list --timeout 2s", &["--local"]).await?;
+    let waits = "dmqctl topics list --timeout 3 || true";
+    has(&shell.on_terminal(100, waits)?, &["Waiting for the quorum"]);
+    assert!(!shell.ends(0, waits)?.contains("Waiting"));
     has(&shell.out("dmqctl topics list --local")?, &["orders"]);
     quorum.node(3)?.kill()?;
     checked(&shell, &["--url or DMQ_URL"]).await

@@ -39,7 +39,9 @@ fn advice(failure: &ClientError, cause: &str) -> Option<&'static str> {
         ClientError::Transport(_)
         | ClientError::Silent(_)
         | ClientError::Foreign(_)
-        | ClientError::Decode(_) => "Name the REST port of a running node by --url or DMQ_URL.",
+        | ClientError::Decode(_) => {
+            "Name the REST port of a running node by --url or DMQ_URL, or see `dmqctl contexts list`."
+        }
         _ => return None,
     })
 }
@@ -54,6 +56,10 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
             "`brokers list` shows the brokers. Start more brokers, or lower --replication-factor."
         }
         "BROKER_ID_NOT_REGISTERED" => "`brokers list` shows the brokers.",
+        "UNINITIALIZED" => {
+            "Start every node of the new quorum. The log of a running node names the missing ones."
+        }
+        "CONFLICT" => "`dmqctl quorum members` shows which voters are up and have caught up.",
         "NOT_FOUND" => "Use the REST port of a node that is as new as this program.",
         _ => return None,
     })

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::connect::Connection;
-use crate::output::{Format, write};
+use crate::output::{Format, with_notice, write};
 use crate::{brokers, check, contexts, partitions, quorum, topics, watch};
 
 /// Shows and changes the metadata of a DMQ cluster.
@@ -100,6 +100,13 @@ pub(crate) enum Metadata {
 
 impl Args {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
+        match self.command {
+            Command::Watch => self.dispatch().await,
+            _ => with_notice(self.options.timeout, self.dispatch()).await,
+        }
+    }
+
+    async fn dispatch(self) -> anyhow::Result<()> {
         let format = self.options.output;
         let connect =
             async || Connection::open(&contexts::access(&self.target)?, self.options).await;

@@ -1,10 +1,12 @@
 //! `check`: one verdict for scripts, and its reasons.
 
 use std::fmt;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use dmq_api::rest::quorum::QuorumResponse;
+use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
 use dmq_api::rest::summary::Summary;
+use dmq_settings::quorum::CONTACT_MAX_MS;
 use futures::future::join_all;
 use serde_json::json;
 
@@ -15,6 +17,9 @@ use crate::quorum::{State, percent_used, state};
 
 /// The alert `DmqDiskAlmostFull` has the same limit.
 const DISK_PERCENT_MAX: u64 = 85;
+
+/// What a node says of the quorum may be so old.
+const STATUS_AGE_MAX: Duration = Duration::from_millis(500);
 
 /// The verdict is printed, and the exit status is 1.
 #[derive(Debug)]
@@ -55,22 +60,24 @@ pub(crate) async fn run(
 
 /// What is wrong, and the ids of the voters that only the controller reaches.
 async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u32>)> {
-    let confirmed = connection
-        .client
-        .read::<QuorumResponse>("/quorum?consistency=linearizable")
-        .await;
-    let confirmed = confirmed.context("no majority confirms a controller")?.body;
-    let view = connection.controller_view(&confirmed).await;
-    let view = view.with_context(|| format!("the controller at {} does not answer here: use an address that leads to the controller", or_dash(confirmed.leader_url)))?;
-    let own = join_all(
+    let mut view = confirmed_view(connection).await?;
+    let own: Vec<Option<QuorumResponse>> = join_all(
         view.voters
             .iter()
             .map(|voter| connection.ask_member(voter, "/quorum")),
     )
     .await;
+    let own: Vec<QuorumResponse> = own.into_iter().flatten().collect();
+    let own_of = |voter: &MemberResponse| own.iter().find(|own| own.node_id == voter.id);
+    let is_doubted = |voter| own_of(voter).is_none() && state(&view, voter) == Some(State::Up);
+    if view.voters.iter().any(is_doubted) {
+        // The voter may have died a moment ago. The controller knows that only after this time.
+        tokio::time::sleep(Duration::from_millis(CONTACT_MAX_MS) + STATUS_AGE_MAX).await;
+        view = confirmed_view(connection).await?;
+    }
     let (mut reasons, mut unchecked) = (Vec::new(), Vec::new());
-    for (voter, own) in view.voters.iter().zip(own) {
-        let id = voter.id;
+    for voter in &view.voters {
+        let (id, own) = (voter.id, own_of(voter));
         match state(&view, voter) {
             Some(State::Down) => reasons.push(format!(
                 "node {id} does not answer the controller: start it, or replace it"
@@ -82,10 +89,20 @@ async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u3
             _ if own.is_none() => unchecked.push(id),
             _ => {}
         }
-        reasons.extend(own.iter().flat_map(of_node));
+        reasons.extend(own.into_iter().flat_map(of_node));
     }
     reasons.extend(of_partitions(&connection.read("/summary?limit=1").await?));
     Ok((reasons, unchecked))
+}
+
+async fn confirmed_view(connection: &Connection) -> anyhow::Result<QuorumResponse> {
+    let confirmed = connection
+        .client
+        .read::<QuorumResponse>("/quorum?consistency=linearizable")
+        .await;
+    let confirmed = confirmed.context("no majority confirms a controller")?.body;
+    let view = connection.controller_view(&confirmed).await;
+    view.with_context(|| format!("the controller at {} does not answer here: use an address that leads to the controller", or_dash(confirmed.leader_url)))
 }
 
 fn of_node(own: &QuorumResponse) -> Vec<String> {

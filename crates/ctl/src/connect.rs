@@ -148,6 +148,13 @@ pub(crate) fn whole_url(text: &str, has_authorities: bool) -> anyhow::Result<Str
         has_authorities || !url.starts_with("https:"),
         "{url}: name the authority of the node's certificate by --ca-file"
     );
+    let port = url
+        .rsplit_once(':')
+        .and_then(|(_, port)| port.parse::<u64>().ok());
+    ensure!(
+        port.is_none_or(|port| (1..=65_535).contains(&port)),
+        "{url}: a port is a number from 1 to 65535"
+    );
     Ok(address(&format!("{scheme}{url}"))?)
 }
 
@@ -235,7 +242,13 @@ mod tests {
             assert_eq!(whole_url(typed, false).unwrap(), "http://node:80");
         }
         assert_eq!(whole_url("node:80", true).unwrap(), "https://node:80");
-        for refused in ["https://node:80", "ftp://node", "node/topics", "a b"] {
+        for refused in [
+            "https://node:80",
+            "ftp://node",
+            "node/topics",
+            "a b",
+            "node:80800",
+        ] {
             assert!(whole_url(refused, false).is_err(), "{refused}");
         }
     }

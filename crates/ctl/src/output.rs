@@ -2,11 +2,15 @@
 
 use std::fmt::{self, Display};
 use std::io::{self, ErrorKind, Write as _};
+use std::pin::pin;
+use std::time::Duration;
 
 use clap::ValueEnum;
 use serde::Serialize;
 
 use crate::table::Table;
+
+const NOTICE_AFTER: Duration = Duration::from_secs(2);
 
 /// `--output`.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -102,13 +106,32 @@ pub(crate) fn note(text: &str) {
 pub(crate) fn printable(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for letter in text.chars() {
-        if letter.is_control() {
+        if letter.is_control() || turns_text_round(letter) {
             shown.extend(letter.escape_default());
         } else {
             shown.push(letter);
         }
     }
     shown
+}
+
+/// The marks of Unicode that change the direction of the following text.
+const fn turns_text_round(letter: char) -> bool {
+    matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Runs a command. A terminal learns after two seconds that the command still waits.
+pub(crate) async fn with_notice<T>(timeout: u64, command: impl Future<Output = T>) -> T {
+    let mut command = pin!(command);
+    if let Ok(done) = tokio::time::timeout(NOTICE_AFTER, &mut command).await {
+        return done;
+    }
+    if console::user_attended_stderr() {
+        note(&format!(
+            "Waiting for the quorum, at most {timeout} s for each request ..."
+        ));
+    }
+    command.await
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {

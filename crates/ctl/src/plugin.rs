@@ -18,7 +18,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use self::forward::Forwarder;
 use self::kubectl::{KIND, Kubectl};
 use crate::args::{Metadata, Options};
-use crate::output::line;
+use crate::output::{line, with_notice};
 
 /// Shows and steers a metadata quorum of DMQ on Kubernetes.
 #[derive(Parser)]
@@ -115,10 +115,13 @@ impl Args {
             options,
         };
         match self.command {
-            Command::Status(_) => status::run(&forwarder).await,
+            Command::Status(_) => with_notice(options.timeout, status::run(&forwarder)).await,
             Command::Metadata(command) => {
-                let (connection, _forward) = forwarder.to_controller(false).await?;
-                command.run(connection, options.output).await
+                let run = async {
+                    let (connection, _forward) = forwarder.to_controller(false).await?;
+                    command.run(connection, options.output).await
+                };
+                with_notice(options.timeout, run).await
             }
             Command::Logs(wish) => logs(kubectl, cluster, &wish).await,
             Command::Restart(_) => restart(kubectl, cluster).await,

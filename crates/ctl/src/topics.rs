@@ -62,8 +62,14 @@ pub(crate) struct Write {
     #[arg(value_parser = name)]
     name: String,
     /// A second call with the same key gets the first answer again. Default: a random key.
-    #[arg(long, value_name = "KEY", value_parser = HeaderValue::from_str)]
+    #[arg(long, value_name = "KEY", value_parser = key)]
     idempotency_key: Option<HeaderValue>,
+}
+
+/// A header carries only ASCII. The node checks the other rules.
+fn key(text: &str) -> Result<HeaderValue, &'static str> {
+    let header = HeaderValue::from_str(text).ok().filter(|_| text.is_ascii());
+    header.ok_or("write visible ASCII characters only")
 }
 
 impl Command {
