@@ -151,11 +151,7 @@ impl Picture {
     pub(super) fn what_to_try(&self) -> Vec<String> {
         let Some((row, _)) = self.leader() else {
             if self.led_by.is_none() {
-                let up = self.rows.iter().filter(|row| row.view.is_some()).count();
-                return vec![format!(
-                    "  The nodes are starting. Up so far: {up} of {}.",
-                    self.rows.len()
-                )];
+                return vec!["  The nodes are starting.".to_owned()];
             }
             return vec![
                 "  No controller at the moment: writes get 503, local reads go on.".to_owned(),

@@ -54,9 +54,9 @@ function memberRow(quorum, member, role) {
   return [
     member.id,
     member.id === quorum.leaderId ? toned("good", "controller") : role,
-    /^https?:\/\//.test(member.url) ? element("a", { href: member.url }, member.url.split("//")[1]) : member.url,
-    member.lag,
     quorum.state === "LEADER" ? contact : null,
+    member.lag,
+    /^https?:\/\//.test(member.url) ? element("a", { href: member.url }, member.url.split("//")[1]) : member.url,
   ];
 }
 
