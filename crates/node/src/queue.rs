@@ -38,6 +38,8 @@ struct State<T> {
     /// Places that are taken, by the number of the room.
     taken: Vec<usize>,
     reader_waits: bool,
+    /// Says which items need not wake the reader.
+    can_wait: Option<fn(&T) -> bool>,
     closed: bool,
 }
 
@@ -47,6 +49,7 @@ pub fn bounded<T>(bound: usize) -> (Sender<T>, Receiver<T>) {
         items: VecDeque::new(),
         taken: vec![0],
         reader_waits: false,
+        can_wait: None,
         closed: false,
     };
     let shared = Arc::new(Shared {
@@ -150,6 +153,11 @@ impl<T> Receiver<T> {
         self.drain_some_until(batch, usize::MAX, deadline)
     }
 
+    /// From now on, a single item for which `can_wait` is true does not wake the reader. The reader gets it at its next wake-up.
+    pub fn sleep_through(&self, can_wait: Option<fn(&T) -> bool>) {
+        self.shared.lock().can_wait = can_wait;
+    }
+
     /// As [`Receiver::drain_until`], but at most `max` items.
     pub fn drain_some_until(
         &self,
@@ -188,8 +196,11 @@ impl<T> Shared<T> {
     }
 
     fn add(&self, mut state: MutexGuard<'_, State<T>>, room: Option<usize>, item: T) {
+        let can_wait = state.can_wait.is_some_and(|can_wait| can_wait(&item));
         state.items.push_back((room, item));
-        self.wake(state);
+        if !can_wait {
+            self.wake(state);
+        }
     }
 
     /// Wakes the reader if there is something for it, once per wait, after the lock is free.
@@ -253,6 +264,18 @@ impl<T> Drop for Receiver<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_item_that_can_wait_lets_the_reader_sleep() {
+        let (sender, receiver) = bounded(8);
+        receiver.sleep_through(Some(|item| *item == 0));
+        sender.shared.lock().reader_waits = true;
+        let sleeps = [0, 1].map(|item| {
+            sender.push(item).unwrap();
+            sender.shared.lock().reader_waits
+        });
+        assert_eq!((sleeps, sender.len()), ([true, false], 2));
+    }
 
     #[test]
     fn the_reader_takes_everything_at_once() {

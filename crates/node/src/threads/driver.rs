@@ -11,6 +11,7 @@ use dmq_replica::{
 use tokio::sync::watch;
 
 use super::commit_times::CommitTimes;
+use super::pacing::{GROUPS_MAX, NextApply, NextGroup, is_command};
 use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
@@ -90,12 +91,15 @@ fn run(driver: Driver, inbox: &Receiver<DriverInput>, ports: DriverPorts, catch_
         ports,
         clock,
         commit_times: CommitTimes::default(),
+        next_group: NextGroup::default(),
+        next_apply: NextApply::default(),
         exiting: false,
     };
     let mut batch = Vec::new();
     let mut turned = Instant::now();
     loop {
         let deadline = Some(turning.clock.next);
+        inbox.sleep_through(turning.is_busy().then_some(is_command));
         let open = inbox.drain_some_until(&mut batch, TURN_INPUTS_MAX, deadline);
         if turning.exiting || !open {
             return;
@@ -118,6 +122,8 @@ struct Turning {
     ports: DriverPorts,
     clock: Clock,
     commit_times: CommitTimes,
+    next_group: NextGroup,
+    next_apply: NextApply,
     exiting: bool,
 }
 
@@ -125,10 +131,26 @@ impl Turning {
     /// What arrived comes before the ticks: it happened earlier.
     fn turn(&mut self, batch: &mut Vec<DriverInput>) {
         let ticks = self.clock.elapsed();
+        self.next_group.gather(batch, self.is_busy());
+        self.next_apply.observe(batch, ticks);
         let ticking = (0..ticks).map(|_| DriverInput::Tick);
         let output = self.driver.turn(&mut batch.drain(..).chain(ticking));
         self.carry_out(output, ticks);
+        let commands = self.next_group.due(self.is_busy(), ticks);
+        if !commands.is_empty() {
+            let output = self.driver.turn(&mut commands.into_iter());
+            self.carry_out(output, 0);
+        }
         self.ports.beat.touch();
+    }
+
+    /// Whether this node leads, and enough groups wait for their commit.
+    fn is_busy(&self) -> bool {
+        self.commit_times.waiting() >= GROUPS_MAX && self.leads()
+    }
+
+    fn leads(&self) -> bool {
+        self.ports.shell.published.borrow().is_leader()
     }
 
     /// In the order of the fields.
@@ -191,6 +213,7 @@ impl Turning {
                 }
             }
         }
+        let inputs = self.next_apply.due(inputs, self.leads());
         if !inputs.is_empty() {
             self.ports.applier.push_all_always(inputs);
         }
