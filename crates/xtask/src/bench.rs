@@ -21,8 +21,7 @@ pub const PARTITIONS: u16 = 1_000;
 pub enum Command {
     /// Durable writes and linearizable reads per second, their latency and CPU time, beside a three-node etcd.
     ///
-    /// Without options it takes about 20 minutes. The figures of docs/performance.md take more than two hours:
-    /// `--seconds 60 --svg docs/performance`.
+    /// Without options it takes about 20 minutes. docs/performance.md has the command for its figures.
     Quorum(QuorumOptions),
     /// How long writes stand still when the controller is killed, and when it is stopped, beside a three-node etcd.
     Failover(FailoverOptions),

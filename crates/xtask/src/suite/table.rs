@@ -139,6 +139,18 @@ pub(super) const SUITES: [Suite; 24] = [
         searches: true,
         ..PLAIN
     },
+    // It has one thread, so it would leave a core idle at the end.
+    Suite {
+        name: "fuzz",
+        about: "every decoder: the corpus replayed, then inputs made of it",
+        share: seconds(180),
+        short: Some(seconds(45)),
+        searches: true,
+        shows: true,
+        // Memory is counted for the whole process.
+        threads: Some(1),
+        ..PLAIN
+    },
     Suite {
         name: "walker",
         about: "random walks through the consensus core with the safety invariants",
@@ -155,17 +167,6 @@ pub(super) const SUITES: [Suite; 24] = [
         short: Some(seconds(45)),
         searches: true,
         shows: true,
-        ..PLAIN
-    },
-    Suite {
-        name: "fuzz",
-        about: "every decoder: the corpus replayed, then inputs made of it",
-        share: seconds(180),
-        short: Some(seconds(45)),
-        searches: true,
-        shows: true,
-        // Memory is counted for the whole process.
-        threads: Some(1),
         ..PLAIN
     },
     Suite {
