@@ -6,6 +6,7 @@ mod error;
 mod events;
 mod retry;
 mod tls;
+mod transport;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -23,6 +24,7 @@ pub use self::error::ClientError;
 pub use self::events::{EventStream, SILENCE_MAX, SseParser};
 use self::retry::{Backoff, Failure, Step};
 pub use self::tls::{http_builder, trusting};
+use self::transport::transport;
 use crate::problem::Problem;
 use crate::rest::{PREFIX, header};
 
@@ -32,19 +34,6 @@ const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
 /// While a request waits, its node is asked for a sign of life this often, and has as long to give it.
 const PROBE_INTERVAL: Duration = Duration::from_millis(1_500);
-/// A connection is made within this time, or the node counts as gone. What is sent to the address of a pod that
-/// was deleted is dropped, not refused: only time tells.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// A connection on which nothing comes is asked for a sign of life this often ...
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
-/// ... and given up after so many without an answer: a request that waits for a node whose machine is gone would
-/// otherwise wait for all of [`ATTEMPT_TIMEOUT`].
-const KEEPALIVE_RETRIES: u32 = 2;
-/// The same where data was sent and not confirmed.
-#[cfg(target_os = "linux")]
-const UNCONFIRMED_MAX: Duration = Duration::from_secs(3);
-/// Idle connections are closed well before the server closes them: after 75 s, or 30 s for older ones.
-const POOL_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A client of one quorum. Cheap to share by reference; holds a pool of connections.
 #[derive(Debug)]
@@ -303,21 +292,6 @@ impl Client {
         let body = response.bytes().await.map_err(Failure::Transport)?;
         Ok(Raw { headers, body })
     }
-}
-
-/// Connections that find out soon when the other end is gone without a word.
-fn transport(builder: reqwest::ClientBuilder) -> reqwest::Result<reqwest::Client> {
-    let builder = builder
-        .connect_timeout(CONNECT_TIMEOUT)
-        .pool_idle_timeout(POOL_IDLE_TIMEOUT)
-        .tcp_nodelay(true)
-        .tcp_keepalive(KEEPALIVE_INTERVAL)
-        .tcp_keepalive_interval(KEEPALIVE_INTERVAL)
-        .tcp_keepalive_retries(KEEPALIVE_RETRIES)
-        .redirect(reqwest::redirect::Policy::none());
-    #[cfg(target_os = "linux")]
-    let builder = builder.tcp_user_timeout(UNCONFIRMED_MAX);
-    builder.build()
 }
 
 /// Which node a request goes to.
