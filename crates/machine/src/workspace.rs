@@ -1,5 +1,6 @@
 //! Where the checkout is, which packages it has, and how `cargo` is called in it.
 
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -90,6 +91,16 @@ pub(crate) fn build_command(profile: &str, programs: &[&str]) -> Command {
 /// Builds the server and `dmqctl` in the tests' profile, and returns the path of the server.
 pub fn build_server() -> anyhow::Result<PathBuf> {
     Ok(build(TEST_PROFILE, &[SERVER_BINARY, "dmqctl"])?.join(SERVER_BINARY))
+}
+
+/// Keeps the build of the images away from the tests' programs while the returned file is open. That build deletes them and links
+/// them again.
+pub fn hold_programs() -> anyhow::Result<File> {
+    let folder = programs_of(TEST_PROFILE)?;
+    std::fs::create_dir_all(&folder)?;
+    let turn = File::open(folder)?;
+    turn.lock()?;
+    Ok(turn)
 }
 
 /// The folder in which `cargo` puts the programs of a profile.

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::Context as _;
 
 use crate::process;
-use crate::workspace::{TEST_PROFILE, build_server, cargo, programs_of, root};
+use crate::workspace::{TEST_PROFILE, build_server, cargo, hold_programs, programs_of, root};
 
 /// A committed file and the command that generates it.
 pub(crate) struct Generated {
@@ -19,6 +19,7 @@ pub(crate) const OPENAPI: Generated = Generated {
     file: "manifests/openapi.json",
     command: "openapi",
     generate: || {
+        let _turn = hold_programs()?;
         let mut server = Command::new(build_server()?);
         server.arg("openapi");
         process::output(server)

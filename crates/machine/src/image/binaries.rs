@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
-use crate::workspace::{TEST_PROFILE, artifacts, build_command, metadata};
+use crate::workspace::{TEST_PROFILE, artifacts, build_command, hold_programs, metadata};
 
 /// Cargo calls this instead of the compiler.
 const WRAPPER: &str = include_str!("rustc-static.sh");
@@ -21,6 +21,7 @@ const ATTEMPTS: usize = 3;
 /// Builds the programs `names` in the tests' profile, and returns their contents by name.
 pub(super) fn build(names: &[&str]) -> anyhow::Result<BTreeMap<String, Vec<u8>>> {
     let wrapper = write_wrapper(metadata()?.target_directory.as_std_path())?;
+    let _turn = hold_programs()?;
     for _ in 0..ATTEMPTS {
         let mut command = build_command(TEST_PROFILE, names);
         command.env("RUSTC_WRAPPER", &wrapper);
