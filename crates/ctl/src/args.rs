@@ -102,7 +102,7 @@ impl Args {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self.command {
             Command::Watch => self.dispatch().await,
-            _ => with_notice(self.options.timeout, self.dispatch()).await,
+            _ => with_notice(self.options.timeout, Box::pin(self.dispatch())).await,
         }
     }
 

@@ -121,7 +121,7 @@ impl Args {
                     let (connection, _forward) = forwarder.to_controller(false).await?;
                     command.run(connection, options.output).await
                 };
-                with_notice(options.timeout, run).await
+                with_notice(options.timeout, Box::pin(run)).await
             }
             Command::Logs(wish) => logs(kubectl, cluster, &wish).await,
             Command::Restart(_) => restart(kubectl, cluster).await,
