@@ -18,7 +18,7 @@ use crate::quorum::{State, percent_used, state};
 /// The alert `DmqDiskAlmostFull` has the same limit.
 const DISK_PERCENT_MAX: u64 = 85;
 
-/// What a node says of the quorum may be so old.
+/// The largest age of what a node says of the quorum.
 const STATUS_AGE_MAX: Duration = Duration::from_millis(500);
 
 /// The verdict is printed, and the exit status is 1.

@@ -15,7 +15,7 @@ pub(crate) fn during<T>(what: &'static str, work: impl FnOnce() -> T) -> T {
     work()
 }
 
-/// Work on so many bytes.
+/// Work on a known number of bytes.
 pub(crate) fn bytes(what: &'static str, total: u64) -> ProgressBar {
     shown(
         what,

@@ -7,7 +7,7 @@ use super::TURN_INPUTS_MAX;
 
 /// Groups that wait for their commit before commands gather. With a second group, disk and processor work at the same time.
 pub(super) const GROUPS_MAX: usize = 2;
-/// A follower applies at once for so many ticks after a read that waited for its image.
+/// After a read that waits for the image, a follower applies at once for this number of ticks.
 const READ_TICKS: u32 = 100;
 
 /// The commands that gather for the controller's next group.

@@ -89,7 +89,7 @@ impl Suite {
     pub(super) fn hung_after(&self, search: Duration) -> Duration {
         let own = search.max(self.share) * 4 + Duration::from_mins(3);
         match self.lane() {
-            // The other lane may take the whole processor for so long.
+            // The other lane may take the whole processor for this time.
             Lane::Computing => own + Duration::from_mins(40),
             Lane::Nodes | Lane::Alone => own,
         }
