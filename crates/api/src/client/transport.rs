@@ -5,12 +5,12 @@ use std::time::Duration;
 /// A connection is made within this time, or the node counts as gone. What is sent to the address of a pod that
 /// was deleted is dropped, not refused: only time tells.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// A connection on which nothing comes is asked for a sign of life this often ...
+/// The client probes a silent connection this often.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
-/// ... and given up after so many without an answer: a request that waits for a node whose machine is gone would
-/// otherwise wait for the whole attempt.
+/// The client closes a connection after this many unanswered probes. Without the limit, a request to a lost machine
+/// waits for the whole attempt.
 const KEEPALIVE_RETRIES: u32 = 2;
-/// The same where data was sent and not confirmed.
+/// The client closes a connection when sent data stays unconfirmed for this long.
 #[cfg(target_os = "linux")]
 const UNCONFIRMED_MAX: Duration = Duration::from_secs(3);
 /// Idle connections are closed well before the server closes them: after 75 s, or 30 s for older ones.
