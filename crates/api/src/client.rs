@@ -26,7 +26,7 @@ use self::retry::{Backoff, Failure, Step};
 pub use self::tls::{http_builder, trusting};
 use self::transport::transport;
 use crate::problem::Problem;
-use crate::rest::{PREFIX, header};
+use crate::rest::{MEDIA_TYPE, PREFIX, header};
 
 /// A request without a wish has this long, all attempts together.
 const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
@@ -274,6 +274,7 @@ impl Client {
     async fn attempt(&self, node: &str, call: &Call, time: Duration) -> Result<Raw, Failure> {
         let url = format!("{node}{PREFIX}{}", call.path);
         let mut request = self.http.request(call.method.clone(), url).timeout(time);
+        request = request.header(http::header::ACCEPT, MEDIA_TYPE);
         if let Some(body) = &call.body {
             let json = HeaderValue::from_static("application/json");
             request = request.header(CONTENT_TYPE, json).body(body.clone());

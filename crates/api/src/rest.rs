@@ -1,7 +1,10 @@
 //! The JSON shapes of the REST interface: requests refuse unknown fields, `null` counts as absent, ids that
 //! may be missing are printed as `null`.
 
+pub mod batch;
 pub mod brokers;
+pub mod changes;
+pub mod configs;
 pub mod controller;
 pub mod features;
 pub mod membership;
@@ -10,9 +13,13 @@ pub mod quorum;
 pub mod security;
 pub mod summary;
 pub mod topics;
+pub mod transaction;
 
 /// Prefix of all routes but health and metrics.
 pub const PREFIX: &str = "/api/v1/metadata";
+
+/// The media type that asks for these shapes where `compat.dmq-java` has others.
+pub const MEDIA_TYPE: &str = "application/vnd.dmq.v1+json";
 
 /// Headers that the interface defines.
 pub mod header {

@@ -117,7 +117,7 @@ table! {
     InvalidPartitions "INVALID_PARTITIONS" UNPROCESSABLE_ENTITY Never "Invalid number of partitions";
     InvalidReplicationFactor "INVALID_REPLICATION_FACTOR" UNPROCESSABLE_ENTITY Never "Invalid replication factor";
     InvalidReplicaAssignment "INVALID_REPLICA_ASSIGNMENT" UNPROCESSABLE_ENTITY Never "Invalid replica assignment";
-    InvalidConfig "INVALID_CONFIG" UNPROCESSABLE_ENTITY Never "Invalid topic setting";
+    InvalidConfig "INVALID_CONFIG" UNPROCESSABLE_ENTITY Never "Invalid setting";
     UnknownTopicOrPartition "UNKNOWN_TOPIC_OR_PARTITION" NOT_FOUND Never "No such topic or partition";
     UnknownTopicId "UNKNOWN_TOPIC_ID" NOT_FOUND Never "No topic of that id";
     NewerStateKnown "NEWER_STATE_KNOWN" CONFLICT Never "Caller knows a newer state";
@@ -136,6 +136,9 @@ table! {
     FeatureUpdateFailed "FEATURE_UPDATE_FAILED" CONFLICT Never "Feature level cannot be set";
     IdempotencyKeyReused "IDEMPOTENCY_KEY_REUSED" UNPROCESSABLE_ENTITY Never "Key was used for another request";
     TooManyRequests "TOO_MANY_REQUESTS" TOO_MANY_REQUESTS Safe "Too many idempotency keys";
+    NoReassignmentInProgress "NO_REASSIGNMENT_IN_PROGRESS" CONFLICT Never "Partition has no reassignment";
+    ThrottlingQuotaExceeded "THROTTLING_QUOTA_EXCEEDED" TOO_MANY_REQUESTS Safe "Quota of the user is used up";
+    UnknownRequest "UNKNOWN_REQUEST" NOT_FOUND Never "No write with this key is remembered";
 }
 
 impl Code {

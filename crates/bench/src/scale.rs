@@ -1,20 +1,23 @@
-//! `bench scale`: memory, the time of a start, and the latency of writes beside a snapshot, at a million partitions.
+//! `bench scale`: what a million partitions cost, and how each figure grows on the way there.
 
-use std::cell::Cell;
 use std::convert::Infallible;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use dmq_xtask::bench::{PARTITIONS, ScaleOptions};
+use http::Method;
 use rustix::process::Signal;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::disk;
+use crate::http::once;
 use crate::load::{Duty, Sample, settle};
 use crate::ours::{self, NODES, Quorum, number, post};
 use crate::process::say;
+use crate::server::wait_for;
 use crate::table::milliseconds;
 use crate::workload::{Ack, TOPIC, not_projected, update};
 
@@ -22,45 +25,148 @@ const BROKERS: u32 = 100;
 /// Time between two snapshots.
 const PAUSE: Duration = Duration::from_millis(10);
 
+/// The figures of one size, each with its name.
+type Column = Vec<(&'static str, String)>;
+
 pub(crate) async fn run(options: ScaleOptions) -> anyhow::Result<()> {
     let folder = disk::folder(options.dir.as_deref())?;
-    let nodes = folder.path().join("nodes");
-    let mut quorum = Quorum::start(nodes, Vec::new(), ours::ENDLESS_SESSION)?;
-    let controller = quorum.controller().await?;
-    let port = quorum.rest_port(controller);
-    let brokers = ours::play_brokers(port, BROKERS).await?;
-    let partitions = u64::from(options.topics) * u64::from(options.partitions);
+    let mut columns = Vec::new();
+    for topics in &options.topics {
+        let nodes = folder.path().join(topics.to_string());
+        columns.push(measure(nodes.clone(), *topics, &options).await?);
+        say(&format!("{topics} topics are measured"));
+        std::fs::remove_dir_all(nodes)?;
+    }
     say(&format!(
-        "{partitions} partitions on {BROKERS} brokers\n\n| what | result |\n|---|--:|"
+        "\n{BROKERS} brokers, three replicas.\n\n{}",
+        table(&columns)
     ));
+    match not_projected() {
+        0 => {}
+        late => say(&format!("{late} answers did not wait for the database.")),
+    }
+    Ok(())
+}
+
+fn table(columns: &[Column]) -> String {
+    let names = columns.first().into_iter().flatten().map(|(name, _)| name);
+    let row = |(position, name): (usize, &&str)| {
+        let cells: Vec<&str> = columns
+            .iter()
+            .map(|column| column[position].1.as_str())
+            .collect();
+        let rule = if position == 0 {
+            format!("|---|{}\n", "--:|".repeat(cells.len()))
+        } else {
+            String::new()
+        };
+        ["| ", name, " | ", &cells.join(" | "), " |\n", &rule].concat()
+    };
+    names.enumerate().map(row).collect()
+}
+
+async fn measure(folder: PathBuf, topics: u32, options: &ScaleOptions) -> anyhow::Result<Column> {
+    let time = |time: Duration| format!("{:.2} s", time.as_secs_f64());
+    let mut quorum = Quorum::start(folder, Vec::new(), ours::ENDLESS_SESSION)?;
+    let port = controller_port(&mut quorum).await?;
+    let brokers = ours::play_brokers(port, BROKERS).await?;
+    let partitions = u64::from(topics) * u64::from(options.partitions);
+    let mut column = vec![("partitions", partitions.to_string())];
 
     let before = memory(&quorum)?;
     let started = Instant::now();
-    create(port, &options).await?;
-    row("creation", &format!("{:.1?}", started.elapsed()));
+    create(port, topics, options).await?;
+    column.push(("creation", time(started.elapsed())));
     quorum.at_rest().await?;
-    let used = memory(&quorum)?.saturating_sub(before);
-    let each = used / NODES as u64 / partitions;
-    row("memory of a node, per partition", &format!("{each} bytes"));
+    let each = memory(&quorum)?.saturating_sub(before) / NODES as u64 / partitions;
+    column.push(("memory of a node, per partition", format!("{each} B")));
 
-    let follower = (controller + 1) % NODES;
-    let start = restart(&mut quorum, &[follower]).await?;
-    row("start of one node", &format!("{start:.1?}"));
-    let start = restart(&mut quorum, &[0, 1, 2]).await?;
-    row("start of all nodes together", &format!("{start:.1?}"));
-
-    measure_updates(&mut quorum, &brokers, &options).await
+    let port = controller_port(&mut quorum).await?;
+    let started = Instant::now();
+    let snapshot = post(port, "/quorum/snapshots", &json!({})).await?;
+    column.push(("a snapshot", time(started.elapsed())));
+    column.push((
+        "its size",
+        format!("{} KiB", number(&snapshot, "sizeBytes")? >> 10),
+    ));
+    let follower = (quorum.controller().await? + 1) % NODES;
+    column.push((
+        "start of one node",
+        time(restart(&mut quorum, &[follower]).await?),
+    ));
+    column.push((
+        "start of all nodes together",
+        time(restart(&mut quorum, &[0, 1, 2]).await?),
+    ));
+    column.push((
+        "controller killed, to the next write",
+        time(fail_over(&mut quorum).await?),
+    ));
+    column.extend(measure_updates(&mut quorum, &brokers, options).await?);
+    let (took, led) = fence(&mut quorum, brokers[0]).await?;
+    column.push(("a broker is fenced", time(took)));
+    column.push(("its leaderships", led.to_string()));
+    Ok(column)
 }
 
-/// Prints a row of the table.
-fn row(what: &str, result: &str) {
-    say(&format!("| {what} | {result} |"));
+async fn controller_port(quorum: &mut Quorum) -> anyhow::Result<u16> {
+    let controller = quorum.controller().await?;
+    Ok(quorum.rest_port(controller))
 }
 
-async fn create(port: u16, options: &ScaleOptions) -> anyhow::Result<()> {
+/// Kills the controller. Returns the time until another node has taken a write.
+async fn fail_over(quorum: &mut Quorum) -> anyhow::Result<Duration> {
+    let controller = quorum.controller().await?;
+    let others = [1, 2].map(|step| quorum.rest_port((controller + step) % NODES));
+    let started = Instant::now();
+    quorum.node(controller).signal(Signal::KILL)?;
+    let topic = json!({"topicName": "after-failover", "numPartitions": 1, "replicationFactor": 3});
+    wait_for("another node takes a write", async || {
+        for port in others {
+            if post(port, "/topics", &topic).await.is_ok() {
+                return Ok(Some(()));
+            }
+        }
+        Ok(None)
+    })
+    .await?;
+    let took = started.elapsed();
+    quorum.restart(&[controller]).await?;
+    quorum.at_rest().await?;
+    Ok(took)
+}
+
+/// Returns the time from the broker's wish until all its partitions have other leaders, and their number.
+async fn fence(quorum: &mut Quorum, (id, epoch): (u64, u64)) -> anyhow::Result<(Duration, u64)> {
+    quorum.at_rest().await?;
+    let port = controller_port(quorum).await?;
+    let (path, wish) = (
+        format!("/brokers/{id}/heartbeat"),
+        json!({"brokerEpoch": epoch, "wantFence": true}),
+    );
+    let started = Instant::now();
+    wait_for("the broker is fenced", async || {
+        Ok((post(port, &path, &wish).await?["isFenced"] == Value::Bool(true)).then_some(()))
+    })
+    .await?;
+    let took = started.elapsed();
+    let metrics = once(port, Method::GET, "/metrics", "").await?.body;
+    let metrics = String::from_utf8_lossy(&metrics);
+    let moved = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("dmq_controller_imbalanced_partitions "));
+    Ok((
+        took,
+        moved
+            .context("no metric of imbalanced partitions")?
+            .parse()?,
+    ))
+}
+
+async fn create(port: u16, topics: u32, options: &ScaleOptions) -> anyhow::Result<()> {
     let mut clients = JoinSet::new();
     for client in 0..options.clients {
-        let numbers = (client.into()..options.topics).step_by(options.clients.into());
+        let numbers = (client.into()..topics).step_by(options.clients.into());
         let partitions = options.partitions;
         clients.spawn_local(async move {
             for number in numbers {
@@ -113,9 +219,8 @@ async fn measure_updates(
     quorum: &mut Quorum,
     brokers: &[(u64, u64)],
     options: &ScaleOptions,
-) -> anyhow::Result<()> {
-    let controller = quorum.controller().await?;
-    let port = quorum.rest_port(controller);
+) -> anyhow::Result<Column> {
+    let port = controller_port(quorum).await?;
     let duty = Duty {
         clients: options.clients,
         warm_up: Duration::from_secs(1),
@@ -132,32 +237,26 @@ async fn measure_updates(
         servers.clone(),
     )
     .await?;
-    row("updates, p50 and p99", &latency(&alone));
 
     let partitions = ours::partitions(port, TOPIC, brokers).await?;
-    let size = Cell::new(0);
     let beside = tokio::select! {
         sample = update(port.into(), &partitions, Ack::Projected, duty, servers) => sample?,
-        failed = take_snapshots(port, &size) => match failed? {},
+        failed = take_snapshots(port) => match failed? {},
     };
-    row("the same beside snapshots", &latency(&beside));
-    row("a snapshot", &format!("{} bytes", size.get()));
-    match not_projected() {
-        0 => {}
-        late => say(&format!("\n{late} answers did not wait for the database.")),
-    }
-    Ok(())
+    Ok(vec![
+        ("updates, p50 and p99", latency(&alone)),
+        ("the same during snapshots", latency(&beside)),
+    ])
 }
 
 fn latency(sample: &Sample) -> String {
     format!("{}, {}", milliseconds(sample.p50), milliseconds(sample.p99))
 }
 
-/// Takes snapshots until one fails. `size` is that of the last one.
-async fn take_snapshots(port: u16, size: &Cell<u64>) -> anyhow::Result<Infallible> {
+/// Takes snapshots until one fails.
+async fn take_snapshots(port: u16) -> anyhow::Result<Infallible> {
     loop {
-        let snapshot = post(port, "/quorum/snapshots", &json!({})).await?;
-        size.set(number(&snapshot, "sizeBytes")?);
+        post(port, "/quorum/snapshots", &json!({})).await?;
         sleep(PAUSE).await;
     }
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::auth::Auth;
 use crate::backup::BackupSettings;
 use crate::bootstrap::{Bootstrap, RestoreFrom};
+use crate::compat::{Compat, DmqJava};
 use crate::config;
 use crate::image::Image;
 use crate::monitoring::Monitoring;
@@ -148,6 +149,9 @@ pub struct DmqMetadataClusterSpec {
     /// The accounts of REST. Left out: every caller may use all routes but those of administrators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auth: Option<Auth>,
+    /// Support for other programs' protocols.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compat: Option<Compat>,
 }
 
 fn rules(schema: &mut Schema) {
@@ -220,6 +224,7 @@ impl Default for DmqMetadataClusterSpec {
             monitoring: None,
             tls: None,
             auth: None,
+            compat: None,
         }
     }
 }
@@ -232,6 +237,11 @@ impl DmqMetadataCluster {
     /// The backup that the quorum begins with, if it does not begin empty.
     pub fn restore_from(&self) -> Option<&RestoreFrom> {
         self.spec.bootstrap.as_ref()?.restore_from.as_ref()
+    }
+
+    /// `spec.compat.dmqJava`.
+    pub fn dmq_java(&self) -> Option<&DmqJava> {
+        self.spec.compat.as_ref()?.dmq_java.as_ref()
     }
 
     /// Name of the object, from which all children's names are built.

@@ -131,6 +131,11 @@ pub fn token(name: &str, role: TokenRole) -> String {
     format!("{name}-{}-token", role.as_str())
 }
 
+/// `<name>-java-services`: the ConfigMap with the `services.json` of Java brokers and clients.
+pub fn java_services(name: &str) -> String {
+    format!("{name}-java-services")
+}
+
 /// `<name>-mounted-accounts`: the Secret with the nodes' `auth.file`.
 pub fn mounted_accounts(name: &str) -> String {
     format!("{name}-mounted-accounts")

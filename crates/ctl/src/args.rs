@@ -6,7 +6,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::connect::Connection;
 use crate::output::{Format, with_notice, write};
-use crate::{brokers, check, contexts, partitions, quorum, topics, watch};
+use crate::{brokers, check, contexts, features, partitions, quorum, topics, watch};
 
 /// Shows and changes the metadata of a DMQ cluster.
 #[derive(Parser)]
@@ -70,6 +70,9 @@ enum Command {
     /// Shows the quorum, moves leadership, takes a snapshot.
     #[command(subcommand)]
     Quorum(quorum::Command),
+    /// Shows and changes the feature level and the feature flags.
+    #[command(subcommand)]
+    Features(features::Command),
     /// Prints a line whenever the controller, a broker or a topic has changed.
     Watch,
     /// Says whether the cluster is healthy. The exit status is 0 or 1.
@@ -113,6 +116,7 @@ impl Args {
         match self.command {
             Command::Metadata(command) => command.run(connect().await?, format).await,
             Command::Quorum(command) => command.run(&connect().await?, format).await,
+            Command::Features(command) => command.run(&connect().await?, format).await,
             Command::Watch => watch::run(connect().await?, format).await,
             Command::Check => check::run(connect().await, format).await,
             Command::Contexts(command) => command.run(&self.target, format),

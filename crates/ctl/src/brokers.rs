@@ -35,7 +35,11 @@ impl Command {
 
 fn table(brokers: &[BrokerResponse]) -> Table {
     let rows = brokers.iter().map(|broker| {
-        let state = if broker.fenced { "Fenced" } else { "Online" };
+        let state = match (broker.fenced, broker.shutting_down) {
+            (true, _) => "Fenced",
+            (false, true) => "Stopping",
+            (false, false) => "Online",
+        };
         vec![
             broker.id.to_string(),
             state.to_owned(),

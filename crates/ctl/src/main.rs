@@ -8,6 +8,8 @@ mod brokers;
 mod check;
 mod connect;
 mod contexts;
+mod features;
+mod members;
 mod output;
 mod partitions;
 mod plugin;

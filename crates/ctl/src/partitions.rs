@@ -107,6 +107,7 @@ impl Filter {
     }
 }
 
+/// Replicas that a reassignment adds do not count.
 fn is_under_replicated(partition: &PartitionResponse) -> bool {
-    partition.isr.len() < partition.replicas.len()
+    partition.isr.len() + partition.adding_replicas.len() < partition.replicas.len()
 }

@@ -15,6 +15,7 @@ use crate::table::Table;
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Shows the controller, the term and how many voters may fail.
+    #[command(alias = "describe")]
     Status,
     /// Lists the members with version, lag and disk.
     Members,
@@ -25,6 +26,20 @@ pub(crate) enum Command {
     },
     /// Lets the controller take a snapshot now.
     Snapshot,
+    /// Adds a running node as an observer. On Kubernetes, change spec.replicas instead.
+    Add {
+        /// REST address of the new node.
+        #[arg(value_name = "URL")]
+        address: String,
+        /// Give the vote to an observer that has caught up.
+        #[arg(long)]
+        voter: bool,
+    },
+    /// Removes an observer or a voter. On Kubernetes, change spec.replicas instead.
+    Remove {
+        /// Node id of the member.
+        node: u32,
+    },
 }
 
 /// How a member is.
@@ -68,6 +83,10 @@ impl Command {
                 );
                 format.one(&done, done.leader_id, || line(&said))
             }
+            Self::Add { address, voter } => {
+                crate::members::add(connection, &address, voter, format).await
+            }
+            Self::Remove { node } => crate::members::remove(connection, node, format).await,
             Self::Snapshot => {
                 let taken = connection.client.take_snapshot().await?.body;
                 let said = format!(

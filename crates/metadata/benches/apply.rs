@@ -152,6 +152,9 @@ fn build() -> Image {
             host: Host::parse("localhost").unwrap(),
             port: 9092,
             rack: None,
+            listeners: Vec::new(),
+            features: None,
+            previous_epoch: None,
         };
         run(&mut image, &envelope(Command::RegisterBroker(register)))
             .outcome

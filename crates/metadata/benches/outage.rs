@@ -136,6 +136,9 @@ fn registration(id: u32, process: u16) -> Command {
         host: Host::parse("localhost").unwrap(),
         port: 9_000 + process,
         rack: None,
+        listeners: Vec::new(),
+        features: None,
+        previous_epoch: None,
     })
 }
 

@@ -21,7 +21,7 @@ pub struct Envelope {
     pub seed: u64,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -51,6 +51,26 @@ pub mod envelope {
         UnfenceBrokers(super::BrokerSessions),
         #[prost(message, tag = "26")]
         UnregisterBroker(super::UnregisterBroker),
+        #[prost(message, tag = "27")]
+        ShutDownBroker(super::BrokerSession),
+        #[prost(message, tag = "28")]
+        CreatePartitions(super::CreatePartitions),
+        #[prost(message, tag = "29")]
+        AlterReassignment(super::AlterReassignment),
+        #[prost(message, tag = "30")]
+        AlterConfigs(super::AlterConfigs),
+        #[prost(message, tag = "31")]
+        AllocateProducerIds(super::AllocateProducerIds),
+        #[prost(message, tag = "32")]
+        SetFlags(super::SetFlags),
+        #[prost(message, tag = "33")]
+        Batch(super::Batch),
+        #[prost(message, tag = "34")]
+        Transaction(super::Transaction),
+        #[prost(message, tag = "35")]
+        FindOrCreateGroup(super::FindOrCreateGroup),
+        #[prost(message, tag = "36")]
+        DeleteGroup(super::DeleteGroup),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -148,7 +168,7 @@ pub struct UpdateLeader {
     #[prost(uint32, optional, tag = "6")]
     pub partition_epoch: ::core::option::Option<u32>,
 }
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RegisterBroker {
     #[prost(uint32, tag = "1")]
     pub broker_id: u32,
@@ -162,6 +182,32 @@ pub struct RegisterBroker {
     pub port: u32,
     #[prost(string, optional, tag = "6")]
     pub rack: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(message, repeated, tag = "7")]
+    pub listeners: ::prost::alloc::vec::Vec<Listener>,
+    #[prost(message, optional, tag = "8")]
+    pub features: ::core::option::Option<BrokerFeatures>,
+    #[prost(uint64, optional, tag = "9")]
+    pub previous_epoch: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Listener {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub port: u32,
+    #[prost(string, tag = "4")]
+    pub security_protocol: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BrokerFeatures {
+    #[prost(uint32, tag = "1")]
+    pub level_min: u32,
+    #[prost(uint32, tag = "2")]
+    pub level_max: u32,
+    #[prost(string, repeated, tag = "3")]
+    pub flags: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BrokerSession {
@@ -180,15 +226,154 @@ pub struct UnregisterBroker {
     #[prost(uint32, tag = "1")]
     pub broker_id: u32,
 }
-/// The answer to a command.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CreatePartitions {
+    #[prost(message, optional, tag = "1")]
+    pub topic: ::core::option::Option<TopicRef>,
+    /// The number of partitions after the command.
+    #[prost(uint32, tag = "2")]
+    pub count: u32,
+    #[prost(message, optional, tag = "3")]
+    pub assigned: ::core::option::Option<Assignments>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterReassignment {
+    #[prost(message, optional, tag = "1")]
+    pub topic: ::core::option::Option<TopicRef>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
+    /// Empty: the command cancels the reassignment.
+    #[prost(uint32, repeated, tag = "3")]
+    pub target: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlterConfigs {
+    #[prost(message, optional, tag = "1")]
+    pub resource: ::core::option::Option<ConfigResource>,
+    #[prost(message, repeated, tag = "2")]
+    pub edits: ::prost::alloc::vec::Vec<ConfigEdit>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfigResource {
+    /// A topic, or else the scope of a property.
+    #[prost(message, optional, tag = "1")]
+    pub topic: ::core::option::Option<TopicRef>,
+    #[prost(string, tag = "2")]
+    pub scope: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConfigEdit {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// 0 set, 1 delete, 2 append, 3 subtract.
+    #[prost(uint32, tag = "2")]
+    pub action: u32,
+    #[prost(string, tag = "3")]
+    pub value: ::prost::alloc::string::String,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AllocateProducerIds {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
+    #[prost(uint64, tag = "2")]
+    pub epoch: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetFlags {
+    #[prost(string, repeated, tag = "1")]
+    pub on: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "2")]
+    pub off: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A part of a batch or of a transaction.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Operation {
+    #[prost(oneof = "operation::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    pub kind: ::core::option::Option<operation::Kind>,
+}
+/// Nested message and enum types in `Operation`.
+pub mod operation {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        CreateTopic(super::CreateTopic),
+        #[prost(message, tag = "2")]
+        DeleteTopic(super::TopicRef),
+        #[prost(message, tag = "3")]
+        CreatePartitions(super::CreatePartitions),
+        #[prost(message, tag = "4")]
+        UpdatePartition(super::UpdatePartition),
+        #[prost(message, tag = "5")]
+        UpdateLeader(super::UpdateLeader),
+        #[prost(message, tag = "6")]
+        AlterReassignment(super::AlterReassignment),
+        #[prost(message, tag = "7")]
+        AlterConfigs(super::AlterConfigs),
+    }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Batch {
+    #[prost(message, repeated, tag = "1")]
+    pub operations: ::prost::alloc::vec::Vec<Operation>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Transaction {
+    #[prost(message, repeated, tag = "1")]
+    pub compare: ::prost::alloc::vec::Vec<Comparison>,
+    #[prost(message, repeated, tag = "2")]
+    pub then: ::prost::alloc::vec::Vec<Operation>,
+    #[prost(message, repeated, tag = "3")]
+    pub otherwise: ::prost::alloc::vec::Vec<Operation>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Comparison {
+    #[prost(message, optional, tag = "1")]
+    pub subject: ::core::option::Option<Subject>,
+    /// 0 equal, 1 not equal, 2 less, 3 greater.
+    #[prost(uint32, tag = "2")]
+    pub relation: u32,
+    #[prost(string, tag = "3")]
+    pub value: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Subject {
+    /// 1 created index, 2 partition count, 3 setting, 4 leader, 5 leader epoch, 6 partition epoch, 7 broker epoch.
+    #[prost(uint32, tag = "1")]
+    pub kind: u32,
+    #[prost(message, optional, tag = "2")]
+    pub topic: ::core::option::Option<TopicRef>,
+    /// The partition or the broker.
+    #[prost(uint32, tag = "3")]
+    pub number: u32,
+    #[prost(string, tag = "4")]
+    pub setting: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindOrCreateGroup {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub app: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteGroup {
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(uint32, optional, tag = "2")]
+    pub leader: ::core::option::Option<u32>,
+}
+/// The answer to a command.
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Outcome {
-    #[prost(oneof = "outcome::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(
+        oneof = "outcome::Kind",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21"
+    )]
     pub kind: ::core::option::Option<outcome::Kind>,
 }
 /// Nested message and enum types in `Outcome`.
 pub mod outcome {
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Kind {
         #[prost(message, tag = "1")]
         Rejected(super::Rejection),
@@ -213,7 +398,42 @@ pub mod outcome {
         SessionsChanged(super::SessionsChanged),
         #[prost(message, tag = "11")]
         BrokerUnregistered(super::SessionChanged),
+        #[prost(message, tag = "12")]
+        BrokerShuttingDown(super::SessionChanged),
+        #[prost(message, tag = "13")]
+        PartitionsCreated(super::TopicSummary),
+        #[prost(message, tag = "14")]
+        PartitionReassigned(super::Partition),
+        /// The number of settings that changed.
+        #[prost(uint32, tag = "15")]
+        ConfigsAltered(u32),
+        /// The first id of the block.
+        #[prost(uint64, tag = "16")]
+        ProducerIdsAllocated(u64),
+        /// The number of flags that changed.
+        #[prost(uint32, tag = "17")]
+        FlagsSet(u32),
+        #[prost(message, tag = "18")]
+        BatchDone(super::BatchDone),
+        #[prost(message, tag = "19")]
+        TransactionDone(super::TransactionDone),
+        #[prost(message, tag = "20")]
+        GroupFound(super::Group),
+        #[prost(bool, tag = "21")]
+        GroupDeleted(bool),
     }
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BatchDone {
+    #[prost(message, repeated, tag = "1")]
+    pub outcomes: ::prost::alloc::vec::Vec<Outcome>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct TransactionDone {
+    #[prost(bool, tag = "1")]
+    pub holds: bool,
+    #[prost(message, repeated, tag = "2")]
+    pub outcomes: ::prost::alloc::vec::Vec<Outcome>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Rejection {
@@ -255,7 +475,7 @@ pub struct SessionsChanged {
 /// A record of a snapshot: the header, one row, or the end.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Record {
-    #[prost(oneof = "record::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "record::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9")]
     pub kind: ::core::option::Option<record::Kind>,
 }
 /// Nested message and enum types in `Record`.
@@ -276,6 +496,10 @@ pub mod record {
         Dedup(super::Dedup),
         #[prost(message, tag = "7")]
         End(super::SnapshotEnd),
+        #[prost(message, tag = "8")]
+        Property(super::Property),
+        #[prost(message, tag = "9")]
+        Group(super::Group),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -342,8 +566,17 @@ pub struct Partition {
     /// 0 recovered, 1 recovering.
     #[prost(uint32, tag = "8")]
     pub recovery: u32,
+    #[prost(message, optional, tag = "9")]
+    pub reassignment: ::core::option::Option<Reassignment>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Reassignment {
+    #[prost(uint32, repeated, tag = "1")]
+    pub original: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "2")]
+    pub target: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Broker {
     #[prost(uint32, tag = "1")]
     pub id: u32,
@@ -363,6 +596,44 @@ pub struct Broker {
     pub registered_at: i64,
     #[prost(uint64, tag = "9")]
     pub registered_index: u64,
+    #[prost(message, repeated, tag = "10")]
+    pub listeners: ::prost::alloc::vec::Vec<Listener>,
+    #[prost(message, optional, tag = "11")]
+    pub features: ::core::option::Option<BrokerFeatures>,
+    #[prost(uint64, optional, tag = "12")]
+    pub shutdown_index: ::core::option::Option<u64>,
+}
+/// A setting of brokers or users, or a feature flag.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Property {
+    /// `brokers/1`, `brokers/default`, `users/NAME`, `users/default` or `flags`.
+    #[prost(string, tag = "1")]
+    pub scope: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub value: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PropertyKey {
+    #[prost(string, tag = "1")]
+    pub scope: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// A consumer group of the Java client.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Group {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub app: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub leader: u32,
+    #[prost(int64, tag = "4")]
+    pub created_at: i64,
+    #[prost(int64, tag = "5")]
+    pub modified_at: i64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DedupKey {
@@ -372,7 +643,7 @@ pub struct DedupKey {
     pub key: ::prost::alloc::string::String,
 }
 /// A remembered answer.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Dedup {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<DedupKey>,
@@ -397,7 +668,7 @@ pub struct Changes {
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Change {
-    #[prost(oneof = "change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    #[prost(oneof = "change::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
     pub kind: ::core::option::Option<change::Kind>,
 }
 /// Nested message and enum types in `Change`.
@@ -421,5 +692,13 @@ pub mod change {
         PutDedup(super::Dedup),
         #[prost(message, tag = "8")]
         DeleteDedup(super::DedupKey),
+        #[prost(message, tag = "9")]
+        PutProperty(super::Property),
+        #[prost(message, tag = "10")]
+        DeleteProperty(super::PropertyKey),
+        #[prost(message, tag = "11")]
+        PutGroup(super::Group),
+        #[prost(string, tag = "12")]
+        DeleteGroup(::prost::alloc::string::String),
     }
 }

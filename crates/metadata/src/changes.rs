@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use crate::broker::Broker;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::group::Group;
 use crate::ids::{BrokerId, FeatureLevel, LogTime, TopicId};
 use crate::partition::Partition;
+use crate::property::{Property, PropertyKey};
 use crate::row::Settings;
 use crate::topic::Topic;
 use crate::wire::{DecodeError, FORMAT, Wire, check_format, known, message, present, wire_enum};
@@ -40,12 +42,20 @@ pub enum Change {
     PutDedup(Arc<DedupEntry>),
     /// Deletes a remembered answer.
     DeleteDedup(DedupKey),
+    /// Writes a setting or a flag.
+    PutProperty(Arc<Property>),
+    /// Deletes a setting or a flag.
+    DeleteProperty(PropertyKey),
+    /// Writes a consumer group.
+    PutGroup(Arc<Group>),
+    /// Deletes the consumer group with this id.
+    DeleteGroup(String),
 }
 
 wire_enum! {
     Change = change::Kind {
         PutTopic, DeleteTopic, PutPartition, DeletePartitions, PutBroker, DeleteBroker, PutDedup,
-        DeleteDedup,
+        DeleteDedup, PutProperty, DeleteProperty, PutGroup, DeleteGroup,
     }
 }
 

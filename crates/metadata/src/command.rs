@@ -1,33 +1,52 @@
 //! The commands that change the metadata, and the answers to them. Each command has a file of its own in `command/`, with
 //! its body, checks, decision, reply, protobuf message and tests, and a row in the table here.
 
+mod allocate_producer_ids;
+mod alter_configs;
+mod alter_reassignment;
+mod batch;
+mod create_partitions;
 mod create_topic;
 mod decision;
 mod delete_topic;
 mod fence_brokers;
+mod groups;
+mod operation;
 mod register_broker;
 mod set_feature_level;
+mod set_flags;
 mod table;
+mod transaction;
 mod unregister_broker;
 mod update_leader;
 mod update_partition;
 
 use std::sync::Arc;
 
+pub use self::allocate_producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK};
+pub use self::alter_configs::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
+pub use self::alter_reassignment::AlterReassignment;
+pub use self::batch::{Batch, BatchDone};
+pub use self::create_partitions::CreatePartitions;
 pub use self::create_topic::{CreateTopic, PARTITIONS_PER_COMMAND_MAX, TopicCreated, TopicLayout};
 pub(crate) use self::decision::{Context, Decision};
 pub use self::delete_topic::{DeleteTopic, TopicDeleted};
-use self::fence_brokers::decide_together;
 pub use self::fence_brokers::{BrokerSession, SessionChanged, SessionsChanged};
+use self::fence_brokers::{SessionState, decide_together};
+pub use self::groups::{DeleteGroup, FindOrCreateGroup};
+pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::register_broker::RegisterBroker;
+pub use self::set_flags::SetFlags;
+pub use self::transaction::{Comparison, Relation, Subject, Transaction, TransactionDone};
 pub use self::unregister_broker::UnregisterBroker;
 pub use self::update_leader::{Election, UpdateLeader};
 pub use self::update_partition::{IsrMember, UpdatePartition};
 use crate::broker::Broker;
+use crate::group::Group;
 use crate::ids::FeatureLevel;
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
-use crate::wire::{DecodeError, Wire, known, malformed, message, wire_enum};
+use crate::wire::{DecodeError, Wire, known, malformed, message, wire_enum, wire_list};
 
 table::commands! { context:
     /// Creates a topic with all its partitions.
@@ -41,19 +60,40 @@ table::commands! { context:
     /// Registers a broker, or changes its registration.
     REGISTER_BROKER since 1: RegisterBroker(register: RegisterBroker) => register.decide(context);
     /// Ends the session of a broker that was silent for too long or wants to stop.
-    FENCE_BROKER since 1: FenceBroker(session: BrokerSession) => session.decide(context, true);
+    FENCE_BROKER since 1: FenceBroker(session: BrokerSession) => session.decide(context, SessionState::Fenced);
     /// Begins the session of a broker that is alive and has read its registration.
-    UNFENCE_BROKER since 1: UnfenceBroker(session: BrokerSession) => session.decide(context, false);
+    UNFENCE_BROKER since 1: UnfenceBroker(session: BrokerSession) => session.decide(context, SessionState::Active);
     /// Raises the feature level.
     SET_FEATURE_LEVEL since 0: SetFeatureLevel(level: FeatureLevel)
         => set_feature_level::decide(context, *level);
     /// Ends the sessions of many brokers that fell silent together.
     FENCE_BROKERS since 2: FenceBrokers(sessions: Vec<BrokerSession>)
-        => Ok(decide_together(context, sessions, true));
+        => Ok(decide_together(context, sessions, SessionState::Fenced));
     /// Begins the sessions of many brokers.
-    UNFENCE_BROKERS since 2: UnfenceBrokers(sessions: Vec<BrokerSession>) => Ok(decide_together(context, sessions, false));
+    UNFENCE_BROKERS since 2: UnfenceBrokers(sessions: Vec<BrokerSession>)
+        => Ok(decide_together(context, sessions, SessionState::Active));
     /// Forgets a broker that will not come back.
     UNREGISTER_BROKER since 3: UnregisterBroker(unregister: UnregisterBroker) => unregister.decide(context);
+    /// Begins the controlled shutdown of a broker: its partitions get other leaders while it still serves.
+    SHUT_DOWN_BROKER since 4: ShutDownBroker(session: BrokerSession) => session.decide(context, SessionState::ShuttingDown);
+    /// Adds partitions to a topic.
+    CREATE_PARTITIONS since 4: CreatePartitions(create: CreatePartitions) => create.decide(context);
+    /// Begins, changes or cancels the move of a partition to other brokers.
+    ALTER_REASSIGNMENT since 4: AlterReassignment(alter: AlterReassignment) => alter.decide(context);
+    /// Changes settings of a topic, a broker or a user.
+    ALTER_CONFIGS since 4: AlterConfigs(alter: AlterConfigs) => alter.decide(context);
+    /// Gives a broker a block of producer ids.
+    ALLOCATE_PRODUCER_IDS since 4: AllocateProducerIds(allocate: AllocateProducerIds) => allocate.decide(context);
+    /// Switches feature flags on and off.
+    SET_FLAGS since 4: SetFlags(set: SetFlags) => set.decide(context);
+    /// Runs operations, each with its own outcome.
+    BATCH since 4: Batch(batch: Batch) => batch.decide(context);
+    /// Compares, and then runs all operations of one branch or none.
+    TRANSACTION since 4: Transaction(transaction: Transaction) => transaction.decide(context);
+    /// Finds a consumer group, or creates it.
+    FIND_OR_CREATE_GROUP since 4: FindOrCreateGroup(find: FindOrCreateGroup) => find.decide(context);
+    /// Deletes a consumer group.
+    DELETE_GROUP since 4: DeleteGroup(delete: DeleteGroup) => delete.decide(context);
 }
 
 impl Command {
@@ -100,14 +140,48 @@ pub enum Reply {
     SessionsChanged(SessionsChanged),
     /// The registration of the broker is gone.
     BrokerUnregistered(SessionChanged),
+    /// The broker is shutting down or fenced, by this command or before.
+    BrokerShuttingDown(SessionChanged),
+    /// The topic with all its partitions, and the replication factor of the new ones.
+    PartitionsCreated(TopicCreated),
+    /// The partition after a reassignment began, changed or ended.
+    PartitionReassigned(Arc<Partition>),
+    /// The number of settings that changed.
+    ConfigsAltered(u32),
+    /// The first id of the block.
+    ProducerIdsAllocated(u64),
+    /// The number of flags that changed.
+    FlagsSet(u32),
+    /// The outcomes of a batch.
+    BatchDone(BatchDone),
+    /// The branch of a transaction that ran.
+    TransactionDone(TransactionDone),
+    /// The consumer group, new or not.
+    GroupFound(Arc<Group>),
+    /// Whether the consumer group existed.
+    GroupDeleted(bool),
 }
 
 wire_enum! {
     Reply = outcome::Kind {
         TopicCreated, TopicDeleted, PartitionUpdated, LeaderElected, BrokerRegistered, BrokerFenced,
-        BrokerUnfenced, FeatureLevelSet, SessionsChanged, BrokerUnregistered,
+        BrokerUnfenced, FeatureLevelSet, SessionsChanged, BrokerUnregistered, BrokerShuttingDown,
+        PartitionsCreated, PartitionReassigned, ConfigsAltered, ProducerIdsAllocated, FlagsSet,
+        BatchDone, TransactionDone, GroupFound, GroupDeleted,
     }
     Kind::Rejected(_) => return Err(malformed("reply", "it is a rejection")),
+}
+
+impl Reply {
+    /// The partition of a command that concerns one partition.
+    pub fn partition(&self) -> Option<&Partition> {
+        match self {
+            Self::PartitionUpdated(row)
+            | Self::LeaderElected(row)
+            | Self::PartitionReassigned(row) => Some(row),
+            _ => None,
+        }
+    }
 }
 
 /// The answer to a command whose entry was applied. A rejected command changed nothing.
@@ -134,8 +208,15 @@ impl Wire for Outcome {
     }
 }
 
+wire_list!(Outcome);
+
 /// The body of a command.
-trait Body: Sized {
+pub(crate) trait Body: Sized {
+    /// The lowest feature level that knows all fields that are set. An older voter would drop the others or stop before them.
+    fn since(&self) -> FeatureLevel {
+        FeatureLevel::ZERO
+    }
+
     /// Checks what needs no image. See [`Command::check`].
     fn check(&self) -> Result<(), Rejection> {
         Ok(())

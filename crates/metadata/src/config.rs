@@ -1,134 +1,132 @@
-//! Settings of topics: their names, values and defaults.
+//! Settings of topics, brokers and users: their names, values and defaults.
+
+mod kind;
+mod table;
 
 use std::collections::BTreeMap;
 
+pub use self::kind::ConfigKind;
+pub use self::table::MIN_INSYNC_REPLICAS;
+use self::table::{BROKER_CONFIGS, CLUSTER_CONFIGS, OF_LEVEL_1, USER_CONFIGS};
+pub(crate) use self::table::{TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION};
+use crate::ids::FeatureLevel;
+use crate::property::Scope;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::wire::{DecodeError, Wire, malformed, message};
 
-/// `min.insync.replicas`.
-const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
-/// `unclean.leader.election.enable`.
-const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
-
-/// A setting that a topic may have.
+/// A row of the table of settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ConfigSpec {
+pub struct ConfigSpec {
     /// Kafka's name, for example `retention.ms`.
-    pub(crate) name: &'static str,
-    /// The field of the create request, for example `retentionMs`.
-    pub(crate) field: &'static str,
+    pub name: &'static str,
+    /// The setting of brokers that is the default of a topic, for example `log.retention.ms`. Empty if there is none.
+    pub broker_name: &'static str,
     /// The valid values.
-    pub(crate) kind: ConfigKind,
-    /// The value of a topic that does not set it.
-    pub(crate) default: &'static str,
+    pub kind: ConfigKind,
+    /// The value if none is set. Empty if there is none.
+    pub default: &'static str,
 }
 
-/// The valid values of a setting.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum ConfigKind {
-    /// A decimal whole number from `min` to `max`.
-    Integer {
-        /// Lowest value.
-        min: i64,
-        /// Highest value.
-        max: i64,
-    },
-    /// `true` or `false`.
-    Boolean,
-    /// One of these words.
-    Word(&'static [&'static str]),
-}
-
-/// Every setting of a topic, sorted by name.
-pub(crate) const TOPIC_CONFIGS: &[ConfigSpec] = &[
-    ConfigSpec {
-        name: "cleanup.policy",
-        field: "cleanupPolicy",
-        kind: ConfigKind::Word(&["delete", "compact", "compact,delete"]),
-        default: "delete",
-    },
-    ConfigSpec {
-        name: "compression.type",
-        field: "compressionType",
-        kind: ConfigKind::Word(&[
-            "none",
-            "producer",
-            "gzip",
-            "snappy",
-            "lz4",
-            "zstd",
-            "uncompressed",
-        ]),
-        default: "none",
-    },
-    ConfigSpec {
-        name: "max.message.bytes",
-        field: "maxMessageBytes",
-        kind: ConfigKind::Integer {
-            min: 0,
-            max: i32::MAX as i64,
-        },
-        default: "1048588",
-    },
-    ConfigSpec {
-        name: MIN_INSYNC_REPLICAS,
-        field: "minInsyncReplicas",
-        kind: ConfigKind::Integer {
-            min: 1,
-            max: i32::MAX as i64,
-        },
-        default: "1",
-    },
-    ConfigSpec {
-        name: "retention.bytes",
-        field: "retentionBytes",
-        kind: ConfigKind::Integer {
-            min: -1,
-            max: i64::MAX,
-        },
-        default: "-1",
-    },
-    ConfigSpec {
-        name: "retention.ms",
-        field: "retentionMs",
-        kind: ConfigKind::Integer {
-            min: -1,
-            max: i64::MAX,
-        },
-        default: "604800000",
-    },
-    ConfigSpec {
-        name: "segment.bytes",
-        field: "segmentBytes",
-        kind: ConfigKind::Integer {
-            min: 14,
-            max: i32::MAX as i64,
-        },
-        default: "1073741824",
-    },
-    ConfigSpec {
-        name: UNCLEAN_LEADER_ELECTION,
-        field: "uncleanLeaderElectionEnable",
-        kind: ConfigKind::Boolean,
-        default: "false",
-    },
-];
-
-/// The settings of a topic that differ from the defaults: known names with valid values only.
+/// The settings that a topic has itself: known names with valid values only.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicConfigs(BTreeMap<&'static str, String>);
 
 impl ConfigSpec {
-    /// The setting of that name or request field.
-    pub(crate) fn find(name: &str) -> Option<&'static Self> {
-        TOPIC_CONFIGS
-            .iter()
-            .find(|spec| spec.name == name || spec.field == name)
+    /// The setting of topics with this name. `retentionMs` counts as `retention.ms`.
+    pub fn of_topic(name: &str) -> Option<Self> {
+        match TOPIC_CONFIGS.binary_search_by_key(&name, |spec| spec.name) {
+            Ok(position) => Some(TOPIC_CONFIGS[position]),
+            Err(_) => TOPIC_CONFIGS
+                .iter()
+                .copied()
+                .find(|spec| spec.is_named(name)),
+        }
+    }
+
+    /// The settings of brokers or of users.
+    pub(crate) fn of_scope(scope: &Scope) -> impl Iterator<Item = Self> + use<> {
+        let tables: [&[Self]; 3] = match scope {
+            Scope::Broker(_) => [TOPIC_CONFIGS, BROKER_CONFIGS, CLUSTER_CONFIGS],
+            Scope::User(_) => [&[], USER_CONFIGS, &[]],
+            Scope::Flags => [&[]; 3],
+        };
+        let [of_topics, own, of_cluster] = tables;
+        let renamed = of_topics.iter().map(|spec| Self {
+            name: spec.broker_name,
+            ..*spec
+        });
+        let renamed = renamed.filter(|spec| !spec.name.is_empty());
+        renamed.chain(own.iter().chain(of_cluster).copied())
+    }
+
+    /// The setting that a scope may have under this name; `None` stands for a topic.
+    ///
+    /// # Errors
+    /// `INVALID_CONFIG` on field `configs`.
+    pub fn find(scope: Option<&Scope>, name: &str) -> Result<Self, Rejection> {
+        let Some(scope) = scope else {
+            return Self::of_topic(name)
+                .ok_or_else(|| unknown(name, TOPIC_CONFIGS.iter().copied()));
+        };
+        let spec = Self::of_scope(scope).find(|spec| spec.is_named(name));
+        let spec = spec.ok_or_else(|| unknown(name, Self::of_scope(scope)))?;
+        if matches!(scope, Scope::Broker(Some(_))) && spec.is_read_by_controller() {
+            let rule = "the setting is one for the whole cluster; set it on brokers/default";
+            return Err(Rejection::new(
+                RejectionCode::InvalidConfig,
+                "configs",
+                name,
+                rule,
+            ));
+        }
+        Ok(spec)
+    }
+
+    /// Whether the value is never shown.
+    pub fn is_sensitive(&self) -> bool {
+        self.kind == ConfigKind::Password
+    }
+
+    /// The one spelling of a valid value. `field` names the setting in the request.
+    ///
+    /// # Errors
+    /// `INVALID_CONFIG`.
+    pub fn canonical(&self, field: &str, value: &str) -> Result<String, Rejection> {
+        self.kind.canonical(value).ok_or_else(|| {
+            let rule = format!("{} takes {}", self.name, self.kind.rule());
+            let value = if self.is_sensitive() {
+                "(hidden)"
+            } else {
+                value
+            };
+            Rejection::new(RejectionCode::InvalidConfig, field, value, &rule)
+        })
+    }
+
+    fn is_read_by_controller(&self) -> bool {
+        CLUSTER_CONFIGS.contains(self)
+            || [MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION].contains(&self.name)
+    }
+
+    /// Dots, underscores and letter case do not count.
+    fn is_named(&self, name: &str) -> bool {
+        fn letters(text: &str) -> impl Iterator<Item = u8> {
+            let letters = text.bytes().filter(|byte| !b"._".contains(byte));
+            letters.map(|byte| byte.to_ascii_lowercase())
+        }
+        letters(self.name).eq(letters(name))
     }
 }
 
+/// Whether the setting of brokers with this name is never shown.
+pub(crate) fn is_sensitive(name: &str) -> bool {
+    BROKER_CONFIGS
+        .iter()
+        .any(|spec| spec.is_sensitive() && spec.is_named(name))
+}
+
 impl TopicConfigs {
-    /// Checks settings, given by name or request field. If a name is given twice, the last value counts.
+    /// Checks settings. If a name is given twice, the last value counts.
     ///
     /// # Errors
     /// `INVALID_CONFIG` on the first field with an unknown name or a bad value.
@@ -137,47 +135,62 @@ impl TopicConfigs {
     ) -> Result<Self, Rejection> {
         let mut configs = Self::default();
         for (name, value) in pairs {
-            configs.set(name, value)?;
+            let spec = ConfigSpec::find(None, name)?;
+            configs.put(spec.name, Some(spec.canonical(name, value)?));
         }
         Ok(configs)
     }
 
-    /// The settings that differ from the defaults, sorted by name.
+    /// The settings, sorted by name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&'static str, &str)> {
         self.0.iter().map(|(name, value)| (*name, value.as_str()))
     }
 
-    /// The value in force, set or default; `None` for an unknown name.
-    pub fn get(&self, name: &str) -> Option<&str> {
-        let spec = ConfigSpec::find(name)?;
-        Some(self.0.get(spec.name).map_or(spec.default, String::as_str))
+    /// The value that the topic has itself. [`crate::Image::topic_setting`] has the value in force.
+    pub fn own(&self, name: &str) -> Option<&str> {
+        self.0.get(name).map(String::as_str)
     }
 
-    /// Whether every setting has its default.
+    /// Whether the topic has no setting of its own.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many in-sync replicas a write with `acks=all` needs. Range: 1 and up.
-    pub fn min_insync_replicas(&self) -> u32 {
-        self.get(MIN_INSYNC_REPLICAS)
-            .and_then(|value| value.parse().ok())
-            .unwrap_or(1)
+    /// Refuses a topic in which no write with `acks=all` could succeed.
+    ///
+    /// # Errors
+    /// `INVALID_CONFIG`.
+    pub fn check_min_insync(&self, replicas: usize) -> Result<(), Rejection> {
+        let wanted = self
+            .own(MIN_INSYNC_REPLICAS)
+            .and_then(|value| value.parse().ok());
+        let Some(wanted) = wanted.filter(|wanted: &usize| *wanted > replicas) else {
+            return Ok(());
+        };
+        let rule = format!("no more than the topic's replicas, which are {replicas}");
+        Err(Rejection::new(
+            RejectionCode::InvalidConfig,
+            MIN_INSYNC_REPLICAS,
+            wanted,
+            &rule,
+        ))
     }
 
-    /// Whether a replica that is not in sync may become leader if no in-sync replica can.
-    pub fn unclean_leader_election(&self) -> bool {
-        self.get(UNCLEAN_LEADER_ELECTION) == Some("true")
+    /// Sets a checked value, or deletes the setting.
+    pub(crate) fn put(&mut self, name: &'static str, value: Option<String>) {
+        match value {
+            Some(value) => self.0.insert(name, value),
+            None => self.0.remove(name),
+        };
     }
 
-    fn set(&mut self, name: &str, value: &str) -> Result<(), Rejection> {
-        let spec = ConfigSpec::find(name).ok_or_else(|| unknown(name))?;
-        let canonical = spec.kind.canonical(value).ok_or_else(|| {
-            let rule = format!("{} takes {}", spec.name, spec.kind.rule());
-            Rejection::new(RejectionCode::InvalidConfig, name, value, &rule)
-        })?;
-        self.0.insert(spec.name, canonical);
-        Ok(())
+    /// The lowest feature level that knows all these names.
+    pub(crate) fn since(&self) -> FeatureLevel {
+        if self.0.keys().all(|name| OF_LEVEL_1.contains(name)) {
+            FeatureLevel::ZERO
+        } else {
+            FeatureLevel::CONTROLLER_WORK
+        }
     }
 }
 
@@ -198,30 +211,22 @@ impl Wire for TopicConfigs {
     }
 }
 
-impl ConfigKind {
-    /// The one spelling of a valid value; `None` for a bad one.
-    fn canonical(self, value: &str) -> Option<String> {
-        match self {
-            Self::Integer { min, max } => {
-                let number = value.parse::<i64>().ok()?;
-                (min..=max).contains(&number).then(|| number.to_string())
-            }
-            Self::Boolean => matches!(value, "true" | "false").then(|| value.to_owned()),
-            Self::Word(words) => words.contains(&value).then(|| value.to_owned()),
-        }
-    }
-
-    fn rule(self) -> String {
-        match self {
-            Self::Integer { min, max } => format!("a whole number from {min} to {max}"),
-            Self::Boolean => "true or false".to_owned(),
-            Self::Word(words) => format!("one of {}", words.join(", ")),
-        }
-    }
-}
-
-fn unknown(name: &str) -> Rejection {
-    let names: Vec<&str> = TOPIC_CONFIGS.iter().map(|spec| spec.name).collect();
-    let rule = format!("no such setting; there are {}", names.join(", "));
+/// The whole table is too long for a message, so the message lists the names that share a word with the unknown one.
+fn unknown(name: &str, known: impl Iterator<Item = ConfigSpec>) -> Rejection {
+    let words: Vec<&str> = name
+        .split(['.', '_', '-'])
+        .filter(|word| word.len() > 3)
+        .take(8)
+        .collect();
+    let is_alike = |known: &&str| words.iter().any(|word| known.contains(word));
+    let alike: Vec<&str> = known
+        .map(|spec| spec.name)
+        .filter(is_alike)
+        .take(8)
+        .collect();
+    let rule = match alike.as_slice() {
+        [] => "no such setting; docs/controller.md lists all".to_owned(),
+        names => format!("no such setting; there are {} and others", names.join(", ")),
+    };
     Rejection::new(RejectionCode::InvalidConfig, "configs", name, &rule)
 }

@@ -1,6 +1,6 @@
 //! Remembered answers: a request that is sent again with its idempotency key gets the first answer again.
 
-use crate::command::Outcome;
+use crate::command::{Outcome, Reply};
 use crate::ids::{LogIndex, LogTime};
 use crate::names::{IdempotencyKey, Principal};
 use crate::wire::{DecodeError, Wire, message, present, wire_struct};
@@ -10,6 +10,8 @@ pub(crate) const DEDUP_RETENTION_MS: u64 = 5 * 60 * 1000;
 /// Most answers that are kept. Beyond it new keys are refused with `TOO_MANY_REQUESTS`.
 /// That allows 333 keyed requests per second and takes 30 MB, at 300 bytes for an answer.
 pub(crate) const DEDUP_ENTRIES_MAX: usize = 100_000;
+/// Most operations in the remembered answers to batches and transactions: 50 MB, at 200 bytes for each.
+pub(crate) const DEDUP_OPERATIONS_MAX: usize = 250_000;
 
 /// Key of a remembered answer. Two principals may use the same idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -63,6 +65,15 @@ impl Fingerprint {
 }
 
 impl DedupEntry {
+    /// Operations of the batch or transaction; 0 for any other command.
+    pub(crate) fn operations(&self) -> usize {
+        match &self.outcome {
+            Ok(Reply::BatchDone(done)) => done.outcomes.len(),
+            Ok(Reply::TransactionDone(done)) => done.outcomes.len(),
+            _ => 0,
+        }
+    }
+
     /// Whether the answer is too old at this log time.
     pub fn is_expired(&self, now: LogTime) -> bool {
         self.log_time.after_ms(DEDUP_RETENTION_MS) <= now

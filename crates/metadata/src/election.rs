@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use crate::ids::BrokerId;
+use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
+use crate::reassignment;
 
 /// What elections and ISR changes decide about a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,25 +19,30 @@ pub(crate) struct LeaderAndIsr {
 }
 
 /// The partition with this leader and ISR, and with the epochs that follow; `None` if nothing changes.
-pub(crate) fn revise(old: &Partition, new: LeaderAndIsr) -> Option<Arc<Partition>> {
-    if new == LeaderAndIsr::of(old) {
-        return None;
-    }
-    let leader_epoch = if new.leader == old.leader {
-        old.leader_epoch
-    } else {
-        old.leader_epoch.next()
-    };
-    Some(Arc::new(Partition {
-        topic_id: old.topic_id,
-        partition_id: old.partition_id,
+pub(crate) fn revise(image: &Image, old: &Partition, new: LeaderAndIsr) -> Option<Arc<Partition>> {
+    let row = Partition {
         replicas: old.replicas.clone(),
         isr: new.isr,
         leader: new.leader,
-        leader_epoch,
-        partition_epoch: old.partition_epoch.next(),
         recovery: new.recovery,
-    }))
+        reassignment: old.reassignment.clone(),
+        ..*old
+    };
+    successor(image, old, row)
+}
+
+/// The row that follows `old`; `None` if nothing changes. Every change of a partition passes here, so a reassignment ends in the
+/// entry that makes it ready.
+pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Option<Arc<Partition>> {
+    let mut row = reassignment::completed(image, &row).unwrap_or(row);
+    if row == *old {
+        return None;
+    }
+    if row.leader != old.leader {
+        row.leader_epoch = old.leader_epoch.next();
+    }
+    row.partition_epoch = old.partition_epoch.next();
+    Some(Arc::new(row))
 }
 
 /// Leader and ISR once exactly these brokers are active:

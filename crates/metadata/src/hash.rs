@@ -1,9 +1,9 @@
 //! The hash of a row. The sum over all rows is the state hash, by which members notice that they differ.
 //!
 //! At feature level 0 every row counts 0. From level 1 on the hash is XXH3-128 with seed 0 over one byte for the kind
-//! (1 settings, 2 topic, 3 partition, 4 broker, 5 answer) and the protobuf message of the row, with the fields in the order
-//! of their numbers and without defaults. Of a remembered rejection only the code counts, so that a newer version may use
-//! better words. The hash finds mistakes, not forgeries.
+//! (1 settings, 2 topic, 3 partition, 4 broker, 5 answer, 6 property, 7 group) and the protobuf message of the row, with the fields
+//! in the order of their numbers and without defaults. Of a remembered rejection only the code counts, so that a newer version may use
+//! better words. A sensitive value does not count, because databases do not get it. The hash finds mistakes, not forgeries.
 
 pub(crate) mod partition;
 
@@ -35,7 +35,19 @@ pub(crate) fn with_hashed_bytes<T>(row: Row<'_>, consume: impl FnOnce(&[u8]) -> 
             with_bytes(3, partition::size(row), write, consume)
         }
         Row::Broker(row) => with_message(4, &row.to_message(), consume),
-        Row::Dedup(row) => with_message(5, &without_words(row.to_message()), consume),
+        Row::Dedup(row) => {
+            let mut message = row.to_message();
+            message.outcome.iter_mut().for_each(remove_words);
+            with_message(5, &message, consume)
+        }
+        Row::Property(row) => {
+            let message = message::Property {
+                value: row.shown().unwrap_or_default().to_owned(),
+                ..row.to_message()
+            };
+            with_message(6, &message, consume)
+        }
+        Row::Group(row) => with_message(7, &row.to_message(), consume),
     }
 }
 
@@ -64,13 +76,15 @@ fn with_bytes<T>(
     consume(bytes)
 }
 
-/// A remembered rejection without message and field.
-fn without_words(mut row: message::Dedup) -> message::Dedup {
-    let outcome = row.outcome.as_mut();
-    let kind = outcome.and_then(|outcome| outcome.kind.as_mut());
-    if let Some(message::outcome::Kind::Rejected(rejection)) = kind {
-        rejection.message.clear();
-        rejection.field = None;
+/// Removes message and field from every rejection.
+fn remove_words(outcome: &mut message::Outcome) {
+    use message::outcome::Kind;
+    match &mut outcome.kind {
+        Some(Kind::Rejected(rejection)) => {
+            rejection.message.clear();
+            rejection.field = None;
+        }
+        Some(Kind::BatchDone(batch)) => batch.outcomes.iter_mut().for_each(remove_words),
+        _ => {}
     }
-    row
 }

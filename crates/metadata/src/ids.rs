@@ -101,7 +101,9 @@ impl FeatureLevel {
     /// The lowest level of a quorum that this version can work in: that of the last release.
     pub const MIN: Self = Self(1);
     /// The highest level that this version supports.
-    pub const MAX: Self = Self(3);
+    pub const MAX: Self = Self(4);
+    /// The level that adds reassignments, settings, batches, transactions and controlled shutdown.
+    pub const CONTROLLER_WORK: Self = Self(4);
 }
 
 impl LogTime {

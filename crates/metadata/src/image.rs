@@ -1,19 +1,24 @@
 //! The image: all metadata at one log index. Its maps are persistent, so a clone costs nothing.
 
 mod absorb;
+mod configs;
 mod counts;
 
 use std::sync::Arc;
 
 use imbl::{OrdMap, OrdSet};
 
+pub use self::configs::{ConfigSource, DescribedConfig};
 pub use self::counts::Counts;
 use crate::broker::Broker;
+use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
 use crate::names::{ClusterId, TopicName};
 use crate::partition::{Partition, PartitionKey};
+use crate::property::{Property, PropertyKey};
 use crate::row::{Row, Settings, StateHash};
 use crate::topic::{Topic, TopicRef};
 
@@ -34,8 +39,11 @@ pub struct Image {
     partitions: OrdMap<PartitionKey, Arc<Partition>>,
     brokers: Brokers,
     dedup: OrdMap<DedupKey, Arc<DedupEntry>>,
+    properties: OrdMap<PropertyKey, Arc<Property>>,
+    groups: OrdMap<String, Arc<Group>>,
     indexes: Indexes,
     counts: Counts,
+    unclean_elections: u64,
     hash: StateHash,
 }
 
@@ -47,6 +55,7 @@ struct Indexes {
     topics_by_collision_form: OrdMap<String, TopicId>,
     partitions_by_broker: OrdSet<(BrokerId, PartitionKey)>,
     offline_partitions: OrdSet<PartitionKey>,
+    moving_partitions: OrdSet<PartitionKey>,
     /// The oldest entry expires first, because log time never falls.
     dedup_by_index: OrdMap<LogIndex, DedupKey>,
 }
@@ -62,6 +71,9 @@ impl Image {
             partitions: OrdMap::new(),
             brokers: OrdMap::new(),
             dedup: OrdMap::new(),
+            properties: OrdMap::new(),
+            groups: OrdMap::new(),
+            unclean_elections: 0,
             indexes: Indexes::default(),
             counts: Counts::default(),
             hash: StateHash::default(),
@@ -109,6 +121,11 @@ impl Image {
     /// Numbers for metrics.
     pub fn counts(&self) -> Counts {
         self.counts
+    }
+
+    /// Unclean elections since this image was loaded, for metrics. The number is no part of the state.
+    pub fn unclean_elections(&self) -> u64 {
+        self.unclean_elections
     }
 
     /// A topic by id.
@@ -225,6 +242,12 @@ impl Image {
             .filter_map(|key| self.partitions.get(key))
     }
 
+    /// The partitions with a reassignment, sorted by topic id and number.
+    pub fn moving_partitions(&self) -> impl Iterator<Item = &Arc<Partition>> {
+        let keys = self.indexes.moving_partitions.iter();
+        keys.filter_map(|key| self.partitions.get(key))
+    }
+
     /// A broker by number.
     pub fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {
         self.brokers.get(&id)
@@ -240,9 +263,35 @@ impl Image {
         &self.brokers
     }
 
-    /// Whether the broker is registered and not fenced.
+    /// Whether the broker is registered, and neither fenced nor shutting down.
     pub fn is_active(&self, broker: BrokerId) -> bool {
-        self.broker(broker).is_some_and(|broker| !broker.fenced)
+        self.broker(broker).is_some_and(|broker| broker.is_active())
+    }
+
+    /// The active brokers, sorted by number.
+    pub fn active_brokers(&self) -> Vec<BrokerId> {
+        let active = self.brokers().filter(|broker| broker.is_active());
+        active.map(|broker| broker.id).collect()
+    }
+
+    /// A consumer group by id.
+    pub fn group(&self, id: &str) -> Option<&Arc<Group>> {
+        self.groups.get(id)
+    }
+
+    /// All consumer groups by id.
+    pub fn groups(&self) -> impl Iterator<Item = &Arc<Group>> {
+        self.groups.values()
+    }
+
+    /// The consumer groups of a topic by id. No group of a topic with another prefix is visited.
+    pub(crate) fn groups_of(&self, topic: &TopicName) -> impl Iterator<Item = &Arc<Group>> {
+        let prefix = crate::group::group_id(topic, "");
+        let range = self.groups.range(prefix.clone()..);
+        let alike = range.take_while(move |(id, _)| id.starts_with(&prefix));
+        alike
+            .map(|(_, group)| group)
+            .filter(move |group| group.topic == *topic)
     }
 
     /// The remembered answer for a key. It may have expired.
@@ -263,6 +312,17 @@ impl Image {
             .filter_map(|key| self.dedup.get(key))
     }
 
+    /// The changes that make these rows from none, sorted by kind and key.
+    pub fn as_changes(&self) -> impl Iterator<Item = Change> {
+        let topics = self.topics().cloned().map(Change::PutTopic);
+        topics
+            .chain(self.partitions().cloned().map(Change::PutPartition))
+            .chain(self.brokers().cloned().map(Change::PutBroker))
+            .chain(self.dedup_entries().cloned().map(Change::PutDedup))
+            .chain(self.properties().cloned().map(Change::PutProperty))
+            .chain(self.groups().cloned().map(Change::PutGroup))
+    }
+
     /// Every row, sorted by kind and key.
     pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         std::iter::once(Row::Settings(&self.settings))
@@ -274,6 +334,8 @@ impl Image {
             )
             .chain(self.brokers.values().map(|broker| Row::Broker(broker)))
             .chain(self.dedup.values().map(|entry| Row::Dedup(entry)))
+            .chain(self.properties().map(|property| Row::Property(property)))
+            .chain(self.groups().map(|group| Row::Group(group)))
     }
 }
 
@@ -299,6 +361,8 @@ impl PartialEq for Image {
             && self.partitions == other.partitions
             && self.brokers == other.brokers
             && self.dedup == other.dedup
+            && self.properties == other.properties
+            && self.groups == other.groups
     }
 }
 

@@ -23,6 +23,8 @@ pub struct Heartbeat {
     pub metadata_index: Option<LogIndex>,
     /// The broker wants to be fenced, or to stay fenced.
     pub want_fence: bool,
+    /// The broker wants a controlled shutdown. The feature level must know `SHUT_DOWN_BROKER`.
+    pub want_shut_down: bool,
 }
 
 /// The answer to a heartbeat.
@@ -34,7 +36,7 @@ pub struct HeartbeatReply {
     pub is_caught_up: bool,
     /// The broker is fenced.
     pub is_fenced: bool,
-    /// The command that the controller should propose: to fence or to unfence the broker.
+    /// The command that the controller should propose: to fence, unfence or shut down the broker.
     pub propose: Option<Command>,
 }
 
@@ -50,6 +52,10 @@ pub struct Sessions {
 struct Heard {
     epoch: BrokerEpoch,
     at: u64,
+    /// The last log index that the broker has read; `None` counts as caught up.
+    read: Option<LogIndex>,
+    /// The first heartbeat of the present controlled shutdown.
+    shutdown_at: Option<u64>,
 }
 
 impl Sessions {
@@ -74,6 +80,8 @@ impl Sessions {
             self.heard.entry(broker.id).or_insert(Heard {
                 epoch: broker.epoch,
                 at: now,
+                read: Some(LogIndex(0)),
+                shutdown_at: None,
             });
         }
     }
@@ -89,13 +97,17 @@ impl Sessions {
         heartbeat: &Heartbeat,
     ) -> Result<HeartbeatReply, Rejection> {
         let broker = find(brokers, heartbeat)?;
-        self.heard.insert(
-            broker.id,
-            Heard {
-                epoch: broker.epoch,
-                at: now,
-            },
-        );
+        let began = self
+            .heard
+            .get(&broker.id)
+            .and_then(|heard| heard.shutdown_at);
+        let heard = Heard {
+            epoch: broker.epoch,
+            at: now,
+            read: heartbeat.metadata_index,
+            shutdown_at: broker.shutdown_index.map(|_| began.unwrap_or(now)),
+        };
+        self.heard.insert(broker.id, heard);
         let is_caught_up = heartbeat
             .metadata_index
             .is_none_or(|index| index >= broker.registered_index);
@@ -103,8 +115,24 @@ impl Sessions {
             epoch: broker.epoch,
             is_caught_up,
             is_fenced: broker.fenced,
-            propose: proposal(broker, is_caught_up, heartbeat.want_fence),
+            propose: proposal(broker, is_caught_up, heartbeat, || {
+                self.may_stop(now, brokers, broker)
+            }),
         })
+    }
+
+    /// A broker that shuts down serves until all active brokers have read the new leaders, and at most for one timeout.
+    fn may_stop(&self, now: u64, brokers: &Brokers, stopping: &Broker) -> bool {
+        let heard = |broker: &Broker| self.heard.get(&broker.id);
+        let has_read = |broker: &Broker| {
+            let read = heard(broker).and_then(|heard| heard.read);
+            read.is_none() || read >= stopping.shutdown_index
+        };
+        let began = heard(stopping).and_then(|heard| heard.shutdown_at);
+        began.is_some_and(|began| now.saturating_sub(began) >= self.timeout)
+            || brokers
+                .values()
+                .all(|broker| !broker.is_active() || has_read(broker))
     }
 
     /// The brokers that were silent for the timeout and are not fenced yet, sorted by number.
@@ -145,16 +173,24 @@ fn find<'a>(brokers: &'a Brokers, heartbeat: &Heartbeat) -> Result<&'a Broker, R
     }
 }
 
-fn proposal(broker: &Broker, is_caught_up: bool, want_fence: bool) -> Option<Command> {
+fn proposal(
+    broker: &Broker,
+    is_caught_up: bool,
+    heartbeat: &Heartbeat,
+    may_stop: impl FnOnce() -> bool,
+) -> Option<Command> {
     let session = BrokerSession {
         broker_id: broker.id,
         epoch: broker.epoch,
     };
-    match (broker.fenced, want_fence) {
-        (false, true) => Some(Command::FenceBroker(session)),
-        (true, false) if is_caught_up => Some(Command::UnfenceBroker(session)),
-        (true, _) | (false, false) => None,
+    if !heartbeat.want_fence && !heartbeat.want_shut_down {
+        return (!broker.is_active() && is_caught_up).then_some(Command::UnfenceBroker(session));
     }
+    if !heartbeat.want_fence && broker.is_active() {
+        return Some(Command::ShutDownBroker(session));
+    }
+    let is_due = !broker.fenced && (heartbeat.want_fence || may_stop());
+    is_due.then_some(Command::FenceBroker(session))
 }
 
 /// Whether the session is in force and the broker not fenced.

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::rejection::{Rejection, RejectionCode};
-use crate::wire::{DecodeError, Wire, malformed};
+use crate::wire::{DecodeError, Wire, malformed, wire_list};
 
 /// Longest topic name, in characters (Kafka's `Topic.MAX_NAME_LENGTH`).
 const TOPIC_NAME_LENGTH_MAX: usize = 249;
@@ -19,6 +19,12 @@ const IDEMPOTENCY_KEY_LENGTH_MAX: usize = 255;
 const HOST_LENGTH_MAX: usize = 253;
 /// Longest rack name, in bytes.
 const RACK_LENGTH_MAX: usize = 249;
+/// Longest name of a listener or of a feature flag, in characters.
+const LABEL_LENGTH_MAX: usize = 64;
+/// Longest id of an application, in bytes.
+const APP_ID_LENGTH_MAX: usize = 249;
+/// Kafka's security protocols.
+const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 /// Defines a checked string that is cheap to clone.
 macro_rules! name {
@@ -86,6 +92,24 @@ name! {
     /// Rack of a broker: 1 to 249 bytes without control characters.
     Rack
 }
+name! {
+    /// Name of a broker's listener: 1 to 64 of `[A-Z0-9._-]`.
+    ListenerName
+}
+name! {
+    /// Security protocol of a listener, by Kafka's name.
+    SecurityProtocol
+}
+name! {
+    /// Name of a feature flag: 1 to 64 of `[a-z0-9._-]`.
+    FlagName
+}
+name! {
+    /// Id of an application that consumes a topic: 1 to 249 bytes without control characters.
+    AppId
+}
+
+wire_list!(FlagName);
 
 impl ClusterId {
     /// Checks a cluster id.
@@ -205,6 +229,69 @@ impl Rack {
         let fits = fits(text, RACK_LENGTH_MAX) && !text.chars().any(char::is_control);
         take(text, fits, RejectionCode::InvalidRegistration, "rack", rule).map(Self)
     }
+}
+
+impl ListenerName {
+    /// Checks the name of a listener. Letter case does not count.
+    ///
+    /// # Errors
+    /// `INVALID_REGISTRATION` on field `listeners.name`.
+    pub fn parse(text: &str) -> Result<Self, Rejection> {
+        let code = RejectionCode::InvalidRegistration;
+        label(&text.to_ascii_uppercase(), code, "listeners.name").map(Self)
+    }
+}
+
+impl SecurityProtocol {
+    /// Checks the name of a protocol. Letter case does not count.
+    ///
+    /// # Errors
+    /// `INVALID_REGISTRATION` on field `listeners.securityProtocol`.
+    pub fn parse(text: &str) -> Result<Self, Rejection> {
+        let text = text.to_ascii_uppercase();
+        let rule = format!("one of {}", SECURITY_PROTOCOLS.join(", "));
+        let (code, field) = (
+            RejectionCode::InvalidRegistration,
+            "listeners.securityProtocol",
+        );
+        take(
+            &text,
+            SECURITY_PROTOCOLS.contains(&&*text),
+            code,
+            field,
+            &rule,
+        )
+        .map(Self)
+    }
+}
+
+impl FlagName {
+    /// Checks the name of a flag. Letter case does not count.
+    ///
+    /// # Errors
+    /// `INVALID_REQUEST` on field `flags`.
+    pub fn parse(text: &str) -> Result<Self, Rejection> {
+        let code = RejectionCode::InvalidRequest;
+        label(&text.to_ascii_lowercase(), code, "flags").map(Self)
+    }
+}
+
+impl AppId {
+    /// Checks the id of an application.
+    ///
+    /// # Errors
+    /// `INVALID_REQUEST` on field `appId`.
+    pub fn parse(text: &str) -> Result<Self, Rejection> {
+        let rule = "1 to 249 bytes without control characters";
+        let fits = fits(text, APP_ID_LENGTH_MAX) && !text.chars().any(char::is_control);
+        take(text, fits, RejectionCode::InvalidRequest, "appId", rule).map(Self)
+    }
+}
+
+fn label(text: &str, code: RejectionCode, field: &str) -> Result<Arc<str>, Rejection> {
+    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+    let fits = fits(text, LABEL_LENGTH_MAX) && text.chars().all(allowed);
+    take(text, fits, code, field, "1 to 64 of [A-Za-z0-9._-]")
 }
 
 fn fits(text: &str, length_max: usize) -> bool {

@@ -1,7 +1,8 @@
 //! The row of a partition.
 
 use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId};
-use crate::wire::{DecodeError, Wire, wire_struct};
+use crate::reassignment::Reassignment;
+use crate::wire::{DecodeError, Wire, wire_choice, wire_struct};
 
 /// Key of a partition. Sorts by topic id, then by number.
 pub type PartitionKey = (TopicId, PartitionId);
@@ -35,11 +36,14 @@ pub struct Partition {
     pub partition_epoch: PartitionEpoch,
     /// Whether the leader has to recover from an unclean election.
     pub recovery: LeaderRecovery,
+    /// Present while the partition moves to other brokers. `replicas` has the old and the new ones then.
+    pub reassignment: Option<Box<Reassignment>>,
 }
 
 wire_struct! {
     Partition = Partition {
         topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovery,
+        reassignment,
     }
 }
 
@@ -47,6 +51,21 @@ impl Partition {
     /// The key of this row.
     pub fn key(&self) -> PartitionKey {
         (self.topic_id, self.partition_id)
+    }
+
+    /// The replicas after the reassignment, or the present ones without a reassignment.
+    pub fn target(&self) -> &[BrokerId] {
+        let reassignment = self.reassignment.as_ref();
+        reassignment.map_or(&self.replicas, |reassignment| &reassignment.target)
+    }
+
+    /// Whether a replica is out of sync. Replicas that a reassignment adds do not count, as in Kafka.
+    pub fn is_under_replicated(&self) -> bool {
+        let reassignment = self.reassignment.as_ref();
+        self.isr.len()
+            < reassignment.map_or(self.replicas.len(), |reassignment| {
+                reassignment.original.len()
+            })
     }
 
     /// The first replica: the one that should lead.
@@ -70,26 +89,7 @@ impl Partition {
     }
 }
 
-impl Wire for LeaderRecovery {
-    type Message = u32;
-
-    fn to_message(&self) -> u32 {
-        match self {
-            Self::Recovered => 0,
-            Self::Recovering => 1,
-        }
-    }
-
-    fn from_message(number: u32) -> Result<Self, DecodeError> {
-        match number {
-            0 => Ok(Self::Recovered),
-            1 => Ok(Self::Recovering),
-            _ => Err(DecodeError::UnknownEntry(format!(
-                "leader recovery state {number}"
-            ))),
-        }
-    }
-}
+wire_choice! { "leader recovery state": LeaderRecovery { Recovered = 0, Recovering = 1 } }
 
 impl Wire for Vec<BrokerId> {
     type Message = Vec<u32>;

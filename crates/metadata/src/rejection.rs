@@ -61,7 +61,7 @@ codes! {
     InvalidReplicationFactor = "INVALID_REPLICATION_FACTOR",
     /// The assignment given by the caller is not possible.
     InvalidReplicaAssignment = "INVALID_REPLICA_ASSIGNMENT",
-    /// A topic setting is unknown or has a bad value.
+    /// A setting is unknown or has a bad value.
     InvalidConfig = "INVALID_CONFIG",
     /// No topic of that name, or no partition of that number.
     UnknownTopicOrPartition = "UNKNOWN_TOPIC_OR_PARTITION",
@@ -101,6 +101,8 @@ codes! {
     IdempotencyKeyReused = "IDEMPOTENCY_KEY_REUSED",
     /// The deduplication table is full.
     TooManyRequests = "TOO_MANY_REQUESTS",
+    /// The partition has no reassignment to cancel.
+    NoReassignmentInProgress = "NO_REASSIGNMENT_IN_PROGRESS",
 }
 
 impl Rejection {
@@ -112,6 +114,16 @@ impl Rejection {
             code,
             message,
             field: Some(field.to_owned()),
+        }
+    }
+
+    /// The same rejection for a part of a larger request, such as `then[2]`.
+    #[must_use]
+    pub fn within(self, part: &str) -> Self {
+        Self {
+            code: self.code,
+            message: format!("{part}.{}", self.message),
+            field: self.field.map(|field| format!("{part}.{field}")),
         }
     }
 

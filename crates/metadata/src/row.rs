@@ -5,8 +5,10 @@ use std::{fmt, ops};
 
 use crate::broker::Broker;
 use crate::dedup::DedupEntry;
+use crate::group::Group;
 use crate::ids::{FeatureLevel, LogTime};
 use crate::partition::Partition;
+use crate::property::Property;
 use crate::topic::Topic;
 use crate::wire::wire_struct;
 
@@ -34,6 +36,10 @@ pub enum Row<'a> {
     Broker(&'a Broker),
     /// A remembered answer.
     Dedup(&'a DedupEntry),
+    /// A setting or a flag.
+    Property(&'a Property),
+    /// A consumer group.
+    Group(&'a Group),
 }
 
 /// Sum of the hashes of all rows, modulo 2^128. The order of the rows does not matter, and a row can be subtracted again.

@@ -19,8 +19,8 @@ use crate::row::{Row, StateHash};
 use crate::wire::message::{self, record::Kind};
 use crate::wire::{DecodeError, FORMAT, Wire};
 
-/// Longest record that a reader accepts, in bytes: ten times a partition with replicas on thousands of brokers.
-const RECORD_SIZE_MAX: usize = 1 << 20;
+/// Longest record that a reader accepts, in bytes: twice the remembered answer to the largest batch.
+const RECORD_SIZE_MAX: usize = 8 << 20;
 /// A piece goes to the sink once it has this size, in bytes.
 const PIECE_SIZE: usize = 64 << 10;
 /// Number of the field `partition` in a record.
@@ -104,6 +104,8 @@ fn append_row(piece: &mut Vec<u8>, row: Row<'_>) {
         Row::Topic(row) => Kind::Topic(row.to_message()),
         Row::Broker(row) => Kind::Broker(row.to_message()),
         Row::Dedup(row) => Kind::Dedup(row.to_message()),
+        Row::Property(row) => Kind::Property(row.to_message()),
+        Row::Group(row) => Kind::Group(row.to_message()),
     };
     append(piece, kind);
 }

@@ -1,11 +1,16 @@
 //! Tests of more than one command; those of a single one are in its file.
 
+mod batches;
+mod brokers;
+mod configs;
 mod dedup;
+pub(crate) mod drawn;
 mod entries;
 pub(crate) mod fixtures;
 mod golden;
 mod image;
 mod liveness;
 mod names;
+mod partitions;
 mod properties;
 mod released;

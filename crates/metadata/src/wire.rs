@@ -95,7 +95,47 @@ macro_rules! wire_enum {
     };
 }
 
-pub(crate) use {wire_enum, wire_struct};
+/// `wire_list!(Listener)`: a list is written as a repeated field.
+macro_rules! wire_list {
+    ($item:ty) => {
+        impl $crate::wire::Wire for Vec<$item> {
+            type Message = Vec<<$item as $crate::wire::Wire>::Message>;
+
+            fn to_message(&self) -> Self::Message {
+                self.iter().map($crate::wire::Wire::to_message).collect()
+            }
+
+            fn from_message(message: Self::Message) -> Result<Self, $crate::wire::DecodeError> {
+                let items = message.into_iter();
+                items.map($crate::wire::Wire::from_message).collect()
+            }
+        }
+    };
+}
+
+/// `wire_choice! { "relation": Relation { Equal = 0, Less = 1 } }`: the enum is written as a number.
+macro_rules! wire_choice {
+    ($what:literal: $name:ident { $($variant:ident = $number:literal),* $(,)? }) => {
+        impl $crate::wire::Wire for $name {
+            type Message = u32;
+
+            fn to_message(&self) -> u32 {
+                match self {
+                    $(Self::$variant => $number,)*
+                }
+            }
+
+            fn from_message(number: u32) -> Result<Self, $crate::wire::DecodeError> {
+                match number {
+                    $($number => Ok(Self::$variant),)*
+                    _ => Err($crate::wire::DecodeError::UnknownEntry(format!("{} {number}", $what))),
+                }
+            }
+        }
+    };
+}
+
+pub(crate) use {wire_choice, wire_enum, wire_list, wire_struct};
 
 /// Reads the protobuf message, not yet what it says.
 pub(crate) fn decode<M: Message + Default>(
@@ -214,6 +254,18 @@ impl<T: Wire> Wire for Option<T> {
 }
 
 impl<T: Wire> Wire for Arc<T> {
+    type Message = T::Message;
+
+    fn to_message(&self) -> T::Message {
+        self.as_ref().to_message()
+    }
+
+    fn from_message(message: T::Message) -> Result<Self, DecodeError> {
+        T::from_message(message).map(Self::new)
+    }
+}
+
+impl<T: Wire> Wire for Box<T> {
     type Message = T::Message;
 
     fn to_message(&self) -> T::Message {

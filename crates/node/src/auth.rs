@@ -138,6 +138,26 @@ impl Gate {
         checked
     }
 
+    /// Whether callers need accounts.
+    pub fn has_accounts(&self) -> bool {
+        self.accounts.are_needed()
+    }
+
+    /// Counts a login of an address like a token. The caller must not learn `is_right` after an error.
+    pub fn count_login(
+        &self,
+        peer: IpAddr,
+        secret: &[u8],
+        is_right: bool,
+    ) -> Result<(), AuthError> {
+        let (guess, mut guesses) = (Guess::new(peer, secret), self.guesses());
+        if !guesses.allow(guess, Instant::now()) {
+            return Err(AuthError::TooManyWrongTokens);
+        }
+        guesses.note(guess, is_right);
+        Ok(())
+    }
+
     fn guesses(&self) -> MutexGuard<'_, Guesses> {
         self.guesses.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -291,7 +311,7 @@ fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {
 }
 
 /// The token of the one `Authorization` header; the scheme's case does not count (RFC 9110, 11.1).
-fn bearer(headers: &HeaderMap) -> Option<&[u8]> {
+pub(crate) fn bearer(headers: &HeaderMap) -> Option<&[u8]> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
     let (value, None) = (values.next()?.as_bytes(), values.next()) else {
         return None;

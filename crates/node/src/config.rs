@@ -66,6 +66,8 @@ pub struct Config {
     pub store_credentials: dmq_store::Credentials,
     /// `broker.session-timeout-ms`: a broker that is silent for longer is fenced.
     pub broker_session_timeout: Duration,
+    /// `compat.*`. `None`: the Java brokers and clients are not served.
+    pub java: Option<JavaConfig>,
     /// `auth.admin-token-file`: without it, admin routes answer to loopback only.
     pub admin_token_file: Option<PathBuf>,
     /// `auth.file`: who has which role. Without it, everybody may use all routes but those of admins.
@@ -128,8 +130,19 @@ pub struct ServerConfig {
     pub idle_timeout: Duration,
     /// `server.page`: whether `/` has the page for browsers.
     pub has_page: bool,
+    /// `server.kept-changes`.
+    pub kept_changes: usize,
     /// `server.controller-port`: passes every request on to the present controller. Default: none.
     pub controller_port: Option<u16>,
+}
+
+/// The files of `compat.dmq-java`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct JavaConfig {
+    /// `compat.services-file`.
+    pub services_file: PathBuf,
+    /// `compat.users-file`. Without it no login succeeds.
+    pub users_file: Option<PathBuf>,
 }
 
 /// TLS on a port.

@@ -20,6 +20,8 @@ use futures::stream::BoxStream;
 use tokio::sync::watch;
 
 pub use self::error::HandleError;
+use crate::changes::ChangeLog;
+use crate::quota::Quotas;
 use crate::status::PublishedStatus;
 
 /// A command on its way to the log. The controller stamps request id, log time and seed.
@@ -65,6 +67,9 @@ pub trait Member: Send + Sync + 'static {
     /// The present image, at once and without asking anybody.
     fn view(&self) -> Arc<View>;
 
+    /// What the newest entries changed. It reaches at least as far as [`Self::view`].
+    fn changes(&self) -> &ChangeLog;
+
     /// Makes `request.voters` the first configuration of an empty quorum (DESIGN 6.1). The same body may come again.
     async fn initialize(&self, request: InitializeRequest) -> Result<(), HandleError>;
 
@@ -107,12 +112,22 @@ pub trait Member: Send + Sync + 'static {
 pub struct Handle {
     member: Arc<dyn Member>,
     status: watch::Receiver<Arc<PublishedStatus>>,
+    quotas: Arc<Quotas>,
 }
 
 impl Handle {
     /// A handle of `member`, which publishes its status through the sender of `status`.
     pub fn new(member: Arc<dyn Member>, status: watch::Receiver<Arc<PublishedStatus>>) -> Self {
-        Self { member, status }
+        Self {
+            member,
+            status,
+            quotas: Arc::default(),
+        }
+    }
+
+    /// What users have asked of this node as the controller.
+    pub(crate) fn quotas(&self) -> &Quotas {
+        &self.quotas
     }
 
     /// The last published status.

@@ -6,6 +6,8 @@
 //! [`handle::Handle`]), [`rest`] (HTTP), [`tls`], [`lifecycle`] (birth, readiness, the way out), [`dev`].
 
 pub mod auth;
+mod balancer;
+pub mod changes;
 pub mod cli;
 pub mod commands;
 mod complaints;
@@ -26,6 +28,7 @@ pub mod peers;
 mod progress;
 pub mod projector;
 pub mod queue;
+mod quota;
 pub mod rest;
 pub mod runtimes;
 mod shell;

@@ -21,6 +21,8 @@ use tokio::sync::watch;
 
 pub use self::deadlines::Deadlines;
 use self::deadlines::{DRIVER_GRACE, late_read};
+use crate::changes::ChangeLog;
+use crate::config::Config;
 use crate::handle::{CommandRequest, HandleError, Member, SnapshotFile};
 use crate::metrics::Metrics;
 use crate::projector::Demand;
@@ -49,6 +51,8 @@ pub struct RunningMember<D: Disk> {
     pub status: watch::Receiver<Arc<PublishedStatus>>,
     /// Hashes of the newest entries.
     pub hashes: Arc<HashRing>,
+    /// What the newest entries changed.
+    pub changes: Arc<ChangeLog>,
     /// The snapshot files.
     pub snapshots: Arc<SnapshotStore<D>>,
     /// Where proposals are timed.
@@ -69,17 +73,21 @@ impl<D: Disk> RunningMember<D> {
         member: &dmq_replica::Member<D>,
         driver: Sender<DriverInput>,
         status: watch::Receiver<Arc<PublishedStatus>>,
-        election_timeout: Duration,
+        config: &Config,
     ) -> Self {
         Self {
             driver,
             view: Arc::new(ArcSwap::from_pointee(member.view.clone())),
             status,
             hashes: Arc::default(),
+            changes: Arc::new(ChangeLog::new(
+                member.view.last.index,
+                config.server.kept_changes,
+            )),
             snapshots: Arc::new(member.snapshots.clone()),
             metrics: Arc::default(),
             demand: Demand::default(),
-            deadlines: Deadlines::of_election(election_timeout),
+            deadlines: Deadlines::of_election(config.raft.election_timeout),
             driver_beat: Arc::default(),
             log_beat: Arc::default(),
         }
@@ -177,6 +185,10 @@ impl<D: Disk> Member for RunningMember<D> {
 
     fn view(&self) -> Arc<View> {
         self.view.load_full()
+    }
+
+    fn changes(&self) -> &ChangeLog {
+        &self.changes
     }
 
     async fn initialize(&self, request: InitializeRequest) -> Result<(), HandleError> {

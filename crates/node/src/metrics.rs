@@ -2,6 +2,7 @@
 //! the prefix `dmq_`.
 
 mod certificates;
+mod controller;
 mod families;
 mod routes;
 
@@ -19,6 +20,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
 
 use self::certificates::CertificateGauges;
+pub use self::controller::ControllerMetrics;
 use self::families::StatusGauges;
 use self::routes::RouteFamilies;
 pub use self::routes::RouteMetrics;
@@ -38,6 +40,8 @@ pub struct Metrics {
     pub apply: ApplyMetrics,
     /// The database.
     pub projection: ProjectionMetrics,
+    /// The controller's work.
+    pub controller: ControllerMetrics,
     status: StatusGauges,
     certificates: CertificateGauges,
     routes: RouteFamilies,
@@ -112,6 +116,7 @@ impl Metrics {
             log: LogMetrics::new(registry.sub_registry_with_prefix("log")),
             apply: ApplyMetrics::new(registry.sub_registry_with_prefix("apply")),
             projection: ProjectionMetrics::new(registry.sub_registry_with_prefix("projection")),
+            controller: ControllerMetrics::new(registry.sub_registry_with_prefix("controller")),
             status: StatusGauges::new(&mut registry),
             routes: RouteFamilies::new(registry.sub_registry_with_prefix("rest")),
             certificates: CertificateGauges::new(

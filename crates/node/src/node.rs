@@ -22,7 +22,7 @@ use crate::lifecycle;
 use crate::listener::Listener;
 use crate::peers::PeerTls;
 use crate::queue::Sender;
-use crate::rest::{self, Forwarding, Rest, Surface};
+use crate::rest::{self, Forwarding, Java, Rest, Surface};
 use crate::shutdown::{self, Signals};
 use crate::status::PublishedStatus;
 use crate::threads::Ended;
@@ -62,6 +62,8 @@ pub async fn serve(
     preflight::check(&config, options.bootstrap)?;
     let accounts = Accounts::load(config.accounts_file.as_deref())
         .map_err(|error| Failure::new(Exit::Usage, error))?;
+    let java = config.java.clone().map(Java::load).transpose();
+    let java = java.map_err(|error| Failure::new(Exit::Usage, error))?;
     warn_of_exposure(&config);
     let ports = Ports::bind(&config)?;
     let opened = tokio::select! {
@@ -76,7 +78,7 @@ pub async fn serve(
     }
     let ports = ports.listen()?;
     let mut parts = Parts::start(&config, opened)?;
-    let servers = Servers::start(&config, accounts, ports, &parts, &clients);
+    let servers = Servers::start(&config, accounts, java, ports, &parts, &clients);
     let background = parts.background(&config, sources, &options);
     tracing::info!(
         node = config.node_id.0,
@@ -152,6 +154,9 @@ fn warn_of_exposure(config: &Config) {
     {
         tracing::warn!(%address, "the REST port takes plain text: tokens can be read on the way");
     }
+    if config.java.is_some() && config.accounts_file.is_some() {
+        tracing::warn!(%address, "the routes of Java brokers need no account: docs/java.md");
+    }
     if !config.peer_tls.as_ref().is_some_and(|tls| tls.is_required) {
         let peers = "every caller of the port for peers can change everything: docs/security.md";
         tracing::warn!(%address, "{peers}");
@@ -170,6 +175,7 @@ impl Servers {
     fn start(
         config: &Config,
         accounts: Accounts,
+        java: Option<Java>,
         ports: Ports<Listener>,
         parts: &Parts,
         clients: &runtime::Handle,
@@ -178,6 +184,7 @@ impl Servers {
         let settings = rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
             accounts,
+            java,
             wrong_tokens_per_second: config.wrong_tokens_per_second,
             tls: parts.tls.clone(),
             idle_timeout: config.server.idle_timeout,
@@ -266,7 +273,7 @@ impl Parts {
         }
     }
 
-    /// Tasks beside the servers: the address book, and the bootstrap of a new quorum.
+    /// Tasks beside the servers: the address book, certificates, preferred leaders, and the bootstrap of a new quorum.
     fn background(
         &self,
         config: &Config,
@@ -278,6 +285,7 @@ impl Parts {
             self.book.clone(),
         ))];
         tasks.push(tokio::spawn(self.tls.clone().follow()));
+        tasks.push(tokio::spawn(crate::balancer::run(self.handle.clone())));
         if self.unborn {
             let data_dir = self.data_dir.clone();
             let node = lifecycle::EmptyNode {

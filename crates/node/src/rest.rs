@@ -1,15 +1,18 @@
 //! The REST interface of a node (DESIGN section 7).
 //!
 //! Reading order: `router` (which route leads where), `openapi` (how routes are described), one file per group of
-//! routes (`topics`, `partitions`, `brokers`, `controller`, `cluster`, `quorum`, `snapshots`, `events`, `probes`, `features`,
+//! routes (`topics`, `partitions`, `batch`, `transaction`, `brokers`, `configs`, `changes`, `controller`, `cluster`, `quorum`, `snapshots`, `events`, `probes`, `features`,
 //! `summary`, `health`, `page`), `submit` (what all writes share), `admission` (who may use it), `extract`, `body`, `json`, `value` and `misfit` (what is
 //! taken from a request), `respond`, `large` and `error` (what leaves), `server`, `secure` and `wire` (connections),
-//! `controller_port`, `forward` and `connector` (requests that another node answers).
+//! `controller_port`, `forward` and `connector` (requests that another node answers), `java` (everything for `compat.dmq-java`).
 
 mod admission;
+mod batch;
 mod body;
 mod brokers;
+mod changes;
 mod cluster;
+mod configs;
 mod confirm;
 mod connector;
 mod controller;
@@ -24,13 +27,16 @@ mod forward;
 #[doc(hidden)]
 pub mod fuzzing;
 mod health;
+mod java;
 mod json;
 mod large;
 mod membership;
 mod misfit;
 mod openapi;
+mod operation;
 mod page;
 mod partitions;
+mod pins;
 mod probes;
 mod quorum;
 mod respond;
@@ -42,6 +48,7 @@ mod state;
 mod submit;
 mod summary;
 mod topics;
+mod transaction;
 mod value;
 mod wire;
 
@@ -58,6 +65,7 @@ use tokio::sync::watch;
 
 use self::forward::Forwarder;
 pub use self::forward::Forwarding;
+pub use self::java::Java;
 pub use self::router::Surface;
 pub use self::secure::NodeTls;
 use self::state::App;
@@ -74,6 +82,8 @@ pub struct Settings {
     pub admin_token_file: Option<PathBuf>,
     /// The accounts of the interface.
     pub accounts: Accounts,
+    /// What the Java brokers and clients need, if they are served.
+    pub java: Option<Java>,
     /// Wrong tokens that one address may send in a second.
     pub wrong_tokens_per_second: u64,
     /// TLS on the ports.
@@ -105,6 +115,18 @@ impl Rest {
         let events = Arc::new(events::EventLog::new(&handle.status()));
         tokio::spawn(Arc::clone(&events).follow(handle.watch_status()));
         tokio::spawn(settings.accounts.clone().follow());
+        let has_controller_port = settings.forwarding.controller_port.is_some();
+        let connections = server::connections_max(
+            Surface::Full,
+            crate::limits::open_files(),
+            has_controller_port,
+        );
+        let streams = Arc::new(changes::Streams::new(connections));
+        tokio::spawn(Arc::clone(&streams).follow(handle.watch_status()));
+        let java = settings.java.map(Arc::new);
+        if let Some(java) = &java {
+            java.start(&handle);
+        }
         let admins = AdminAuth::new(settings.admin_token_file);
         let gate = Arc::new(Gate::new(
             admins,
@@ -116,6 +138,9 @@ impl Rest {
                 handle,
                 gate,
                 events,
+                streams,
+                pins: pins::Pins::start(),
+                java,
                 forwarder: Arc::new(Forwarder::new(
                     settings.forwarding,
                     settings.tls.server.clone(),
@@ -147,10 +172,11 @@ impl Rest {
         stop: watch::Receiver<bool>,
     ) -> io::Result<()> {
         let closing = {
-            let (events, mut stop) = (Arc::clone(&self.app.events), stop.clone());
+            let (app, mut stop) = (self.app.clone(), stop.clone());
             async move {
                 server::told_to(&mut stop).await;
-                events.close();
+                app.events.close();
+                app.streams.close();
                 std::future::pending::<io::Result<()>>().await
             }
         };

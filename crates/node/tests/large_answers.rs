@@ -9,6 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use dmq_log::SnapshotInfo;
 use dmq_metadata::{Image, Incarnation, LogIndex, Term};
+use dmq_node::changes::ChangeLog;
 use dmq_node::handle::{CommandRequest, Handle, HandleError, Member, SnapshotFile};
 use dmq_node::metrics::Metrics;
 use dmq_node::peers::PeerBook;
@@ -33,7 +34,7 @@ const PARTITIONS: u32 = 10_000;
 const MIB: usize = 1024 * 1024;
 
 /// A member that only shows an image.
-struct Showing(Arc<View>);
+struct Showing(Arc<View>, ChangeLog);
 
 fn no_member<T>() -> Result<T, HandleError> {
     Err(RequestError::Stopping.into())
@@ -46,6 +47,9 @@ impl Member for Showing {
     }
     fn view(&self) -> Arc<View> {
         Arc::clone(&self.0)
+    }
+    fn changes(&self) -> &ChangeLog {
+        &self.1
     }
     async fn propose(&self, _: CommandRequest) -> Result<CommittedWrite, HandleError> {
         no_member()
@@ -101,11 +105,15 @@ async fn served(
     };
     let mut view = StatusView::new(String::new(), PeerBook::new(&[]));
     let status = watch::Sender::new(Arc::new(view.update(Status::new(identity))));
-    let member = Showing(Arc::new(View {
-        last: EntryId::new(Term(1), image.index()),
-        configuration: (LogIndex(0), Arc::default()),
-        image,
-    }));
+    let changes = ChangeLog::new(image.index(), 1);
+    let member = Showing(
+        Arc::new(View {
+            last: EntryId::new(Term(1), image.index()),
+            configuration: (LogIndex(0), Arc::default()),
+            image,
+        }),
+        changes,
+    );
     let handle = Handle::new(Arc::new(member), status.subscribe());
     let settings = Settings {
         admin_token_file: None,
@@ -115,6 +123,7 @@ async fn served(
         idle_timeout: Duration::from_mins(1),
         directory: "no such folder".into(),
         has_page: true,
+        java: None,
         forwarding: Forwarding {
             addresses: Arc::new(|_| Vec::new()),
             controller_port: None,

@@ -178,6 +178,7 @@ pub async fn change_members(
 pub async fn raise_feature_level(client: Client, level: u32) -> Result<(), ClientError> {
     let request = SetFeaturesRequest {
         feature_level: Some(level),
+        flags: None,
     };
     let client = client.with_deadline(RAISE_TIMEOUT);
     client.set_features(&request).await.map(|_| ())

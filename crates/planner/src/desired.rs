@@ -3,7 +3,7 @@
 //!
 //! Reading order: [`Desired`], `effective` (the spec with its defaults), `config` (the configuration file of the nodes),
 //! `stateful_set` -> `pod` -> `node` and `sidecar`, `marked`, `services`, `policy`, `security`, `create_once` (objects that never change), `task` (pods for one
-//! task) -> `restore`, `backup`, `monitoring`,
+//! task) -> `restore`, `backup`, `monitoring`, `java`,
 //! `kept` (children that may outlive the object), `invalid`.
 
 mod backup;
@@ -13,6 +13,7 @@ mod create_once;
 mod effective;
 mod format;
 mod invalid;
+mod java;
 mod kept;
 mod marked;
 mod meta;
@@ -34,7 +35,7 @@ use std::collections::BTreeMap;
 
 use dmq_crd::names;
 use k8s_openapi::api::apps::v1::StatefulSet;
-use k8s_openapi::api::core::v1::ServiceAccount;
+use k8s_openapi::api::core::v1::{ConfigMap, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::ApiResource;
@@ -66,6 +67,7 @@ impl Desired<'_> {
             Child::of(&self.client_service()),
             Child::of(&self.controller_service()),
         ];
+        children.extend(self.java_services().as_ref().map(Child::of));
         children.extend(self.pod_disruption_budget().as_ref().map(Child::of));
         children.extend(self.network_policies().iter().flatten().map(Child::of));
         children
@@ -83,6 +85,12 @@ impl Desired<'_> {
             let policy = ApiResource::erase::<NetworkPolicy>(&());
             absent.push((policy.clone(), names::peers_policy(name)));
             absent.push((policy, names::clients_policy(name)));
+        }
+        if self.cluster.dmq_java().is_none() {
+            absent.push((
+                ApiResource::erase::<ConfigMap>(&()),
+                names::java_services(name),
+            ));
         }
         absent
     }

@@ -13,6 +13,8 @@ pub struct Status {
     pub role: Role,
     /// Its term.
     pub term: Term,
+    /// The member that got its vote in that term.
+    pub vote: Option<MemberId>,
     /// The leader of that term, if known.
     pub leader: Option<MemberId>,
     /// Highest index known to be committed.
@@ -87,6 +89,7 @@ impl Raft {
             id: self.config.id,
             role: self.role(),
             term: self.hard.term,
+            vote: self.hard.vote,
             leader: self.leader(),
             commit: self.commit(),
             applied: self.log.applied(),

@@ -29,6 +29,8 @@ pub struct Status {
     pub role: Role,
     /// Its term.
     pub term: Term,
+    /// The member that got its vote in that term.
+    pub vote: Option<MemberId>,
     /// The leader that it knows.
     pub leader: Option<MemberId>,
     /// Commit index.
@@ -86,6 +88,7 @@ impl Status {
             identity,
             role: Role::Uninitialized,
             term: Term(0),
+            vote: None,
             leader: None,
             commit: LogIndex(0),
             last: EntryId::ZERO,
@@ -192,6 +195,8 @@ pub struct Counters {
     pub snapshots_taken: u64,
     /// Snapshots installed.
     pub snapshots_installed: u64,
+    /// Sessions of brokers that timed out while this member was the controller.
+    pub sessions_timed_out: u64,
 }
 
 /// One line of `GET /quorum/events`.

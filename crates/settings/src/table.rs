@@ -21,11 +21,12 @@ pub const SPEC_CONFIG: &[Setting] = &[
 ];
 
 /// How the environment variables of settings begin: with `SERVER` for `server.port`. Other programs have variables that begin with
-/// `TLS`, so there the second word counts too.
+/// `TLS` or `COMPAT`, so there the second word counts too.
 pub fn sections() -> Vec<String> {
     let section = |setting: &Setting| {
         let variable = setting.environment_variable();
-        let words = if variable.starts_with("TLS_") { 2 } else { 1 };
+        let is_common = variable.starts_with("TLS_") || variable.starts_with("COMPAT_");
+        let words = if is_common { 2 } else { 1 };
         let words: Vec<&str> = variable.split('_').take(words).collect();
         words.join("_")
     };
@@ -85,6 +86,8 @@ settings! {
         "A REST connection without a request is closed after this time, which is to be longer than that of proxies before it";
     SERVER_PAGE = "server.page", OneOf(&["true", "false"]), "true",
         "Whether the REST port has a page for browsers at /";
+    KEPT_CHANGES = "server.kept-changes", Number(10, 100_000_000), "200000",
+        "Changed rows that the node keeps in memory for GET /changes, about 200 bytes each";
     CONTROLLER_PORT = "server.controller-port", Number(1, 65_535), "",
         "Port that passes every request of the API on to the present controller. Also read from DMQ_SERVER_CONTROLLER_PORT";
     MANAGEMENT_PORT = "management.port", Number(1, 65_535), "",
@@ -120,7 +123,13 @@ settings! {
     STORE_PASSWORD_FILE = "store.password-file", Text, "",
         "File with the password of the PostgreSQL server, read for every connection";
     BROKER_SESSION_TIMEOUT_MS = "broker.session-timeout-ms", Number(100, 3_600_000), "9000",
-        "A broker silent for longer is fenced";
+        "A broker silent for longer is fenced; the default is 30000 with compat.dmq-java";
+    COMPAT_DMQ_JAVA = "compat.dmq-java", OneOf(&["true", "false"]), "false",
+        "Whether the unmodified Java brokers and clients of DMQ are served";
+    COMPAT_SERVICES_FILE = "compat.services-file", Text, "",
+        "The services.json of the Java brokers, with their addresses and the key of their tokens; read again when it changes";
+    COMPAT_USERS_FILE = "compat.users-file", Text, "",
+        "YAML file with the names, passwords and roles of the users of the Java client; read for every login";
     ADMIN_TOKEN_FILE = "auth.admin-token-file", Text, "",
         "File with the bearer token of the admin routes; without it they answer to loopback only";
     AUTH_FILE = "auth.file", Text, "",

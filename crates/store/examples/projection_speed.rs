@@ -93,6 +93,7 @@ fn partition(number: u32, epoch: u32) -> Partition {
         leader_epoch: LeaderEpoch(epoch),
         partition_epoch: PartitionEpoch(epoch),
         recovery: LeaderRecovery::Recovered,
+        reassignment: None,
     }
 }
 

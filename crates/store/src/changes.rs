@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use dmq_metadata::{
-    Broker, BrokerId, Change, Changes, DedupEntry, DedupKey, Partition, PartitionId, PartitionKey,
-    Topic, TopicId,
+    Broker, BrokerId, Change, Changes, DedupEntry, DedupKey, Group, Partition, PartitionId,
+    PartitionKey, Property, PropertyKey, Topic, TopicId,
 };
 
 /// The net effect of consecutive change sets. Deletes run first, then puts. No row is put twice, because `ON CONFLICT`
@@ -28,6 +28,10 @@ pub struct RowChanges {
     pub brokers: BTreeMap<BrokerId, Arc<Broker>>,
     /// Answers to write.
     pub dedup: BTreeMap<DedupKey, Arc<DedupEntry>>,
+    /// Settings and flags to write; `None`: to delete.
+    pub properties: BTreeMap<PropertyKey, Option<Arc<Property>>>,
+    /// Consumer groups to write; `None`: to delete.
+    pub groups: BTreeMap<String, Option<Arc<Group>>>,
 }
 
 impl RowChanges {
@@ -71,6 +75,12 @@ impl RowChanges {
                 self.dedup.remove(key);
                 self.deleted_dedup.insert(key.clone());
             }
+            Change::PutProperty(row) => {
+                drop(self.properties.insert(row.key(), Some(Arc::clone(row))))
+            }
+            Change::DeleteProperty(key) => drop(self.properties.insert(key.clone(), None)),
+            Change::PutGroup(row) => drop(self.groups.insert(row.id(), Some(Arc::clone(row)))),
+            Change::DeleteGroup(id) => drop(self.groups.insert(id.clone(), None)),
         }
     }
 
@@ -90,7 +100,7 @@ impl RowChanges {
             + self.deleted_partitions.len()
             + self.deleted_brokers.len()
             + self.deleted_dedup.len();
-        puts + deletes
+        puts + deletes + self.properties.len() + self.groups.len()
     }
 
     /// Whether there is nothing to write: no-ops and refused commands.
@@ -134,6 +144,7 @@ mod tests {
             leader_epoch: LeaderEpoch(epoch),
             partition_epoch: PartitionEpoch(epoch),
             recovery: LeaderRecovery::Recovered,
+            reassignment: None,
         }))
     }
 

@@ -4,18 +4,22 @@
 //! database of its own.
 
 mod apply;
+mod controller;
 mod fencing;
 pub mod history;
 mod matrix;
+mod model;
 mod schema;
 
 use async_trait::async_trait;
 use dmq_metadata::LogIndex;
 
 pub use self::apply::*;
+pub use self::controller::*;
 pub use self::fencing::*;
 use self::history::{History, owner};
 pub use self::matrix::*;
+pub use self::model::*;
 pub use self::schema::*;
 use crate::{Found, LogView, Position, Prepared, StateStore, StoreError, prepare};
 
@@ -92,6 +96,8 @@ macro_rules! conformance_tests {
         $crate::conformance_tests! { $backend =>
             an_empty_database_is_rebuilt
             batches_of_every_size_give_the_rows_of_the_image
+            the_model_the_image_and_the_store_agree
+            the_rows_of_level_4_come_back_as_they_went
             a_batch_without_rows_moves_the_position
             a_rebuild_replaces_every_row
             a_batch_that_does_not_follow_is_refused_and_changes_nothing

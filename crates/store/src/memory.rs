@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use dmq_metadata::{
-    Broker, BrokerId, DedupEntry, DedupKey, Image, LogIndex, Partition, PartitionId, PartitionKey,
-    Row, Settings, StateHash, Topic, TopicId, TopicName, row_hash,
+    Broker, BrokerId, DedupEntry, DedupKey, Group, Image, LogIndex, Partition, PartitionId,
+    PartitionKey, Property, PropertyKey, Row, Settings, StateHash, Topic, TopicId, TopicName,
+    row_hash,
 };
 
 use crate::store::Claim;
@@ -53,6 +54,8 @@ struct Rows {
     partitions: BTreeMap<PartitionKey, Arc<Partition>>,
     brokers: BTreeMap<BrokerId, Arc<Broker>>,
     dedup: BTreeMap<DedupKey, Arc<DedupEntry>>,
+    properties: BTreeMap<PropertyKey, Arc<Property>>,
+    groups: BTreeMap<String, Arc<Group>>,
 }
 
 impl MemoryDatabase {
@@ -282,28 +285,10 @@ impl Contents {
 
 impl Rows {
     fn of(image: &Image) -> Self {
-        Self {
-            topics: image
-                .topics()
-                .map(|row| (row.id, Arc::clone(row)))
-                .collect(),
-            names: image
-                .topics()
-                .map(|row| (row.name.clone(), row.id))
-                .collect(),
-            partitions: image
-                .partitions()
-                .map(|row| (row.key(), Arc::clone(row)))
-                .collect(),
-            brokers: image
-                .brokers()
-                .map(|row| (row.id, Arc::clone(row)))
-                .collect(),
-            dedup: image
-                .dedup_entries()
-                .map(|row| (row.key.clone(), Arc::clone(row)))
-                .collect(),
-        }
+        let (mut rows, mut all) = (Self::default(), RowChanges::default());
+        image.as_changes().for_each(|change| all.push(&change));
+        rows.write(&all);
+        rows
     }
 
     /// Deletes first, then puts, as SQL does. The cost depends on the changes, not on the rows that are there.
@@ -332,6 +317,8 @@ impl Rows {
         self.partitions.extend(changes.partitions.clone());
         self.brokers.extend(changes.brokers.clone());
         self.dedup.extend(changes.dedup.clone());
+        set(&mut self.properties, &changes.properties);
+        set(&mut self.groups, &changes.groups);
     }
 
     fn drop_topic(&mut self, id: TopicId) {
@@ -365,7 +352,19 @@ impl Rows {
             .chain(self.topics.values().map(|row| Row::Topic(row)))
             .chain(self.partitions.values().map(|row| Row::Partition(row)))
             .chain(self.brokers.values().map(|row| Row::Broker(row)))
-            .chain(self.dedup.values().map(|row| Row::Dedup(row)));
+            .chain(self.dedup.values().map(|row| Row::Dedup(row)))
+            .chain(self.properties.values().map(|row| Row::Property(row)))
+            .chain(self.groups.values().map(|row| Row::Group(row)));
         rows.map(|row| row_hash(row, at.feature_level)).sum()
+    }
+}
+
+/// Writes rows, and deletes those that are `None`.
+fn set<K: Clone + Ord, R: Clone>(table: &mut BTreeMap<K, R>, rows: &BTreeMap<K, Option<R>>) {
+    for (key, row) in rows {
+        match row {
+            Some(row) => table.insert(key.clone(), row.clone()),
+            None => table.remove(key),
+        };
     }
 }

@@ -26,13 +26,15 @@ use crate::store::Claim;
 use crate::{Checkpoint, Found, Owner, RowChanges, SCHEMA_VERSION, StoreError};
 
 /// Our tables, as of [`SCHEMA_VERSION`].
-const TABLES: [&str; 6] = [
+const TABLES: [&str; 8] = [
     "node_meta",
     "topics",
     "topic_configs",
     "partitions",
     "brokers",
     "request_dedup",
+    "cluster_properties",
+    "consumer_groups",
 ];
 
 /// What the migrations make: columns with their types, and the keys that upserts need.
@@ -65,10 +67,16 @@ impl Dialect for Target {
     type Lock = PgConnection;
 
     const IS_SERVER: bool = true;
-    const MIGRATIONS: &'static [(&'static str, &'static str)] = &[(
-        "projection",
-        include_str!("../migrations/postgres/0001_projection.sql"),
-    )];
+    const MIGRATIONS: &'static [(&'static str, &'static str)] = &[
+        (
+            "projection",
+            include_str!("../migrations/postgres/0001_projection.sql"),
+        ),
+        (
+            "controller",
+            include_str!("../migrations/postgres/0002_controller.sql"),
+        ),
+    ];
     const BEGIN: &'static str = "BEGIN";
     const BEGIN_AUDIT: &'static str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
     const TOPICS: &'static str = "
@@ -185,6 +193,8 @@ impl Dialect for Target {
         write::put_topics(connection, rows).await?;
         write::put_partitions(connection, rows).await?;
         write::put_brokers(connection, rows).await?;
+        write::set_properties(connection, rows).await?;
+        write::set_groups(connection, rows).await?;
         Ok(write::put_dedup(connection, rows).await?)
     }
 

@@ -2,6 +2,7 @@
 //! exactly-once because rows and position change in one transaction, and only under the writer's own epoch.
 
 mod audit;
+mod broker_json;
 mod chunks;
 mod dialect;
 mod error;
@@ -13,9 +14,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use dmq_metadata::{Image, LogIndex};
 
+pub(crate) use self::broker_json::{features_text, listeners_text};
 pub(crate) use self::dialect::{Dialect, SqlRow, SqlValue};
 pub(crate) use self::error::SqlError;
-pub(crate) use self::row::{fingerprint_text, json, nonce_text, settings, signed, stale_settings};
+pub(crate) use self::row::{
+    fingerprint_text, json, move_lists, nonce_text, settings, signed, stale_settings,
+};
 pub(crate) use self::schema::{MIGRATIONS_TABLE, inspect};
 use crate::store::Claim;
 use crate::{Audit, Batch, Checkpoint, Found, Owner, Position, StateStore, StoreError};
@@ -30,12 +34,14 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const CLAIM_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Deletes instead of truncating, so that readers keep the old rows until the commit.
-const DELETE_ROWS: [&str; 5] = [
+const DELETE_ROWS: [&str; 7] = [
     "DELETE FROM topics",
     "DELETE FROM topic_configs",
     "DELETE FROM partitions",
     "DELETE FROM brokers",
     "DELETE FROM request_dedup",
+    "DELETE FROM cluster_properties",
+    "DELETE FROM consumer_groups",
 ];
 
 /// A projection in the database `D`.

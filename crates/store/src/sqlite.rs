@@ -68,10 +68,16 @@ impl Dialect for DatabaseFile {
     type Lock = ();
 
     const IS_SERVER: bool = false;
-    const MIGRATIONS: &'static [(&'static str, &'static str)] = &[(
-        "projection",
-        include_str!("../migrations/sqlite/0001_projection.sql"),
-    )];
+    const MIGRATIONS: &'static [(&'static str, &'static str)] = &[
+        (
+            "projection",
+            include_str!("../migrations/sqlite/0001_projection.sql"),
+        ),
+        (
+            "controller",
+            include_str!("../migrations/sqlite/0002_controller.sql"),
+        ),
+    ];
     const BEGIN: &'static str = "BEGIN IMMEDIATE";
     const BEGIN_AUDIT: &'static str = "BEGIN";
     const TOPICS: &'static str = "

@@ -342,6 +342,17 @@ async fn the_views_show_what_people_ask_for() {
     assert_eq!(dated, topics);
 }
 
+#[tokio::test]
+async fn the_views_show_moves_leaders_and_missing_replicas() {
+    let (database, history) = (Sqlite::new(), dmq_store::conformance::controller_history());
+    bring_to(&mut *database.open(), &history, history.last().0)
+        .await
+        .unwrap();
+    for (query, expected) in dmq_store::conformance::VIEW_ANSWERS {
+        assert_eq!(database.number(query), expected, "{query}");
+    }
+}
+
 /// What is not in the list may be dropped without notice.
 #[tokio::test]
 async fn every_column_is_in_the_list_that_a_look_compares() {

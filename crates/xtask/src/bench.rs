@@ -137,9 +137,9 @@ pub struct OutageOptions {
 /// The size of a large cluster, and how it is written to.
 #[derive(Debug, Args)]
 pub struct ScaleOptions {
-    /// Topics.
-    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..))]
-    pub topics: u32,
+    /// Numbers of topics, with commas between them. Each gets new nodes.
+    #[arg(long, value_delimiter = ',', default_value = "100,1000,10000", value_parser = clap::value_parser!(u32).range(1..))]
+    pub topics: Vec<u32>,
     /// Partitions of each topic.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub partitions: u32,

@@ -80,6 +80,8 @@ fn partition() -> PartitionResponse {
         partition_epoch: 2,
         replicas: vec![101],
         isr: vec![101],
+        adding_replicas: Vec::new(),
+        removing_replicas: Vec::new(),
         leader_recovery_state: crate::rest::topics::RecoveryState::Recovered,
     }
 }

@@ -29,6 +29,45 @@ pub struct RegisterBrokerRequest {
     /// The cluster that the broker belongs to; refused if it is another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
+    /// Further addresses, at most 16. Needs feature level 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub listeners: Option<Vec<ListenerBody>>,
+    /// What the broker supports. Default: every feature level and no flag. Needs feature level 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub features: Option<BrokerFeaturesBody>,
+    /// The epoch of the run before this one, if that run wrote everything to disk before it stopped. Needs feature level 4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_broker_epoch: Option<u64>,
+}
+
+/// A named address of a broker.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ListenerBody {
+    /// 1 to 64 of `[A-Za-z0-9._-]`.
+    #[schema(example = "INTERNAL")]
+    pub name: String,
+    /// Host that clients connect to.
+    #[schema(example = "localhost")]
+    pub host: String,
+    /// Range: 1 to 65535.
+    #[schema(example = 9092)]
+    pub port: u16,
+    /// `PLAINTEXT`, `SSL`, `SASL_PLAINTEXT` or `SASL_SSL`. Default: `PLAINTEXT`.
+    #[schema(example = "SSL")]
+    pub security_protocol: Option<String>,
+}
+
+/// The feature levels and flags that a broker supports.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct BrokerFeaturesBody {
+    /// Lowest level. Default: no limit.
+    pub supported_min: Option<u32>,
+    /// Highest level. Default: no limit.
+    pub supported_max: Option<u32>,
+    /// Names of flags, at most 64.
+    pub flags: Option<Vec<String>>,
 }
 
 /// A registered broker.
@@ -55,6 +94,15 @@ pub struct BrokerResponse {
     pub incarnation_id: Option<Uuid>,
     /// A fenced broker leads nothing and joins no ISR.
     pub fenced: bool,
+    /// The broker is in a controlled shutdown: it still serves, but it leads nothing. Left out if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shutting_down: bool,
+    /// Further addresses. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub listeners: Vec<ListenerBody>,
+    /// What the broker supports. Left out if the broker did not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub features: Option<BrokerFeaturesBody>,
 }
 
 /// Whether a broker serves.
@@ -110,4 +158,24 @@ pub struct PlainHeartbeatResponse {
     pub message: String,
     /// Milliseconds since 1970-01-01 UTC.
     pub timestamp: i64,
+}
+
+/// Body of `POST /producer-ids`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ProducerIdsRequest {
+    /// The broker that asks.
+    pub broker_id: u32,
+    /// Epoch of its registration.
+    pub broker_epoch: u64,
+}
+
+/// A block of ids that no other broker gets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ProducerIdsResponse {
+    /// The first id.
+    pub producer_id_start: u64,
+    /// The number of ids.
+    pub producer_id_len: u32,
 }

@@ -1,5 +1,7 @@
 //! Feature level and state hash.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -13,16 +15,21 @@ pub struct FeaturesResponse {
     pub supported_min: u32,
     /// Highest one.
     pub supported_max: u32,
+    /// The feature flags that are on.
+    #[serde(default)]
+    pub flags: Vec<String>,
 }
 
-/// Body of `PUT /features`.
+/// Body of `PUT /features`: a level or flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SetFeaturesRequest {
-    /// The new level: higher than the one in force and supported by all voters.
+    /// The new level: higher than the one in force and supported by all voters and brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(required = true)]
     pub feature_level: Option<u32>,
+    /// Flags to switch on (true) or off (false). Every registered broker must support a flag that is switched on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flags: Option<BTreeMap<String, bool>>,
 }
 
 /// Answer of `GET /state-hash`.

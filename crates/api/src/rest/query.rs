@@ -105,6 +105,12 @@ pub struct ListTopicsQuery {
     /// Only topics whose names begin so.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
+    /// The node keeps the state of this page for the next pages, until it is unused for 60 s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pin: Option<bool>,
+    /// Read the state that a page with `pin` showed: its `X-Metadata-Index`. Ask the same node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_index: Option<u64>,
 }
 
 /// Parameters of every write of metadata.

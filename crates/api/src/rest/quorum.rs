@@ -74,6 +74,23 @@ pub struct QuorumResponse {
     /// The disk of the node's log, a few seconds ago. Absent if the node does not know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskResponse>,
+    /// Address and feature levels of each member that has reported them.
+    #[serde(default)]
+    pub nodes: Vec<NodeResponse>,
+}
+
+/// What a member has reported about its process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct NodeResponse {
+    /// Node id.
+    pub id: u32,
+    /// REST address, if it is known here.
+    pub url: Option<String>,
+    /// Lowest feature level that its program supports.
+    pub supported_min: u32,
+    /// Highest one.
+    pub supported_max: u32,
 }
 
 /// The file system of a node's log.

@@ -74,10 +74,18 @@ pub struct ListPartitionsQuery {
     pub limit: Option<u32>,
     /// Only partitions behind this one, such as `orders:3`: the `next` of the page before.
     pub after: Option<String>,
-    /// List partitions without a leader. Without this filter and the next one, all partitions are listed.
+    /// List partitions without a leader. Without any filter, all partitions are listed.
     pub offline: Option<bool>,
     /// List partitions with a replica that is not in sync.
     pub under_replicated: Option<bool>,
+    /// List partitions with fewer in-sync replicas than `min.insync.replicas`.
+    pub under_min_isr: Option<bool>,
+    /// List partitions with a reassignment.
+    pub reassigning: Option<bool>,
+    /// The node keeps the state of this page for the next pages, until it is unused for 60 s.
+    pub pin: Option<bool>,
+    /// Read the state that a page with `pin` showed: its `X-Metadata-Index`. Ask the same node.
+    pub at_index: Option<u64>,
 }
 
 /// A page of partitions, by topic name and number.

@@ -33,7 +33,7 @@ pub struct CreateTopicRequest {
     pub configs: Option<BTreeMap<String, ConfigValue>>,
 }
 
-/// The value of a setting: text, a whole number or a boolean.
+/// The value of a setting: text, a number or a boolean.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum ConfigValue {
@@ -64,6 +64,9 @@ pub struct TopicResponse {
     /// Metadata index at which it was created. Left out (0) when nothing was created.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub created_index: u64,
+    /// `min.insync.replicas` in force.
+    #[serde(default)]
+    pub min_insync_replicas: u32,
     /// Settings that differ from the defaults.
     pub configs: BTreeMap<String, String>,
     /// The partitions by number.
@@ -94,6 +97,23 @@ pub struct PartitionResponse {
     pub isr: Vec<u32>,
     /// `RECOVERED`, or `RECOVERING` after an unclean election until the leader reports recovery.
     pub leader_recovery_state: RecoveryState,
+    /// The replicas that a reassignment adds. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub adding_replicas: Vec<u32>,
+    /// The replicas that a reassignment removes at its end. Left out if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removing_replicas: Vec<u32>,
+}
+
+/// Body of `POST /topics/{topic}/partitions`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct CreatePartitionsRequest {
+    /// The number of partitions that the topic is to have. One request adds at most 10000.
+    pub count: u32,
+    /// The brokers of each new partition, the preferred leader first. Default: the controller places them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assignments: Option<Vec<Vec<u32>>>,
 }
 
 /// Whether a partition's leader has recovered from an unclean election.
@@ -202,7 +222,7 @@ impl serde::de::Visitor<'_> for ConfigVisitor {
     type Value = ConfigValue;
 
     fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("a string, a whole number or a boolean")
+        f.write_str("a string, a number or a boolean")
     }
 
     fn visit_str<E>(self, text: &str) -> Result<ConfigValue, E> {
@@ -215,6 +235,10 @@ impl serde::de::Visitor<'_> for ConfigVisitor {
 
     fn visit_i64<E>(self, number: i64) -> Result<ConfigValue, E> {
         Ok(ConfigValue::Number(number))
+    }
+
+    fn visit_f64<E>(self, number: f64) -> Result<ConfigValue, E> {
+        Ok(ConfigValue::Text(number.to_string()))
     }
 
     fn visit_u64<E: serde::de::Error>(self, number: u64) -> Result<ConfigValue, E> {

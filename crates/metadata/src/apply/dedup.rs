@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use super::execute;
 use crate::changes::Change;
-use crate::command::Outcome;
-use crate::dedup::{DEDUP_ENTRIES_MAX, DedupEntry, DedupKey, Idempotency};
+use crate::command::{Command, Outcome};
+use crate::dedup::{DEDUP_ENTRIES_MAX, DEDUP_OPERATIONS_MAX, DedupEntry, DedupKey, Idempotency};
 use crate::envelope::Envelope;
 use crate::ids::LogIndex;
 use crate::image::Image;
@@ -33,6 +33,14 @@ pub(super) fn answer_once(
     };
     if let Some(answer) = remembered(image, &key, idempotency) {
         return answer;
+    }
+    let has_operations = matches!(
+        envelope.command,
+        Command::Batch(_) | Command::Transaction(_)
+    );
+    if has_operations && image.counts().dedup_operations >= DEDUP_OPERATIONS_MAX {
+        let kept = format!("{DEDUP_OPERATIONS_MAX} operations of keyed batches");
+        return (Err(table_full(&key, &kept)), None);
     }
     let outcome = execute(image, envelope, rows);
     let entry = DedupEntry {
@@ -73,7 +81,8 @@ fn remembered(image: &Image, key: &DedupKey, idempotency: &Idempotency) -> Optio
         Some(entry) => Some((entry.outcome.clone(), Some(entry.index))),
         // If any answer had expired, one was removed just now and the table is not full.
         None if image.counts().dedup_entries >= DEDUP_ENTRIES_MAX => {
-            Some((Err(table_full(key)), None))
+            let kept = format!("{DEDUP_ENTRIES_MAX} keyed answers");
+            Some((Err(table_full(key, &kept)), None))
         }
         None => None,
     }
@@ -88,8 +97,8 @@ fn key_reused(entry: &DedupEntry) -> Rejection {
     Rejection::new(code, "Idempotency-Key", &entry.key.key, &rule)
 }
 
-fn table_full(key: &DedupKey) -> Rejection {
-    let rule = format!("{DEDUP_ENTRIES_MAX} keyed answers of the last 5 minutes are kept already");
+fn table_full(key: &DedupKey, kept: &str) -> Rejection {
+    let rule = format!("{kept} of the last 5 minutes are kept already");
     let code = RejectionCode::TooManyRequests;
     Rejection::new(code, "Idempotency-Key", &key.key, &rule)
 }

@@ -9,7 +9,7 @@ use super::{Body, Reply};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::config::TopicConfigs;
-use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId};
+use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionEpoch, PartitionId, TopicId};
 use crate::image::Image;
 use crate::names::TopicName;
 use crate::partition::{LeaderRecovery, Partition};
@@ -21,7 +21,7 @@ use crate::wire::{DecodeError, Wire, message, wire_struct};
 /// Most partitions that one command may create, because one entry becomes one SQL transaction.
 pub const PARTITIONS_PER_COMMAND_MAX: u32 = 10_000;
 /// Most replicas that one command may create: 10 for each partition. It bounds the work of placement.
-const REPLICAS_PER_COMMAND_MAX: u32 = 10 * PARTITIONS_PER_COMMAND_MAX;
+pub(super) const REPLICAS_PER_COMMAND_MAX: u32 = 10 * PARTITIONS_PER_COMMAND_MAX;
 /// Ids that Kafka keeps for itself: nil, and the id of its metadata topic.
 const RESERVED_TOPIC_IDS: [Uuid; 2] = [Uuid::nil(), Uuid::from_u128(1)];
 
@@ -66,6 +66,10 @@ pub struct TopicCreated {
 }
 
 impl Body for CreateTopic {
+    fn since(&self) -> FeatureLevel {
+        self.configs.since()
+    }
+
     fn check(&self) -> Result<(), Rejection> {
         if RESERVED_TOPIC_IDS.contains(&self.topic_id.0) {
             let (code, rule) = (RejectionCode::InvalidRequest, "this id is reserved");
@@ -133,7 +137,7 @@ impl CreateTopic {
 }
 
 /// Checks how much one command creates. `fields` are those of the request that say how much.
-fn check_size(fields: [&str; 2], partitions: u32, factor: u32) -> Result<(), Rejection> {
+pub(super) fn check_size(fields: [&str; 2], partitions: u32, factor: u32) -> Result<(), Rejection> {
     if !(1..=PARTITIONS_PER_COMMAND_MAX).contains(&partitions) {
         let rule = format!("one command creates 1 to {PARTITIONS_PER_COMMAND_MAX} partitions");
         let code = RejectionCode::InvalidPartitions;
@@ -152,7 +156,7 @@ fn check_size(fields: [&str; 2], partitions: u32, factor: u32) -> Result<(), Rej
 }
 
 /// Every partition has the same number of replicas, at least one, on different brokers.
-fn check_assigned(assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {
+pub(super) fn check_assigned(assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {
     let factor = assigned.first().map_or(1, Vec::len);
     let field = "assignments";
     check_size([field; 2], count(assigned.len()), count(factor))?;
@@ -172,7 +176,10 @@ fn check_assigned(assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {
 }
 
 /// The replicas of each partition.
-fn lay_out(context: &Context<'_>, layout: &TopicLayout) -> Result<Vec<Vec<BrokerId>>, Rejection> {
+pub(super) fn lay_out(
+    context: &Context<'_>,
+    layout: &TopicLayout,
+) -> Result<Vec<Vec<BrokerId>>, Rejection> {
     match layout {
         TopicLayout::Assigned(assigned) => {
             check_registered(context.image, assigned)?;
@@ -192,11 +199,11 @@ fn candidate(broker: &Arc<Broker>) -> Candidate {
     Candidate {
         id: broker.id,
         rack: broker.rack.clone(),
-        fenced: broker.fenced,
+        fenced: !broker.is_active(),
     }
 }
 
-fn check_registered(image: &Image, assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {
+pub(super) fn check_registered(image: &Image, assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {
     let is_unknown = |broker: &&BrokerId| image.broker(**broker).is_none();
     let Some(broker) = assigned.iter().flatten().find(is_unknown) else {
         return Ok(());
@@ -207,7 +214,7 @@ fn check_registered(image: &Image, assigned: &[Vec<BrokerId>]) -> Result<(), Rej
 }
 
 /// At first, the replicas on brokers that are not fenced are in sync, and the first of them leads.
-fn new_partition(
+pub(super) fn new_partition(
     image: &Image,
     topic_id: TopicId,
     partition_id: PartitionId,
@@ -235,6 +242,7 @@ fn new_partition(
         leader_epoch: LeaderEpoch(0),
         partition_epoch: PartitionEpoch(0),
         recovery: LeaderRecovery::Recovered,
+        reassignment: None,
     })
 }
 
@@ -508,9 +516,13 @@ mod tests {
             kept,
             [("min.insync.replicas", "2"), ("retention.ms", "60000")]
         );
-        assert_eq!(topic.configs.min_insync_replicas(), 2);
-        assert_eq!(topic.configs.get("retentionMs"), Some("60000"));
-        assert_eq!(topic.configs.get("segment.bytes"), Some("1073741824"));
+        let image = &cluster.image;
+        assert_eq!(image.min_insync_replicas(topic.id), 2);
+        assert_eq!(image.topic_setting(&topic, "retentionMs"), Some("60000"));
+        assert_eq!(
+            image.topic_setting(&topic, "segment.bytes"),
+            Some("1073741824")
+        );
     }
 
     /// The REST API refuses it, but logs of earlier versions have such topics.
@@ -522,6 +534,11 @@ mod tests {
             configs,
             ..create_topic("orders", 1, 1)
         }));
-        assert_eq!(cluster.topic("orders").configs.min_insync_replicas(), 3);
+        assert_eq!(
+            cluster
+                .image
+                .min_insync_replicas(cluster.topic("orders").id),
+            3
+        );
     }
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::Reply;
 use crate::broker::Broker;
 use crate::changes::Change;
-use crate::election::{LeaderAndIsr, revise};
 use crate::ids::{BrokerEpoch, BrokerId, FeatureLevel, LogIndex, PartitionId, WallTime};
 use crate::image::Image;
 use crate::partition::Partition;
@@ -14,6 +13,7 @@ use crate::rejection::{Rejection, RejectionCode};
 use crate::topic::{Topic, TopicRef};
 
 /// What a decision sees besides the command.
+#[derive(Clone, Copy)]
 pub(crate) struct Context<'a> {
     /// The rows before the entry.
     pub(crate) image: &'a Image,
@@ -45,13 +45,13 @@ impl Decision {
         }
     }
 
-    /// Gives a partition its new leader and ISR. If they are those that it has, nothing changes.
+    /// Replaces a partition by its revised row. Without such a row nothing changes.
     pub(super) fn for_partition(
         partition: &Arc<Partition>,
-        new: LeaderAndIsr,
+        revised: Option<Arc<Partition>>,
         reply: impl FnOnce(Arc<Partition>) -> Reply,
     ) -> Self {
-        match revise(partition, new) {
+        match revised {
             None => Self::new(reply(Arc::clone(partition)), Vec::new()),
             Some(row) => Self::new(reply(Arc::clone(&row)), vec![Change::PutPartition(row)]),
         }

@@ -1,4 +1,4 @@
-//! `DELETE_TOPIC`: deletes a topic, its settings and all its partitions.
+//! `DELETE_TOPIC`: deletes a topic, its settings, its partitions and its consumer groups.
 
 use super::decision::{Context, Decision};
 use super::{Body, Reply};
@@ -34,10 +34,12 @@ impl DeleteTopic {
             topic_id: topic.id,
             name: topic.name.clone(),
         });
-        let changes = vec![
+        let mut changes = vec![
             Change::DeletePartitions(topic.id),
             Change::DeleteTopic(topic.id),
         ];
+        let groups = context.image.groups_of(&topic.name);
+        changes.extend(groups.map(|group| Change::DeleteGroup(group.id())));
         Ok(Decision::new(reply, changes))
     }
 }

@@ -1,7 +1,7 @@
-//! `FENCE_BROKER`, `UNFENCE_BROKER`, `FENCE_BROKERS` and `UNFENCE_BROKERS`: end and begin the sessions of brokers.
+//! `FENCE_BROKER`, `UNFENCE_BROKER`, `FENCE_BROKERS`, `UNFENCE_BROKERS` and `SHUT_DOWN_BROKER`: end and begin the sessions of brokers.
 //!
 //! A broker whose session ends loses its partitions to other leaders, and leaves every ISR in which another member is left.
-//! When a session begins, partitions that waited for the broker get a leader.
+//! A controlled shutdown does the same before the session ends. When a session begins, partitions that waited for the broker get a leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,8 +11,8 @@ use super::{Body, Reply};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::election::{elect, revise};
+use crate::group::move_to_active;
 use crate::ids::{BrokerEpoch, BrokerId};
-use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::wire::{DecodeError, Wire, message, wire_struct};
@@ -46,23 +46,35 @@ pub struct SessionsChanged {
     pub partitions_changed: u32,
 }
 
+/// What a command makes of a session.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SessionState {
+    Active,
+    ShuttingDown,
+    Fenced,
+}
+
 impl Body for BrokerSession {}
 impl Body for Vec<BrokerSession> {}
 
 impl BrokerSession {
-    pub(super) fn decide(self, context: &Context<'_>, fenced: bool) -> Result<Decision, Rejection> {
+    pub(super) fn decide(
+        self,
+        context: &Context<'_>,
+        state: SessionState,
+    ) -> Result<Decision, Rejection> {
         let Self { broker_id, epoch } = self;
         let broker = context.broker(broker_id, epoch)?;
-        let changes = set_fenced(context.image, &[broker], fenced);
+        let changes = set_state(context, &[broker], state);
         let changed = SessionChanged {
             broker_id,
             epoch,
             partitions_changed: partitions_among(&changes),
         };
-        let reply = if fenced {
-            Reply::BrokerFenced(changed)
-        } else {
-            Reply::BrokerUnfenced(changed)
+        let reply = match state {
+            SessionState::Active => Reply::BrokerUnfenced(changed),
+            SessionState::ShuttingDown => Reply::BrokerShuttingDown(changed),
+            SessionState::Fenced => Reply::BrokerFenced(changed),
         };
         Ok(Decision::new(reply, changes))
     }
@@ -73,24 +85,36 @@ impl BrokerSession {
 pub(super) fn decide_together(
     context: &Context<'_>,
     sessions: &[BrokerSession],
-    fenced: bool,
+    state: SessionState,
 ) -> Decision {
     let in_force = |session: &BrokerSession| context.broker(session.broker_id, session.epoch).ok();
     let brokers: Vec<&Arc<Broker>> = sessions.iter().filter_map(in_force).collect();
-    let changes = set_fenced(context.image, &brokers, fenced);
-    let partitions_changed = partitions_among(&changes);
+    let changes = set_state(context, &brokers, state);
+    let is_broker = |change: &&Change| matches!(change, Change::PutBroker(_));
     let reply = Reply::SessionsChanged(SessionsChanged {
-        brokers_changed: count(changes.len()) - partitions_changed,
-        partitions_changed,
+        brokers_changed: count(changes.iter().filter(is_broker).count()),
+        partitions_changed: partitions_among(&changes),
     });
     Decision::new(reply, changes)
 }
 
-/// Fences or unfences the brokers that are not so yet, and gives their partitions the leaders and ISRs that follow.
-fn set_fenced(image: &Image, brokers: &[&Arc<Broker>], fenced: bool) -> Vec<Change> {
+impl SessionState {
+    /// Whether the broker comes into this state. A fenced broker has nothing to shut down.
+    fn is_new_for(self, broker: &Broker) -> bool {
+        match self {
+            Self::Active => !broker.is_active(),
+            Self::ShuttingDown => broker.is_active(),
+            Self::Fenced => !broker.fenced,
+        }
+    }
+}
+
+/// Changes the brokers that are not in the state yet, and gives their partitions and groups the leaders that follow.
+fn set_state(context: &Context<'_>, brokers: &[&Arc<Broker>], state: SessionState) -> Vec<Change> {
+    let image = context.image;
     let changed: BTreeMap<BrokerId, &Arc<Broker>> = brokers
         .iter()
-        .filter(|broker| broker.fenced != fenced)
+        .filter(|broker| state.is_new_for(broker))
         .map(|broker| (broker.id, *broker))
         .collect();
     if changed.is_empty() {
@@ -98,45 +122,32 @@ fn set_fenced(image: &Image, brokers: &[&Arc<Broker>], fenced: bool) -> Vec<Chan
     }
     let put = |broker: &&Arc<Broker>| {
         let row = Broker {
-            fenced,
+            fenced: state == SessionState::Fenced,
+            shutdown_index: (state == SessionState::ShuttingDown).then_some(context.index),
             ..Broker::clone(broker)
         };
         Change::PutBroker(Arc::new(row))
     };
     let mut changes: Vec<Change> = changed.values().map(put).collect();
+    let ids: Vec<BrokerId> = changed.keys().copied().collect();
     // Every partition looks up several brokers, and a sorted list is the fastest to search.
-    let will_be_active = |broker: &&Arc<Broker>| {
-        let is_fenced = if changed.contains_key(&broker.id) {
-            fenced
-        } else {
-            broker.fenced
-        };
-        !is_fenced
-    };
-    let active: Vec<BrokerId> = image
-        .brokers()
-        .filter(will_be_active)
-        .map(|broker| broker.id)
-        .collect();
-    let is_active = |id: BrokerId| active.binary_search(&id).is_ok();
-    let ids: Vec<BrokerId> = changed.into_keys().collect();
-    let concerned = if fenced {
-        image.partitions_on_any(&ids)
-    } else {
+    let mut active = image.active_brokers();
+    let concerned = if state == SessionState::Active {
+        active.extend(&ids);
+        active.sort_unstable();
         image.offline_partitions_on_any(&ids)
+    } else {
+        active.retain(|id| !changed.contains_key(id));
+        image.partitions_on_any(&ids)
     };
+    let is_active = |id: BrokerId| active.binary_search(&id).is_ok();
     let put = |old: &Arc<Partition>| {
-        let new = elect(old, is_active, || allows_unclean(image, old));
-        revise(old, new).map(Change::PutPartition)
+        let new = elect(old, is_active, || image.allows_unclean(old.topic_id));
+        revise(image, old, new).map(Change::PutPartition)
     };
     changes.extend(concerned.into_iter().filter_map(put));
+    changes.extend(move_to_active(image, &active, context.wall_clock));
     changes
-}
-
-/// Whether a replica that is not in sync may lead the partition.
-pub(super) fn allows_unclean(image: &Image, partition: &Partition) -> bool {
-    let topic = image.topic_by_id(partition.topic_id);
-    topic.is_some_and(|topic| topic.configs.unclean_leader_election())
 }
 
 fn partitions_among(changes: &[Change]) -> u32 {

@@ -2,15 +2,21 @@
 
 use std::sync::Arc;
 
-use super::decision::{Context, Decision};
+use super::decision::{Context, Decision, repeated};
+use super::set_flags::FLAGS_MAX;
 use super::{Body, Reply};
-use crate::broker::Broker;
+use crate::broker::{Broker, BrokerFeatures, Listener};
 use crate::changes::Change;
-use crate::ids::{BrokerEpoch, BrokerId, BrokerIncarnation};
+use crate::election::{LeaderAndIsr, revise};
+use crate::ids::{BrokerEpoch, BrokerId, BrokerIncarnation, FeatureLevel};
 use crate::image::Image;
 use crate::names::{ClusterId, Host, Rack};
+use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::wire::wire_struct;
+
+/// Most listeners of a broker.
+const LISTENERS_MAX: usize = 16;
 
 /// A broker that wants to serve.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,15 +33,54 @@ pub struct RegisterBroker {
     pub port: u16,
     /// Replicas of a partition are spread over racks.
     pub rack: Option<Rack>,
+    /// Further addresses, sorted by name.
+    pub listeners: Vec<Listener>,
+    /// What the broker supports; `None`: every feature level and no flag.
+    pub features: Option<BrokerFeatures>,
+    /// The epoch of the run before this one, if that run wrote everything to disk before it stopped.
+    pub previous_epoch: Option<BrokerEpoch>,
 }
 
 impl Body for RegisterBroker {
-    fn check(&self) -> Result<(), Rejection> {
-        if self.port == 0 {
-            let (code, rule) = (RejectionCode::InvalidRegistration, "a port from 1 to 65535");
-            return Err(Rejection::new(code, "port", 0, rule));
+    fn since(&self) -> FeatureLevel {
+        if self.listeners.is_empty() && self.features.is_none() && self.previous_epoch.is_none() {
+            FeatureLevel::ZERO
+        } else {
+            FeatureLevel::CONTROLLER_WORK
         }
-        Ok(())
+    }
+
+    fn check(&self) -> Result<(), Rejection> {
+        let listeners = &self.listeners;
+        let flags = self
+            .features
+            .as_ref()
+            .map_or(0, |features| features.flags.len());
+        if self.port == 0 {
+            Err(invalid("port", 0, "a port from 1 to 65535"))
+        } else if listeners.len() > LISTENERS_MAX {
+            Err(invalid(
+                "listeners",
+                listeners.len(),
+                &format!("at most {LISTENERS_MAX} listeners"),
+            ))
+        } else if listeners.iter().any(|listener| listener.port == 0) {
+            Err(invalid("listeners.port", 0, "a port from 1 to 65535"))
+        } else if let Some(name) = repeated(listeners.iter().map(|listener| &listener.name)) {
+            Err(invalid(
+                "listeners.name",
+                name,
+                "two listeners have this name",
+            ))
+        } else if flags > FLAGS_MAX {
+            Err(invalid(
+                "features.flags",
+                flags,
+                &format!("at most {FLAGS_MAX} flags"),
+            ))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -50,7 +95,13 @@ impl RegisterBroker {
             Some(existing) if !existing.fenced => return Err(self.duplicate(existing)),
             Some(_) | None => Arc::new(self.registration(context)),
         };
+        check_features(context.image, &row)?;
+        let has_crashed =
+            |old: &Arc<Broker>| old.epoch != row.epoch && self.previous_epoch != Some(old.epoch);
         let mut changes = Vec::new();
+        if existing.is_some_and(has_crashed) {
+            changes = leave_isrs(context.image, row.id);
+        }
         if existing != Some(&row) {
             changes.push(Change::PutBroker(Arc::clone(&row)));
         }
@@ -77,12 +128,14 @@ impl RegisterBroker {
         }
     }
 
-    /// The existing registration with the address and rack of this one.
+    /// The existing registration with the addresses, rack and features of this one.
     fn amended(&self, context: &Context<'_>, existing: &Arc<Broker>) -> Arc<Broker> {
         let mut row = Broker::clone(existing);
         row.host = self.host.clone();
         row.port = self.port;
         row.rack.clone_from(&self.rack);
+        row.listeners.clone_from(&self.listeners);
+        row.features.clone_from(&self.features);
         if row == **existing {
             return Arc::clone(existing);
         }
@@ -101,6 +154,9 @@ impl RegisterBroker {
             fenced: true,
             registered_at: context.wall_clock,
             registered_index: context.index,
+            listeners: self.listeners.clone(),
+            features: self.features.clone(),
+            shutdown_index: None,
         }
     }
 
@@ -114,9 +170,59 @@ impl RegisterBroker {
     }
 }
 
+/// A broker must work with the level and the flags in force.
+fn check_features(image: &Image, broker: &Broker) -> Result<(), Rejection> {
+    let (code, level) = (RejectionCode::UnsupportedVersion, image.feature_level());
+    if let Some(features) = broker
+        .features
+        .as_ref()
+        .filter(|_| !broker.supports_level(level))
+    {
+        let range = format!("levels {} to {}", features.level_min, features.level_max);
+        return Err(Rejection::new(
+            code,
+            "features",
+            range,
+            &format!("feature level {level} is in force"),
+        ));
+    }
+    match image.flags().find(|flag| !broker.supports_flag(flag)) {
+        None => Ok(()),
+        Some(flag) => {
+            let rule = "the flag is on, so every broker must support it";
+            Err(Rejection::new(
+                code,
+                "features.flags",
+                format!("without {flag}"),
+                rule,
+            ))
+        }
+    }
+}
+
+/// A run that crashed may have lost acknowledged records. So the broker leaves every ISR that has another member. It is fenced,
+/// so only partitions without a leader still have it.
+fn leave_isrs(image: &Image, broker: BrokerId) -> Vec<Change> {
+    if image.feature_level() < FeatureLevel::CONTROLLER_WORK {
+        return Vec::new();
+    }
+    let left = |old: &Arc<Partition>| {
+        let mut new = LeaderAndIsr::of(old);
+        new.isr
+            .retain(|member| *member != broker || old.isr.len() == 1);
+        revise(image, old, new).map(Change::PutPartition)
+    };
+    let offline = image.offline_partitions_on_any(&[broker]);
+    offline.into_iter().filter_map(left).collect()
+}
+
+fn invalid(field: &str, value: impl std::fmt::Display, rule: &str) -> Rejection {
+    Rejection::new(RejectionCode::InvalidRegistration, field, value, rule)
+}
+
 wire_struct! {
     RegisterBroker = RegisterBroker {
-        broker_id, cluster_id, incarnation, host, port, rack,
+        broker_id, cluster_id, incarnation, host, port, rack, listeners, features, previous_epoch,
     }
 }
 

@@ -16,11 +16,23 @@ impl Body for FeatureLevel {
     }
 }
 
-/// Setting the level in force again changes nothing. A lower level is refused.
+/// Setting the level in force again changes nothing. A lower level is refused, and so is a level that a broker does not support.
 pub(super) fn decide(context: &Context<'_>, level: FeatureLevel) -> Result<Decision, Rejection> {
     let current = context.image.feature_level();
     if level < current {
         let rule = format!("the level in force is {current}, and it is never lowered");
+        let code = RejectionCode::FeatureUpdateFailed;
+        return Err(Rejection::new(code, "featureLevel", level, &rule));
+    }
+    if let Some(broker) = context
+        .image
+        .brokers()
+        .find(|broker| !broker.supports_level(level))
+    {
+        let rule = format!(
+            "broker {} does not support it; upgrade or unregister the broker",
+            broker.id
+        );
         let code = RejectionCode::FeatureUpdateFailed;
         return Err(Rejection::new(code, "featureLevel", level, &rule));
     }

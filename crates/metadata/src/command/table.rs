@@ -23,11 +23,11 @@ macro_rules! commands {
                 }
             }
 
-            /// The lowest feature level that knows the command.
-            pub const fn since(&self) -> $crate::ids::FeatureLevel {
-                $crate::ids::FeatureLevel(match self {
-                    $(Self::$variant(_) => $level,)*
-                })
+            /// The lowest feature level that knows the command and its fields.
+            pub fn since(&self) -> $crate::ids::FeatureLevel {
+                match self {
+                    $(Self::$variant(body) => $crate::command::Body::since(body).max($crate::ids::FeatureLevel($level)),)*
+                }
             }
 
             /// Checks everything that does not depend on the image: sizes, ranges, contradictions. A node does so before it
@@ -68,9 +68,9 @@ macro_rules! commands {
 
             /// A random command of those that are drawn in their files.
             pub(crate) fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-                let drawn = [$(<$type as $crate::command::Body>::draw(rng).map(Self::$variant),)*];
-                let drawn: Vec<Self> = drawn.into_iter().flatten().collect();
-                rng.pick(&drawn).cloned()
+                let kinds: &[fn(&mut dmq_ids::Rng) -> Option<Self>] =
+                    &[$(|rng| <$type as $crate::command::Body>::draw(rng).map(Self::$variant),)*];
+                (0..100).find_map(|_| rng.pick(kinds)?(rng))
             }
         }
     };

@@ -5,10 +5,11 @@
 use std::sync::Arc;
 
 use super::decision::{Context, Decision, count};
-use super::fence_brokers::{SessionChanged, allows_unclean};
+use super::fence_brokers::SessionChanged;
 use super::{Body, Reply};
 use crate::changes::Change;
 use crate::election::{elect, revise};
+use crate::group::move_to_active;
 use crate::ids::BrokerId;
 use crate::image::Image;
 use crate::partition::Partition;
@@ -52,6 +53,9 @@ impl UnregisterBroker {
             epoch: broker.epoch,
             partitions_changed: count(changes.len()),
         });
+        let mut active = context.image.active_brokers();
+        active.retain(|id| *id != broker.id);
+        changes.extend(move_to_active(context.image, &active, context.wall_clock));
         changes.push(Change::DeleteBroker(broker.id));
         Ok(Decision::new(reply, changes))
     }
@@ -61,11 +65,13 @@ impl UnregisterBroker {
 /// if the partition has no leader: a new broker with the number may have no data.
 fn without(image: &Image, partition: &Partition, gone: BrokerId) -> Option<Arc<Partition>> {
     let is_active = |broker: BrokerId| broker != gone && image.is_active(broker);
-    let mut new = elect(partition, is_active, || allows_unclean(image, partition));
+    let mut new = elect(partition, is_active, || {
+        image.allows_unclean(partition.topic_id)
+    });
     if new.isr.len() > 1 {
         new.isr.retain(|member| *member != gone);
     }
-    revise(partition, new)
+    revise(image, partition, new)
 }
 
 wire_struct! { UnregisterBroker = UnregisterBroker { broker_id } }

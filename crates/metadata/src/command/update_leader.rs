@@ -2,12 +2,12 @@
 
 use super::decision::{Context, Decision};
 use super::{Body, Reply};
-use crate::election::{LeaderAndIsr, elect};
+use crate::election::{LeaderAndIsr, elect, revise};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
-use crate::topic::{Topic, TopicRef};
+use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, message};
 
 /// An election for one partition.
@@ -47,11 +47,11 @@ impl UpdateLeader {
         let new = match self.election {
             Election::Preferred => preferred(context.image, partition)?,
             Election::Designated(broker) => designated(context.image, partition, broker)?,
-            Election::Unclean => unclean(context.image, topic, partition)?,
+            Election::Unclean => unclean(context.image, partition)?,
         };
         Ok(Decision::for_partition(
             partition,
-            new,
+            revise(context.image, partition, new),
             Reply::LeaderElected,
         ))
     }
@@ -109,11 +109,11 @@ fn designated(
     Err(Rejection::new(code, "brokerId", broker, &rule))
 }
 
-fn unclean(image: &Image, topic: &Topic, partition: &Partition) -> Result<LeaderAndIsr, Rejection> {
+fn unclean(image: &Image, partition: &Partition) -> Result<LeaderAndIsr, Rejection> {
     if let Some(leader) = partition.leader {
         return Err(not_needed("type", "UNCLEAN", leader));
     }
-    let allowed = topic.configs.unclean_leader_election();
+    let allowed = image.allows_unclean(partition.topic_id);
     let new = elect(partition, |broker| image.is_active(broker), || allowed);
     if new.leader.is_some() {
         return Ok(new);

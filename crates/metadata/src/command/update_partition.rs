@@ -3,13 +3,13 @@
 
 use super::decision::{Context, Decision, repeated};
 use super::{Body, Reply};
-use crate::election::LeaderAndIsr;
+use crate::election::{LeaderAndIsr, revise};
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::topic::TopicRef;
-use crate::wire::{DecodeError, Wire, message, wire_struct};
+use crate::wire::{wire_list, wire_struct};
 
 /// The proposal of a partition's leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,7 +78,7 @@ impl UpdatePartition {
         };
         Ok(Decision::for_partition(
             partition,
-            new,
+            revise(context.image, partition, new),
             Reply::PartitionUpdated,
         ))
     }
@@ -166,6 +166,9 @@ fn check_eligible(image: &Image, member: &IsrMember) -> Result<(), Rejection> {
     if broker.fenced {
         return refuse("the broker is fenced");
     }
+    if !broker.is_active() {
+        return refuse("the broker is shutting down");
+    }
     if member
         .broker_epoch
         .is_some_and(|epoch| epoch != broker.epoch)
@@ -193,17 +196,7 @@ wire_struct! {
 
 wire_struct! { IsrMember = IsrMember { broker_id, broker_epoch } }
 
-impl Wire for Vec<IsrMember> {
-    type Message = Vec<message::IsrMember>;
-
-    fn to_message(&self) -> Self::Message {
-        self.iter().map(Wire::to_message).collect()
-    }
-
-    fn from_message(message: Self::Message) -> Result<Self, DecodeError> {
-        message.into_iter().map(Wire::from_message).collect()
-    }
-}
+wire_list!(IsrMember);
 
 #[cfg(test)]
 mod tests {

@@ -2,7 +2,7 @@
 //! a million of them, and the generated type would copy both lists first. A test compares the two.
 
 use bytes::BufMut;
-use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len};
+use prost::encoding::{WireType, encode_key, encode_varint, encoded_len_varint, key_len, message};
 
 use crate::ids::BrokerId;
 use crate::partition::Partition;
@@ -19,7 +19,10 @@ pub(crate) fn size(row: &Partition) -> usize {
         .map(|(tag, number)| number_size(tag, number))
         .iter()
         .sum();
-    topic + lists + leader + numbers
+    let reassignment = row.reassignment.as_ref();
+    let reassignment =
+        reassignment.map_or(0, |moving| message::encoded_len(9, &moving.to_message()));
+    topic + lists + leader + numbers + reassignment
 }
 
 /// Writes the message `Partition` of the row.
@@ -37,6 +40,9 @@ pub(crate) fn write(row: &Partition, buffer: &mut impl BufMut) {
     }
     for number in [leader_epoch, epoch, recovery] {
         write_number(number, buffer);
+    }
+    if let Some(reassignment) = &row.reassignment {
+        message::encode(9, &reassignment.to_message(), buffer);
     }
 }
 
@@ -118,6 +124,7 @@ mod tests {
         fn partition()(
             topic: u128, recovering: bool, numbers in [number(), number(), number()],
             replicas in brokers(), isr in brokers(), leader in prop::option::of(number()),
+            moving in prop::option::of((brokers(), brokers())),
         ) -> Partition {
             Partition {
                 topic_id: TopicId(Uuid::from_u128(topic)),
@@ -128,6 +135,7 @@ mod tests {
                 leader_epoch: LeaderEpoch(numbers[1]),
                 partition_epoch: PartitionEpoch(numbers[2]),
                 recovery: if recovering { LeaderRecovery::Recovering } else { LeaderRecovery::Recovered },
+                reassignment: moving.map(|(original, target)| Box::new(crate::Reassignment { original, target })),
             }
         }
     }

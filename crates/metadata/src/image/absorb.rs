@@ -6,9 +6,11 @@ use super::Image;
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, TopicId};
 use crate::partition::{Partition, PartitionKey};
+use crate::property::{Property, PropertyKey};
 use crate::row::{Row, Settings};
 use crate::topic::Topic;
 
@@ -45,6 +47,10 @@ impl Image {
             Change::DeleteBroker(id) => self.delete_broker(*id),
             Change::PutDedup(entry) => self.put_dedup(entry),
             Change::DeleteDedup(key) => self.delete_dedup(key),
+            Change::PutProperty(property) => self.set_property(property.key(), Some(property)),
+            Change::DeleteProperty(key) => self.set_property(key.clone(), None),
+            Change::PutGroup(group) => self.set_group(group.id(), Some(group)),
+            Change::DeleteGroup(id) => self.set_group(id.clone(), None),
         }
     }
 
@@ -94,7 +100,12 @@ impl Image {
             .insert(partition.key(), Arc::clone(partition));
         if let Some(old) = &old {
             self.unhash(Row::Partition(old));
+            let is_unclean = partition
+                .leader
+                .is_some_and(|leader| !old.is_in_sync(leader));
+            self.unclean_elections += u64::from(is_unclean);
         }
+        self.index_move(old.as_deref(), Some(partition));
         self.index_replicas(old.as_deref(), Some(partition));
         self.index_leader(old.as_deref(), Some(partition));
         self.counts.partitions = self.partitions.len();
@@ -107,6 +118,7 @@ impl Image {
                 self.unhash(Row::Partition(&old));
                 self.index_replicas(Some(&old), None);
                 self.index_leader(Some(&old), None);
+                self.index_move(Some(&old), None);
             }
         }
         self.counts.partitions = self.partitions.len();
@@ -146,6 +158,17 @@ impl Image {
         self.counts.preferred_leader_imbalance -= imbalance(old);
     }
 
+    /// Updates the index of partitions with a reassignment.
+    fn index_move(&mut self, old: Option<&Partition>, new: Option<&Partition>) {
+        let moves = |row: &&Partition| row.reassignment.is_some();
+        match (old.filter(moves), new.filter(moves)) {
+            (None, Some(row)) => drop(self.indexes.moving_partitions.insert(row.key())),
+            (Some(row), None) => drop(self.indexes.moving_partitions.remove(&row.key())),
+            (None, None) | (Some(_), Some(_)) => {}
+        }
+        self.counts.moving_partitions = self.indexes.moving_partitions.len();
+    }
+
     fn put_broker(&mut self, broker: &Arc<Broker>) {
         self.hash_in(Row::Broker(broker));
         *self.broker_count(broker.fenced) += 1;
@@ -175,6 +198,7 @@ impl Image {
 
     fn put_dedup(&mut self, entry: &Arc<DedupEntry>) {
         self.hash_in(Row::Dedup(entry));
+        self.counts.dedup_operations += entry.operations();
         if let Some(old) = self.dedup.insert(entry.key.clone(), Arc::clone(entry)) {
             self.forget_dedup(&old);
         }
@@ -193,7 +217,29 @@ impl Image {
 
     fn forget_dedup(&mut self, old: &DedupEntry) {
         self.unhash(Row::Dedup(old));
+        self.counts.dedup_operations -= old.operations();
         self.indexes.dedup_by_index.remove(&old.index);
+    }
+
+    fn set_property(&mut self, key: PropertyKey, new: Option<&Arc<Property>>) {
+        if let Some(old) = self.properties.remove(&key) {
+            self.unhash(Row::Property(&old));
+        }
+        if let Some(new) = new {
+            self.hash_in(Row::Property(new));
+            self.properties.insert(key, Arc::clone(new));
+        }
+    }
+
+    fn set_group(&mut self, id: String, new: Option<&Arc<Group>>) {
+        if let Some(old) = self.groups.remove(&id) {
+            self.unhash(Row::Group(&old));
+        }
+        if let Some(new) = new {
+            self.hash_in(Row::Group(new));
+            self.groups.insert(id, Arc::clone(new));
+        }
+        self.counts.groups = self.groups.len();
     }
 
     fn hash_in(&mut self, row: Row<'_>) {

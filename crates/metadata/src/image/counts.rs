@@ -17,4 +17,10 @@ pub struct Counts {
     pub fenced_brokers: usize,
     /// Remembered answers.
     pub dedup_entries: usize,
+    /// Operations in the remembered answers to batches and transactions.
+    pub dedup_operations: usize,
+    /// Partitions with a reassignment (`ReassigningPartitions`).
+    pub moving_partitions: usize,
+    /// Consumer groups.
+    pub groups: usize,
 }

@@ -6,10 +6,12 @@ use super::{RECORD_SIZE_MAX, SnapshotError};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::dedup::{DedupEntry, DedupKey};
+use crate::group::Group;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, TopicId};
 use crate::image::Image;
 use crate::names::ClusterId;
 use crate::partition::{Partition, PartitionKey};
+use crate::property::{Property, PropertyKey};
 use crate::row::{Settings, StateHash};
 use crate::topic::Topic;
 use crate::wire::message::{self, record::Kind};
@@ -51,6 +53,8 @@ enum Position {
     Partition(PartitionKey),
     Broker(BrokerId),
     Dedup(DedupKey),
+    Property(PropertyKey),
+    Group(String),
 }
 
 /// Why a record was refused. [`SnapshotError`] adds its place.
@@ -217,6 +221,14 @@ impl Loading {
             Kind::Dedup(row) => {
                 let row = Arc::<DedupEntry>::from_message(row)?;
                 (Position::Dedup(row.key.clone()), Change::PutDedup(row))
+            }
+            Kind::Property(row) => {
+                let row = Arc::<Property>::from_message(row)?;
+                (Position::Property(row.key()), Change::PutProperty(row))
+            }
+            Kind::Group(row) => {
+                let row = Arc::<Group>::from_message(row)?;
+                (Position::Group(row.id()), Change::PutGroup(row))
             }
         };
         self.pass(position)?;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use crate::{
-    Applied, Broker, BrokerEpoch, BrokerId, BrokerIncarnation, BrokerSession, ClusterId, Command,
-    CreateTopic, DeleteTopic, Election, Envelope, FeatureLevel, Fingerprint, Host, Idempotency,
-    IdempotencyKey, Image, IsrMember, LeaderEpoch, LeaderRecovery, LogTime, Outcome, Partition,
-    PartitionEpoch, PartitionId, Principal, Rack, RegisterBroker, Rejection, RejectionCode, Reply,
-    RequestId, Topic, TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef, UpdateLeader,
-    UpdatePartition, WallTime, apply,
+    AlterConfigs, AlterReassignment, Applied, Broker, BrokerEpoch, BrokerFeatures, BrokerId,
+    BrokerIncarnation, BrokerSession, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource,
+    CreatePartitions, CreateTopic, DeleteTopic, Election, Envelope, FeatureLevel, Fingerprint,
+    FlagName, Host, Idempotency, IdempotencyKey, Image, IsrMember, LeaderEpoch, LeaderRecovery,
+    LogTime, Operation, Outcome, Partition, PartitionEpoch, PartitionId, Principal, Rack,
+    RegisterBroker, Rejection, RejectionCode, Reply, RequestId, Topic, TopicConfigs, TopicId,
+    TopicLayout, TopicName, TopicRef, UpdateLeader, UpdatePartition, WallTime, apply,
 };
 
 /// An image and the clock of its controller.
@@ -250,6 +251,9 @@ pub(crate) fn registration(id: u32) -> RegisterBroker {
         host: Host::parse("localhost").unwrap(),
         port: u16::try_from(9000 + id).unwrap(),
         rack: None,
+        listeners: Vec::new(),
+        features: None,
+        previous_epoch: None,
     }
 }
 
@@ -297,4 +301,95 @@ pub(crate) fn leader_and_isr(row: &Partition) -> String {
         ""
     };
     format!("leader {leader} isr {isr:?} epochs {leader_epoch}/{epoch}{recovering}")
+}
+
+pub(crate) fn flag(name: &str) -> FlagName {
+    FlagName::parse(name).unwrap()
+}
+
+/// The registration of a broker that supports levels 1 to `level_max` and these flags.
+pub(crate) fn supporting(id: u32, level_max: u32, flags: &[&str]) -> RegisterBroker {
+    let features = BrokerFeatures {
+        level_min: FeatureLevel(1),
+        level_max: FeatureLevel(level_max),
+        flags: flags.iter().map(|name| flag(name)).collect(),
+    };
+    RegisterBroker {
+        features: Some(features),
+        ..registration(id)
+    }
+}
+
+pub(crate) fn edit(action: ConfigAction, name: &str, value: &str) -> ConfigEdit {
+    ConfigEdit {
+        name: name.to_owned(),
+        action,
+        value: value.to_owned(),
+    }
+}
+
+/// One edit of a topic, or of a scope such as `brokers/1`.
+pub(crate) fn configure(
+    owner: &str,
+    action: ConfigAction,
+    name: &str,
+    value: &str,
+) -> AlterConfigs {
+    let resource = match crate::Scope::parse(owner) {
+        Ok(scope) => ConfigResource::Scope(scope),
+        Err(_) => ConfigResource::Topic(by_name(owner)),
+    };
+    AlterConfigs {
+        resource,
+        edits: vec![edit(action, name, value)],
+    }
+}
+
+pub(crate) fn set(owner: &str, name: &str, value: &str) -> Command {
+    Command::AlterConfigs(configure(owner, ConfigAction::Set, name, value))
+}
+
+pub(crate) fn reassignment(topic: &str, partition: u32, target: &[u32]) -> AlterReassignment {
+    AlterReassignment {
+        topic: by_name(topic),
+        partition_id: PartitionId(partition),
+        target: brokers(target),
+    }
+}
+
+pub(crate) fn reassign(topic: &str, partition: u32, target: &[u32]) -> Command {
+    Command::AlterReassignment(reassignment(topic, partition, target))
+}
+
+/// One operation of every kind, for brokers 1 to 3. The change of the ISR is rejected.
+pub(crate) fn every_operation() -> Vec<Operation> {
+    let (topic, partition_id) = (|| by_name("orders"), PartitionId(0));
+    vec![
+        Operation::CreateTopic(create_assigned("orders", &[&[1, 2]])),
+        Operation::CreatePartitions(CreatePartitions {
+            topic: topic(),
+            count: 2,
+            assigned: None,
+        }),
+        Operation::UpdatePartition(UpdatePartition {
+            topic: topic(),
+            partition_id,
+            broker_id: BrokerId(1),
+            broker_epoch: BrokerEpoch(1),
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: PartitionEpoch(0),
+            new_isr: vec![member(1)],
+            recovery: LeaderRecovery::Recovered,
+        }),
+        Operation::UpdateLeader(UpdateLeader {
+            topic: topic(),
+            partition_id,
+            election: Election::Designated(BrokerId(2)),
+            leader_epoch: None,
+            partition_epoch: None,
+        }),
+        Operation::AlterReassignment(reassignment("orders", 0, &[3, 2])),
+        Operation::AlterConfigs(configure("orders", ConfigAction::Set, "segment.ms", "5")),
+        Operation::DeleteTopic(DeleteTopic { topic: topic() }),
+    ]
 }

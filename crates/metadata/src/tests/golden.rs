@@ -7,7 +7,8 @@ use std::fmt::Write as _;
 use uuid::Uuid;
 
 use super::fixtures::{
-    Cluster, assigned, brokers, by_name, create_topic, elect, member, registration, topic_id,
+    Cluster, assigned, brokers, by_name, create_topic, elect, flag, member, reassign, registration,
+    set, supporting, topic_id,
 };
 use crate::encoding::{decode_changes, decode_outcome, encode_changes, encode_outcome};
 use crate::hash::with_hashed_bytes;
@@ -249,6 +250,65 @@ fn written_2() -> String {
     text
 }
 
+/// The rows and fields of level 4, and the commands that make them.
+fn level_4() -> (Cluster, Vec<Command>, Vec<Outcome>) {
+    let mut cluster = Cluster::at_level(FeatureLevel(4));
+    let listener = crate::Listener {
+        name: "INTERNAL".parse().unwrap(),
+        host: "inner".parse().unwrap(),
+        port: 9093,
+        security_protocol: "SASL_SSL".parse().unwrap(),
+    };
+    let session = |id, epoch| BrokerSession {
+        broker_id: BrokerId(id),
+        epoch: BrokerEpoch(epoch),
+    };
+    let commands = vec![
+        Command::RegisterBroker(RegisterBroker {
+            listeners: vec![listener],
+            previous_epoch: Some(BrokerEpoch(9)),
+            ..supporting(1, 4, &["x"])
+        }),
+        Command::RegisterBroker(supporting(2, 9, &["x", "y"])),
+        Command::UnfenceBrokers(vec![session(1, 2), session(2, 3)]),
+        assigned("orders", &[&[1]]),
+        reassign("orders", 0, &[2]),
+        set("orders", "segment.ms", "5"),
+        set("brokers/default", "log.retention.ms", "6"),
+        set("brokers/1", "ssl.key.password", "secret"),
+        set("users/ann", "controller_mutation_rate", "7"),
+        Command::SetFlags(crate::SetFlags {
+            on: vec![flag("x")],
+            off: Vec::new(),
+        }),
+        Command::FindOrCreateGroup(crate::FindOrCreateGroup {
+            topic: "orders".parse().unwrap(),
+            app: "billing".parse().unwrap(),
+        }),
+        Command::ShutDownBroker(session(2, 3)),
+    ];
+    let outcomes = commands
+        .iter()
+        .map(|command| Ok(cluster.expect(command.clone())))
+        .collect();
+    (cluster, commands, outcomes)
+}
+
+fn written_4() -> String {
+    let (cluster, commands, outcomes) = level_4();
+    let mut text = lines(commands, &outcomes);
+    for row in cluster.image.rows() {
+        let _ = writeln!(text, "row {}", hex(&with_hashed_bytes(row, <[u8]>::to_vec)));
+    }
+    let _ = writeln!(
+        text,
+        "state-hash {}",
+        hex(&cluster.image.state_hash().0.to_be_bytes())
+    );
+    let _ = writeln!(text, "snapshot {}", hex(&content(&cluster.image)));
+    text
+}
+
 fn lines(commands: Vec<Command>, outcomes: &[Outcome]) -> String {
     let mut text = String::new();
     for envelope in envelopes_of(commands) {
@@ -271,7 +331,7 @@ fn assert_golden(golden: &str, written: &str) {
 #[test]
 fn bytes_of_format_1_stay_what_they_are() {
     assert_golden(GOLDEN, &written());
-    assert_golden(GOLDEN_2, &written_2());
+    assert_golden(GOLDEN_2, &(written_2() + &written_4()));
 }
 
 #[test]
@@ -289,11 +349,11 @@ fn every_command_has_golden_bytes() {
 #[test]
 fn golden_envelopes_and_outcomes_are_read_back() {
     let (commands, replies): (Vec<_>, Vec<_>) = Command::examples().into_iter().unzip();
-    let later = envelopes_of([commands_2(), commands].concat());
+    let later = envelopes_of([commands_2(), commands, level_4().1].concat());
     for envelope in envelopes().into_iter().chain(later) {
         assert_eq!(Envelope::decode(&envelope.encode()), Ok(envelope));
     }
-    let replies = replies.into_iter().map(Ok);
+    let replies = replies.into_iter().map(Ok).chain(level_4().2);
     for outcome in outcomes().into_iter().chain(outcomes_2()).chain(replies) {
         assert_eq!(decode_outcome(&encode_outcome(&outcome)), Ok(outcome));
     }

@@ -13,6 +13,7 @@ fn beat(id: u32) -> Heartbeat {
         epoch: None,
         metadata_index: None,
         want_fence: false,
+        want_shut_down: false,
     }
 }
 

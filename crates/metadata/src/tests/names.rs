@@ -58,7 +58,10 @@ fn every_default_is_a_valid_value_and_the_table_is_sorted() {
             TopicConfigs::parse([(spec.name, spec.default)]).is_ok(),
             "{spec:?}"
         );
-        assert_eq!(ConfigSpec::find(spec.field), Some(spec));
+        assert_eq!(
+            ConfigSpec::of_topic(&spec.name.replace('.', "")),
+            Some(*spec)
+        );
     }
     assert!(TOPIC_CONFIGS.is_sorted_by(|a, b| a.name < b.name));
 }
@@ -72,8 +75,8 @@ fn bad_settings_are_refused_with_field_value_and_rule() {
         ("segmentBytes", "13", "14 to"),
         ("min.insync.replicas", "0", "1 to"),
         ("compression.type", "zip", "one of none"),
-        ("unclean.leader.election.enable", "TRUE", "true or false"),
-        ("no.such.setting", "x", "retention.ms"),
+        ("unclean.leader.election.enable", "yes", "true or false"),
+        ("retention.millis", "x", "retention.ms"),
     ];
     for (name, value, rule) in refused {
         let rejection = TopicConfigs::parse([("retention.bytes", "1"), (name, value)]).unwrap_err();

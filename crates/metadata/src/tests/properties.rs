@@ -16,8 +16,8 @@ use super::fixtures::{
 use crate::{
     Broker, BrokerEpoch, BrokerId, BrokerIncarnation, BrokerSession, Change, Changes, Command,
     Counts, DedupEntry, DedupKey, Election, Envelope, FeatureLevel, Image, IsrMember,
-    LeaderRecovery, Partition, PartitionId, PartitionKey, RegisterBroker, Row, Settings, Topic,
-    TopicId, UpdatePartition, advance, preview, snapshot,
+    LeaderRecovery, Operation, Outcome, Partition, PartitionId, PartitionKey, RegisterBroker,
+    Reply, Row, Settings, Topic, TopicId, UpdatePartition, advance, preview, snapshot,
 };
 
 /// Something that happens, with choices that are made against the image of the moment.
@@ -58,6 +58,9 @@ enum Step {
     Unfence {
         broker: u32,
         stale: bool,
+    },
+    ShutDown {
+        broker: u32,
     },
     /// Brokers whose bits are set, all at once.
     FenceMany {
@@ -106,18 +109,19 @@ fn step() -> impl Strategy<Value = Step> {
         3 => (broker.clone(), 0_u8..3).prop_map(|(broker, run)| Step::Register { broker, run }),
         4 => (broker.clone(), prop::bool::weighted(0.1))
             .prop_map(|(broker, stale)| Step::Fence { broker, stale }),
+        1 => broker.clone().prop_map(|broker| Step::ShutDown { broker }),
         6 => (broker, prop::bool::weighted(0.1))
             .prop_map(|(broker, stale)| Step::Unfence { broker, stale }),
         2 => any::<u8>().prop_map(|brokers| Step::FenceMany { brokers }),
         3 => any::<u8>().prop_map(|brokers| Step::UnfenceMany { brokers }),
-        1 => any::<u64>().prop_map(Step::Drawn),
+        20 => any::<u64>().prop_map(Step::Drawn),
         1 => level().prop_map(Step::SetLevel),
         1 => Just(Step::Pass),
     ]
 }
 
 fn level() -> impl Strategy<Value = u32> {
-    0..=FeatureLevel::MAX.0
+    prop_oneof![0..=FeatureLevel::MAX.0, Just(FeatureLevel::MAX.0)]
 }
 
 fn turn() -> impl Strategy<Value = Turn> {
@@ -171,6 +175,7 @@ fn command(cluster: &Cluster, step: &Step) -> Option<Command> {
         Step::Unfence { broker, stale } => {
             Command::UnfenceBroker(session(cluster, *broker, *stale))
         }
+        Step::ShutDown { broker } => Command::ShutDownBroker(session(cluster, *broker, false)),
         Step::FenceMany { brokers } => Command::FenceBrokers(sessions(cluster, *brokers)),
         Step::UnfenceMany { brokers } => Command::UnfenceBrokers(sessions(cluster, *brokers)),
         Step::Drawn(seed) => return Command::draw(&mut Rng::new(*seed)),
@@ -261,6 +266,8 @@ struct Rows {
     partitions: BTreeMap<PartitionKey, Arc<Partition>>,
     brokers: BTreeMap<BrokerId, Arc<Broker>>,
     dedup: BTreeMap<DedupKey, Arc<DedupEntry>>,
+    properties: BTreeMap<crate::PropertyKey, Arc<crate::Property>>,
+    groups: BTreeMap<String, Arc<crate::Group>>,
 }
 
 impl Rows {
@@ -284,6 +291,10 @@ impl Rows {
                 Change::DeleteBroker(id) => drop(self.brokers.remove(&id)),
                 Change::PutDedup(row) => drop(self.dedup.insert(row.key.clone(), row)),
                 Change::DeleteDedup(key) => assert!(self.dedup.remove(&key).is_some()),
+                Change::PutProperty(row) => drop(self.properties.insert(row.key(), row)),
+                Change::DeleteProperty(key) => assert!(self.properties.remove(&key).is_some()),
+                Change::PutGroup(row) => drop(self.groups.insert(row.id(), row)),
+                Change::DeleteGroup(id) => assert!(self.groups.remove(&id).is_some()),
             }
         }
     }
@@ -294,6 +305,8 @@ impl Rows {
             .chain(self.partitions.values().map(|row| Row::Partition(row)))
             .chain(self.brokers.values().map(|row| Row::Broker(row)))
             .chain(self.dedup.values().map(|row| Row::Dedup(row)))
+            .chain(self.properties.values().map(|row| Row::Property(row)))
+            .chain(self.groups.values().map(|row| Row::Group(row)))
             .collect()
     }
 }
@@ -313,6 +326,12 @@ fn recount(image: &Image) -> Counts {
         active_brokers: image.brokers().filter(|row| !row.fenced).count(),
         fenced_brokers: image.brokers().filter(|row| row.fenced).count(),
         dedup_entries: image.dedup_entries().count(),
+        dedup_operations: image.dedup_entries().map(|row| row.operations()).sum(),
+        moving_partitions: image
+            .partitions()
+            .filter(|row| row.reassignment.is_some())
+            .count(),
+        groups: image.groups().count(),
     }
 }
 
@@ -348,6 +367,18 @@ fn check_partition(image: &Image, row: &Partition) {
         row.recovery == LeaderRecovery::Recovered || row.isr.len() == 1,
         "{row:?}"
     );
+    if let Some(moving) = &row.reassignment {
+        assert_eq!(
+            row.replicas,
+            [moving.target.clone(), moving.removing()].concat()
+        );
+        assert_eq!(
+            crate::reassignment::completed(image, row),
+            None,
+            "a move that is ready has ended"
+        );
+        assert!(image.moving_partitions().any(|listed| **listed == *row));
+    }
     for id in &row.replicas {
         let mut on_broker = image.partitions_on_any(&[*id]).into_iter();
         assert!(on_broker.any(|on| **on == *row));
@@ -373,6 +404,17 @@ fn check_image(image: &Image) {
     assert_eq!(
         image.topic_index_sizes(),
         (image.counts().topics, colliding.count())
+    );
+    let can_move = !image.active_brokers().is_empty();
+    assert!(
+        image
+            .groups()
+            .all(|group| image.is_active(group.leader) || !can_move)
+    );
+    assert!(
+        image
+            .brokers()
+            .all(|broker| image.flags().all(|flag| broker.supports_flag(flag)))
     );
     let offline = image.partitions().filter(|row| row.leader.is_none());
     assert!(image.offline_partitions().eq(offline));
@@ -402,7 +444,11 @@ fn check_epochs(before: &Image, after: &Image) {
             old.leader_epoch.0 + moved,
             "{old:?} {row:?}"
         );
-        assert_eq!(row.replicas, old.replicas);
+        let is_clean = row.isr.iter().any(|member| old.is_in_sync(*member));
+        assert!(
+            is_clean || row.recovery == LeaderRecovery::Recovering,
+            "{old:?} {row:?}"
+        );
     }
     for row in after.brokers() {
         let old = before.broker(row.id);
@@ -458,7 +504,35 @@ fn run(cluster: &mut Cluster, twin: &mut Image, rows: &mut Rows, turn: &Turn) {
     rows.take(&applied.changes);
     assert!(cluster.image.rows().eq(rows.all()));
     check_image(&cluster.image);
-    check_epochs(&before, &cluster.image);
+    // Operations are checked one by one below: together they may change a partition twice.
+    if !matches!(
+        envelope.command,
+        Command::Batch(_) | Command::Transaction(_)
+    ) {
+        check_epochs(&before, &cluster.image);
+    }
+    if let (Command::Batch(batch), Ok(Reply::BatchDone(done))) = (&envelope.command, &previewed) {
+        check_one_by_one(&before, &envelope, &batch.operations, &done.outcomes);
+    }
+}
+
+/// A batch has the outcomes of its operations as commands of their own.
+fn check_one_by_one(
+    before: &Image,
+    batch: &Envelope,
+    operations: &[Operation],
+    outcomes: &[Outcome],
+) {
+    let (mut image, mut envelope) = (before.clone(), batch.clone());
+    envelope.idempotency = None;
+    for (operation, outcome) in operations.iter().zip(outcomes) {
+        envelope.seed += 1;
+        envelope.command = operation.clone().into();
+        let old = image.clone();
+        let applied = crate::apply(&mut image, old.index().next(), &envelope).unwrap();
+        assert_eq!(applied.outcome, *outcome);
+        check_epochs(&old, &image);
+    }
 }
 
 fn fork(cluster: &Cluster) -> Cluster {

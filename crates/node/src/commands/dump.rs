@@ -225,6 +225,12 @@ fn dump_image(image: &dmq_metadata::Image) -> Result<(), Failure> {
         .partitions()
         .try_for_each(|partition| print(format_args!("{partition:?}")))?;
     image
+        .properties()
+        .try_for_each(|property| print(format_args!("{property:?}")))?;
+    image
+        .groups()
+        .try_for_each(|group| print(format_args!("{group:?}")))?;
+    image
         .dedup_entries()
         .try_for_each(|entry| print(format_args!("{entry:?}")))
 }

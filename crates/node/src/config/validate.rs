@@ -1,22 +1,24 @@
 //! Turns the table of values into a [`Config`], or names the key, the value and the rule that is broken.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use dmq_metadata::NodeId;
 use dmq_settings::Setting;
 use dmq_settings::table::{
     ADMIN_TOKEN_FILE, ADVERTISED_URL, AUTH_FILE, BROKER_SESSION_TIMEOUT_MS, CLUSTER_NODES,
-    CONTROLLER_PORT, ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS,
-    HEARTBEATS_PER_ELECTION_TIMEOUT_MIN, IDLE_TIMEOUT_MS, KEPT_ENTRIES, LOG_FORMAT, LOG_LEVEL,
-    MANAGEMENT_PORT, SERVER_HOST, SERVER_PAGE, SERVER_PORT, SNAPSHOT_BYTES, SNAPSHOT_INTERVAL_MS,
-    STORE_PASSWORD_FILE, STORE_URL, STORE_USER, WRONG_TOKENS_PER_SECOND,
+    COMPAT_DMQ_JAVA, COMPAT_SERVICES_FILE, COMPAT_USERS_FILE, CONTROLLER_PORT, ELECTION_TIMEOUT_MS,
+    HEARTBEAT_INTERVAL_MS, HEARTBEATS_PER_ELECTION_TIMEOUT_MIN, IDLE_TIMEOUT_MS, KEPT_CHANGES,
+    KEPT_ENTRIES, LOG_FORMAT, LOG_LEVEL, MANAGEMENT_PORT, SERVER_HOST, SERVER_PAGE, SERVER_PORT,
+    SNAPSHOT_BYTES, SNAPSHOT_INTERVAL_MS, STORE_PASSWORD_FILE, STORE_URL, STORE_USER,
+    WRONG_TOKENS_PER_SECOND,
 };
 
 use super::sources::Table;
 use super::values::{Values, narrow};
 use super::{
-    Bind, Config, ConfigError, LogConfig, LogFormat, NodeAddress, RaftConfig, ServerConfig,
-    authority, identity, level, node_dir, own_entry, paths, tls,
+    Bind, Config, ConfigError, JavaConfig, LogConfig, LogFormat, NodeAddress, RaftConfig,
+    ServerConfig, authority, identity, level, node_dir, own_entry, paths, tls,
 };
 
 /// Checks every key alone, then the rules between keys.
@@ -40,7 +42,8 @@ pub(super) fn validate(table: &Table, file: Option<PathBuf>) -> Result<Config, C
         store_url: store_url(&values, node_id, &node_dir(&raft.log_dir, node_id))?,
         store_credentials: store_credentials(&values)?,
         raft,
-        broker_session_timeout: values.millis(BROKER_SESSION_TIMEOUT_MS)?,
+        broker_session_timeout: session_timeout(&values)?,
+        java: java(&values)?,
         admin_token_file: values.path(ADMIN_TOKEN_FILE)?,
         accounts_file: values.path(AUTH_FILE)?,
         wrong_tokens_per_second: values.number(WRONG_TOKENS_PER_SECOND)?,
@@ -54,6 +57,32 @@ pub(super) fn validate(table: &Table, file: Option<PathBuf>) -> Result<Config, C
 const NODE_ID_PLACE: &str = "{id}";
 /// The forms of `store.url`.
 const STORE_URLS: &str = "sqlite:, sqlite:/path or postgres://...";
+
+/// A Java broker may need 10 s to reach a new controller, and 29 s if it misses the push.
+const JAVA_SESSION_TIMEOUT: Duration = Duration::from_secs(30);
+
+fn session_timeout(values: &Values<'_>) -> Result<Duration, ConfigError> {
+    if values.flag(COMPAT_DMQ_JAVA)? && values.optional(BROKER_SESSION_TIMEOUT_MS)?.is_none() {
+        return Ok(JAVA_SESSION_TIMEOUT);
+    }
+    values.millis(BROKER_SESSION_TIMEOUT_MS)
+}
+
+fn java(values: &Values<'_>) -> Result<Option<JavaConfig>, ConfigError> {
+    if !values.flag(COMPAT_DMQ_JAVA)? {
+        return Ok(None);
+    }
+    let services_file = values
+        .path(COMPAT_SERVICES_FILE)?
+        .ok_or(ConfigError::Missing {
+            key: COMPAT_SERVICES_FILE.path,
+            rule: "the path of services.json, because compat.dmq-java is true",
+        })?;
+    Ok(Some(JavaConfig {
+        services_file,
+        users_file: values.path(COMPAT_USERS_FILE)?,
+    }))
+}
 
 fn raft(values: &Values<'_>) -> Result<RaftConfig, ConfigError> {
     let heartbeat_interval = values.millis(HEARTBEAT_INTERVAL_MS)?;
@@ -97,6 +126,7 @@ fn server(values: &Values<'_>, own: &NodeAddress) -> Result<ServerConfig, Config
         port,
         advertised_url,
         has_page: values.flag(SERVER_PAGE)?,
+        kept_changes: narrow(values.number(KEPT_CHANGES)?),
         idle_timeout: values.millis(IDLE_TIMEOUT_MS)?,
         controller_port: values.optional(CONTROLLER_PORT)?.map(narrow),
     })

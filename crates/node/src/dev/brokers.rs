@@ -35,7 +35,7 @@ pub(super) fn play(count: u32, plan: &Plan) -> Result<JoinSet<()>, Failure> {
             port: Some(port),
             rack: Some(format!("rack-{}", number % RACKS + 1)),
             incarnation_id: Some(uuid::Uuid::new_v4()),
-            cluster_id: None,
+            ..RegisterBrokerRequest::default()
         };
         brokers.spawn(live(Arc::clone(&client), FIRST_BROKER_ID + number, request));
     }

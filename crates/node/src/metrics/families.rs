@@ -98,6 +98,7 @@ gauges! {
     Raft of Number {
         current_term: "Raft term",
         current_leader: "Node id of the controller, 0 if none is known",
+        current_vote: "Node id that got the vote in this term, 0 if none did",
         high_watermark: "Commit index known here",
         log_end_index: "Last index of the log",
         log_durable_index: "Last durable index of the log",
@@ -130,6 +131,7 @@ gauges! {
         global_partition_count also partitions: "Partitions",
         offline_partitions_count also offline_partitions: "Partitions without a leader",
         preferred_replica_imbalance_count also imbalanced_partitions: "Partitions not led by their first replica",
+        reassigning_partitions: "Partitions on their way to other brokers",
         dedup_entries: "Answers remembered for repeated requests",
     }
 }
@@ -289,6 +291,8 @@ impl Raft {
         self.current_term.set(status.term.0);
         self.current_leader
             .set(status.leader_node().map_or(0, |leader| u64::from(leader.0)));
+        self.current_vote
+            .set(status.vote.map_or(0, |vote| u64::from(vote.node.0)));
         self.high_watermark.set(status.commit.0);
         self.log_end_index.set(status.last.index.0);
         self.log_durable_index.set(status.durable.0);
@@ -327,6 +331,8 @@ impl Image {
             .set(count(|counts| counts.offline_partitions));
         self.preferred_replica_imbalance_count
             .set(count(|counts| counts.preferred_leader_imbalance));
+        self.reassigning_partitions
+            .set(count(|counts| counts.moving_partitions));
         self.dedup_entries.set(count(|counts| counts.dedup_entries));
     }
 }

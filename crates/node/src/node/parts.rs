@@ -77,8 +77,7 @@ impl Parts {
         });
         let published = watch::Sender::new(Arc::new(view.update(not_started)));
         let status = published.subscribe();
-        let election_timeout = config.raft.election_timeout;
-        let running = RunningMember::new(&member, driver.clone(), status.clone(), election_timeout);
+        let running = RunningMember::new(&member, driver.clone(), status.clone(), config);
         let running = Arc::new(running);
         let shell = NodeShell {
             links: Arc::new(Links::default()),
@@ -148,6 +147,7 @@ impl Parts {
             note: threads::spawn_note(threads, member.note.clone())?,
             view: Arc::clone(&running.view),
             hashes: Arc::clone(&running.hashes),
+            changes: Arc::clone(&running.changes),
             feed,
             driver: driver.clone(),
             metrics: Arc::clone(metrics),

@@ -19,11 +19,13 @@ use super::state::App;
 use crate::auth::{AuthError, Caller, ClientCertificate, Credentials, Role};
 
 /// Routes that brokers use, with the method of each.
-const BROKER_ROUTES: [(&str, &str); 4] = [
+const BROKER_ROUTES: [(&str, &str); 6] = [
     ("POST", "/brokers"),
     ("POST", "/brokers/{id}/heartbeat"),
     ("POST", "/heartbeat/{id}"),
     ("PATCH", "/topics/{topic}/partitions/{partition}"),
+    ("POST", "/partitions:alter"),
+    ("POST", "/producer-ids"),
 ];
 
 /// The role that a method of a path (as its template) needs; `None`: health and metrics are for everybody.

@@ -1,15 +1,18 @@
-//! Brokers: register, list, heartbeat, unregister.
+//! Brokers: register, list, heartbeat, unregister, producer ids.
+
+use std::collections::BTreeSet;
 
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::brokers::{
-    BrokerResponse, HeartbeatRequest, HeartbeatResponse, PlainHeartbeatResponse,
-    RegisterBrokerRequest,
+    BrokerFeaturesBody, BrokerResponse, HeartbeatRequest, HeartbeatResponse, ListenerBody,
+    PlainHeartbeatResponse, ProducerIdsRequest, ProducerIdsResponse, RegisterBrokerRequest,
 };
 use dmq_api::rest::query::{ReadQuery, WriteQuery};
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, Command, Host, LogIndex, Rack,
-    RegisterBroker, Rejection, RejectionCode, Reply, UnregisterBroker,
+    AllocateProducerIds, BrokerEpoch, BrokerFeatures, BrokerId, BrokerIncarnation, ClusterId,
+    Command, FeatureLevel, FlagName, Host, Listener, ListenerName, LogIndex, PRODUCER_ID_BLOCK,
+    Rack, RegisterBroker, Rejection, RejectionCode, Reply, SecurityProtocol, UnregisterBroker,
 };
 use dmq_raft::EntryId;
 use dmq_replica::{Heartbeat, HeartbeatAnswer};
@@ -33,6 +36,7 @@ pub(super) fn routes() -> Vec<Routes> {
         routes!(get_broker, unregister_broker),
         routes!(heartbeat),
         routes!(plain_heartbeat),
+        routes!(allocate_producer_ids),
     ]
 }
 
@@ -44,7 +48,7 @@ const BROKER: &str = "/brokers/{id}";
 #[into_params(parameter_in = Path)]
 pub(super) struct BrokerPath {
     /// Number of the broker
-    id: u32,
+    pub(super) id: u32,
 }
 
 /// Registers a broker, or the same run of it again.
@@ -75,6 +79,9 @@ pub(super) async fn register_broker(
 
 fn to_register(body: &RegisterBrokerRequest) -> Result<RegisterBroker, ApiError> {
     let host = required(body.host.as_deref(), "host")?;
+    let listeners = body.listeners.iter().flatten().map(to_listener);
+    let mut listeners: Vec<Listener> = listeners.collect::<Result<_, _>>()?;
+    listeners.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(RegisterBroker {
         broker_id: BrokerId(required(body.id, "id")?),
         cluster_id: body
@@ -86,6 +93,64 @@ fn to_register(body: &RegisterBrokerRequest) -> Result<RegisterBroker, ApiError>
         host: Host::parse(host)?,
         port: required(body.port, "port")?,
         rack: body.rack.as_deref().map(Rack::parse).transpose()?,
+        listeners,
+        features: body.features.as_ref().map(to_features).transpose()?,
+        previous_epoch: body.previous_broker_epoch.map(BrokerEpoch),
+    })
+}
+
+fn to_listener(body: &ListenerBody) -> Result<Listener, Rejection> {
+    let protocol = body.security_protocol.as_deref().unwrap_or("PLAINTEXT");
+    Ok(Listener {
+        name: ListenerName::parse(&body.name)?,
+        host: Host::parse(&body.host).map_err(|refusal| refusal.within("listeners"))?,
+        port: body.port,
+        security_protocol: SecurityProtocol::parse(protocol)?,
+    })
+}
+
+fn to_features(body: &BrokerFeaturesBody) -> Result<BrokerFeatures, Rejection> {
+    let flags = body
+        .flags
+        .iter()
+        .flatten()
+        .map(|flag| FlagName::parse(flag));
+    let flags: Result<BTreeSet<FlagName>, _> = flags.collect();
+    Ok(BrokerFeatures {
+        level_min: FeatureLevel(body.supported_min.unwrap_or(0)),
+        level_max: FeatureLevel(body.supported_max.unwrap_or(u32::MAX)),
+        flags: Vec::from_iter(flags.map_err(|refusal| refusal.within("features"))?),
+    })
+}
+
+/// Gives a broker a block of ids for idempotent producers.
+#[utoipa::path(
+    post, path = "/producer-ids", tag = "brokers", operation_id = "allocateProducerIds",
+    request_body = ProducerIdsRequest,
+    params(WriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "The block", body = ProducerIdsResponse),
+        (status = 404, description = "Not registered"),
+        (status = 409, description = "The broker epoch is stale"),
+        NotDone,
+    )
+)]
+async fn allocate_producer_ids(
+    State(handle): State<Handle>,
+    write: Write<WriteQuery, ProducerIdsRequest>,
+) -> Result<Response, ApiError> {
+    write.caller.check_broker(write.body.broker_id)?;
+    let command = Command::AllocateProducerIds(AllocateProducerIds {
+        broker_id: BrokerId(write.body.broker_id),
+        epoch: BrokerEpoch(write.body.broker_epoch),
+    });
+    let done = submit(&handle, write.command(command)?).await?;
+    done.answer(|reply| match reply {
+        Reply::ProducerIdsAllocated(first) => Some(ProducerIdsResponse {
+            producer_id_start: *first,
+            producer_id_len: PRODUCER_ID_BLOCK,
+        }),
+        _ => None,
     })
 }
 

@@ -10,7 +10,7 @@ use dmq_api::rest::controller::{
     CompactClusterResponse, ControllerInfo, MetadataNode, ReplicaBroker,
 };
 use dmq_api::rest::query::ClusterQuery;
-use dmq_metadata::{Broker, BrokerId, Image, MemberId, Partition, Topic, TopicConfigs};
+use dmq_metadata::{Broker, BrokerId, Image, MemberId, Partition, Topic};
 use dmq_replica::View;
 use http::HeaderMap;
 use serde::Serialize;
@@ -75,7 +75,7 @@ async fn write(
     for (number, row) in image.topics_by_name(None).enumerate() {
         let partitions = image.partitions_of(row.id);
         let partitions = partitions.filter_map(|partition| self::partition(image, row, partition));
-        write_topic(&mut pieces, number, &topic(row), partitions).await?;
+        write_topic(&mut pieces, number, &topic(image, row), partitions).await?;
     }
     pieces.text(&tail).await?;
     pieces.text("\n").await?;
@@ -102,7 +102,13 @@ async fn write_compact(mut pieces: Pieces, view: Arc<View>) -> Result<Pieces, Go
         let partitions = image
             .partitions_of(row.id)
             .map(|row| convert::partition(row));
-        write_topic(&mut pieces, number, &convert::topic_alone(row), partitions).await?;
+        write_topic(
+            &mut pieces,
+            number,
+            &convert::topic_alone(image, row),
+            partitions,
+        )
+        .await?;
     }
     pieces.text(&tail).await?;
     pieces.text("\n").await?;
@@ -124,7 +130,7 @@ async fn write_topic<T: Serialize + Sync + Send>(
 }
 
 /// Splits the JSON of a document at its empty list: the text before the items, and the text after them.
-fn around<T: Serialize>(list: &str, document: &T) -> [String; 2] {
+pub(super) fn around<T: Serialize>(list: &str, document: &T) -> [String; 2] {
     // Structs of strings, numbers and lists cannot fail to become JSON.
     around_text(list, &serde_json::to_string(document).unwrap_or_default())
 }
@@ -168,22 +174,24 @@ fn broker(broker: &Broker) -> ClusterBroker {
 }
 
 /// A topic without its partitions.
-fn topic(topic: &Topic) -> ClusterTopic {
+fn topic(image: &Image, topic: &Topic) -> ClusterTopic {
     ClusterTopic {
         topic_name: topic.name.to_string(),
         partition_count: topic.partition_count,
         replication_factor: topic.replication_factor,
         created_at: topic.created_at.0,
         partitions: Vec::new(),
-        config: config(&topic.configs),
+        config: config(image, topic),
     }
 }
 
 /// Brokers fail on a partition without a leader. An offline partition therefore names its first in-sync replica.
+pub(super) fn named_leader(partition: &Partition) -> Option<BrokerId> {
+    partition.leader.or_else(|| partition.isr.first().copied())
+}
+
 fn partition(image: &Image, topic: &Topic, partition: &Partition) -> Option<ClusterPartition> {
-    let leader = partition
-        .leader
-        .or_else(|| partition.isr.first().copied())?;
+    let leader = named_leader(partition)?;
     let replicas = |ids: &[BrokerId]| ids.iter().map(|&id| replica(image, id)).collect();
     Some(ClusterPartition {
         topic_name: topic.name.to_string(),
@@ -197,7 +205,7 @@ fn partition(image: &Image, topic: &Topic, partition: &Partition) -> Option<Clus
     })
 }
 
-fn replica(image: &Image, id: BrokerId) -> ReplicaBroker {
+pub(super) fn replica(image: &Image, id: BrokerId) -> ReplicaBroker {
     let broker = image.broker(id);
     let online = image.is_active(id);
     ReplicaBroker {
@@ -214,15 +222,15 @@ fn replica(image: &Image, id: BrokerId) -> ReplicaBroker {
 }
 
 /// Values were checked when they were set. An unreadable number counts as "no limit", which does the least harm.
-fn config(configs: &TopicConfigs) -> ClusterTopicConfig {
-    let text = |name| configs.get(name).unwrap_or_default();
+pub(super) fn config(image: &Image, topic: &Topic) -> ClusterTopicConfig {
+    let text = |name| image.topic_setting(topic, name).unwrap_or_default();
     let number = |name| text(name).parse().unwrap_or(-1);
     ClusterTopicConfig {
         retention_ms: number("retention.ms"),
         retention_bytes: number("retention.bytes"),
         segment_bytes: number("segment.bytes"),
         compression_type: text("compression.type").to_owned(),
-        min_insync_replicas: i64::from(configs.min_insync_replicas()),
+        min_insync_replicas: i64::from(image.min_insync_replicas(topic.id)),
     }
 }
 

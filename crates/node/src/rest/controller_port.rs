@@ -59,7 +59,6 @@ enum Attempt {
     NotDone(Response),
 }
 
-/// Repeats a request that certainly had no effect, for as long as an election takes.
 async fn answer(app: &App, request: Request, next: &Next) -> Result<Response, ApiError> {
     let (mut parts, content) = request.into_parts();
     let path = parts.extensions.get::<MatchedPath>();
@@ -67,6 +66,16 @@ async fn answer(app: &App, request: Request, next: &Next) -> Result<Response, Ap
         // The controller may see this request come from its own machine: only a token proves who sent it.
         admit(&mut parts, false, needed, app).await?;
     }
+    by_controller(app, Request::from_parts(parts, content), next).await
+}
+
+/// Gets the controller's answer to an admitted request. Repeats a request that certainly had no effect, for as long as an election takes.
+pub(super) async fn by_controller(
+    app: &App,
+    request: Request,
+    next: &Next,
+) -> Result<Response, ApiError> {
+    let (mut parts, content) = request.into_parts();
     let body = body::read(&parts.headers, content).await?;
     let _held = app.forwarder.hold(&body)?;
     let own = app.handle.status().node();

@@ -1,13 +1,16 @@
 //! From rows of the metadata to JSON bodies.
 
-use dmq_api::rest::brokers::{BrokerResponse, BrokerStatus};
+use std::collections::BTreeMap;
+
+use dmq_api::rest::brokers::{BrokerFeaturesBody, BrokerResponse, BrokerStatus, ListenerBody};
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::membership::Membership;
 use dmq_api::rest::quorum::{SnapshotResponse, VoterBody};
 use dmq_api::rest::topics::{PartitionResponse, RecoveryState, TopicResponse, TopicSummary};
 use dmq_log::SnapshotInfo;
 use dmq_metadata::{
-    Broker, BrokerId, Image, LeaderRecovery, MemberId, Partition, StateHash, Topic,
+    Broker, BrokerFeatures, BrokerId, Image, LeaderRecovery, Listener, MemberId, Partition,
+    StateHash, Topic, TopicConfigs,
 };
 use dmq_raft::Role;
 use dmq_replica::Status;
@@ -19,12 +22,12 @@ pub(super) fn topic(image: &Image, topic: &Topic) -> TopicResponse {
     let partitions = image.partitions_of(topic.id);
     TopicResponse {
         partitions: partitions.map(|row| partition(row)).collect(),
-        ..topic_alone(topic)
+        ..topic_alone(image, topic)
     }
 }
 
 /// A topic without its partitions.
-pub(super) fn topic_alone(topic: &Topic) -> TopicResponse {
+pub(super) fn topic_alone(image: &Image, topic: &Topic) -> TopicResponse {
     TopicResponse {
         topic_name: topic.name.to_string(),
         topic_id: topic.id.0,
@@ -32,13 +35,18 @@ pub(super) fn topic_alone(topic: &Topic) -> TopicResponse {
         replication_factor: topic.replication_factor,
         created_at: topic.created_at.0,
         created_index: topic.created_index.0,
-        configs: topic
-            .configs
-            .iter()
-            .map(|(k, v)| (k.to_owned(), v.to_owned()))
-            .collect(),
+        min_insync_replicas: image.min_insync_replicas(topic.id),
+        configs: configs(&topic.configs),
         partitions: Vec::new(),
     }
+}
+
+/// The settings that a topic has itself.
+pub(super) fn configs(configs: &TopicConfigs) -> BTreeMap<String, String> {
+    configs
+        .iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
 }
 
 /// A line of the list of topics.
@@ -53,6 +61,7 @@ pub(super) fn topic_summary(topic: &Topic) -> TopicSummary {
 
 /// A partition.
 pub(super) fn partition(partition: &Partition) -> PartitionResponse {
+    let moving = partition.reassignment.as_ref();
     PartitionResponse {
         partition_id: partition.partition_id.0,
         leader_id: partition.leader.map(|leader| leader.0),
@@ -64,10 +73,16 @@ pub(super) fn partition(partition: &Partition) -> PartitionResponse {
             LeaderRecovery::Recovered => RecoveryState::Recovered,
             LeaderRecovery::Recovering => RecoveryState::Recovering,
         },
+        adding_replicas: moving
+            .map(|moving| ids(&moving.adding()))
+            .unwrap_or_default(),
+        removing_replicas: moving
+            .map(|moving| ids(&moving.removing()))
+            .unwrap_or_default(),
     }
 }
 
-fn ids(brokers: &[BrokerId]) -> Vec<u32> {
+pub(super) fn ids(brokers: &[BrokerId]) -> Vec<u32> {
     brokers.iter().map(|broker| broker.0).collect()
 }
 
@@ -88,6 +103,26 @@ pub(super) fn broker(broker: &Broker) -> BrokerResponse {
         broker_epoch: broker.epoch.0,
         incarnation_id: broker.incarnation.map(|incarnation| incarnation.0),
         fenced: broker.fenced,
+        shutting_down: broker.shutdown_index.is_some(),
+        listeners: broker.listeners.iter().map(listener).collect(),
+        features: broker.features.as_ref().map(features),
+    }
+}
+
+fn listener(listener: &Listener) -> ListenerBody {
+    ListenerBody {
+        name: listener.name.to_string(),
+        host: listener.host.to_string(),
+        port: listener.port,
+        security_protocol: Some(listener.security_protocol.to_string()),
+    }
+}
+
+fn features(features: &BrokerFeatures) -> BrokerFeaturesBody {
+    BrokerFeaturesBody {
+        supported_min: Some(features.level_min.0).filter(|level| *level > 0),
+        supported_max: Some(features.level_max.0).filter(|level| *level < u32::MAX),
+        flags: Some(features.flags.iter().map(ToString::to_string).collect()),
     }
 }
 

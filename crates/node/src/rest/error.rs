@@ -75,6 +75,34 @@ impl ApiError {
         self
     }
 
+    /// The document.
+    pub(super) fn problem(&self) -> &Problem {
+        &self.0.problem
+    }
+
+    /// The same error for a part of a larger request, such as `then[2]`.
+    #[must_use]
+    pub(super) fn within(mut self, part: &str) -> Self {
+        let problem = &mut self.0.problem;
+        let inner = problem.field.take();
+        let names_field = inner
+            .as_ref()
+            .is_some_and(|field| problem.detail.starts_with(field));
+        let joint = if names_field { "." } else { ": " };
+        problem.detail = format!("{part}{joint}{}", problem.detail);
+        problem.field =
+            Some(inner.map_or_else(|| part.to_owned(), |field| format!("{part}.{field}")));
+        self
+    }
+
+    /// The same error with the time after which the request may succeed, in whole seconds.
+    #[must_use]
+    pub(super) fn retry_after(mut self, seconds: u64) -> Self {
+        self.0.headers.retain(|(name, _)| *name != RETRY_AFTER);
+        self.0.headers.push((RETRY_AFTER, seconds.into()));
+        self
+    }
+
     /// The code of the problem.
     pub(super) fn code(&self) -> &str {
         &self.0.problem.code

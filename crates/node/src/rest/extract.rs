@@ -261,6 +261,15 @@ json_bodies! {
     dmq_api::rest::topics::UpdatePartitionRequest,
     dmq_api::rest::topics::ElectLeaderRequest,
     dmq_api::rest::brokers::RegisterBrokerRequest,
+    dmq_api::rest::topics::CreatePartitionsRequest,
+    dmq_api::rest::brokers::ProducerIdsRequest,
+    dmq_api::rest::batch::TopicsBatchRequest,
+    dmq_api::rest::batch::AlterPartitionsRequest,
+    dmq_api::rest::batch::ElectionsRequest,
+    dmq_api::rest::batch::ReassignRequest,
+    dmq_api::rest::batch::CancelReassignmentsRequest,
+    dmq_api::rest::configs::AlterConfigsRequest,
+    dmq_api::rest::transaction::TransactionRequest,
     dmq_api::rest::features::SetFeaturesRequest
 }
 

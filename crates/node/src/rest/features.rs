@@ -1,10 +1,13 @@
-//! Feature level and state hash.
+//! Feature level, feature flags and state hash.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest, StateHashResponse};
 use dmq_api::rest::query::{ReadQuery, StateHashQuery, TryWriteQuery};
-use dmq_metadata::{Command, FeatureLevel, LogIndex, Reply};
+use dmq_metadata::{Command, FeatureLevel, FlagName, Image, LogIndex, MemberId, Reply, SetFlags};
+use dmq_replica::{RequestError, Status};
 use utoipa_axum::routes;
 
 use super::error::{ApiError, required};
@@ -12,7 +15,7 @@ use super::extract::{Params, Write, timeout};
 use super::openapi::{IdempotencyKey, NotAdmitted, NotCurrent, NotDone};
 use super::respond;
 use super::router::Routes;
-use super::submit::{submit, try_out};
+use super::submit::submit_or_try;
 use super::topics::freshness;
 use crate::handle::Handle;
 
@@ -23,7 +26,7 @@ pub(super) fn routes() -> Vec<Routes> {
 
 const FEATURES: &str = "/features";
 
-/// The feature level in force, and those that this node supports.
+/// The feature level and flags in force, and the levels that this node supports.
 #[utoipa::path(
     get, path = FEATURES, tag = "cluster", operation_id = "getFeatures",
     params(ReadQuery),
@@ -37,18 +40,19 @@ pub(super) async fn get_features(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let view = handle.read(freshness(&query)?).await?;
-    respond::viewed(&view, &features(view.image.feature_level()))
+    respond::viewed(&view, &features(&view.image))
 }
 
-fn features(level: FeatureLevel) -> FeaturesResponse {
+fn features(image: &Image) -> FeaturesResponse {
     FeaturesResponse {
-        feature_level: level.0,
+        feature_level: image.feature_level().0,
+        flags: image.flags().map(str::to_owned).collect(),
         supported_min: FeatureLevel::MIN.0,
         supported_max: FeatureLevel::MAX.0,
     }
 }
 
-/// Raises the feature level.
+/// Raises the feature level, or switches feature flags.
 #[utoipa::path(
     put, path = FEATURES, tag = "cluster", operation_id = "setFeatures",
     request_body = SetFeaturesRequest, security(("adminToken" = [])),
@@ -56,7 +60,7 @@ fn features(level: FeatureLevel) -> FeaturesResponse {
     responses(
         (status = 200, description = "The levels", body = FeaturesResponse),
         NotAdmitted,
-        (status = 409, description = "The level cannot be set"),
+        (status = 409, description = "The level is lower than the one in force, or a broker lacks support"),
         (status = 422, description = "The level is not supported"),
         NotDone,
     )
@@ -65,16 +69,83 @@ pub(super) async fn set_features(
     State(handle): State<Handle>,
     write: Write<TryWriteQuery, SetFeaturesRequest>,
 ) -> Result<Response, ApiError> {
-    let level = required(write.body.feature_level, "featureLevel")?;
-    let request = write.command(Command::SetFeatureLevel(FeatureLevel(level)))?;
-    let shown = |reply: &Reply| match reply {
-        Reply::FeatureLevelSet(level) => Some(features(*level)),
+    match (write.body.feature_level, &write.body.flags) {
+        (Some(level), Some(_)) => {
+            let rule = "one request sets the level or flags, not both";
+            Err(ApiError::invalid("featureLevel", level, rule))
+        }
+        (None, Some(flags)) => set_flags(&handle, &write, to_flags(flags)?).await,
+        (level, None) => {
+            set_level(
+                &handle,
+                &write,
+                FeatureLevel(required(level, "featureLevel")?),
+            )
+            .await
+        }
+    }
+}
+
+type SetFeatures = Write<TryWriteQuery, SetFeaturesRequest>;
+
+async fn set_level(
+    handle: &Handle,
+    write: &SetFeatures,
+    level: FeatureLevel,
+) -> Result<Response, ApiError> {
+    let show = |reply: &Reply| match reply {
+        Reply::FeatureLevelSet(level) => Some(FeaturesResponse {
+            feature_level: level.0,
+            ..features(&handle.view().image)
+        }),
         _ => None,
     };
+    let answer = submit_or_try(handle, write, Command::SetFeatureLevel(level), show).await?;
     if write.query.validate_only == Some(true) {
-        return try_out(&handle, request, shown).await;
+        check_voters(&handle.status(), level)?;
     }
-    submit(&handle, request).await?.answer(shown)
+    Ok(answer)
+}
+
+/// The driver holds a real request back until every voter supports the level. A trial run does not pass the driver.
+fn check_voters(status: &Status, level: FeatureLevel) -> Result<(), RequestError> {
+    let lacks = |voter: &&MemberId| match status.rows.iter().find(|row| row.member == **voter) {
+        Some(row) => row.features.1 < level,
+        None => status.is_leader() && **voter != status.identity.member,
+    };
+    match status.configuration.1.all_voters().find(lacks) {
+        Some(voter) if level > status.feature_level => Err(RequestError::Unavailable(format!(
+            "not every voter supports feature level {level} yet; it waits for node {}",
+            voter.node
+        ))),
+        _ => Ok(()),
+    }
+}
+
+async fn set_flags(
+    handle: &Handle,
+    write: &SetFeatures,
+    set: SetFlags,
+) -> Result<Response, ApiError> {
+    let command = Command::SetFlags(set.clone());
+    let show = |_: &Reply| {
+        let mut shown = features(&handle.view().image);
+        let mut flags = BTreeSet::from_iter(std::mem::take(&mut shown.flags));
+        flags.extend(set.on.iter().map(ToString::to_string));
+        flags.retain(|flag| set.off.iter().all(|off| off.as_str() != flag));
+        shown.flags.extend(flags);
+        Some(shown)
+    };
+    submit_or_try(handle, write, command, show).await
+}
+
+fn to_flags(flags: &BTreeMap<String, bool>) -> Result<SetFlags, ApiError> {
+    let mut set = SetFlags::default();
+    for (name, is_on) in flags {
+        let list = if *is_on { &mut set.on } else { &mut set.off };
+        list.push(FlagName::parse(name)?);
+    }
+    Ok(set)
 }
 
 /// The hash of the state at an index: equal on all nodes.

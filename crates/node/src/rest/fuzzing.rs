@@ -1,10 +1,18 @@
 //! A door for the fuzzers: bodies of requests, read as the routes read them. No part of the server uses it.
 
-use dmq_api::rest::brokers::{HeartbeatRequest, RegisterBrokerRequest};
+use dmq_api::rest::batch::{
+    AlterPartitionsRequest, CancelReassignmentsRequest, ElectionsRequest, ReassignRequest,
+    TopicsBatchRequest,
+};
+use dmq_api::rest::brokers::{HeartbeatRequest, ProducerIdsRequest, RegisterBrokerRequest};
+use dmq_api::rest::configs::AlterConfigsRequest;
 use dmq_api::rest::features::SetFeaturesRequest;
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
 use dmq_api::rest::quorum::{InitializeRequest, TransferRequest};
-use dmq_api::rest::topics::{CreateTopicRequest, ElectLeaderRequest, UpdatePartitionRequest};
+use dmq_api::rest::topics::{
+    CreatePartitionsRequest, CreateTopicRequest, ElectLeaderRequest, UpdatePartitionRequest,
+};
+use dmq_api::rest::transaction::TransactionRequest;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -14,7 +22,7 @@ use super::json;
 pub type ReadBody = fn(&[u8]) -> Result<Vec<u8>, String>;
 
 /// Every body that a route takes, by the name of its type.
-pub const BODIES: [(&str, ReadBody); 10] = [
+pub const BODIES: [(&str, ReadBody); 19] = [
     ("CreateTopicRequest", read::<CreateTopicRequest>),
     ("UpdatePartitionRequest", read::<UpdatePartitionRequest>),
     ("ElectLeaderRequest", read::<ElectLeaderRequest>),
@@ -25,6 +33,18 @@ pub const BODIES: [(&str, ReadBody); 10] = [
     ("TransferRequest", read::<TransferRequest>),
     ("VotersRequest", read::<VotersRequest>),
     ("ObserverRequest", read::<ObserverRequest>),
+    ("CreatePartitionsRequest", read::<CreatePartitionsRequest>),
+    ("ProducerIdsRequest", read::<ProducerIdsRequest>),
+    ("TopicsBatchRequest", read::<TopicsBatchRequest>),
+    ("AlterPartitionsRequest", read::<AlterPartitionsRequest>),
+    ("ElectionsRequest", read::<ElectionsRequest>),
+    ("ReassignRequest", read::<ReassignRequest>),
+    (
+        "CancelReassignmentsRequest",
+        read::<CancelReassignmentsRequest>,
+    ),
+    ("AlterConfigsRequest", read::<AlterConfigsRequest>),
+    ("TransactionRequest", read::<TransactionRequest>),
 ];
 
 fn read<T: DeserializeOwned + Serialize>(body: &[u8]) -> Result<Vec<u8>, String> {

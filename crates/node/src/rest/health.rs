@@ -72,8 +72,15 @@ fn up() -> Result<Response, ApiError> {
     responses((status = 200, description = "OpenMetrics text", body = String, content_type = metrics::CONTENT_TYPE))
 )]
 pub(super) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiError> {
+    let (status, view) = (app.handle.status(), app.handle.view());
+    app.metrics.observe_status(&status, view.image.counts());
+    let (unclean, timed_out) = (
+        view.image.unclean_elections(),
+        status.counters.sessions_timed_out,
+    );
     app.metrics
-        .observe_status(&app.handle.status(), app.handle.view().image.counts());
+        .controller
+        .observe(unclean, timed_out, app.streams.readers());
     app.metrics.observe_disk(*app.disk.borrow());
     for (port, valid) in app.tls.validities() {
         app.metrics.observe_certificate(port, &valid);

@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use super::error::ApiError;
 use super::value::Value;
 
-/// Deepest nesting of objects and arrays in a body. The deepest request has 3 levels.
+/// Deepest nesting of objects and arrays in a body. The deepest request has 6 levels.
 const DEPTH_MAX: usize = 32;
 
 /// Some programs write this in front of UTF-8.

@@ -18,6 +18,8 @@ use utoipa::{IntoParams, IntoResponses, Modify, OpenApi, ToSchema};
         (name = "topics", description = "Topics"),
         (name = "partitions", description = "Partitions of a topic"),
         (name = "brokers", description = "Brokers and their heartbeats"),
+        (name = "configs", description = "Settings of topics, brokers and users"),
+        (name = "changes", description = "The metadata as a stream"),
         (name = "cluster", description = "The cluster as a whole"),
         (name = "quorum", description = "The metadata quorum"),
         (name = "health", description = "Health, metrics, this description"),
@@ -43,11 +45,16 @@ impl Modify for AdminToken {
     }
 }
 
-/// Refusals of every route below the prefix, if the node has accounts.
-const NOT_ADMITTED: [(&str, &str); 3] = [
+/// Refusals of every route below the prefix.
+const COMMON: [(&str, &str); 5] = [
+    ("400", "The request cannot be read"),
+    ("422", "A rule is broken"),
     ("401", "Token missing or wrong"),
     ("403", "The account has another role"),
-    ("429", "Too many wrong tokens from this address"),
+    (
+        "429",
+        "Too many wrong tokens from this address, or the quota of a writer is used up",
+    ),
 ];
 
 /// Gives every error of every route its body, a problem document. Routes describe only the reason.
@@ -62,7 +69,7 @@ pub(super) fn describe_errors(document: &mut Document) {
             &mut path.delete,
         ];
         for operation in methods.into_iter().flatten() {
-            for (status, reason) in NOT_ADMITTED.iter().filter(|_| template.starts_with(PREFIX)) {
+            for (status, reason) in COMMON.iter().filter(|_| template.starts_with(PREFIX)) {
                 let described = operation.responses.responses.entry((*status).to_owned());
                 described.or_insert_with(|| Response::new(*reason).into());
             }
@@ -128,6 +135,14 @@ pub(super) enum NotDone {
 #[derive(IntoResponses)]
 #[response(status = 422, description = "A rule is broken")]
 pub(super) struct RuleBroken;
+
+/// The refusal of a page of an earlier state.
+#[derive(IntoResponses)]
+#[response(
+    status = 410,
+    description = "This node does not keep the state at `atIndex`"
+)]
+pub(super) struct NotKept;
 
 /// A header of writes.
 #[derive(IntoParams)]

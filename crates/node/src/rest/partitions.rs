@@ -10,8 +10,7 @@ use dmq_api::rest::topics::{
 use dmq_api::status::Code;
 use dmq_metadata::{
     BrokerEpoch, BrokerId, Command, Election, IsrMember, LeaderEpoch, LeaderRecovery,
-    PartitionEpoch, PartitionId, Rejection, RejectionCode, Reply, TopicRef, UpdateLeader,
-    UpdatePartition,
+    PartitionEpoch, PartitionId, Rejection, RejectionCode, TopicRef, UpdateLeader, UpdatePartition,
 };
 use serde::Deserialize;
 use utoipa_axum::routes;
@@ -111,9 +110,7 @@ async fn change<B>(
     let done = submit(handle, request)
         .await
         .map_err(|error| conditional(error, write.if_match))?;
-    let (Reply::PartitionUpdated(partition) | Reply::LeaderElected(partition)) = &done.reply else {
-        return Err(foreign_reply());
-    };
+    let partition = done.reply.partition().ok_or_else(foreign_reply)?;
     let response = respond::committed(&done, &convert::partition(partition))?;
     Ok(respond::tagged(response, partition.partition_epoch.0))
 }
@@ -131,12 +128,19 @@ fn to_update(
         broker_epoch: BrokerEpoch(required(body.broker_epoch, "brokerEpoch")?),
         leader_epoch: LeaderEpoch(required(body.leader_epoch, "leaderEpoch")?),
         partition_epoch: PartitionEpoch(partition_epoch(body.partition_epoch, write.if_match)?),
-        new_isr: isr(body)?,
-        recovery: match body.leader_recovery_state.unwrap_or_default() {
-            RecoveryState::Recovered => LeaderRecovery::Recovered,
-            RecoveryState::Recovering => LeaderRecovery::Recovering,
-        },
+        new_isr: isr(
+            required(body.isr.as_ref(), "isr")?,
+            body.isr_epochs.as_deref(),
+        )?,
+        recovery: recovery(body.leader_recovery_state),
     })
+}
+
+pub(super) fn recovery(state: Option<RecoveryState>) -> LeaderRecovery {
+    match state.unwrap_or_default() {
+        RecoveryState::Recovered => LeaderRecovery::Recovered,
+        RecoveryState::Recovering => LeaderRecovery::Recovering,
+    }
 }
 
 /// The epoch may come in the body, as `If-Match`, or as both if they agree.
@@ -150,9 +154,8 @@ fn partition_epoch(in_body: Option<u32>, if_match: Option<u32>) -> Result<u32, A
     }
 }
 
-fn isr(body: &UpdatePartitionRequest) -> Result<Vec<IsrMember>, ApiError> {
-    let brokers = required(body.isr.as_ref(), "isr")?;
-    let Some(epochs) = &body.isr_epochs else {
+pub(super) fn isr(brokers: &[u32], epochs: Option<&[u64]>) -> Result<Vec<IsrMember>, ApiError> {
+    let Some(epochs) = epochs else {
         return Ok(brokers.iter().map(|&id| member(id, None)).collect());
     };
     if epochs.len() != brokers.len() {
@@ -195,15 +198,18 @@ pub(super) async fn elect_leader(
     let command = Command::UpdateLeader(UpdateLeader {
         topic: topic_ref(&path.topic)?,
         partition_id: PartitionId(path.partition),
-        election: election(&write.body)?,
+        election: election(write.body.kind, write.body.broker_id)?,
         leader_epoch: write.body.leader_epoch.map(LeaderEpoch),
         partition_epoch: write.if_match.map(PartitionEpoch),
     });
     change(&handle, &write, command).await
 }
 
-fn election(body: &ElectLeaderRequest) -> Result<Election, ApiError> {
-    match (body.kind, body.broker_id) {
+pub(super) fn election(
+    kind: Option<ElectionType>,
+    broker: Option<u32>,
+) -> Result<Election, ApiError> {
+    match (kind, broker) {
         (Some(ElectionType::Preferred), None) => Ok(Election::Preferred),
         (Some(ElectionType::Unclean), None) => Ok(Election::Unclean),
         (None, Some(broker)) => Ok(Election::Designated(BrokerId(broker))),

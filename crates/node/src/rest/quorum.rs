@@ -7,12 +7,12 @@ use axum::response::Response;
 use dmq_api::rest::header::FORWARDED_BY;
 use dmq_api::rest::query::ReadQuery;
 use dmq_api::rest::quorum::{
-    InitializeRequest, InitializeResponse, MemberResponse, ProjectionResponse, QuorumResponse,
-    TransferRequest, TransferResponse, VoterBody,
+    InitializeRequest, InitializeResponse, MemberResponse, NodeResponse, ProjectionResponse,
+    QuorumResponse, TransferRequest, TransferResponse, VoterBody,
 };
 use dmq_api::rest::security::SecurityResponse;
-use dmq_metadata::{ClusterId, DirectoryId, MemberId, NodeId, Term};
-use dmq_replica::{RequestError, Status};
+use dmq_metadata::{ClusterId, DirectoryId, FeatureLevel, MemberId, NodeId, Term};
+use dmq_replica::{ReportRow, RequestError, Status};
 use http::StatusCode;
 use utoipa_axum::routes;
 
@@ -123,6 +123,16 @@ pub(super) fn quorum(status: &PublishedStatus) -> QuorumResponse {
         alarms: convert::alarms(status),
         security: None,
         disk: None,
+        nodes: status.rows.iter().map(|row| node(status, row)).collect(),
+    }
+}
+
+fn node(status: &PublishedStatus, row: &ReportRow) -> NodeResponse {
+    NodeResponse {
+        id: row.member.node.0,
+        url: member(status, row.member).url,
+        supported_min: row.features.0.max(FeatureLevel::MIN).0,
+        supported_max: row.features.1.0,
     }
 }
 

@@ -19,8 +19,9 @@ use super::error::ApiError;
 use super::openapi::{Description, describe_errors};
 use super::state::App;
 use super::{
-    admission, brokers, cluster, controller, controller_port, events, features, health, membership,
-    page, partitions, probes, quorum, snapshots, summary, topics,
+    admission, batch, brokers, changes, cluster, configs, controller, controller_port, events,
+    features, health, java, membership, page, partitions, probes, quorum, snapshots, summary,
+    topics, transaction,
 };
 use crate::metrics::RouteMetrics;
 
@@ -84,10 +85,14 @@ pub(super) fn router(app: App, surface: Surface) -> Router {
         // The page is for people: the description leaves it out.
         router = router.merge(page::routes());
     }
-    router
+    let router = router
         .fallback(no_such_path)
         .method_not_allowed_fallback(no_such_method)
-        .with_state(app)
+        .with_state(app.clone());
+    match app.java.clone().filter(|_| surface != Surface::Management) {
+        Some(java) => java::router(app, java, surface, router),
+        None => router,
+    }
 }
 
 /// The handlers of one path, with their description.
@@ -125,8 +130,12 @@ fn metadata_routes() -> Vec<Routes> {
         controller::routes(),
         topics::routes(),
         partitions::routes(),
+        batch::routes(),
+        transaction::routes(),
         summary::routes(),
         brokers::routes(),
+        configs::routes(),
+        changes::routes(),
         cluster::routes(),
         quorum::routes(),
         snapshots::routes(),
@@ -158,7 +167,7 @@ fn admitted(app: &App, routes: Routes) -> Routes {
     routes.map(|methods| methods.layer(layer))
 }
 
-async fn observe(
+pub(super) async fn observe(
     State(metrics): State<Arc<RouteMetrics>>,
     request: Request,
     next: Next,

@@ -34,8 +34,8 @@ use crate::complaints::Complaints;
 use crate::handle::Handle;
 use crate::listener::Listener;
 
-/// Connections at a time; more wait in the listener's queue. 16 KiB each makes 128 MiB at the worst.
-const CONNECTIONS_MAX: usize = 8_192;
+/// Connections at a time; more wait in the listener's queue. 16 KiB each makes 256 MiB at the worst.
+const CONNECTIONS_MAX: usize = 16_384;
 /// Connections at a time that a node always takes, even if the system allows very few open files.
 const CONNECTIONS_MIN: usize = 16;
 /// Connections at a time on the management port: probes and a scraper must find room whatever clients do.

@@ -6,8 +6,11 @@ use axum::extract::FromRef;
 use dmq_api::rest::quorum::DiskResponse;
 use tokio::sync::watch;
 
+use super::changes::Streams;
 use super::events::EventLog;
 use super::forward::Forwarder;
+use super::java::Java;
+use super::pins::Pins;
 use super::secure::NodeTls;
 use crate::auth::Gate;
 use crate::handle::Handle;
@@ -22,6 +25,12 @@ pub(super) struct App {
     pub(super) gate: Arc<Gate>,
     /// What was seen of the quorum.
     pub(super) events: Arc<EventLog>,
+    /// The readers of changes.
+    pub(super) streams: Arc<Streams>,
+    /// States that are kept for the next pages of lists.
+    pub(super) pins: Arc<Pins>,
+    /// `compat.dmq-java`.
+    pub(super) java: Option<Arc<Java>>,
     /// The way to the REST interfaces of other nodes.
     pub(super) forwarder: Arc<Forwarder>,
     /// TLS on the ports.

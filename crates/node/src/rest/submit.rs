@@ -1,15 +1,21 @@
 //! Hands a command to the member and turns its outcome into an answer.
 
+use std::time::Instant;
+
 use axum::response::Response;
-use dmq_metadata::{Envelope, FeatureLevel, Reply, RequestId, WallTime};
+use dmq_api::rest::query::TryWriteQuery;
+use dmq_api::status::Code;
+use dmq_metadata::{Command, DedupKey, Envelope, FeatureLevel, Reply, RequestId, WallTime};
 use dmq_replica::{CommittedWrite, ReadRequest};
 use serde::Serialize;
 use uuid::Uuid;
 
 use super::convert;
 use super::error::ApiError;
+use super::extract::Write;
 use super::respond::{self, Submitted, foreign_reply};
 use crate::handle::{CommandRequest, Handle};
+use crate::quota;
 
 /// Proposes a command and waits for its outcome. A rejection names the index at which it was decided: that of the command's
 /// entry, or that of the state if the command may not enter the log.
@@ -18,6 +24,53 @@ pub(super) async fn submit(
     request: CommandRequest,
 ) -> Result<Submitted, ApiError> {
     check_level(handle, &request).await?;
+    let cost = charge(handle, &request)?;
+    let user = request.principal.clone();
+    let done = propose(handle, request).await;
+    if cost > 0
+        && done
+            .as_ref()
+            .is_err_and(|error| !error.problem().outcome_unknown)
+    {
+        handle.quotas().refund(&user, cost);
+    }
+    done
+}
+
+/// Takes the cost of a command from the user's quota, and returns it. A repeated request is free.
+fn charge(handle: &Handle, request: &CommandRequest) -> Result<u32, ApiError> {
+    let (view, user) = (handle.view(), &request.principal);
+    let Some(rate) = quota::rate(&view.image, user).filter(|_| handle.status().is_leader()) else {
+        return Ok(0);
+    };
+    let is_repeated = request.idempotency.as_ref().is_some_and(|given| {
+        let key = DedupKey {
+            principal: user.clone(),
+            key: given.key.clone(),
+        };
+        view.image
+            .dedup(&key)
+            .is_some_and(|entry| !entry.is_expired(handle.status().log_time))
+    });
+    let cost = quota::cost(&view.image, &request.command);
+    if is_repeated || cost == 0 {
+        return Ok(0);
+    }
+    handle
+        .quotas()
+        .charge(user, rate, cost, Instant::now())
+        .map_err(|wait| {
+            let seconds = wait.as_secs() + 1;
+            let detail = format!(
+                "`{user}` has {} {rate} and has used it up for {seconds} s",
+                quota::RATE
+            );
+            ApiError::new(Code::ThrottlingQuotaExceeded, detail).retry_after(seconds)
+        })?;
+    Ok(cost)
+}
+
+async fn propose(handle: &Handle, request: CommandRequest) -> Result<Submitted, ApiError> {
     let has_key = request.idempotency.is_some();
     let CommittedWrite {
         id,
@@ -52,12 +105,26 @@ async fn check_level(handle: &Handle, request: &CommandRequest) -> Result<(), Ap
 }
 
 /// A read with the time that a command has.
-fn linearizable(request: &CommandRequest) -> ReadRequest {
+pub(super) fn linearizable(request: &CommandRequest) -> ReadRequest {
     ReadRequest {
         linearizable: true,
         min_index: None,
         wait: request.timeout,
     }
+}
+
+/// Runs a write, or only tries it if the query says so. `show` makes the body of the reply.
+pub(super) async fn submit_or_try<B: Sync, T: Serialize>(
+    handle: &Handle,
+    write: &Write<TryWriteQuery, B>,
+    command: Command,
+    show: impl FnOnce(&Reply) -> Option<T>,
+) -> Result<Response, ApiError> {
+    let request = write.command(command)?;
+    if write.query.validate_only == Some(true) {
+        return try_out(handle, request, show).await;
+    }
+    submit(handle, request).await?.answer(show)
 }
 
 /// Answers as if the command were the next entry, without writing it.

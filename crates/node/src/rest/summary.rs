@@ -1,4 +1,4 @@
-//! Reads that visit every partition: the summary, and the list of partitions.
+//! Reads that visit every partition: the summary, and the lists of partitions and of reassignments.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -18,8 +18,9 @@ use utoipa_axum::routes;
 
 use super::error::ApiError;
 use super::extract::{Params, read_request};
-use super::openapi::{NotCurrent, RuleBroken};
+use super::openapi::{NotCurrent, NotKept, RuleBroken};
 use super::router::Routes;
+use super::state::App;
 use super::topics::page_length;
 use super::{convert, respond};
 use crate::handle::Handle;
@@ -32,7 +33,11 @@ static TURN: Semaphore = Semaphore::const_new(1);
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {
-    vec![routes!(get_summary), routes!(list_partitions)]
+    vec![
+        routes!(get_summary),
+        routes!(list_partitions),
+        routes!(list_reassignments),
+    ]
 }
 
 /// How many partitions need attention, and the topics that have the most of them.
@@ -58,19 +63,37 @@ async fn get_summary(
 #[utoipa::path(
     get, path = "/partitions", tag = "topics", operation_id = "listPartitions",
     params(ListPartitionsQuery),
-    responses((status = 200, description = "The page", body = PartitionList), RuleBroken, NotCurrent)
+    responses((status = 200, description = "The page", body = PartitionList), NotKept, NotCurrent)
 )]
 async fn list_partitions(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Params(query): Params<ListPartitionsQuery>,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, PARTITIONS_MAX)?;
     let after = query.after.as_deref().map(position).transpose()?;
     let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
-    scan(handle.read(freshness).await?, move |image| {
+    let view = app
+        .pins
+        .view(&app.handle, freshness, query.pin, query.at_index)
+        .await?;
+    scan(view, move |image| {
         page(image, &query, after.as_ref(), limit)
     })
     .await
+}
+
+/// A page of the partitions with a reassignment: `GET /partitions?reassigning=true`.
+#[utoipa::path(
+    get, path = "/reassignments", tag = "partitions", operation_id = "listReassignments",
+    params(ListPartitionsQuery),
+    responses((status = 200, description = "The page", body = PartitionList), NotKept, NotCurrent)
+)]
+async fn list_reassignments(
+    app: State<App>,
+    Params(mut query): Params<ListPartitionsQuery>,
+) -> Result<Response, ApiError> {
+    query.reassigning = Some(true);
+    list_partitions(app, Params(query)).await
 }
 
 /// Makes the answer on another thread, so heartbeats of brokers do not wait for it.
@@ -95,7 +118,7 @@ fn summary(image: &Image, search: &str, limit: usize) -> Summary {
         let (mut offline, mut under_replicated) = (0, 0);
         for partition in image.partitions_of(topic.id) {
             offline += u32::from(partition.leader.is_none());
-            under_replicated += u32::from(is_under_replicated(partition));
+            under_replicated += u32::from(partition.is_under_replicated());
         }
         all_under_replicated += u64::from(under_replicated);
         if topic.name.as_str().to_ascii_lowercase().contains(search) {
@@ -134,9 +157,10 @@ fn page(
         .topics_by_name(after.map(|(name, _)| name))
         .map(|topic| (topic, None));
     let mut matching = begun.into_iter().chain(later).flat_map(|(topic, last)| {
+        let min_insync = image.min_insync_replicas(topic.id) as usize;
         image
             .partitions_of(topic.id)
-            .filter(move |row| Some(row.partition_id.0) > last && is_wanted(row, query))
+            .filter(move |row| Some(row.partition_id.0) > last && is_wanted(row, min_insync, query))
             .map(|row| TopicPartition {
                 topic_name: topic.name.to_string(),
                 partition: convert::partition(row),
@@ -148,21 +172,15 @@ fn page(
     PartitionList { partitions, next }
 }
 
-fn is_wanted(partition: &Partition, query: &ListPartitionsQuery) -> bool {
-    match (
-        query.offline == Some(true),
-        query.under_replicated == Some(true),
-    ) {
-        (false, false) => true,
-        (offline, under_replicated) => {
-            (offline && partition.leader.is_none())
-                || (under_replicated && is_under_replicated(partition))
-        }
-    }
-}
-
-fn is_under_replicated(partition: &Partition) -> bool {
-    partition.isr.len() < partition.replicas.len()
+/// A partition is listed if one of the filters takes it, or if there is no filter.
+fn is_wanted(partition: &Partition, min_insync: usize, query: &ListPartitionsQuery) -> bool {
+    let filters = [
+        (query.offline, partition.leader.is_none()),
+        (query.under_replicated, partition.is_under_replicated()),
+        (query.under_min_isr, partition.isr.len() < min_insync),
+        (query.reassigning, partition.reassignment.is_some()),
+    ];
+    filters.contains(&(Some(true), true)) || filters.iter().all(|(is_on, _)| *is_on != Some(true))
 }
 
 fn position(text: &str) -> Result<(TopicName, u32), ApiError> {

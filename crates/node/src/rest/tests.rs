@@ -3,6 +3,7 @@
 mod accounts;
 mod auth;
 mod connections;
+mod controller;
 mod controller_port;
 mod errors;
 mod events;

@@ -1,4 +1,4 @@
-//! Topics: create, list, describe, delete.
+//! Topics: create, list, describe, grow, delete.
 
 use std::collections::BTreeMap;
 
@@ -6,11 +6,14 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::problem::Problem;
 use dmq_api::rest::query::{ListTopicsQuery, ReadQuery, TryWriteQuery, WriteQuery};
-use dmq_api::rest::topics::{CreateTopicRequest, TopicList, TopicResponse};
+use dmq_api::rest::topics::{
+    CreatePartitionsRequest, CreateTopicRequest, TopicList, TopicResponse, TopicSummary,
+};
 use dmq_api::status::Code;
 use dmq_metadata::{
-    BrokerId, Command, CreateTopic, DeleteTopic, Image, Rejection, RejectionCode, Reply, Topic,
-    TopicConfigs, TopicId, TopicLayout, TopicName, TopicRef,
+    BrokerId, Command, CreatePartitions, CreateTopic, DeleteTopic, Image, MIN_INSYNC_REPLICAS,
+    Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicId, TopicLayout, TopicName,
+    TopicRef,
 };
 use dmq_replica::ReadRequest;
 use serde::Deserialize;
@@ -19,9 +22,10 @@ use uuid::Uuid;
 
 use super::error::{ApiError, required};
 use super::extract::{NoBody, Params, Path, Write, read_request};
-use super::openapi::{IdempotencyKey, NotCurrent, NotDone, RuleBroken};
+use super::openapi::{IdempotencyKey, NotCurrent, NotDone, NotKept, RuleBroken};
 use super::router::Routes;
-use super::submit::{submit, try_out};
+use super::state::App;
+use super::submit::{submit, submit_or_try, try_out};
 use super::{convert, respond};
 use crate::handle::Handle;
 
@@ -30,6 +34,7 @@ pub(super) fn routes() -> Vec<Routes> {
     vec![
         routes!(create_topic, list_topics),
         routes!(get_topic, delete_topic),
+        routes!(create_partitions),
     ]
 }
 
@@ -65,11 +70,19 @@ pub(super) async fn create_topic(
     State(handle): State<Handle>,
     write: Write<TryWriteQuery, CreateTopicRequest>,
 ) -> Result<Response, ApiError> {
-    let command = Command::CreateTopic(to_create(&write.body)?);
-    let request = write.command(command)?;
+    let create = to_create(&write.body)?;
+    let own_min = create
+        .configs
+        .own(MIN_INSYNC_REPLICAS)
+        .and_then(|value| value.parse().ok());
+    let request = write.command(Command::CreateTopic(create))?;
     if write.query.validate_only == Some(true) {
         let configs = shown_configs(&write.body);
-        return try_out(&handle, request, |reply| would_be(reply, configs)).await;
+        let min_insync = own_min.unwrap_or_else(|| default_min_insync(&handle.view().image));
+        return try_out(&handle, request, |reply| {
+            would_be(reply, configs, min_insync)
+        })
+        .await;
     }
     let done = submit(&handle, request).await?;
     let view = handle.view();
@@ -91,18 +104,29 @@ fn created_body(reply: &Reply, image: Option<&Image>) -> Option<TopicResponse> {
         replication_factor: topic.replication_factor,
         created_at: convert::now_ms(),
         created_index: 0,
+        min_insync_replicas: image.map_or(1, default_min_insync),
         configs: BTreeMap::default(),
         partitions: Vec::new(),
     }))
 }
 
 /// The topic that would be created. It has settings, but neither id nor index yet.
-fn would_be(reply: &Reply, configs: BTreeMap<String, String>) -> Option<TopicResponse> {
+fn would_be(
+    reply: &Reply,
+    configs: BTreeMap<String, String>,
+    min_insync_replicas: u32,
+) -> Option<TopicResponse> {
     Some(TopicResponse {
         topic_id: Uuid::nil(),
+        min_insync_replicas,
         configs,
         ..created_body(reply, None)?
     })
+}
+
+fn default_min_insync(image: &Image) -> u32 {
+    let value = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
+    value.and_then(|value| value.parse().ok()).unwrap_or(1)
 }
 
 fn shown_configs(body: &CreateTopicRequest) -> BTreeMap<String, String> {
@@ -112,7 +136,7 @@ fn shown_configs(body: &CreateTopicRequest) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn to_create(body: &CreateTopicRequest) -> Result<CreateTopic, ApiError> {
+pub(super) fn to_create(body: &CreateTopicRequest) -> Result<CreateTopic, ApiError> {
     let name = required(body.topic_name.as_deref(), "topicName")?;
     let create = CreateTopic {
         // Ids in the order of time: new rows lie side by side in the database, and a transaction writes few pages.
@@ -134,25 +158,23 @@ fn check_min_insync(create: &CreateTopic) -> Result<(), Rejection> {
         } => *replication_factor as usize,
         TopicLayout::Assigned(partitions) => partitions.iter().map(Vec::len).min().unwrap_or(0),
     };
-    let wanted = create.configs.min_insync_replicas();
     // A topic without replicas is refused for that.
-    if replicas == 0 || wanted as usize <= replicas {
+    if replicas == 0 {
         return Ok(());
     }
-    let rule = format!("no more than the topic's replicas, which are {replicas}");
-    let code = RejectionCode::InvalidConfig;
-    Err(Rejection::new(code, "min.insync.replicas", wanted, &rule))
+    create.configs.check_min_insync(replicas)
+}
+
+/// The brokers of each partition.
+pub(super) fn assigned(assignments: &[Vec<u32>]) -> Vec<Vec<BrokerId>> {
+    let brokers = |brokers: &Vec<u32>| brokers.iter().copied().map(BrokerId).collect();
+    assignments.iter().map(brokers).collect()
 }
 
 fn layout(body: &CreateTopicRequest) -> Result<TopicLayout, ApiError> {
     let partitions = partition_count(body)?;
     match (&body.assignments, partitions, body.replication_factor) {
-        (Some(assignments), None, None) => Ok(TopicLayout::Assigned(
-            assignments
-                .iter()
-                .map(|brokers| brokers.iter().copied().map(BrokerId).collect())
-                .collect(),
-        )),
+        (Some(assignments), None, None) => Ok(TopicLayout::Assigned(assigned(assignments))),
         (Some(_), _, _) => {
             let text = "assignments come instead of numPartitions and replicationFactor";
             Err(ApiError::from(
@@ -194,12 +216,13 @@ fn configs(body: &CreateTopicRequest) -> Result<TopicConfigs, ApiError> {
     params(ListTopicsQuery),
     responses(
         (status = 200, description = "The page", body = TopicList),
+        NotKept,
         RuleBroken,
         NotCurrent,
     )
 )]
 pub(super) async fn list_topics(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Params(query): Params<ListTopicsQuery>,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, LIMIT_MAX)?;
@@ -210,7 +233,10 @@ pub(super) async fn list_topics(
         .transpose()
         .map_err(in_after)?;
     let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
-    let view = handle.read(freshness).await?;
+    let view = app
+        .pins
+        .view(&app.handle, freshness, query.pin, query.at_index)
+        .await?;
     let prefix = query.prefix.as_deref().unwrap_or_default();
     respond::viewed(&view, &page(&view.image, after.as_ref(), prefix, limit))
 }
@@ -271,6 +297,39 @@ pub(super) async fn get_topic(
     let topic =
         find(&view.image, &reference).map_err(|error| error.not_found_in(&view, &handle))?;
     respond::viewed(&view, &convert::topic(&view.image, topic))
+}
+
+/// Adds partitions to a topic.
+#[utoipa::path(
+    post, path = "/topics/{topic}/partitions", tag = "partitions", operation_id = "createPartitions",
+    request_body = CreatePartitionsRequest,
+    params(TopicPath, TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "The topic, with the replication factor of the new partitions", body = TopicSummary),
+        (status = 404, description = "No such topic"),
+        NotDone,
+    )
+)]
+async fn create_partitions(
+    State(handle): State<Handle>,
+    Path(path): Path<TopicPath>,
+    write: Write<TryWriteQuery, CreatePartitionsRequest>,
+) -> Result<Response, ApiError> {
+    let command = Command::CreatePartitions(CreatePartitions {
+        topic: topic_ref(&path.topic)?,
+        count: write.body.count,
+        assigned: write.body.assignments.as_deref().map(assigned),
+    });
+    let show = |reply: &Reply| match reply {
+        Reply::PartitionsCreated(topic) => Some(TopicSummary {
+            topic_name: topic.name.to_string(),
+            topic_id: topic.topic_id.0,
+            num_partitions: topic.partition_count,
+            replication_factor: topic.replication_factor,
+        }),
+        _ => None,
+    };
+    submit_or_try(&handle, &write, command, show).await
 }
 
 /// Deletes a topic with its partitions.

@@ -10,6 +10,7 @@ use dmq_metadata::{FeatureLevel, LogIndex, StateHash};
 use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, View};
 
 use super::{NoteKeeper, Threads};
+use crate::changes::ChangeLog;
 use crate::exit::Failure;
 use crate::metrics::Metrics;
 use crate::projector::FeedInlet;
@@ -57,6 +58,8 @@ pub struct ApplierPorts {
     pub view: Arc<ArcSwap<View>>,
     /// The kept hashes.
     pub hashes: Arc<HashRing>,
+    /// The kept changes.
+    pub changes: Arc<ChangeLog>,
     /// To the projector feed.
     pub feed: FeedInlet,
     /// To the driver.
@@ -103,6 +106,7 @@ fn count(output: &ApplierOutput, started: Instant, metrics: &Metrics) {
                 metrics
                     .apply
                     .observe_batch(started.elapsed(), batch.entries.len());
+                metrics.controller.observe_applied();
             }
             DriverInput::ApplierStopped(_) => {
                 metrics.apply.errors.inc();
@@ -112,14 +116,29 @@ fn count(output: &ApplierOutput, started: Instant, metrics: &Metrics) {
     }
 }
 
-/// The view before the answers: whoever is answered because of this output must find it. The hashes before
-/// the view: whoever sees an index must find the hashes up to it.
+/// The published view is still the one before these entries.
+fn note_changes(feed: &FeedInput, ports: &ApplierPorts) {
+    match feed {
+        FeedInput::Changes { sets, view } => {
+            let entries = sets.iter().map(|set| (set.id.index, &set.changes));
+            ports
+                .changes
+                .note(&ports.view.load().image, &view.image, entries);
+        }
+        FeedInput::Replaced(view) => ports.changes.restart(view.last.index),
+        FeedInput::Start(_) | FeedInput::Durable(_) | FeedInput::Stored(_) => {}
+    }
+}
+
+/// The view before the answers: whoever is answered because of this output must find it. Hashes and changes
+/// come before the view: a reader that sees an index must find them up to it.
 fn hand_on(output: ApplierOutput, ports: &ApplierPorts) {
     if let Some(last) = output.note {
         ports.note.keep(last);
     }
     if let Some(feed) = &output.feed {
         ports.hashes.note(feed);
+        note_changes(feed, ports);
     }
     if let Some(view) = output.view {
         ports.view.store(Arc::new(view));
@@ -190,6 +209,7 @@ mod tests {
             note: super::super::note::note_keeper().0,
             view: Arc::new(ArcSwap::from_pointee(first)),
             hashes: Arc::default(),
+            changes: Arc::new(ChangeLog::new(LogIndex(0), 1)),
             feed,
             driver,
             metrics: Arc::new(Metrics::new()),

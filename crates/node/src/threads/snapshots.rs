@@ -44,7 +44,10 @@ fn run<D: Disk>(work: &SnapshotWork<D>, inbox: &Receiver<HeldImage>) {
                 .observe(started.elapsed().as_secs_f64());
             let result = written.map_err(|error| error.to_string());
             match &result {
-                Ok(bytes) => tracing::info!(snapshot = %last, bytes, "snapshot written"),
+                Ok(bytes) => {
+                    work.metrics.controller.observe_snapshot(*bytes);
+                    tracing::info!(snapshot = %last, bytes, "snapshot written");
+                }
                 Err(error) => tracing::error!(snapshot = %last, error, "snapshot failed"),
             }
             work.driver

@@ -22,6 +22,9 @@ pub(super) fn with_topics(topics: u32, partitions: u32) -> Image {
                 host: Host::parse("broker.example").unwrap(),
                 port: 9092,
                 rack: None,
+                listeners: Vec::new(),
+                features: None,
+                previous_epoch: None,
             }),
         );
         let Reply::BrokerRegistered(broker) = reply else {

@@ -66,7 +66,14 @@ pub(super) fn node(desired: &Desired<'_>) -> Container {
     let ours = |env: &&EnvVar| own.iter().any(|own| own.name == env.name);
     let given = spec.pod.env.iter().filter(|env| !ours(env));
     Container {
-        args: Some([arguments(&["serve"]), desired.protection_flags()].concat()),
+        args: Some(
+            [
+                arguments(&["serve"]),
+                desired.protection_flags(),
+                desired.java_flags(),
+            ]
+            .concat(),
+        ),
         env: Some(own.iter().chain(given).cloned().collect()),
         ports: Some(vec![
             port(REST, spec.service.rest_port),
@@ -137,12 +144,8 @@ fn mounts(desired: &Desired<'_>) -> Vec<VolumeMount> {
             mounts.extend(ca.map(|_| mount_read_only(STORE_CA, CA_DIR)));
         }
     }
-    mounts.extend(
-        desired
-            .protection_volumes()
-            .into_iter()
-            .map(|(_, mount)| mount),
-    );
+    let further = [desired.protection_volumes(), desired.java_volumes()].concat();
+    mounts.extend(further.into_iter().map(|(_, mount)| mount));
     mounts
 }
 

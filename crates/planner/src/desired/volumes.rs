@@ -129,12 +129,8 @@ pub(super) fn volumes(desired: &Desired<'_>) -> Vec<Volume> {
             volumes.extend(ca.map(|ca| secret(STORE_CA, ca.name.clone(), &[CA_FILE])));
         }
     }
-    volumes.extend(
-        desired
-            .protection_volumes()
-            .into_iter()
-            .map(|(volume, _)| volume),
-    );
+    let further = [desired.protection_volumes(), desired.java_volumes()].concat();
+    volumes.extend(further.into_iter().map(|(volume, _)| volume));
     volumes
 }
 
@@ -175,7 +171,7 @@ pub(super) fn empty(name: &str) -> Volume {
 }
 
 /// A ConfigMap has to be mounted as a directory. Kubernetes does not update a file that is mounted alone.
-fn config_map(volume: &str, name: String) -> Volume {
+pub(super) fn config_map(volume: &str, name: String) -> Volume {
     Volume {
         name: volume.to_owned(),
         config_map: Some(ConfigMapVolumeSource {

@@ -178,6 +178,7 @@ mod tests {
             feature_level: levels.0,
             supported_min: 1,
             supported_max: levels.1,
+            flags: Vec::new(),
         };
         let release = |text| release(text).expect("version");
         broken_rule(release(from), release(to), Some(&levels)).is_none()

@@ -84,8 +84,7 @@ impl Driver {
             let text = "this controller was just elected; try again";
             return Err(RequestError::Unavailable(text.into()));
         }
-        let brokers = self.image.brokers();
-        let session = duties.sessions.heartbeat(heartbeat, brokers)?;
+        let session = duties.sessions.heartbeat(heartbeat, &self.image)?;
         Ok(HeartbeatAnswer {
             broker: heartbeat.broker,
             epoch: session.epoch,
@@ -102,7 +101,7 @@ impl Driver {
             && duties.is_confirmed
             && !self.image.backlog.is_long(self.now)
         {
-            duties.sessions.tick(self.image.brokers());
+            self.out.counters.sessions_timed_out += duties.sessions.tick(self.image.brokers());
         }
     }
 

@@ -1,6 +1,6 @@
 //! Broker sessions on the controller. They are not in the log, but the commands are that fence and unfence brokers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_metadata::liveness::{self, HeartbeatReply};
 use dmq_metadata::{BrokerId, BrokerSession, Brokers, Command, FeatureLevel};
@@ -26,6 +26,8 @@ pub(super) struct Sessions {
     due: BTreeMap<BrokerId, Command>,
     /// The last of the controller's own commands in the log. The next commands wait until it is applied.
     proposed: LogIndex,
+    /// The sessions that were overdue at the last tick.
+    silent: BTreeSet<BrokerSession>,
 }
 
 impl Sessions {
@@ -36,6 +38,7 @@ impl Sessions {
             clock: 0,
             due: BTreeMap::new(),
             proposed: LogIndex(0),
+            silent: BTreeSet::new(),
         }
     }
 
@@ -47,14 +50,17 @@ impl Sessions {
     pub(super) fn heartbeat(
         &mut self,
         heartbeat: &Heartbeat,
-        brokers: &Brokers,
+        image: &ImageState,
     ) -> Result<HeartbeatReply, RequestError> {
-        let broker = heartbeat.broker;
+        let (broker, brokers) = (heartbeat.broker, image.brokers());
+        // At a lower level a broker that wants to stop is fenced at once.
+        let is_controlled = image.feature_level() >= FeatureLevel::CONTROLLER_WORK;
         let heartbeat = liveness::Heartbeat {
             broker_id: broker,
             epoch: heartbeat.epoch,
             metadata_index: heartbeat.seen,
-            want_fence: heartbeat.want_fence || heartbeat.want_shut_down,
+            want_fence: heartbeat.want_fence || (heartbeat.want_shut_down && !is_controlled),
+            want_shut_down: heartbeat.want_shut_down && is_controlled,
         };
         let reply = self.alive.heartbeat(self.clock, brokers, &heartbeat);
         let mut reply = reply.map_err(RequestError::Rejected)?;
@@ -64,12 +70,16 @@ impl Sessions {
         Ok(reply)
     }
 
-    /// A tick went by in which the image was up to date. Brokers that were silent too long are to be fenced.
-    pub(super) fn tick(&mut self, brokers: &Brokers) {
+    /// A tick went by in which the image was up to date. Brokers that were silent too long are to be fenced. Returns how many
+    /// of them are new.
+    pub(super) fn tick(&mut self, brokers: &Brokers) -> u64 {
         self.clock += 1;
-        let silent = self.alive.overdue(self.clock, brokers).into_iter();
-        let wish = |session: BrokerSession| (session.broker_id, Command::FenceBroker(session));
-        self.due.extend(silent.map(wish));
+        let silent = BTreeSet::from_iter(self.alive.overdue(self.clock, brokers));
+        let wish = |session: &BrokerSession| (session.broker_id, Command::FenceBroker(*session));
+        self.due.extend(silent.iter().map(wish));
+        let new = silent.difference(&self.silent).count();
+        self.silent = silent;
+        new as u64
     }
 
     /// The commands to propose now. There are none before the earlier ones are applied: what is due by then goes into
@@ -107,23 +117,30 @@ impl Sessions {
 
 /// Whether the command would change the broker.
 fn is_needed(wish: &Command, brokers: &Brokers) -> bool {
-    let (session, fenced) = match wish {
-        Command::FenceBroker(session) => (session, true),
-        Command::UnfenceBroker(session) => (session, false),
-        _ => return false,
+    let in_force = |session: &BrokerSession| {
+        let broker = brokers.get(&session.broker_id);
+        broker.filter(|broker| broker.epoch == session.epoch)
     };
-    let broker = brokers.get(&session.broker_id);
-    broker.is_some_and(|broker| broker.epoch == session.epoch && broker.fenced != fenced)
+    match wish {
+        Command::FenceBroker(session) => in_force(session).is_some_and(|broker| !broker.fenced),
+        Command::UnfenceBroker(session) => {
+            in_force(session).is_some_and(|broker| !broker.is_active())
+        }
+        Command::ShutDownBroker(session) => {
+            in_force(session).is_some_and(|broker| broker.is_active())
+        }
+        _ => false,
+    }
 }
 
-/// At most two commands that do what these do one by one.
+/// One command for all sessions that end, one for all that begin, and the controlled shutdowns one by one.
 fn together(wishes: Vec<Command>) -> Vec<Command> {
-    let (mut ended, mut begun) = (Vec::new(), Vec::new());
+    let (mut ended, mut begun, mut shutdowns) = (Vec::new(), Vec::new(), Vec::new());
     for wish in wishes {
         match wish {
             Command::FenceBroker(session) => ended.push(session),
             Command::UnfenceBroker(session) => begun.push(session),
-            _ => {}
+            shutdown => shutdowns.push(shutdown),
         }
     }
     let ended = match ended.as_slice() {
@@ -136,5 +153,5 @@ fn together(wishes: Vec<Command>) -> Vec<Command> {
         [session] => Some(Command::UnfenceBroker(*session)),
         _ => Some(Command::UnfenceBrokers(begun)),
     };
-    ended.into_iter().chain(begun).collect()
+    ended.into_iter().chain(begun).chain(shutdowns).collect()
 }

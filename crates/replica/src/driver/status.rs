@@ -15,6 +15,7 @@ impl Driver {
             identity: self.identity.clone(),
             role: raft.role,
             term: raft.term,
+            vote: raft.vote,
             leader: raft.leader,
             commit: raft.commit,
             last: raft.last,

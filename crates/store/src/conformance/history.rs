@@ -195,6 +195,9 @@ impl History {
             host: Host::parse("broker.example").expect("a valid host"),
             port: u16::MAX,
             rack: rack.transpose().expect("a valid rack"),
+            listeners: Vec::new(),
+            features: None,
+            previous_epoch: None,
         })
     }
 

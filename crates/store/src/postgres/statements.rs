@@ -51,27 +51,32 @@ pub(super) const PUT_CONFIGS: &str = "
     ON CONFLICT (topic_id, name) DO UPDATE SET value = excluded.value";
 pub(super) const PUT_PARTITIONS: &str = "
     INSERT INTO partitions
-        (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering)
+        (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original_replicas,
+         target_replicas)
     SELECT topic_id, partition_id, replicas::bigint[], isr::bigint[], leader, leader_epoch, partition_epoch,
-           recovering
+           recovering, original::bigint[], target::bigint[]
     FROM UNNEST($1::uuid[], $2::bigint[], $3::text[], $4::text[], $5::bigint[], $6::bigint[], $7::bigint[],
-                $8::boolean[])
-        AS new (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering)
+                $8::boolean[], $9::text[], $10::text[])
+        AS new (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original, target)
     ON CONFLICT (topic_id, partition_id) DO UPDATE SET
         replicas = excluded.replicas,
         isr = excluded.isr,
         leader = excluded.leader,
         leader_epoch = excluded.leader_epoch,
         partition_epoch = excluded.partition_epoch,
-        recovering = excluded.recovering";
+        recovering = excluded.recovering,
+        original_replicas = excluded.original_replicas,
+        target_replicas = excluded.target_replicas";
 pub(super) const PUT_BROKERS: &str = "
     INSERT INTO brokers
-        (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at, registered_index)
+        (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at, registered_index, listeners,
+         features, shutdown_index)
     SELECT id, epoch, incarnation, host, port, rack, fenced, to_timestamp(registered_at_ms / 1000.0),
-           registered_index
+           registered_index, listeners, features, shutdown_index
     FROM UNNEST($1::bigint[], $2::bigint[], $3::uuid[], $4::text[], $5::integer[], $6::text[], $7::boolean[],
-                $8::bigint[], $9::bigint[])
-        AS new (id, epoch, incarnation, host, port, rack, fenced, registered_at_ms, registered_index)
+                $8::bigint[], $9::bigint[], $10::text[], $11::text[], $12::bigint[])
+        AS new (id, epoch, incarnation, host, port, rack, fenced, registered_at_ms, registered_index, listeners, features,
+                shutdown_index)
     ON CONFLICT (broker_id) DO UPDATE SET
         broker_epoch = excluded.broker_epoch,
         incarnation_id = excluded.incarnation_id,
@@ -80,7 +85,18 @@ pub(super) const PUT_BROKERS: &str = "
         rack = excluded.rack,
         fenced = excluded.fenced,
         registered_at = excluded.registered_at,
-        registered_index = excluded.registered_index";
+        registered_index = excluded.registered_index,
+        listeners = excluded.listeners,
+        features = excluded.features,
+        shutdown_index = excluded.shutdown_index";
+pub(super) const DELETE_PROPERTIES: &str = "
+    DELETE FROM cluster_properties WHERE (scope, name) IN (SELECT * FROM UNNEST($1::text[], $2::text[]))";
+pub(super) const PUT_PROPERTIES: &str = "
+    INSERT INTO cluster_properties (scope, name, value) SELECT * FROM UNNEST($1::text[], $2::text[], $3::text[])";
+pub(super) const DELETE_GROUPS: &str = "DELETE FROM consumer_groups WHERE group_id = ANY ($1)";
+pub(super) const PUT_GROUPS: &str = "
+    INSERT INTO consumer_groups (group_id, topic, app_id, broker_id, created_at_ms, modified_at_ms)
+    SELECT * FROM UNNEST($1::text[], $2::text[], $3::text[], $4::bigint[], $5::bigint[], $6::bigint[])";
 pub(super) const PUT_DEDUP: &str = "
     INSERT INTO request_dedup
         (principal, idempotency_key, fingerprint, entry_index, log_time_ms, outcome)

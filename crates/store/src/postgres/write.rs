@@ -8,11 +8,14 @@ use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Rack};
 use sqlx::{Encode, PgConnection, Postgres, Type};
 
 use super::statements::{
-    DELETE_BROKERS, DELETE_CONFIGS, DELETE_DEDUP, DELETE_PARTITIONS, DELETE_TOPICS, PUT_BROKERS,
-    PUT_CONFIGS, PUT_DEDUP, PUT_PARTITIONS, PUT_TOPICS,
+    DELETE_BROKERS, DELETE_CONFIGS, DELETE_DEDUP, DELETE_GROUPS, DELETE_PARTITIONS,
+    DELETE_PROPERTIES, DELETE_TOPICS, PUT_BROKERS, PUT_CONFIGS, PUT_DEDUP, PUT_GROUPS,
+    PUT_PARTITIONS, PUT_PROPERTIES, PUT_TOPICS,
 };
 use crate::RowChanges;
-use crate::sql::{fingerprint_text, settings, signed, stale_settings};
+use crate::sql::{
+    features_text, fingerprint_text, listeners_text, move_lists, settings, signed, stale_settings,
+};
 
 /// Deletes rows of every kind. Tables without any are left out.
 pub(super) async fn delete_rows(
@@ -86,7 +89,9 @@ pub(super) async fn put_partitions(
         }))
         .bind(column(&partitions, |row| i64::from(row.leader_epoch.0)))
         .bind(column(&partitions, |row| i64::from(row.partition_epoch.0)))
-        .bind(column(&partitions, |row| row.recovery == recovering));
+        .bind(column(&partitions, |row| row.recovery == recovering))
+        .bind(column(&partitions, |row| array_literal(move_lists(row)[0])))
+        .bind(column(&partitions, |row| array_literal(move_lists(row)[1])));
     query.execute(connection).await.map(drop)
 }
 
@@ -108,7 +113,58 @@ pub(super) async fn put_brokers(
         .bind(column(&brokers, |row| row.rack.as_ref().map(Rack::as_str)))
         .bind(column(&brokers, |row| row.fenced))
         .bind(column(&brokers, |row| row.registered_at.0))
-        .bind(column(&brokers, |row| signed(row.registered_index.0)));
+        .bind(column(&brokers, |row| signed(row.registered_index.0)))
+        .bind(column(&brokers, |row| listeners_text(row)))
+        .bind(column(&brokers, |row| features_text(row)))
+        .bind(column(&brokers, |row| {
+            row.shutdown_index.map(|index| signed(index.0))
+        }));
+    query.execute(connection).await.map(drop)
+}
+
+/// Deletes the settings and flags that changed, and writes those that remain.
+pub(super) async fn set_properties(
+    connection: &mut PgConnection,
+    rows: &RowChanges,
+) -> sqlx::Result<()> {
+    let keys: Vec<_> = rows.properties.keys().collect();
+    if keys.is_empty() {
+        return Ok(());
+    }
+    let query = sqlx::query(DELETE_PROPERTIES)
+        .bind(column(&keys, |key| key.scope.to_string()))
+        .bind(column(&keys, |key| key.name.as_str()));
+    query.execute(&mut *connection).await?;
+    let properties: Vec<_> = rows.properties.values().flatten().collect();
+    let query = sqlx::query(PUT_PROPERTIES)
+        .bind(column(&properties, |row| row.scope.to_string()))
+        .bind(column(&properties, |row| row.name.as_str()))
+        .bind(column(&properties, |row| row.shown()));
+    query.execute(connection).await.map(drop)
+}
+
+/// Deletes the consumer groups that changed, and writes those that remain.
+pub(super) async fn set_groups(
+    connection: &mut PgConnection,
+    rows: &RowChanges,
+) -> sqlx::Result<()> {
+    if rows.groups.is_empty() {
+        return Ok(());
+    }
+    delete(
+        connection,
+        DELETE_GROUPS,
+        rows.groups.keys().cloned().collect(),
+    )
+    .await?;
+    let groups: Vec<_> = rows.groups.values().flatten().collect();
+    let query = sqlx::query(PUT_GROUPS)
+        .bind(column(&groups, |row| row.id()))
+        .bind(column(&groups, |row| row.topic.as_str()))
+        .bind(column(&groups, |row| row.app.as_str()))
+        .bind(column(&groups, |row| i64::from(row.leader.0)))
+        .bind(column(&groups, |row| row.created_at.0))
+        .bind(column(&groups, |row| row.modified_at.0));
     query.execute(connection).await.map(drop)
 }
 

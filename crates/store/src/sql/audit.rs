@@ -1,8 +1,8 @@
 //! Reads every row back and hashes it anew.
 
-use dmq_metadata::{Row, Settings, StateHash, row_hash};
+use dmq_metadata::{FeatureLevel, Row, Settings, StateHash, row_hash};
 
-use super::row::{broker, dedup, partition, topic};
+use super::row::{broker, dedup, group, partition, property, topic};
 use super::{Dialect, SqlError, SqlRow, inspect};
 use crate::{Audit, Checkpoint, Found, StoreError};
 
@@ -37,6 +37,8 @@ async fn hash_rows<D: Dialect>(
         return Err(SqlError::Invalid(finding));
     }
     let level = at.feature_level;
+    // Below that level the database may still have the first schema.
+    let is_whole = level >= FeatureLevel::CONTROLLER_WORK;
     let settings = Settings {
         feature_level: level,
         log_time: at.log_time,
@@ -50,11 +52,11 @@ async fn hash_rows<D: Dialect>(
         connection,
         "partitions",
         "SELECT * FROM partitions",
-        |row| Ok(row_hash(Row::Partition(&partition(row)?), level)),
+        |row| Ok(row_hash(Row::Partition(&partition(row, is_whole)?), level)),
     )
     .await?;
     hash += sum::<D>(connection, "brokers", D::BROKERS, |row| {
-        Ok(row_hash(Row::Broker(&broker(row)?), level))
+        Ok(row_hash(Row::Broker(&broker(row, is_whole)?), level))
     })
     .await?;
     hash += sum::<D>(
@@ -63,6 +65,26 @@ async fn hash_rows<D: Dialect>(
         "SELECT * FROM request_dedup",
         |row| Ok(row_hash(Row::Dedup(&dedup(row)?), level)),
     )
+    .await?;
+    if is_whole {
+        hash += hash_later_tables::<D>(connection, level).await?;
+    }
+    Ok(hash)
+}
+
+async fn hash_later_tables<D: Dialect>(
+    connection: &mut D::Connection,
+    level: FeatureLevel,
+) -> Result<StateHash, SqlError> {
+    let properties = "SELECT * FROM cluster_properties";
+    let mut hash = sum::<D>(connection, "cluster_properties", properties, |row| {
+        Ok(row_hash(Row::Property(&property(row)?), level))
+    })
+    .await?;
+    let groups = "SELECT * FROM consumer_groups";
+    hash += sum::<D>(connection, "consumer_groups", groups, |row| {
+        Ok(row_hash(Row::Group(&group(row)?), level))
+    })
     .await?;
     Ok(hash)
 }

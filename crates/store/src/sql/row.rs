@@ -4,15 +4,16 @@ use std::fmt;
 
 use dmq_metadata::encoding::decode_outcome;
 use dmq_metadata::{
-    Broker, BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, DedupEntry, DedupKey, DirectoryId,
-    FeatureLevel, Fingerprint, Host, IdempotencyKey, Incarnation, LeaderEpoch, LeaderRecovery,
-    LogIndex, LogTime, NodeId, Partition, PartitionEpoch, PartitionId, Principal, Rack, StateHash,
-    Term, Topic, TopicConfigs, TopicId, TopicName, WallTime,
+    AppId, Broker, BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, DedupEntry, DedupKey,
+    DirectoryId, FeatureLevel, Fingerprint, Group, Host, IdempotencyKey, Incarnation, LeaderEpoch,
+    LeaderRecovery, LogIndex, LogTime, NodeId, Partition, PartitionEpoch, PartitionId, Principal,
+    Property, Rack, Reassignment, Scope, StateHash, Term, Topic, TopicConfigs, TopicId, TopicName,
+    WallTime,
 };
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
-use super::{SqlError, SqlRow};
+use super::{SqlError, SqlRow, broker_json};
 use crate::{Checkpoint, Owner, Position, RowChanges, StoredConfiguration};
 
 /// A row of `topics`, with those of `topic_configs` in `configs`.
@@ -32,8 +33,8 @@ pub(super) fn topic(row: &impl SqlRow) -> Result<Topic, SqlError> {
     })
 }
 
-/// A row of `partitions`.
-pub(super) fn partition(row: &impl SqlRow) -> Result<Partition, SqlError> {
+/// A row of `partitions`. `is_whole`: the database has the columns of feature level 4.
+pub(super) fn partition(row: &impl SqlRow, is_whole: bool) -> Result<Partition, SqlError> {
     let leader: Option<i64> = row.value("leader")?;
     let recovery = if row.value("recovering")? {
         LeaderRecovery::Recovering
@@ -51,15 +52,33 @@ pub(super) fn partition(row: &impl SqlRow) -> Result<Partition, SqlError> {
         leader_epoch: LeaderEpoch(number(row, "leader_epoch")?),
         partition_epoch: PartitionEpoch(number(row, "partition_epoch")?),
         recovery,
+        reassignment: if is_whole { reassignment(row)? } else { None },
     })
 }
 
-/// A row of `brokers`.
-pub(super) fn broker(row: &impl SqlRow) -> Result<Broker, SqlError> {
+fn reassignment(row: &impl SqlRow) -> Result<Option<Box<Reassignment>>, SqlError> {
+    let (original, target) = (
+        brokers(row, "original_replicas")?,
+        brokers(row, "target_replicas")?,
+    );
+    let moves = !original.is_empty() || !target.is_empty();
+    Ok(moves.then(|| Box::new(Reassignment { original, target })))
+}
+
+/// The columns `original_replicas` and `target_replicas`.
+pub(crate) fn move_lists(partition: &Partition) -> [&[BrokerId]; 2] {
+    match &partition.reassignment {
+        Some(reassignment) => [&reassignment.original, &reassignment.target],
+        None => [&[], &[]],
+    }
+}
+
+/// A row of `brokers`. `is_whole`: the database has the columns of feature level 4.
+pub(super) fn broker(row: &impl SqlRow, is_whole: bool) -> Result<Broker, SqlError> {
     let rack: Option<String> = row.value("rack")?;
     let rack = rack
         .map(|rack| Rack::parse(&rack).map_err(|error| SqlError::invalid("rack", &rack, error)));
-    Ok(Broker {
+    let mut broker = Broker {
         id: BrokerId(number(row, "broker_id")?),
         epoch: BrokerEpoch(unsigned(row, "broker_epoch")?),
         incarnation: row.uuid("incarnation_id")?.map(BrokerIncarnation),
@@ -69,6 +88,36 @@ pub(super) fn broker(row: &impl SqlRow) -> Result<Broker, SqlError> {
         fenced: row.value("fenced")?,
         registered_at: WallTime(row.value("registered_at_ms")?),
         registered_index: LogIndex(unsigned(row, "registered_index")?),
+        listeners: Vec::new(),
+        features: None,
+        shutdown_index: None,
+    };
+    if is_whole {
+        let shutdown_index: Option<i64> = row.value("shutdown_index")?;
+        broker.shutdown_index = shutdown_index.map(|index| LogIndex(index.cast_unsigned()));
+        broker.listeners = broker_json::listeners(row)?;
+        broker.features = broker_json::features(row)?;
+    }
+    Ok(broker)
+}
+
+/// A row of `cluster_properties`. A sensitive value comes back empty.
+pub(super) fn property(row: &impl SqlRow) -> Result<Property, SqlError> {
+    Ok(Property {
+        scope: parsed(row, "scope", Scope::parse)?,
+        name: row.value("name")?,
+        value: row.value::<Option<String>>("value")?.unwrap_or_default(),
+    })
+}
+
+/// A row of `consumer_groups`.
+pub(super) fn group(row: &impl SqlRow) -> Result<Group, SqlError> {
+    Ok(Group {
+        topic: parsed(row, "topic", TopicName::parse)?,
+        app: parsed(row, "app_id", AppId::parse)?,
+        leader: BrokerId(number(row, "broker_id")?),
+        created_at: WallTime(row.value("created_at_ms")?),
+        modified_at: WallTime(row.value("modified_at_ms")?),
     })
 }
 

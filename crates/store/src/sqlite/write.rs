@@ -5,7 +5,10 @@ use dmq_metadata::encoding::encode_outcome;
 use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Rack};
 use rusqlite::{Connection, Params, Result, params, params_from_iter};
 
-use crate::sql::{fingerprint_text, nonce_text, settings, signed, stale_settings};
+use crate::sql::{
+    features_text, fingerprint_text, listeners_text, move_lists, nonce_text, settings, signed,
+    stale_settings,
+};
 use crate::store::Claim;
 use crate::{Checkpoint, RowChanges, SCHEMA_VERSION};
 
@@ -17,12 +20,19 @@ const PUT_TOPIC: &str = "
 const PUT_CONFIG: &str = "REPLACE INTO topic_configs (topic_id, name, value) VALUES (?1, ?2, ?3)";
 const PUT_PARTITION: &str = "
     REPLACE INTO partitions
-        (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
+        (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original_replicas,
+         target_replicas)
+    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";
 const PUT_BROKER: &str = "
     REPLACE INTO brokers
-        (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at_ms, registered_index)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
+        (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at_ms, registered_index, listeners,
+         features, shutdown_index)
+    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
+const PUT_PROPERTY: &str =
+    "REPLACE INTO cluster_properties (scope, name, value) VALUES (?1, ?2, ?3)";
+const PUT_GROUP: &str = "
+    REPLACE INTO consumer_groups (group_id, topic, app_id, broker_id, created_at_ms, modified_at_ms)
+    VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
 const PUT_DEDUP: &str = "
     REPLACE INTO request_dedup
         (principal, idempotency_key, fingerprint, entry_index, log_time_ms, outcome)
@@ -81,6 +91,13 @@ pub(super) fn delete_rows(
         let sql = "DELETE FROM request_dedup WHERE principal = ?1 AND idempotency_key = ?2";
         delete(sql, &[key.principal.as_str(), key.key.as_str()])?;
     }
+    for key in rows.properties.keys() {
+        let sql = "DELETE FROM cluster_properties WHERE scope = ?1 AND name = ?2";
+        delete(sql, &[&key.scope.to_string(), &key.name])?;
+    }
+    for id in rows.groups.keys() {
+        delete("DELETE FROM consumer_groups WHERE group_id = ?1", &[id])?;
+    }
     Ok(())
 }
 
@@ -109,6 +126,8 @@ pub(super) fn put_rows(connection: &Connection, rows: &RowChanges) -> Result<()>
             row.leader_epoch.0,
             row.partition_epoch.0,
             row.recovery == LeaderRecovery::Recovering,
+            list(move_lists(row)[0]),
+            list(move_lists(row)[1]),
         )
     })?;
     put(connection, PUT_BROKER, rows.brokers.values(), |row| {
@@ -122,8 +141,32 @@ pub(super) fn put_rows(connection: &Connection, rows: &RowChanges) -> Result<()>
             row.fenced,
             row.registered_at.0,
             signed(row.registered_index.0),
+            listeners_text(row),
+            features_text(row),
+            row.shutdown_index.map(|index| signed(index.0)),
         )
     })?;
+    put(
+        connection,
+        PUT_PROPERTY,
+        rows.properties.values().flatten(),
+        |row| (row.scope.to_string(), &row.name, row.shown()),
+    )?;
+    put(
+        connection,
+        PUT_GROUP,
+        rows.groups.values().flatten(),
+        |row| {
+            (
+                row.id(),
+                row.topic.as_str(),
+                row.app.as_str(),
+                row.leader.0,
+                row.created_at.0,
+                row.modified_at.0,
+            )
+        },
+    )?;
     put(connection, PUT_DEDUP, rows.dedup.values(), |row| {
         (
             row.key.principal.as_str(),

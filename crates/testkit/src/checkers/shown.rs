@@ -19,6 +19,7 @@ pub fn topic(image: &Image, name: &str) -> Option<TopicResponse> {
         .iter()
         .map(|(name, value)| (name.to_owned(), value.to_owned()));
     Some(TopicResponse {
+        min_insync_replicas: image.min_insync_replicas(topic.id),
         topic_name: name.to_owned(),
         topic_id: topic.id.0,
         num_partitions: topic.partition_count,
@@ -48,6 +49,8 @@ pub fn reply(reply: &Reply) -> Value {
 /// A partition as every answer shows it.
 pub fn partition(row: &Partition) -> PartitionResponse {
     PartitionResponse {
+        adding_replicas: Vec::new(),
+        removing_replicas: Vec::new(),
         partition_id: row.partition_id.0,
         leader_id: row.leader.map(|leader| leader.0),
         leader_epoch: row.leader_epoch.0,
@@ -64,6 +67,9 @@ pub fn partition(row: &Partition) -> PartitionResponse {
 /// A broker as every answer shows it.
 pub fn broker(row: &Broker) -> BrokerResponse {
     BrokerResponse {
+        shutting_down: false,
+        listeners: Vec::new(),
+        features: None,
         id: row.id.0,
         host: row.host.to_string(),
         port: row.port,

@@ -160,6 +160,9 @@ impl Client {
             host: Host::parse("localhost").expect("a legal host"),
             port: 9_000,
             rack: None,
+            listeners: Vec::new(),
+            features: None,
+            previous_epoch: None,
         }))
     }
 

@@ -52,6 +52,7 @@ async function findTopic(name) {
 
 async function get(path) {
   const headers = sessionStorage.token ? { Authorization: `Bearer ${sessionStorage.token}` } : {};
+  headers.Accept = "application/vnd.dmq.v1+json";
   const answer = await fetch(`api/v1/metadata/${path}`, { headers, signal: AbortSignal.timeout(PATIENCE_MS) });
   const body = await answer.json();
   if (!answer.ok) throw Object.assign(new Error(body.detail ?? answer.statusText), { status: answer.status });

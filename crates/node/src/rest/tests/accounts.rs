@@ -16,7 +16,17 @@ use crate::rest::router::{Surface, router};
 const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// What changes something, and the weakest role that may. All other routes need a reader, and those in `OPEN` nobody at all.
-const CHANGES: [(&str, &str); 16] = [
+const CHANGES: [(&str, &str); 26] = [
+    ("DELETE /reassignments", "writer"),
+    ("PUT /reassignments", "writer"),
+    ("PATCH /configs/{type}/{name}", "writer"),
+    ("PATCH /configs/users/{name}", "admin"),
+    ("POST /elections", "writer"),
+    ("POST /partitions:alter", "broker"),
+    ("POST /producer-ids", "broker"),
+    ("POST /topics/{topic}/partitions", "writer"),
+    ("POST /topics:batch", "writer"),
+    ("POST /txn", "writer"),
     ("DELETE /brokers/{id}", "writer"),
     ("DELETE /quorum/observers/{id}", "admin"),
     ("DELETE /topics/{topic}", "writer"),
@@ -121,6 +131,15 @@ async fn an_account_of_a_broker_speaks_for_no_other_one() {
         ] {
             let path = format!("/api/v1/metadata{path}");
             let got = send(&rig, "POST", &path, Some("seven"), &body).await;
+            assert_eq!(got.status != 403, may, "{path}: {got:?}");
+        }
+        for (path, mut body) in [
+            ("/partitions:alter", json!({ "partitions": [] })),
+            ("/producer-ids", json!({})),
+        ] {
+            (body["brokerId"], body["brokerEpoch"]) = (json!(id), json!(epoch));
+            let path = format!("/api/v1/metadata{path}");
+            let got = send(&rig, "POST", &path, Some("seven"), &body.to_string()).await;
             assert_eq!(got.status != 403, may, "{path}: {got:?}");
         }
         let path = "/api/v1/metadata/topics/t/partitions/0";

@@ -51,6 +51,7 @@ fn the_admin_routes_are_these() {
     assert_eq!(
         admin,
         [
+            "PATCH /configs/users/1",
             "PUT /features",
             "POST /quorum/leader:transfer",
             "POST /quorum/observers",

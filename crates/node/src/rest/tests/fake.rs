@@ -33,6 +33,7 @@ use tower::ServiceExt;
 use uuid::Uuid;
 
 use crate::auth::Accounts;
+use crate::changes::ChangeLog;
 use crate::handle::*;
 use crate::metrics::Metrics;
 use crate::rest::extract::PeerAddr;
@@ -45,12 +46,16 @@ pub(super) const NOW: i64 = 1_730_000_000_000;
 /// Term of every entry.
 pub(super) const TERM: Term = Term(7);
 
+/// Rows that the member keeps for readers of changes.
+pub(super) const KEPT_CHANGES: usize = 1_000;
+
 type Meanwhile = Box<dyn FnOnce() + Send>;
 type Refusal = Arc<dyn Fn() -> HandleError + Send + Sync>;
 
 /// A member on its own.
 pub(super) struct FakeMember {
     image: Mutex<Image>,
+    changes: ChangeLog,
     refusal: Mutex<Option<Refusal>>,
     /// Every command that was proposed.
     pub(super) proposed: Mutex<Vec<CommandRequest>>,
@@ -86,6 +91,7 @@ impl FakeMember {
     fn new() -> Self {
         Self {
             image: Mutex::new(image_at(FeatureLevel::MAX)),
+            changes: ChangeLog::new(LogIndex(1), KEPT_CHANGES),
             refusal: Mutex::default(),
             proposed: Mutex::default(),
             reads: Mutex::default(),
@@ -111,9 +117,23 @@ impl FakeMember {
 
     /// Commits a command without REST.
     pub(super) fn commit(&self, command: Command) -> Reply {
-        commit(&mut self.image.lock().unwrap(), command, None)
-            .1
-            .unwrap()
+        self.run(command, None).1.unwrap()
+    }
+
+    fn run(
+        &self,
+        command: Command,
+        request: Option<&CommandRequest>,
+    ) -> (LogIndex, dmq_metadata::Outcome) {
+        let mut image = self.image.lock().unwrap();
+        let before = image.clone();
+        let applied = commit(&mut image, command, request);
+        self.changes.note(
+            &before,
+            &image,
+            [(image.index(), &applied.changes)].into_iter(),
+        );
+        (image.index(), applied.outcome)
     }
 
     /// Registers a broker at `localhost` and unfences it; answers its epoch.
@@ -125,6 +145,9 @@ impl FakeMember {
             host: Host::parse("localhost").unwrap(),
             port: u16::try_from(8_000 + id).unwrap(),
             rack: None,
+            listeners: Vec::new(),
+            features: None,
+            previous_epoch: None,
         }));
         let Reply::BrokerRegistered(broker) = reply else {
             panic!("{reply:?}")
@@ -160,8 +183,9 @@ impl FakeMember {
 
 fn image_at(level: FeatureLevel) -> Image {
     let mut image = Image::new(ClusterId::parse("dmq").unwrap());
-    let (_, outcome) = commit(&mut image, Command::SetFeatureLevel(level), None);
-    outcome.unwrap();
+    commit(&mut image, Command::SetFeatureLevel(level), None)
+        .outcome
+        .unwrap();
     image
 }
 
@@ -169,7 +193,7 @@ fn commit(
     image: &mut Image,
     command: Command,
     request: Option<&CommandRequest>,
-) -> (LogIndex, dmq_metadata::Outcome) {
+) -> dmq_metadata::Applied {
     let index = image.index().next();
     let envelope = Envelope {
         request_id: RequestId(Uuid::nil()),
@@ -180,8 +204,7 @@ fn commit(
         seed: 0,
         command,
     };
-    let applied = dmq_metadata::apply(image, index, &envelope).unwrap();
-    (index, applied.outcome)
+    dmq_metadata::apply(image, index, &envelope).unwrap()
 }
 
 #[async_trait]
@@ -189,11 +212,7 @@ impl Member for FakeMember {
     async fn propose(&self, request: CommandRequest) -> Result<CommittedWrite, HandleError> {
         self.called(request.command.name())?;
         self.proposed.lock().unwrap().push(request.clone());
-        let (index, outcome) = commit(
-            &mut self.image.lock().unwrap(),
-            request.command.clone(),
-            Some(&request),
-        );
+        let (index, outcome) = self.run(request.command.clone(), Some(&request));
         Ok(CommittedWrite {
             id: EntryId::new(TERM, index),
             outcome,
@@ -222,6 +241,10 @@ impl Member for FakeMember {
             configuration: (LogIndex(0), Arc::default()),
             image,
         })
+    }
+
+    fn changes(&self) -> &ChangeLog {
+        &self.changes
     }
 
     async fn initialize(&self, request: InitializeRequest) -> Result<(), HandleError> {
@@ -446,6 +469,7 @@ impl Rig {
         let mut settings = Settings {
             admin_token_file: None,
             accounts: Accounts::default(),
+            java: None,
             wrong_tokens_per_second: u64::MAX,
             tls: crate::rest::NodeTls::default(),
             idle_timeout: Duration::from_mins(1),

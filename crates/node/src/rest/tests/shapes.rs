@@ -37,7 +37,7 @@ async fn a_topic_reads_as_it_was_created() {
     let (rig, created) = with_orders().await;
     let golden = json!({
         "topicName": "orders", "topicId": created["topicId"], "numPartitions": 2,
-        "replicationFactor": 2, "createdAt": NOW, "createdIndex": 6,
+        "replicationFactor": 2, "createdAt": NOW, "createdIndex": 6, "minInsyncReplicas": 1,
         "configs": {"retention.ms": "60000"},
         "partitions": [partition(0, 101, 102), partition(1, 102, 101)],
     });
@@ -629,7 +629,7 @@ async fn leadership_snapshots_features_and_hash() {
         rig.get("/quorum/snapshots").await.json(),
         json!({"snapshots": [golden]})
     );
-    let features = json!({"featureLevel": 3, "supportedMin": 1, "supportedMax": 3});
+    let features = json!({"featureLevel": 4, "supportedMin": 1, "supportedMax": 4, "flags": []});
     assert_eq!(rig.get("/features").await.json(), features);
     let hash = rig.get("/state-hash").await.json();
     assert_eq!((&hash["index"], &hash["nodeId"]), (&json!(1), &json!(1)));

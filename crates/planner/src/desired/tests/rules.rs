@@ -168,11 +168,15 @@ fn exactly_the_children_that_are_switched_off_are_deleted() {
             .map(|(kind, name)| format!("{}/{name}", kind.kind));
         shown.collect()
     };
-    assert_eq!(absent(&cluster("minimal")), Vec::<String>::new());
+    assert_eq!(
+        absent(&cluster("minimal")),
+        ["ConfigMap/meta-java-services"]
+    );
     let single = [
         "PodDisruptionBudget/meta",
         "NetworkPolicy/meta-peers",
         "NetworkPolicy/meta-clients",
+        "ConfigMap/meta-java-services",
     ];
     assert_eq!(absent(&cluster("single")), single);
     for case in super::CASES {
@@ -186,7 +190,7 @@ fn exactly_the_children_that_are_switched_off_are_deleted() {
         assert!(gone.iter().all(|gone| !made.contains(gone)), "{case}");
         assert_eq!(
             made.len() + gone.len(),
-            8,
+            9,
             "{case}: every kind is here or there"
         );
     }

@@ -359,6 +359,7 @@ fn view(id: u32, term: u64) -> QuorumResponse {
         stopping: false,
         security: None,
         disk: None,
+        nodes: Vec::new(),
         alarms: Vec::new(),
     }
 }

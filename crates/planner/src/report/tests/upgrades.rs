@@ -34,6 +34,7 @@ fn a_feature_level_that_is_held_back_is_told() {
             feature_level,
             supported_min: 1,
             supported_max: 3,
+            flags: Vec::new(),
         });
         let status = pass.status(None);
         condition(&status, UP_TO_DATE).message.clone()

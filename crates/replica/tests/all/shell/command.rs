@@ -38,5 +38,8 @@ pub fn register(broker: u32, host: &str) -> Command {
         host: Host::parse(host).unwrap(),
         port: 9_000,
         rack: None,
+        listeners: Vec::new(),
+        features: None,
+        previous_epoch: None,
     })
 }

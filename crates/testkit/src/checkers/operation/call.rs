@@ -190,6 +190,9 @@ impl Call {
                 host: Host::parse(HOST).expect("a valid host"),
                 port: PORT,
                 rack: Some(Rack::parse(&mark.to_string()).expect("a valid rack")),
+                listeners: Vec::new(),
+                features: None,
+                previous_epoch: None,
             }),
             Self::UnregisterBroker(id) => Command::UnregisterBroker(UnregisterBroker {
                 broker_id: BrokerId(*id),

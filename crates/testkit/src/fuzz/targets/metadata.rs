@@ -201,6 +201,9 @@ fn register(number: u32) -> Command {
         host: name(Host::parse("localhost")),
         port: 9000,
         rack: None,
+        listeners: Vec::new(),
+        features: None,
+        previous_epoch: None,
     })
 }
 

@@ -256,6 +256,7 @@ impl World {
             stopping: self.stopping(ordinal),
             security: None,
             disk: None,
+            nodes: Vec::new(),
             alarms: Vec::new(),
         }
     }

@@ -36,6 +36,7 @@ impl World {
             feature_level: self.level,
             supported_min: 1,
             supported_max: self.known_level(leader),
+            flags: Vec::new(),
         }
     }
 

@@ -1,0 +1,78 @@
+//! `features`.
+
+use std::collections::BTreeMap;
+
+use clap::Subcommand;
+use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
+use http::Method;
+
+use crate::connect::Connection;
+use crate::output::{Format, facts, note, or_dash};
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// Shows the feature level and the flags that are on.
+    #[command(alias = "describe")]
+    Get,
+    /// Raises the feature level, or switches flags.
+    Set(Set),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Set {
+    /// The new level. It never falls again.
+    #[arg(long, value_name = "N", conflicts_with_all = ["on", "off"], required_unless_present_any = ["on", "off"])]
+    level: Option<u32>,
+    /// A flag to switch on. May be repeated.
+    #[arg(long, value_name = "FLAG")]
+    on: Vec<String>,
+    /// A flag to switch off. May be repeated.
+    #[arg(long, value_name = "FLAG")]
+    off: Vec<String>,
+    /// Only say what would happen.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Command {
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let features = match self {
+            Self::Get => connection.read("/features").await?,
+            Self::Set(wish) => set(connection, wish).await?,
+        };
+        format.one(&features, features.feature_level, || {
+            let flags = Some(features.flags.join(", ")).filter(|flags| !flags.is_empty());
+            facts(&[
+                ("Level", features.feature_level.to_string()),
+                (
+                    "Supported",
+                    format!("{} to {}", features.supported_min, features.supported_max),
+                ),
+                ("Flags", or_dash(flags)),
+            ])
+        })
+    }
+}
+
+async fn set(connection: &Connection, wish: Set) -> anyhow::Result<FeaturesResponse> {
+    if let Some(flag) = wish.on.iter().find(|flag| wish.off.contains(flag)) {
+        anyhow::bail!("flag {flag} is given with both --on and --off");
+    }
+    let on = wish.on.into_iter().map(|flag| (flag, true));
+    let flags: BTreeMap<String, bool> = on
+        .chain(wish.off.into_iter().map(|flag| (flag, false)))
+        .collect();
+    let request = SetFeaturesRequest {
+        feature_level: wish.level,
+        flags: wish.level.is_none().then_some(flags),
+    };
+    let path = format!("/features?validateOnly={}", wish.dry_run);
+    let answer = connection
+        .client
+        .write(Method::PUT, &path, Some(&request))
+        .await?;
+    if wish.dry_run {
+        note("Nothing was changed. The result would be:");
+    }
+    Ok(answer.body)
+}

@@ -1,0 +1,285 @@
+//! `ALTER_CONFIGS`: changes settings of a topic, a broker or a user. Kafka's `IncrementalAlterConfigs`.
+
+use std::fmt;
+use std::sync::Arc;
+
+use prost::Message as _;
+
+use super::decision::{Context, Decision, count, repeated};
+use super::{Body, Reply};
+use crate::changes::Change;
+use crate::config::{ConfigKind, ConfigSpec, MIN_INSYNC_REPLICAS, is_sensitive};
+use crate::dedup::Fingerprint;
+use crate::election::successor;
+use crate::ids::PartitionId;
+use crate::image::Image;
+use crate::partition::Partition;
+use crate::property::{Property, Scope};
+use crate::rejection::{Rejection, RejectionCode};
+#[cfg(test)]
+use crate::tests::{drawn, fixtures};
+use crate::topic::{Topic, TopicRef};
+use crate::wire::{DecodeError, Wire, message, present, wire_choice, wire_list, wire_struct};
+
+/// Edits of one resource. All of them happen, or none.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterConfigs {
+    /// The owner of the settings.
+    pub resource: ConfigResource,
+    /// At most one for each setting.
+    pub edits: Vec<ConfigEdit>,
+}
+
+/// The owner of settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConfigResource {
+    /// A topic.
+    Topic(TopicRef),
+    /// A broker, a user, or their defaults. The broker need not be registered.
+    Scope(Scope),
+}
+
+/// A change of one setting.
+#[derive(Clone, PartialEq, Eq)]
+pub struct ConfigEdit {
+    /// Name of the setting.
+    pub name: String,
+    /// What happens to it.
+    pub action: ConfigAction,
+    /// Empty for a deletion.
+    pub value: String,
+}
+
+/// What an edit does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConfigAction {
+    /// Replaces the value.
+    Set,
+    /// Removes the value, so that the default counts again.
+    Delete,
+    /// Adds items to the list in force.
+    Append,
+    /// Removes items from the list in force.
+    Subtract,
+}
+
+impl Body for AlterConfigs {
+    fn check(&self) -> Result<(), Rejection> {
+        let names = self
+            .edits
+            .iter()
+            .map(|edit| Ok(edit.check(self.resource.scope())?.name));
+        let names: Vec<&str> = names.collect::<Result<_, Rejection>>()?;
+        repeated(names).map_or(Ok(()), |name| {
+            let rule = "one request changes a setting only once";
+            Err(Rejection::new(
+                RejectionCode::InvalidConfig,
+                "configs",
+                name,
+                rule,
+            ))
+        })
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let edits = vec![
+            fixtures::edit(ConfigAction::Set, "ssl.key.password", "secret"),
+            fixtures::edit(ConfigAction::Delete, "num.io.threads", ""),
+            fixtures::edit(ConfigAction::Append, "ssl.cipher.suites", "a,b"),
+            fixtures::edit(ConfigAction::Subtract, "ssl.enabled.protocols", "TLSv1.2"),
+        ];
+        let resource = ConfigResource::Scope(Scope::Broker(Some(crate::BrokerId(0))));
+        Some((Self { resource, edits }, Reply::ConfigsAltered(4)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        use ConfigAction::{Append, Delete, Set, Subtract};
+        let edits = [
+            (Set, MIN_INSYNC_REPLICAS, "2"),
+            (Delete, MIN_INSYNC_REPLICAS, ""),
+            (Set, "unclean.leader.election.enable", "true"),
+            (Append, "cleanup.policy", "compact"),
+            (Subtract, "cleanup.policy", "delete"),
+            (Set, "ssl.key.password", "secret"),
+        ];
+        let (action, name, value) = drawn::one_of(rng, &edits);
+        let resource = if rng.once_in(3) {
+            ConfigResource::Scope(Scope::Broker(None))
+        } else {
+            ConfigResource::Topic(drawn::topic(rng))
+        };
+        let edits = vec![fixtures::edit(action, name, value)];
+        Some(Self { resource, edits })
+    }
+}
+
+impl AlterConfigs {
+    /// A fingerprint without the sensitive values. The database keeps fingerprints, so its readers could test guesses.
+    pub fn fingerprint(&self) -> Fingerprint {
+        let mut shown = self.clone();
+        for edit in shown
+            .edits
+            .iter_mut()
+            .filter(|edit| is_sensitive(&edit.name))
+        {
+            edit.value.clear();
+        }
+        Fingerprint::of(&[b"ALTER_CONFIGS", &shown.to_message().encode_to_vec()])
+    }
+
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let (changed, mut changes) = match &self.resource {
+            ConfigResource::Topic(topic) => self.of_topic(context, context.topic(topic)?)?,
+            ConfigResource::Scope(scope) => self.of_scope(context.image, scope)?,
+        };
+        if changed.contains(&MIN_INSYNC_REPLICAS) {
+            changes.extend(completed_moves(context.image, &changes));
+        }
+        Ok(Decision::new(
+            Reply::ConfigsAltered(count(changed.len())),
+            changes,
+        ))
+    }
+
+    /// The names that change, and the rows.
+    fn of_topic(
+        &self,
+        context: &Context<'_>,
+        old: &Topic,
+    ) -> Result<(Vec<&'static str>, Vec<Change>), Rejection> {
+        let (mut changed, mut topic) = (Vec::new(), old.clone());
+        for edit in &self.edits {
+            let spec = ConfigSpec::find(None, &edit.name)?;
+            let value = edit.result(spec, context.image.topic_setting(old, spec.name))?;
+            if value.as_deref() != old.configs.own(spec.name) {
+                changed.push(spec.name);
+                topic.configs.put(spec.name, value);
+            }
+        }
+        if changed.contains(&MIN_INSYNC_REPLICAS) {
+            let first = context.partition(old, PartitionId(0))?;
+            topic.configs.check_min_insync(first.target().len())?;
+        }
+        let row = (!changed.is_empty()).then(|| Change::PutTopic(Arc::new(topic)));
+        Ok((changed, Vec::from_iter(row)))
+    }
+
+    fn of_scope(
+        &self,
+        image: &Image,
+        scope: &Scope,
+    ) -> Result<(Vec<&'static str>, Vec<Change>), Rejection> {
+        let (mut changed, mut changes) = (Vec::new(), Vec::new());
+        for edit in &self.edits {
+            let spec = ConfigSpec::find(Some(scope), &edit.name)?;
+            let value = edit.result(spec, image.setting(scope, spec.name))?;
+            // An equal password counts as a change, or the answer would confirm a guess.
+            let is_equal = value.as_deref() == image.property(scope, spec.name);
+            if is_equal && !(spec.is_sensitive() && value.is_some()) {
+                continue;
+            }
+            changed.push(spec.name);
+            let (scope, name) = (scope.clone(), spec.name.to_owned());
+            changes.push(match value {
+                Some(value) => Change::PutProperty(Arc::new(Property { scope, name, value })),
+                None => Change::DeleteProperty(scope.key(&name)),
+            });
+        }
+        Ok((changed, changes))
+    }
+}
+
+/// A lower `min.insync.replicas` may be all that a move waited for.
+fn completed_moves(image: &Image, changes: &[Change]) -> Vec<Change> {
+    let mut after = image.clone();
+    for change in changes {
+        after.absorb(change);
+    }
+    let ended = |old: &Arc<Partition>| successor(&after, old, Partition::clone(old));
+    let ended = after.moving_partitions().filter_map(ended);
+    ended.map(Change::PutPartition).collect()
+}
+
+impl ConfigResource {
+    fn scope(&self) -> Option<&Scope> {
+        match self {
+            Self::Topic(_) => None,
+            Self::Scope(scope) => Some(scope),
+        }
+    }
+}
+
+impl ConfigEdit {
+    fn check(&self, scope: Option<&Scope>) -> Result<ConfigSpec, Rejection> {
+        let spec = ConfigSpec::find(scope, &self.name)?;
+        match self.action {
+            ConfigAction::Delete => Ok(spec),
+            ConfigAction::Append | ConfigAction::Subtract if !spec.kind.is_list() => {
+                let rule = "only a list can be appended to or subtracted from";
+                Err(Rejection::new(
+                    RejectionCode::InvalidConfig,
+                    "configs",
+                    &self.name,
+                    rule,
+                ))
+            }
+            _ => spec.canonical(&self.name, &self.value).map(|_| spec),
+        }
+    }
+
+    /// The resource's own value after the edit.
+    fn result(
+        &self,
+        spec: ConfigSpec,
+        in_force: Option<&str>,
+    ) -> Result<Option<String>, Rejection> {
+        let given = || spec.canonical(&self.name, &self.value);
+        let list = in_force.unwrap_or_default();
+        let value = match self.action {
+            ConfigAction::Delete => return Ok(None),
+            ConfigAction::Set => given()?,
+            ConfigAction::Append => ConfigKind::appended(list, &given()?),
+            ConfigAction::Subtract => ConfigKind::subtracted(list, &given()?),
+        };
+        spec.canonical(&self.name, &value).map(Some)
+    }
+}
+
+/// `log dump` prints commands.
+impl fmt::Debug for ConfigEdit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let value = if is_sensitive(&self.name) {
+            "(hidden)"
+        } else {
+            &self.value
+        };
+        write!(f, "{:?} {} {value:?}", self.action, self.name)
+    }
+}
+
+wire_struct! { AlterConfigs = AlterConfigs { resource, edits } }
+wire_struct! { ConfigEdit = ConfigEdit { name, action, value } }
+wire_list!(ConfigEdit);
+wire_choice! { "action on a setting": ConfigAction { Set = 0, Delete = 1, Append = 2, Subtract = 3 } }
+
+impl Wire for ConfigResource {
+    type Message = Option<message::ConfigResource>;
+
+    fn to_message(&self) -> Self::Message {
+        let (topic, scope) = match self {
+            Self::Topic(topic) => (topic.to_message(), String::new()),
+            Self::Scope(scope) => (None, scope.to_message()),
+        };
+        Some(message::ConfigResource { topic, scope })
+    }
+
+    fn from_message(message: Self::Message) -> Result<Self, DecodeError> {
+        let message = present("owner of settings", message)?;
+        match message.topic {
+            None => Scope::from_message(message.scope).map(Self::Scope),
+            topic => TopicRef::from_message(topic).map(Self::Topic),
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! `BATCH`: runs operations in one entry. A rejected operation does not stop the others.
+
+use super::decision::{Context, Decision};
+use super::operation::{Operation, Sequence, check_all};
+use super::{Body, Outcome, Reply};
+use crate::rejection::Rejection;
+#[cfg(test)]
+use crate::tests::{drawn, fixtures};
+use crate::wire::wire_struct;
+
+/// Longest message of a rejected operation, in bytes. A remembered answer must fit into a record of a snapshot.
+const MESSAGE_LENGTH_MAX: usize = 1_000;
+
+/// The operations, in the order in which they run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Batch {
+    /// At most [`super::OPERATIONS_MAX`].
+    pub operations: Vec<Operation>,
+}
+
+/// What a batch did.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BatchDone {
+    /// One for each operation.
+    pub outcomes: Vec<Outcome>,
+}
+
+impl Body for Batch {
+    fn check(&self) -> Result<(), Rejection> {
+        check_all("operations", &self.operations)
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let mut cluster = fixtures::Cluster::with_brokers(3);
+        let operations = fixtures::every_operation();
+        let mut reply = cluster.expect(crate::Command::Batch(Self {
+            operations: operations.clone(),
+        }));
+        if let Reply::BatchDone(done) = &mut reply {
+            // The words of a rejection may change.
+            for rejection in done
+                .outcomes
+                .iter_mut()
+                .filter_map(|outcome| outcome.as_mut().err())
+            {
+                rejection.message = "why".to_owned();
+            }
+        }
+        Some((Self { operations }, reply))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        Some(Self {
+            operations: drawn::operations(rng),
+        })
+    }
+}
+
+impl Batch {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let mut sequence = Sequence::new(context);
+        let run = |operation| Ok(sequence.run(operation)?.map_err(shortened));
+        let outcomes = self
+            .operations
+            .iter()
+            .map(run)
+            .collect::<Result<_, Rejection>>()?;
+        Ok(sequence.finish(Reply::BatchDone(BatchDone { outcomes })))
+    }
+}
+
+fn shortened(mut rejection: Rejection) -> Rejection {
+    let end = rejection.message.floor_char_boundary(MESSAGE_LENGTH_MAX);
+    rejection.message.truncate(end);
+    rejection
+}
+
+wire_struct! { Batch = Batch { operations } }
+wire_struct! { BatchDone = BatchDone { outcomes } }

@@ -1,0 +1,125 @@
+//! `CREATE_PARTITIONS`: adds partitions to a topic. Their number never falls.
+
+use std::sync::Arc;
+
+use super::create_topic::{
+    TopicCreated, TopicLayout, check_assigned, check_size, lay_out, new_partition,
+};
+use super::decision::{Context, Decision, count};
+use super::{Body, Reply};
+use crate::changes::Change;
+use crate::ids::{BrokerId, PartitionId};
+use crate::rejection::{Rejection, RejectionCode};
+#[cfg(test)]
+use crate::tests::{drawn, fixtures};
+use crate::topic::{Topic, TopicRef};
+use crate::wire::wire_struct;
+
+/// The topic that grows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CreatePartitions {
+    /// Which topic.
+    pub topic: TopicRef,
+    /// The number of partitions after the command.
+    pub count: u32,
+    /// The replicas of each new partition; `None`: the controller places them.
+    pub assigned: Option<Vec<Vec<BrokerId>>>,
+}
+
+impl Body for CreatePartitions {
+    fn check(&self) -> Result<(), Rejection> {
+        self.assigned.as_deref().map_or(Ok(()), check_assigned)
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let body = Self {
+            topic: fixtures::by_name("orders"),
+            count: 2,
+            assigned: Some(vec![fixtures::brokers(&[2, 0])]),
+        };
+        let reply = Reply::PartitionsCreated(TopicCreated {
+            topic_id: fixtures::topic_id("orders"),
+            name: fixtures::topic_name("orders"),
+            partition_count: 2,
+            replication_factor: 2,
+        });
+        Some((body, reply))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        Some(Self {
+            topic: drawn::topic(rng),
+            count: rng.scaled(7),
+            assigned: rng.once_in(3).then(|| vec![drawn::brokers(rng)]),
+        })
+    }
+}
+
+impl CreatePartitions {
+    /// New partitions get as many replicas as partition 0 has, as in Kafka.
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let topic = context.topic(&self.topic)?;
+        let factor = count(context.partition(topic, PartitionId(0))?.target().len());
+        let replicas = lay_out(context, &self.layout(topic, factor)?)?;
+        let grown = Topic {
+            partition_count: self.count,
+            ..Topic::clone(topic)
+        };
+        let mut changes = vec![Change::PutTopic(Arc::new(grown))];
+        for (number, replicas) in (topic.partition_count..self.count).zip(replicas) {
+            let row = new_partition(context.image, topic.id, PartitionId(number), replicas)?;
+            changes.push(Change::PutPartition(Arc::new(row)));
+        }
+        let reply = Reply::PartitionsCreated(TopicCreated {
+            topic_id: topic.id,
+            name: topic.name.clone(),
+            partition_count: self.count,
+            replication_factor: factor,
+        });
+        Ok(Decision::new(reply, changes))
+    }
+
+    fn layout(&self, topic: &Topic, replication_factor: u32) -> Result<TopicLayout, Rejection> {
+        let has = topic.partition_count;
+        let partitions = self.count.saturating_sub(has);
+        if partitions == 0 {
+            let rule = format!("the topic has {has} partitions, and their number only grows");
+            return Err(Rejection::new(
+                RejectionCode::InvalidPartitions,
+                "count",
+                self.count,
+                &rule,
+            ));
+        }
+        check_size(["count"; 2], partitions, replication_factor).map_err(|refusal| {
+            let rule = "one command adds at most 10000 partitions and 100000 replicas";
+            Rejection::new(refusal.code, "count", self.count, rule)
+        })?;
+        let Some(assigned) = &self.assigned else {
+            return Ok(TopicLayout::Automatic {
+                partitions,
+                replication_factor,
+            });
+        };
+        let given = (
+            count(assigned.len()),
+            count(assigned.first().map_or(0, Vec::len)),
+        );
+        if given != (partitions, replication_factor) {
+            let value = format!("{} lists of {} brokers", given.0, given.1);
+            let rule =
+                format!("{partitions} new partitions need {replication_factor} brokers each");
+            return Err(Rejection::new(
+                RejectionCode::InvalidReplicaAssignment,
+                "assignments",
+                value,
+                &rule,
+            ));
+        }
+        Ok(TopicLayout::Assigned(assigned.clone()))
+    }
+}
+
+wire_struct! { CreatePartitions = CreatePartitions { topic, count, assigned } }

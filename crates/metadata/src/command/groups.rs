@@ -1,0 +1,143 @@
+//! `FIND_OR_CREATE_GROUP` and `DELETE_GROUP`: the consumer groups of the Java client.
+
+use std::sync::Arc;
+
+use super::decision::{Context, Decision};
+use super::{Body, Reply};
+use crate::changes::Change;
+use crate::group::{Group, choose_leader, group_id};
+use crate::ids::BrokerId;
+use crate::names::{AppId, TopicName};
+use crate::rejection::{Rejection, RejectionCode};
+#[cfg(test)]
+use crate::tests::{drawn, fixtures};
+use crate::wire::wire_struct;
+
+/// Most groups. Every change of a session visits all of them.
+const GROUPS_MAX: usize = 100_000;
+
+/// The group of an application on a topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FindOrCreateGroup {
+    /// The topic. It need not exist.
+    pub topic: TopicName,
+    /// The application.
+    pub app: AppId,
+}
+
+/// The group to delete. It need not exist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeleteGroup {
+    /// Id of the group.
+    pub id: String,
+    /// If given, must be the broker of the group.
+    pub leader: Option<BrokerId>,
+}
+
+impl Body for FindOrCreateGroup {
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let (topic, app) = (
+            fixtures::topic_name("orders"),
+            AppId::parse("billing").ok()?,
+        );
+        let group = Group {
+            topic: topic.clone(),
+            app: app.clone(),
+            leader: BrokerId(3),
+            created_at: crate::WallTime(4),
+            modified_at: crate::WallTime(5),
+        };
+        Some((Self { topic, app }, Reply::GroupFound(Arc::new(group))))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let app = AppId::parse(drawn::one_of(rng, &["x", "y"])).ok()?;
+        Some(Self {
+            topic: fixtures::topic_name("a"),
+            app,
+        })
+    }
+}
+
+impl Body for DeleteGroup {
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let (id, leader) = ("G_orders_billing".to_owned(), Some(BrokerId(0)));
+        Some((Self { id, leader }, Reply::GroupDeleted(true)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let leader = rng.once_in(2).then(|| BrokerId(rng.scaled(6)));
+        Some(Self {
+            id: "G_a_x".to_owned(),
+            leader,
+        })
+    }
+}
+
+impl FindOrCreateGroup {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let (image, id) = (context.image, group_id(&self.topic, self.app.as_str()));
+        let refuse = |code, rule: &str| Err(Rejection::new(code, "groupId", &id, rule));
+        let Some(leader) = choose_leader(&id, &image.active_brokers()) else {
+            return refuse(
+                RejectionCode::EligibleLeadersNotAvailable,
+                "no broker is online",
+            );
+        };
+        match image.group(&id) {
+            Some(group) if group.topic == self.topic => Ok(Decision::new(
+                Reply::GroupFound(Arc::clone(group)),
+                Vec::new(),
+            )),
+            Some(group) => refuse(
+                RejectionCode::InvalidRequest,
+                &format!("a group of topic {} has this id", group.topic),
+            ),
+            None if image.counts().groups >= GROUPS_MAX => refuse(
+                RejectionCode::InvalidRequest,
+                &format!("the cluster has {GROUPS_MAX} groups already"),
+            ),
+            None => {
+                let group = Arc::new(Group {
+                    topic: self.topic.clone(),
+                    app: self.app.clone(),
+                    leader,
+                    created_at: context.wall_clock,
+                    modified_at: context.wall_clock,
+                });
+                Ok(Decision::new(
+                    Reply::GroupFound(Arc::clone(&group)),
+                    vec![Change::PutGroup(group)],
+                ))
+            }
+        }
+    }
+}
+
+impl DeleteGroup {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let Some(group) = context.image.group(&self.id) else {
+            return Ok(Decision::new(Reply::GroupDeleted(false), Vec::new()));
+        };
+        if let Some(broker) = self.leader.filter(|broker| *broker != group.leader) {
+            let rule = format!("broker {} coordinates the group", group.leader);
+            return Err(Rejection::new(
+                RejectionCode::InvalidRequest,
+                "brokerId",
+                broker,
+                &rule,
+            ));
+        }
+        Ok(Decision::new(
+            Reply::GroupDeleted(true),
+            vec![Change::DeleteGroup(self.id.clone())],
+        ))
+    }
+}
+
+wire_struct! { FindOrCreateGroup = FindOrCreateGroup { topic, app } }
+wire_struct! { DeleteGroup = DeleteGroup { id, leader } }

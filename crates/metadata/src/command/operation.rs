@@ -1,0 +1,184 @@
+//! The commands that may be part of a batch or a transaction, and how several of them are decided in one entry.
+
+use super::create_topic::REPLICAS_PER_COMMAND_MAX;
+use super::decision::{Context, Decision};
+use super::{
+    AlterConfigs, AlterReassignment, Command, CreatePartitions, CreateTopic, DeleteTopic, Outcome,
+    PARTITIONS_PER_COMMAND_MAX, Reply, UpdateLeader, UpdatePartition,
+};
+use crate::changes::Change;
+use crate::image::Image;
+use crate::partition::Partition;
+use crate::rejection::{Rejection, RejectionCode};
+use crate::wire::{DecodeError, Wire, known, message, wire_enum};
+
+/// Most operations of a batch, or of a branch of a transaction.
+pub const OPERATIONS_MAX: usize = 1_000;
+
+/// Defines `Operation` from variants of `Command`.
+macro_rules! operations {
+    ($($variant:ident),*) => {
+        /// A part of a batch or of a transaction.
+        #[derive(Clone, Debug, PartialEq, Eq)]
+        pub enum Operation {
+            $(#[doc = concat!("See [`Command::", stringify!($variant), "`].")] $variant($variant),)*
+        }
+
+        wire_enum!(Operation = operation::Kind { $($variant),* });
+
+        impl From<Operation> for Command {
+            fn from(operation: Operation) -> Self {
+                match operation {
+                    $(Operation::$variant(body) => Self::$variant(body),)*
+                }
+            }
+        }
+
+        impl Operation {
+            /// See [`Command::check`].
+            pub fn check(&self) -> Result<(), Rejection> {
+                match self {
+                    $(Self::$variant(body) => super::Body::check(body),)*
+                }
+            }
+
+            fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+                match self {
+                    $(Self::$variant(body) => body.decide(context),)*
+                }
+            }
+        }
+    };
+}
+
+operations!(
+    CreateTopic,
+    DeleteTopic,
+    CreatePartitions,
+    UpdatePartition,
+    UpdateLeader,
+    AlterReassignment,
+    AlterConfigs
+);
+
+/// Checks a list of operations. `field` names it in the request.
+pub(super) fn check_all(field: &str, operations: &[Operation]) -> Result<(), Rejection> {
+    if operations.len() > OPERATIONS_MAX {
+        let rule = format!("at most {OPERATIONS_MAX} operations");
+        return Err(Rejection::new(
+            RejectionCode::InvalidRequest,
+            field,
+            operations.len(),
+            &rule,
+        ));
+    }
+    operations
+        .iter()
+        .enumerate()
+        .try_for_each(|(position, operation)| {
+            operation
+                .check()
+                .map_err(|refusal| refusal.within(&format!("{field}[{position}]")))
+        })
+}
+
+/// Decides operations one after the other on a copy of the image, so each sees the changes of those before it.
+pub(super) struct Sequence<'a> {
+    context: Context<'a>,
+    image: Image,
+    changes: Vec<Change>,
+    partitions: usize,
+    replicas: usize,
+}
+
+impl<'a> Sequence<'a> {
+    pub(super) fn new(context: &Context<'a>) -> Self {
+        Self {
+            context: *context,
+            image: context.image.clone(),
+            changes: Vec::new(),
+            partitions: 0,
+            replicas: 0,
+        }
+    }
+
+    /// The outcome of the next operation.
+    ///
+    /// # Errors
+    /// The operations together are larger than one command may be. That bounds the work of the entry and the size of its answer.
+    pub(super) fn run(&mut self, operation: &Operation) -> Result<Outcome, Rejection> {
+        // Equal seeds would put the first partition of every topic on the same broker.
+        self.context.seed = self.context.seed.wrapping_add(1);
+        let context = Context {
+            image: &self.image,
+            ..self.context
+        };
+        let decision = match operation.decide(&context) {
+            Ok(decision) => decision,
+            Err(rejection) => return Ok(Err(rejection)),
+        };
+        self.count(&decision)?;
+        for change in &decision.changes {
+            self.image.absorb(change);
+        }
+        self.changes.extend(decision.changes);
+        Ok(Ok(decision.reply))
+    }
+
+    /// The decision of the whole entry.
+    pub(super) fn finish(self, reply: Reply) -> Decision {
+        Decision::new(reply, self.changes)
+    }
+
+    fn count(&mut self, decision: &Decision) -> Result<(), Rejection> {
+        for partition in partitions_of(decision) {
+            self.partitions += 1;
+            self.replicas += partition.replicas.len();
+        }
+        if self.partitions <= PARTITIONS_PER_COMMAND_MAX as usize
+            && self.replicas <= REPLICAS_PER_COMMAND_MAX as usize
+        {
+            return Ok(());
+        }
+        let value = format!(
+            "{} partitions with {} replicas or more",
+            self.partitions, self.replicas
+        );
+        let rule = format!(
+            "one request touches at most {PARTITIONS_PER_COMMAND_MAX} partitions and {REPLICAS_PER_COMMAND_MAX} replicas"
+        );
+        Err(Rejection::new(
+            RejectionCode::InvalidPartitions,
+            "body",
+            value,
+            &rule,
+        ))
+    }
+}
+
+/// The partitions that a decision answers with or writes.
+fn partitions_of(decision: &Decision) -> Vec<&Partition> {
+    if let Some(partition) = decision.reply.partition() {
+        return vec![partition];
+    }
+    let written = decision.changes.iter().filter_map(|change| match change {
+        Change::PutPartition(row) => Some(&**row),
+        _ => None,
+    });
+    written.collect()
+}
+
+impl Wire for Vec<Operation> {
+    type Message = Vec<message::Operation>;
+
+    fn to_message(&self) -> Self::Message {
+        let kinds = self.iter().map(|operation| Some(operation.to_message()));
+        kinds.map(|kind| message::Operation { kind }).collect()
+    }
+
+    fn from_message(message: Self::Message) -> Result<Self, DecodeError> {
+        let read =
+            |item: message::Operation| Operation::from_message(known("an operation", item.kind)?);
+        message.into_iter().map(read).collect()
+    }
+}

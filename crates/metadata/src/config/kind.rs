@@ -1,0 +1,151 @@
+//! The types of settings: which values are valid, and how each is spelled.
+
+use std::collections::BTreeSet;
+
+/// Longest value, in bytes. Kafka has the same limit.
+const VALUE_LENGTH_MAX: usize = 32_767;
+/// Most digits behind the point of a ratio.
+const RATIO_DIGITS_MAX: usize = 17;
+
+/// The valid values of a setting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ConfigKind {
+    /// A decimal whole number from the first to the second.
+    Integer(i64, i64),
+    /// A decimal number from 0 to 1.
+    Ratio,
+    /// `true` or `false`.
+    Boolean,
+    /// One of these words.
+    Word(&'static [&'static str]),
+    /// One or more of these words, with commas between them.
+    Words(&'static [&'static str]),
+    /// Texts with commas between them.
+    List,
+    /// `*`, or pairs `partition:broker` with commas between them.
+    Replicas,
+    /// Text without control characters.
+    Text,
+    /// Any text. It is never shown.
+    Password,
+}
+
+impl ConfigKind {
+    /// Kafka's name of the type.
+    pub fn type_name(self) -> &'static str {
+        match self {
+            Self::Integer(_, max) if max <= i32::MAX.into() => "INT",
+            Self::Integer(..) => "LONG",
+            Self::Ratio => "DOUBLE",
+            Self::Boolean => "BOOLEAN",
+            Self::Word(_) | Self::Text => "STRING",
+            Self::Words(_) | Self::List | Self::Replicas => "LIST",
+            Self::Password => "PASSWORD",
+        }
+    }
+
+    /// The valid values, for people.
+    pub fn rule(self) -> String {
+        let up_to = format!("at most {VALUE_LENGTH_MAX} bytes");
+        match self {
+            Self::Integer(min, max) => format!("a whole number from {min} to {max}"),
+            Self::Ratio => "a number from 0 to 1, such as 0.5".to_owned(),
+            Self::Boolean => "true or false".to_owned(),
+            Self::Word(words) => format!("one of {}", words.join(", ")),
+            Self::Words(words) => format!("one or more of {}", words.join(", ")),
+            Self::List => format!("a list with commas, {up_to}"),
+            Self::Replicas => format!("* or a list of partition:broker, {up_to}"),
+            Self::Text => format!("one line of {up_to}"),
+            Self::Password => format!("text of {up_to}"),
+        }
+    }
+
+    /// Whether items can be appended and subtracted.
+    pub(crate) fn is_list(self) -> bool {
+        matches!(self, Self::Words(_) | Self::List | Self::Replicas)
+    }
+
+    /// The one spelling of a valid value; `None` for a bad one.
+    pub(crate) fn canonical(self, given: &str) -> Option<String> {
+        if given.len() > VALUE_LENGTH_MAX {
+            return None;
+        }
+        let value = given.trim();
+        let is_line = !value.chars().any(char::is_control);
+        match self {
+            Self::Integer(min, max) => {
+                let number = value.parse::<i64>().ok()?;
+                (min..=max).contains(&number).then(|| number.to_string())
+            }
+            Self::Ratio => ratio(value),
+            Self::Boolean => word(&["true", "false"], value).map(str::to_owned),
+            Self::Word(words) => word(words, value).map(str::to_owned),
+            Self::Words(known) => words(known, value),
+            Self::List => is_line.then(|| items(value).join(",")),
+            Self::Replicas => replicas(&items(value)),
+            Self::Text => is_line.then(|| value.to_owned()),
+            Self::Password => Some(given.to_owned()),
+        }
+    }
+
+    /// The list with more items. Items that it has already keep their place.
+    pub(crate) fn appended(list: &str, more: &str) -> String {
+        items(&format!("{list},{more}")).join(",")
+    }
+
+    /// The list without some items.
+    pub(crate) fn subtracted(list: &str, less: &str) -> String {
+        let less: BTreeSet<&str> = items(less).into_iter().collect();
+        let mut left = items(list);
+        left.retain(|item| !less.contains(item));
+        left.join(",")
+    }
+}
+
+/// The items of a list, each once.
+fn items(list: &str) -> Vec<&str> {
+    let mut seen = BTreeSet::new();
+    let all = list.split(',').map(str::trim);
+    all.filter(|item| !item.is_empty() && seen.insert(*item))
+        .collect()
+}
+
+fn word(known: &[&'static str], value: &str) -> Option<&'static str> {
+    known
+        .iter()
+        .copied()
+        .find(|word| word.eq_ignore_ascii_case(value))
+}
+
+fn words(known: &[&'static str], value: &str) -> Option<String> {
+    let given = items(value).into_iter().map(|item| word(known, item));
+    let sorted: BTreeSet<&str> = given.collect::<Option<_>>()?;
+    (!sorted.is_empty()).then(|| Vec::from_iter(sorted).join(","))
+}
+
+fn replicas(items: &[&str]) -> Option<String> {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_pair = |item: &&str| {
+        let pair = item.split_once(':');
+        pair.is_some_and(|(partition, broker)| is_number(partition) && is_number(broker))
+    };
+    (items == ["*"] || items.iter().all(is_pair)).then(|| items.join(","))
+}
+
+/// The digits decide, because the state machine has no floating point numbers.
+fn ratio(value: &str) -> Option<String> {
+    let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
+    let digits = [whole, fraction].concat();
+    if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    match (
+        whole.trim_start_matches('0'),
+        fraction.trim_end_matches('0'),
+    ) {
+        ("", "") => Some("0".to_owned()),
+        ("1", "") => Some("1".to_owned()),
+        ("", fraction) if fraction.len() <= RATIO_DIGITS_MAX => Some(format!("0.{fraction}")),
+        _ => None,
+    }
+}

@@ -1,0 +1,70 @@
+//! A partition on its way to other brokers (KIP-455), and the rule that ends the move.
+
+use crate::ids::BrokerId;
+use crate::image::Image;
+use crate::partition::{LeaderRecovery, Partition};
+use crate::wire::wire_struct;
+
+/// The replicas before and after a move.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reassignment {
+    /// A cancelled move returns to these replicas.
+    pub original: Vec<BrokerId>,
+    /// The preferred leader comes first.
+    pub target: Vec<BrokerId>,
+}
+
+wire_struct! { Reassignment = Reassignment { original, target } }
+
+impl Reassignment {
+    /// The brokers that get a replica.
+    pub fn adding(&self) -> Vec<BrokerId> {
+        without(&self.target, &self.original)
+    }
+
+    /// The brokers that lose their replica at the end.
+    pub fn removing(&self) -> Vec<BrokerId> {
+        without(&self.original, &self.target)
+    }
+}
+
+/// The partition with these replicas. The ISR loses every other broker. The first member left replaces a lost leader.
+pub(crate) fn on_replicas(partition: &Partition, replicas: Vec<BrokerId>) -> Partition {
+    let mut isr = replicas.clone();
+    isr.retain(|broker| partition.is_in_sync(*broker));
+    let stays = |leader: BrokerId| isr.contains(&leader).then_some(leader);
+    let leader = partition
+        .leader
+        .and_then(|leader| stays(leader).or(isr.first().copied()));
+    Partition {
+        replicas,
+        isr,
+        leader,
+        reassignment: None,
+        ..*partition
+    }
+}
+
+/// The partition at the end of its move; `None` if the move must go on. The leader must have recovered, every new replica must be in
+/// sync, and the replicas that stay must satisfy `min.insync.replicas`.
+pub(crate) fn completed(image: &Image, partition: &Partition) -> Option<Partition> {
+    let reassignment = partition.reassignment.as_ref()?;
+    let is_in_sync = |broker: &&BrokerId| partition.is_in_sync(**broker);
+    let target = &reassignment.target;
+    let needed = target
+        .len()
+        .min(image.min_insync_replicas(partition.topic_id) as usize);
+    let is_ready = partition.leader.is_some()
+        && partition.recovery == LeaderRecovery::Recovered
+        && reassignment
+            .adding()
+            .iter()
+            .all(|broker| is_in_sync(&broker))
+        && target.iter().filter(is_in_sync).count() >= needed;
+    is_ready.then(|| on_replicas(partition, target.clone()))
+}
+
+fn without(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
+    let left = brokers.iter().filter(|broker| !others.contains(broker));
+    left.copied().collect()
+}

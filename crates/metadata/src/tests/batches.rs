@@ -1,0 +1,152 @@
+//! Batches and transactions.
+
+use super::fixtures::{Cluster, assigned, by_name, create_topic, every_operation};
+use crate::RejectionCode::{InvalidPartitions, InvalidRequest, StaleBrokerEpoch};
+use crate::dedup::DEDUP_OPERATIONS_MAX;
+use crate::{
+    Batch, BrokerId, Command, Comparison, DeleteTopic, OPERATIONS_MAX, Operation, PartitionId,
+    Relation, Reply, Subject, Transaction,
+};
+
+fn batch(operations: Vec<Operation>) -> Command {
+    Command::Batch(Batch { operations })
+}
+
+fn create(name: &str, partitions: u32) -> Operation {
+    Operation::CreateTopic(create_topic(name, partitions, 1))
+}
+
+fn delete(name: &str) -> Operation {
+    Operation::DeleteTopic(DeleteTopic {
+        topic: by_name(name),
+    })
+}
+
+#[test]
+fn a_batch_goes_on_after_a_rejection_and_a_transaction_does_nothing() {
+    let mut cluster = Cluster::with_brokers(3);
+    let then = every_operation();
+    let refusal = cluster.refuse(Command::Transaction(Transaction {
+        then,
+        ..Transaction::default()
+    }));
+    assert_eq!(
+        (refusal.code, refusal.field.as_deref()),
+        (StaleBrokerEpoch, Some("then[2].brokerEpoch"))
+    );
+    let Reply::BatchDone(done) = cluster.expect(batch(every_operation())) else {
+        panic!("no batch")
+    };
+    assert!(
+        done.outcomes
+            .iter()
+            .map(Result::is_ok)
+            .eq([true, true, false, true, true, true, true])
+    );
+}
+
+#[test]
+fn the_conditions_choose_the_branch() {
+    let (orders, first) = (|| by_name("orders"), PartitionId(0));
+    for (subject, relation, value, holds) in [
+        (
+            Subject::CreatedIndex(by_name("other")),
+            Relation::Equal,
+            "0",
+            true,
+        ),
+        (Subject::CreatedIndex(orders()), Relation::Equal, "0", false),
+        (
+            Subject::PartitionCount(orders()),
+            Relation::Less,
+            "10",
+            true,
+        ),
+        (
+            Subject::PartitionCount(by_name("other")),
+            Relation::NotEqual,
+            "1",
+            false,
+        ),
+        (
+            Subject::Setting(orders(), "cleanup.policy".into()),
+            Relation::Equal,
+            "delete",
+            true,
+        ),
+        (
+            Subject::Leader(orders(), first),
+            Relation::NotEqual,
+            "1",
+            false,
+        ),
+        (
+            Subject::LeaderEpoch(orders(), first),
+            Relation::Greater,
+            "-1",
+            true,
+        ),
+        (
+            Subject::PartitionEpoch(orders(), first),
+            Relation::Greater,
+            "0",
+            false,
+        ),
+        (
+            Subject::BrokerEpoch(BrokerId(1)),
+            Relation::Equal,
+            "2",
+            true,
+        ),
+    ] {
+        let mut cluster = Cluster::with_brokers(1);
+        cluster.expect(assigned("orders", &[&[1], &[1]]));
+        let compare = vec![Comparison {
+            subject,
+            relation,
+            value: value.to_owned(),
+        }];
+        let (then, otherwise) = (vec![create("yes", 1)], vec![create("no", 1)]);
+        let command = Command::Transaction(Transaction {
+            compare,
+            then,
+            otherwise,
+        });
+        cluster.expect(command.clone());
+        let exists = |name| cluster.image.topic(&by_name(name)).is_some();
+        assert_eq!(
+            (exists("yes"), exists("no")),
+            (holds, !holds),
+            "{command:?}"
+        );
+    }
+}
+
+#[test]
+fn a_batch_past_its_limits_is_refused_as_a_whole() {
+    let mut cluster = Cluster::with_brokers(1);
+    cluster.expect_refusal(
+        batch(vec![delete("a"); OPERATIONS_MAX + 1]),
+        InvalidRequest,
+        "operations",
+    );
+    cluster.expect_refusal(
+        batch(vec![create("a", 6000), create("b", 4001)]),
+        InvalidPartitions,
+        "body",
+    );
+    cluster.expect(batch(vec![create("a", 6000), create("b", 4000)]));
+}
+
+#[test]
+fn remembered_answers_hold_a_bounded_number_of_operations() {
+    let mut cluster = Cluster::new();
+    let full = batch(vec![delete("a"); OPERATIONS_MAX]);
+    for number in 0..DEDUP_OPERATIONS_MAX / OPERATIONS_MAX + 2 {
+        cluster.keyed(&format!("key-{number}"), 1, full.clone());
+    }
+    assert_eq!(
+        cluster.image.counts().dedup_operations,
+        DEDUP_OPERATIONS_MAX
+    );
+}

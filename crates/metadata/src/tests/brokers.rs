@@ -1,0 +1,170 @@
+//! Controlled shutdown, restarts, features, producer ids and consumer groups.
+
+use super::fixtures::{Cluster, another_run, assigned, flag, leader_and_isr, register, supporting};
+use crate::RejectionCode::{
+    FeatureUpdateFailed, IneligibleReplica, InvalidRequest, StaleBrokerEpoch, UnsupportedVersion,
+};
+use crate::liveness::{Heartbeat, Sessions};
+use crate::{
+    AllocateProducerIds, BrokerEpoch, BrokerId, Command, DeleteGroup, FeatureLevel,
+    FindOrCreateGroup, LogIndex, RegisterBroker, Reply, SetFlags,
+};
+
+fn shown(cluster: &Cluster, partition: u32) -> String {
+    leader_and_isr(&cluster.partition("orders", partition))
+}
+
+#[test]
+fn a_shutdown_moves_the_leaders_before_the_broker_is_fenced() {
+    let mut cluster = Cluster::with_brokers(2);
+    cluster.expect(assigned("orders", &[&[1, 2], &[2, 1]]));
+    cluster.expect(Command::ShutDownBroker(cluster.session(1)));
+    assert_eq!(shown(&cluster, 0), "leader 2 isr [2] epochs 1/1");
+    assert_eq!(shown(&cluster, 1), "leader 2 isr [2] epochs 0/1");
+    assert!(!cluster.broker(1).fenced);
+    let back = Command::UpdatePartition(cluster.isr_proposal("orders", 0, &[1, 2]));
+    cluster.expect_refusal(back, IneligibleReplica, "isr");
+}
+
+#[test]
+fn a_stopping_broker_is_fenced_once_the_others_know_the_new_leaders_or_after_a_timeout() {
+    let mut cluster = Cluster::with_brokers(2);
+    let mut sessions = Sessions::new(9, 0, cluster.image.broker_rows());
+    let mut beat = |cluster: &Cluster, now, id, index| {
+        let heartbeat = Heartbeat {
+            broker_id: BrokerId(id),
+            epoch: None,
+            metadata_index: Some(LogIndex(index)),
+            want_fence: false,
+            want_shut_down: id == 1,
+        };
+        let reply = sessions.heartbeat(now, cluster.image.broker_rows(), &heartbeat);
+        reply.unwrap().propose
+    };
+    let (session, before) = (cluster.session(1), cluster.image.index().0);
+    assert_eq!(
+        beat(&cluster, 1, 1, before),
+        Some(Command::ShutDownBroker(session))
+    );
+    cluster.expect(Command::ShutDownBroker(session));
+    beat(&cluster, 2, 2, before);
+    assert_eq!(beat(&cluster, 2, 1, before + 1), None);
+    assert_eq!(beat(&cluster, 10, 1, before + 1), None);
+    beat(&cluster, 10, 2, before + 1);
+    assert_eq!(
+        beat(&cluster, 10, 1, before + 1),
+        Some(Command::FenceBroker(session))
+    );
+    beat(&cluster, 11, 2, before);
+    assert_eq!(
+        beat(&cluster, 11, 1, before + 1),
+        Some(Command::FenceBroker(session))
+    );
+}
+
+#[test]
+fn a_crashed_broker_leaves_the_isr_and_a_stopped_one_stays() {
+    for (level, stopped, isr) in [(4, false, "[2]"), (4, true, "[1, 2]"), (3, false, "[1, 2]")] {
+        let mut cluster = Cluster::at_level(FeatureLevel(level));
+        cluster.start_broker(1);
+        cluster.start_broker(2);
+        cluster.expect(assigned("orders", &[&[1, 2]]));
+        cluster.expect(Command::FenceBrokers(cluster.sessions(&[1, 2])));
+        let previous_epoch = stopped.then(|| cluster.broker(1).epoch);
+        cluster.expect(Command::RegisterBroker(RegisterBroker {
+            previous_epoch,
+            ..another_run(1)
+        }));
+        assert!(shown(&cluster, 0).starts_with(&format!("leader none isr {isr}")));
+    }
+}
+
+#[test]
+fn the_last_member_of_an_isr_stays_after_a_crash() {
+    let mut cluster = Cluster::with_brokers(1);
+    cluster.expect(assigned("orders", &[&[1]]));
+    cluster.fence(1);
+    cluster.expect(Command::RegisterBroker(another_run(1)));
+    cluster.unfence(1);
+    assert_eq!(shown(&cluster, 0), "leader 1 isr [1] epochs 2/2");
+}
+
+#[test]
+fn a_flag_needs_every_broker_and_every_broker_needs_the_flags() {
+    let mut cluster = Cluster::new();
+    let switch = |on: &[&str], off: &[&str]| {
+        let flags = |names: &[&str]| names.iter().map(|name| flag(name)).collect();
+        Command::SetFlags(SetFlags {
+            on: flags(on),
+            off: flags(off),
+        })
+    };
+    cluster.expect(Command::RegisterBroker(supporting(1, 9, &["x"])));
+    cluster.expect_refusal(switch(&["x", "y"], &[]), FeatureUpdateFailed, "flags");
+    cluster.expect_refusal(switch(&["x"], &["x"]), InvalidRequest, "flags");
+    assert_eq!(cluster.expect(switch(&["x"], &["y"])), Reply::FlagsSet(1));
+    assert!(cluster.image.flags().eq(["x"]));
+    cluster.expect_refusal(register(2), UnsupportedVersion, "features.flags");
+    cluster.expect(switch(&[], &["x"]));
+    cluster.expect(register(2));
+}
+
+#[test]
+fn a_broker_needs_the_level_in_force_and_features_need_level_4() {
+    let old = Command::RegisterBroker(supporting(1, 3, &[]));
+    Cluster::new().expect_refusal(old.clone(), UnsupportedVersion, "features");
+    Cluster::at_level(FeatureLevel(3)).expect_refusal(old, UnsupportedVersion, "command");
+}
+
+/// No command makes this state before there is a level 5.
+#[test]
+fn a_level_that_a_broker_does_not_support_is_refused() {
+    let mut cluster = Cluster::at_level(FeatureLevel(3));
+    cluster.expect(register(1));
+    let old = crate::Broker {
+        features: supporting(1, 3, &[]).features,
+        ..crate::Broker::clone(&cluster.broker(1))
+    };
+    cluster.image.absorb(&crate::Change::PutBroker(old.into()));
+    let raise = Command::SetFeatureLevel(FeatureLevel(4));
+    cluster.expect_refusal(raise, FeatureUpdateFailed, "featureLevel");
+}
+
+#[test]
+fn blocks_of_producer_ids_never_overlap() {
+    let mut cluster = Cluster::with_brokers(1);
+    let ask = |epoch| {
+        Command::AllocateProducerIds(AllocateProducerIds {
+            broker_id: BrokerId(1),
+            epoch: BrokerEpoch(epoch),
+        })
+    };
+    assert_eq!(cluster.expect(ask(2)), Reply::ProducerIdsAllocated(4000));
+    assert_eq!(cluster.expect(ask(2)), Reply::ProducerIdsAllocated(5000));
+    cluster.expect_refusal(ask(1), StaleBrokerEpoch, "brokerEpoch");
+}
+
+#[test]
+fn a_group_keeps_its_broker_until_that_broker_is_fenced() {
+    let mut cluster = Cluster::with_brokers(3);
+    let find = Command::FindOrCreateGroup(FindOrCreateGroup {
+        topic: "orders".parse().unwrap(),
+        app: "billing".parse().unwrap(),
+    });
+    let leader = |cluster: &Cluster| cluster.image.group("G_orders_billing").unwrap().leader;
+    let first = cluster.expect(find.clone());
+    let old = leader(&cluster);
+    cluster.start_broker(4);
+    assert_eq!(cluster.expect(find), first);
+    cluster.fence(old.0);
+    assert_ne!(leader(&cluster), old);
+    let delete = |leader| {
+        Command::DeleteGroup(DeleteGroup {
+            id: "G_orders_billing".to_owned(),
+            leader,
+        })
+    };
+    cluster.expect_refusal(delete(Some(old)), InvalidRequest, "brokerId");
+    assert_eq!(cluster.expect(delete(None)), Reply::GroupDeleted(true));
+    assert_eq!(cluster.expect(delete(None)), Reply::GroupDeleted(false));
+}

@@ -1,0 +1,132 @@
+//! Settings of topics, brokers and users.
+
+use super::fixtures::{Cluster, assigned, configure, edit, set};
+use crate::ConfigAction::{Append, Delete, Set, Subtract};
+use crate::ConfigSource::{BuiltIn, Defaults, Own};
+use crate::RejectionCode::{InvalidConfig, UnsupportedVersion};
+use crate::{Command, ConfigSpec, FeatureLevel, Reply, Scope, TopicConfigs};
+
+fn orders() -> Cluster {
+    let mut cluster = Cluster::with_brokers(2);
+    cluster.expect(assigned("orders", &[&[1, 2]]));
+    cluster
+}
+
+#[test]
+fn a_topic_comes_before_the_defaults_of_brokers_and_those_before_the_table() {
+    let mut cluster = orders();
+    cluster.expect(set("brokers/default", "log.retention.ms", "20"));
+    cluster.expect(set("orders", "retention.ms", " 10 "));
+    let topic = cluster.topic("orders");
+    let all = cluster.image.describe_topic(&topic);
+    let found = all
+        .iter()
+        .find(|config| config.spec.name == "retention.ms")
+        .unwrap();
+    assert_eq!(
+        found.values,
+        [
+            (Own, Some("10")),
+            (Defaults, Some("20")),
+            (BuiltIn, Some("604800000"))
+        ]
+    );
+    cluster.expect(Command::AlterConfigs(configure(
+        "orders",
+        Delete,
+        "retention.ms",
+        "",
+    )));
+    assert_eq!(
+        cluster
+            .image
+            .topic_setting(&cluster.topic("orders"), "retention.ms"),
+        Some("20")
+    );
+}
+
+#[test]
+fn append_and_subtract_begin_with_the_list_in_force() {
+    let mut cluster = orders();
+    for (action, value, changed, result) in [
+        (Append, "compact", 1, "compact,delete"),
+        (Append, "compact", 0, "compact,delete"),
+        (Subtract, "delete", 1, "compact"),
+    ] {
+        let command = Command::AlterConfigs(configure("orders", action, "cleanup.policy", value));
+        assert_eq!(cluster.expect(command), Reply::ConfigsAltered(changed));
+        assert_eq!(
+            cluster.topic("orders").configs.own("cleanup.policy"),
+            Some(result)
+        );
+    }
+}
+
+#[test]
+fn one_bad_edit_refuses_all_and_names_its_setting() {
+    let mut cluster = orders();
+    for (action, name, value) in [
+        (Set, "retention.ms", "-2"),
+        (Set, "retention.ms", "soon"),
+        (Set, "min.cleanable.dirty.ratio", "1.1"),
+        (Set, "min.insync.replicas", "3"),
+        (Set, "retention", "1"),
+        (Set, "segment.ms", "6"),
+        (Append, "retention.ms", "1"),
+        (Subtract, "cleanup.policy", "delete"),
+    ] {
+        let mut body = configure("orders", Set, "segment.ms", "5");
+        body.edits.push(edit(action, name, value));
+        let rejection = cluster.refuse(Command::AlterConfigs(body));
+        assert_eq!(rejection.code, InvalidConfig, "{rejection}");
+        assert!(rejection.message.contains(name), "{rejection}");
+    }
+}
+
+#[test]
+fn every_default_passes_its_own_rule() {
+    let scopes = [Scope::Broker(None), Scope::User(None)];
+    let specs = scopes
+        .iter()
+        .flat_map(ConfigSpec::of_scope)
+        .chain(crate::config::TOPIC_CONFIGS.iter().copied());
+    for spec in specs.filter(|spec| !spec.default.is_empty()) {
+        assert_eq!(
+            spec.canonical(spec.name, spec.default).as_deref(),
+            Ok(spec.default)
+        );
+    }
+}
+
+#[test]
+fn a_password_is_not_described_printed_or_hashed() {
+    let with = |password: &str| {
+        let mut cluster = orders();
+        let command = set("brokers/1", "ssl.key.password", password);
+        cluster.expect(command.clone());
+        assert_eq!(
+            cluster.expect(command.clone()),
+            Reply::ConfigsAltered(1),
+            "the answer confirms no guess"
+        );
+        let described = cluster.image.describe(&Scope::parse("brokers/1").unwrap());
+        assert!(!format!("{command:?} {described:?} {:?}", cluster.image).contains(password));
+        let long = cluster.refuse(set(
+            "brokers/1",
+            "ssl.key.password",
+            &password.repeat(10_000),
+        ));
+        assert!(!long.message.contains(password));
+        cluster.image.state_hash()
+    };
+    assert_eq!(with("first-secret"), with("second-secret"));
+}
+
+#[test]
+fn a_later_setting_needs_level_4_also_in_a_new_topic() {
+    let mut cluster = Cluster::at_level(FeatureLevel(3));
+    cluster.start_broker(1);
+    let mut create = super::fixtures::create_topic("orders", 1, 1);
+    create.configs = TopicConfigs::parse([("segment.ms", "5")]).unwrap();
+    cluster.expect_refusal(Command::CreateTopic(create), UnsupportedVersion, "command");
+}

@@ -1,0 +1,215 @@
+//! What the newest entries changed, in memory, for readers that follow the metadata. The applier never waits for a reader:
+//! the oldest entries go when the limit is reached.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use dmq_metadata::{Change, Changes, FeatureLevel, Image, LogIndex, TopicId, TopicName};
+
+/// So many bytes of settings weigh as much as a row.
+const ROW_BYTES: usize = 200;
+
+/// The changes of the newest entries.
+#[derive(Debug)]
+pub struct ChangeLog {
+    weight_max: usize,
+    kept: Mutex<Kept>,
+}
+
+/// What one entry changed.
+#[derive(Debug)]
+pub struct Logged {
+    /// Index of the entry.
+    pub index: LogIndex,
+    /// The rows in order, without remembered answers.
+    pub rows: Vec<LoggedRow>,
+}
+
+/// One change.
+#[derive(Clone, Debug)]
+pub enum LoggedRow {
+    /// A topic or a partition, with the name of the topic.
+    OfTopic(TopicName, Change),
+    /// Any other row.
+    Other(Change),
+    /// The new feature level.
+    Level(FeatureLevel),
+}
+
+/// What a reader finds at an index.
+#[derive(Debug)]
+pub enum Next {
+    /// The first entry at or behind the index that changed something.
+    Entry(Arc<Logged>),
+    /// No such entry exists up to this index.
+    NothingUpTo(LogIndex),
+    /// Only entries behind this index are kept.
+    Compacted(LogIndex),
+}
+
+#[derive(Debug, Default)]
+struct Kept {
+    /// Every entry behind this index that changed something is in `entries`.
+    after: LogIndex,
+    /// The last entry that was applied.
+    last: LogIndex,
+    entries: VecDeque<Arc<Logged>>,
+    weight: usize,
+}
+
+impl ChangeLog {
+    /// A log that begins behind `index`, and keeps about `rows_max` rows.
+    pub fn new(index: LogIndex, rows_max: usize) -> Self {
+        Self {
+            weight_max: rows_max,
+            kept: Mutex::new(Kept::behind(index)),
+        }
+    }
+
+    /// A snapshot replaced the image, so the changes up to `index` are unknown.
+    pub fn restart(&self, index: LogIndex) {
+        let _old = std::mem::replace(&mut *self.kept(), Kept::behind(index));
+    }
+
+    /// Keeps the entries that led from one image to the other.
+    pub fn note<'a>(
+        &self,
+        before: &Image,
+        after: &Image,
+        entries: impl Iterator<Item = (LogIndex, &'a Changes)>,
+    ) {
+        let mut names = Names {
+            images: [after, before],
+            passing: BTreeMap::new(),
+        };
+        let mut level = before.feature_level();
+        let mut new = Vec::new();
+        for (index, changes) in entries {
+            let mut rows = Vec::with_capacity(changes.rows.len());
+            rows.extend(changes.rows.iter().filter_map(|change| names.row(change)));
+            if std::mem::replace(&mut level, changes.feature_level) != level {
+                rows.push(LoggedRow::Level(level));
+            }
+            if !rows.is_empty() {
+                new.push(Arc::new(Logged { index, rows }));
+            }
+        }
+        // The rows are freed outside of the lock.
+        let _dropped = self.kept().extend(new, after.index(), self.weight_max);
+    }
+
+    /// What a reader finds that has everything before `index`.
+    pub fn next(&self, index: LogIndex) -> Next {
+        let kept = self.kept();
+        if index <= kept.after {
+            return Next::Compacted(kept.after);
+        }
+        let position = kept.entries.partition_point(|entry| entry.index < index);
+        let entry = kept.entries.get(position).cloned();
+        entry.map_or(Next::NothingUpTo(kept.last), Next::Entry)
+    }
+
+    fn kept(&self) -> MutexGuard<'_, Kept> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LoggedRow {
+    /// The rows of an image, as changes of an empty one.
+    pub fn all_of(image: &Image) -> impl Iterator<Item = Self> {
+        let mut names = Names {
+            images: [image; 2],
+            passing: BTreeMap::new(),
+        };
+        let rows = image
+            .as_changes()
+            .filter_map(move |change| names.row(&change));
+        std::iter::once(Self::Level(image.feature_level())).chain(rows)
+    }
+
+    fn weight(&self) -> usize {
+        let bytes = match self {
+            Self::OfTopic(_, Change::PutTopic(topic)) => {
+                topic.configs.iter().map(|(_, value)| value.len()).sum()
+            }
+            Self::Other(Change::PutProperty(property)) => property.value.len(),
+            _ => 0,
+        };
+        1 + bytes / ROW_BYTES
+    }
+}
+
+impl Logged {
+    fn weight(&self) -> usize {
+        1 + self.rows.iter().map(LoggedRow::weight).sum::<usize>()
+    }
+}
+
+impl Kept {
+    fn behind(index: LogIndex) -> Self {
+        Self {
+            after: index,
+            last: index,
+            ..Self::default()
+        }
+    }
+
+    /// Adds entries and returns those that no longer fit. The new ones stay whatever they weigh, so a reader that keeps up gets them.
+    fn extend(
+        &mut self,
+        new: Vec<Arc<Logged>>,
+        last: LogIndex,
+        weight_max: usize,
+    ) -> Vec<Arc<Logged>> {
+        self.last = last;
+        let mut dropped = Vec::new();
+        if new.is_empty() {
+            return dropped;
+        }
+        self.weight += new.iter().map(|entry| entry.weight()).sum::<usize>();
+        while self.weight > weight_max
+            && let Some(oldest) = self.entries.pop_front()
+        {
+            self.weight -= oldest.weight();
+            self.after = oldest.index;
+            dropped.push(oldest);
+        }
+        self.entries.extend(new);
+        dropped
+    }
+}
+
+/// Finds the names of topics. Rows of partitions and deletions have only the id.
+struct Names<'a> {
+    images: [&'a Image; 2],
+    /// Topics that were created and deleted between the two images.
+    passing: BTreeMap<TopicId, TopicName>,
+}
+
+impl Names<'_> {
+    fn row(&mut self, change: &Change) -> Option<LoggedRow> {
+        let name = match change {
+            Change::PutTopic(topic) => {
+                if self.images[0].topic_by_id(topic.id).is_none() {
+                    self.passing.insert(topic.id, topic.name.clone());
+                }
+                topic.name.clone()
+            }
+            Change::PutPartition(partition) => self.name(partition.topic_id)?,
+            Change::DeleteTopic(id) => self.name(*id)?,
+            Change::DeletePartitions(_) | Change::PutDedup(_) | Change::DeleteDedup(_) => {
+                return None;
+            }
+            _ => return Some(LoggedRow::Other(change.clone())),
+        };
+        Some(LoggedRow::OfTopic(name, change.clone()))
+    }
+
+    fn name(&self, id: TopicId) -> Option<TopicName> {
+        let topic = self.images.iter().find_map(|image| image.topic_by_id(id));
+        topic
+            .map(|topic| &topic.name)
+            .or_else(|| self.passing.get(&id))
+            .cloned()
+    }
+}

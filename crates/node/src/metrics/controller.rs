@@ -1,0 +1,87 @@
+//! The controller's work, as far as no row of the image tells it.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+
+use super::counter;
+
+type Number = Gauge<u64, AtomicU64>;
+
+/// The controller's work.
+#[derive(Debug)]
+pub struct ControllerMetrics {
+    unclean_elections: Counter,
+    timed_out_sessions: Counter,
+    change_readers: Number,
+    applied_at: Number,
+    snapshot_at: Number,
+    snapshot_bytes: Number,
+}
+
+impl ControllerMetrics {
+    pub(super) fn new(registry: &mut Registry) -> Self {
+        Self {
+            unclean_elections: counter(
+                registry,
+                "unclean_leader_elections",
+                "Leaders that were elected out of sync",
+            ),
+            timed_out_sessions: counter(
+                registry,
+                "timed_out_broker_heartbeats",
+                "Sessions that timed out on this controller",
+            ),
+            change_readers: gauge(registry, "change_readers", "Open streams of changes"),
+            applied_at: gauge(
+                registry,
+                "last_applied_timestamp_seconds",
+                "When this node last applied an entry",
+            ),
+            snapshot_at: gauge(
+                registry,
+                "latest_snapshot_timestamp_seconds",
+                "When this process last wrote a snapshot",
+            ),
+            snapshot_bytes: gauge(registry, "latest_snapshot_bytes", "Size of that snapshot"),
+        }
+    }
+
+    /// Takes over what other parts have counted.
+    pub fn observe(&self, unclean_elections: u64, timed_out_sessions: u64, change_readers: usize) {
+        self.unclean_elections
+            .inner()
+            .store(unclean_elections, Ordering::Relaxed);
+        self.timed_out_sessions
+            .inner()
+            .store(timed_out_sessions, Ordering::Relaxed);
+        self.change_readers.set(change_readers as u64);
+    }
+
+    /// Entries were applied just now.
+    pub fn observe_applied(&self) {
+        self.applied_at.set(now_seconds());
+    }
+
+    /// A snapshot of this size was written just now.
+    pub fn observe_snapshot(&self, bytes: u64) {
+        self.snapshot_at.set(now_seconds());
+        self.snapshot_bytes.set(bytes);
+    }
+}
+
+fn gauge(registry: &mut Registry, name: &str, help: &str) -> Number {
+    let gauge = Number::default();
+    registry.register(name, help, gauge.clone());
+    gauge
+}
+
+fn now_seconds() -> u64 {
+    SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_secs()
+}

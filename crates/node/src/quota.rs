@@ -1,0 +1,130 @@
+//! Quotas of users (KIP-599). A user may go into debt with one request, and then waits until the debt is paid off. Only the
+//! controller counts, and a new controller begins at 0.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use dmq_metadata::{
+    AlterConfigs, Command, ConfigResource, CreateTopic, Image, Operation, Principal, Scope,
+    TopicLayout, TopicRef,
+};
+
+/// The setting of users that has the quota.
+pub(crate) const RATE: &str = "controller_mutation_rate";
+
+/// The debts of users with a quota. Accounts and logins bound their number.
+#[derive(Debug, Default)]
+pub(crate) struct Quotas(Mutex<HashMap<Principal, Debt>>);
+
+#[derive(Clone, Copy, Debug)]
+struct Debt {
+    mutations: f64,
+    at: Instant,
+}
+
+impl Quotas {
+    /// Adds the cost to the user's debt.
+    ///
+    /// # Errors
+    /// The debt is as high as one second allows, or higher. The error is the wait.
+    pub(crate) fn charge(
+        &self,
+        user: &Principal,
+        rate: u32,
+        cost: u32,
+        now: Instant,
+    ) -> Result<(), Duration> {
+        let (mut debts, rate) = (self.debts(), f64::from(rate.max(1)));
+        let owed = debts.get(user).map_or(0.0, |debt| {
+            let paid = now.saturating_duration_since(debt.at).as_secs_f64() * rate;
+            (debt.mutations - paid).max(0.0)
+        });
+        if owed >= rate {
+            return Err(Duration::from_secs_f64(owed / rate - 1.0));
+        }
+        let mutations = owed + f64::from(cost);
+        debts.insert(user.clone(), Debt { mutations, at: now });
+        Ok(())
+    }
+
+    /// Takes back the cost of a request that did nothing.
+    pub(crate) fn refund(&self, user: &Principal, cost: u32) {
+        if let Some(debt) = self.debts().get_mut(user) {
+            debt.mutations -= f64::from(cost);
+        }
+    }
+
+    fn debts(&self) -> MutexGuard<'_, HashMap<Principal, Debt>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Mutations that the user may cause in a second; `None`: no limit.
+pub(crate) fn rate(image: &Image, user: &Principal) -> Option<u32> {
+    image
+        .setting(&Scope::User(Some(user.clone())), RATE)?
+        .parse()
+        .ok()
+}
+
+/// Each partition that is created or deleted counts 1, and so does every other change of a topic. The work of brokers and of
+/// administrators is free.
+pub(crate) fn cost(image: &Image, command: &Command) -> u32 {
+    let partitions = |topic: &TopicRef| image.topic(topic).map_or(0, |topic| topic.partition_count);
+    let sum = |operations: &[Operation]| {
+        let costs = operations
+            .iter()
+            .map(|operation| cost(image, &operation.clone().into()));
+        costs.fold(0, u32::saturating_add)
+    };
+    match command {
+        Command::CreateTopic(CreateTopic { layout, .. }) => match layout {
+            TopicLayout::Automatic { partitions, .. } => *partitions,
+            TopicLayout::Assigned(assigned) => u32::try_from(assigned.len()).unwrap_or(u32::MAX),
+        },
+        Command::DeleteTopic(delete) => partitions(&delete.topic).max(1),
+        Command::CreatePartitions(create) => {
+            let added = create.count.saturating_sub(partitions(&create.topic));
+            added.clamp(1, dmq_metadata::PARTITIONS_PER_COMMAND_MAX)
+        }
+        Command::AlterConfigs(AlterConfigs {
+            resource: ConfigResource::Scope(Scope::User(_)),
+            ..
+        }) => 0,
+        Command::UpdateLeader(_) | Command::AlterReassignment(_) | Command::AlterConfigs(_) => 1,
+        // `GET /requests/{id}` writes an empty batch.
+        Command::Batch(batch) if batch.operations.is_empty() => 1,
+        Command::Batch(batch) => sum(&batch.operations),
+        Command::Transaction(transaction) => {
+            sum(&transaction.then).max(sum(&transaction.otherwise))
+        }
+        _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_debt_is_paid_off_at_the_rate_and_concerns_one_user() {
+        let (quotas, start) = (Quotas::default(), Instant::now());
+        let (user, other) = (Principal::anonymous(), Principal::controller());
+        let after = |seconds| start + Duration::from_secs(seconds);
+        assert_eq!(quotas.charge(&user, 10, 9, start), Ok(()));
+        assert_eq!(quotas.charge(&user, 10, 91, start), Ok(()));
+        assert_eq!(
+            quotas.charge(&user, 10, 1, start),
+            Err(Duration::from_secs(9))
+        );
+        assert_eq!(quotas.charge(&other, 10, 1, start), Ok(()));
+        assert_eq!(
+            quotas.charge(&user, 10, 1, after(5)),
+            Err(Duration::from_secs(4))
+        );
+        assert_eq!(quotas.charge(&user, 10, 500, after(10)), Ok(()));
+        quotas.refund(&user, 500);
+        assert_eq!(quotas.charge(&user, 10, 1, after(10)), Ok(()));
+    }
+}

@@ -1,0 +1,92 @@
+//! The routes that Java brokers call without a token. Brokers tolerate further fields, so most answers are the native ones.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::brokers::RegisterBrokerRequest;
+use dmq_api::rest::query::{ControllerQuery, WriteQuery};
+use dmq_api::status::Code;
+use dmq_raft::Role;
+use serde_json::json;
+
+use super::Java;
+use super::files::StorageService;
+use crate::auth::Caller;
+use crate::handle::{Handle, HandleError};
+use crate::rest::brokers::{BrokerPath, plain_heartbeat, register_broker};
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Params, Path, Write};
+use crate::rest::state::App;
+use crate::rest::{confirm, controller, respond};
+
+/// `GET /controller`. The client would take a null for an address, so a node without one refuses.
+pub(super) async fn get_controller(State(handle): State<Handle>) -> Result<Response, ApiError> {
+    if handle.status().leader_url.is_none() {
+        return Err(HandleError::NotController {
+            leader: None,
+            url: None,
+        }
+        .into());
+    }
+    controller::get_controller(State(handle), Params(ControllerQuery::default())).await
+}
+
+/// `POST /brokers`.
+pub(super) async fn register(
+    State(app): State<App>,
+    Extension(java): Extension<Arc<Java>>,
+    write: Write<WriteQuery, RegisterBrokerRequest>,
+) -> Result<Response, ApiError> {
+    let RegisterBrokerRequest { id, host, port, .. } = &write.body;
+    check_listed(&app, &java, |listed| {
+        (Some(listed.id), Some(&listed.host), Some(listed.port)) == (*id, host.as_ref(), *port)
+    })?;
+    register_broker(State(app.handle), write).await
+}
+
+/// `POST /heartbeat/{id}`.
+pub(super) async fn heartbeat(
+    State(app): State<App>,
+    Extension(java): Extension<Arc<Java>>,
+    caller: Caller,
+    Path(path): Path<BrokerPath>,
+) -> Result<Response, ApiError> {
+    check_listed(&app, &java, |listed| listed.id == path.id)?;
+    plain_heartbeat(State(app.handle), caller, Path(path)).await
+}
+
+/// Where other callers need an account, only the brokers of `services.json` go without one.
+fn check_listed(
+    app: &App,
+    java: &Java,
+    is_caller: impl Fn(&StorageService) -> bool,
+) -> Result<(), ApiError> {
+    if !app.gate.has_accounts() || java.services().brokers.iter().any(is_caller) {
+        return Ok(());
+    }
+    let detail = "a broker without an account must be in services.json with this id, host and port";
+    Err(ApiError::new(Code::Forbidden, detail))
+}
+
+/// `GET /api/v1/raft/status`.
+pub(super) async fn raft_status(State(handle): State<Handle>) -> Result<Response, ApiError> {
+    let status = handle.status();
+    let state = match status.role {
+        Role::Leader => "LEADER",
+        Role::Candidate | Role::PreCandidate => "CANDIDATE",
+        Role::Follower | Role::Learner | Role::Uninitialized => "FOLLOWER",
+    };
+    respond::json(&json!({
+        "nodeId": status.node().0, "currentTerm": status.term.0, "state": state, "leader": status.is_leader(),
+        "leaderId": status.leader_node().map(|leader| leader.0),
+        "commitIndex": status.commit.0, "lastApplied": status.applied.index.0,
+    }))
+}
+
+/// `GET /api/v1/controller/status`. A broker deletes an empty group only if the answer has the word `LEADER`.
+pub(super) async fn controller_status(State(handle): State<Handle>) -> Result<Response, ApiError> {
+    confirm::leading(&handle.status())?;
+    raft_status(State(handle)).await
+}

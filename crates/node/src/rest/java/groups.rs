@@ -1,0 +1,147 @@
+//! Consumer groups as the Java client reads them. The client fails on any further field.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::status::Code;
+use dmq_metadata::{
+    AppId, BrokerId, Command, DeleteGroup, FindOrCreateGroup, Group, Image, Principal, Reply,
+    TopicName,
+};
+use http::HeaderMap;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::Java;
+use super::error::JavaError;
+use super::login::admit;
+use super::topics::{admitted_view, on_behalf};
+use crate::handle::Handle;
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Json, Params, Path};
+use crate::rest::respond;
+use crate::rest::submit::submit;
+
+/// Body of `find-or-create`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Find {
+    topic: String,
+    app_id: String,
+}
+
+/// The group in a path.
+#[derive(Deserialize)]
+pub(super) struct GroupPath {
+    group: String,
+}
+
+/// The broker that deletes its group.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Deleter {
+    broker_id: u32,
+}
+
+/// `POST /consumer-groups/find-or-create`.
+pub(super) async fn find_or_create(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+    body: Result<Json<Find>, ApiError>,
+) -> Result<Response, JavaError> {
+    let user = admit(&java, &headers, &["CONSUMER", "ADMIN"])?;
+    let Json(find) = body?;
+    let command = Command::FindOrCreateGroup(FindOrCreateGroup {
+        topic: TopicName::parse(&find.topic)?,
+        app: AppId::parse(&find.app_id)?,
+    });
+    let done = submit(&handle, on_behalf(user, command)).await;
+    let done =
+        done.map_err(|error| recast(error, Code::EligibleLeadersNotAvailable, Code::Unavailable))?;
+    Ok(done.answer(|reply| match reply {
+        Reply::GroupFound(group) => Some(shown(&handle.view().image, group)),
+        _ => None,
+    })?)
+}
+
+/// `GET /consumer-groups`.
+pub(super) async fn list(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+) -> Result<Response, JavaError> {
+    let view = admitted_view(&handle, &java, &headers).await?;
+    let groups: Vec<Value> = view
+        .image
+        .groups()
+        .map(|group| shown(&view.image, group))
+        .collect();
+    Ok(respond::viewed(&view, &groups)?)
+}
+
+/// `GET /consumer-groups/{group}`.
+pub(super) async fn describe(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+    Path(path): Path<GroupPath>,
+) -> Result<Response, JavaError> {
+    let view = admitted_view(&handle, &java, &headers).await?;
+    let group = view.image.group(&path.group);
+    let group = group.ok_or_else(|| {
+        ApiError::of_field(Code::NotFound, "groupId", &path.group, "no such group")
+    })?;
+    Ok(respond::viewed(&view, &shown(&view.image, group))?)
+}
+
+/// `DELETE /consumer-groups/{group}?brokerId=N`.
+pub(super) async fn delete(
+    State(handle): State<Handle>,
+    Path(path): Path<GroupPath>,
+    Params(deleter): Params<Deleter>,
+) -> Result<Response, JavaError> {
+    remove(&handle, path.group, Some(BrokerId(deleter.broker_id))).await
+}
+
+/// `DELETE /api/v1/consumer-groups/{group}`: a broker cleans up a group without members.
+pub(super) async fn delete_empty(
+    State(handle): State<Handle>,
+    Path(path): Path<GroupPath>,
+) -> Result<Response, JavaError> {
+    remove(&handle, path.group, None).await
+}
+
+/// The route needs no token, so an unknown group causes no entry in the log.
+async fn remove(
+    handle: &Handle,
+    id: String,
+    leader: Option<BrokerId>,
+) -> Result<Response, JavaError> {
+    crate::rest::confirm::led(handle).await?;
+    if handle.view().image.group(&id).is_some() {
+        let command = Command::DeleteGroup(DeleteGroup { id, leader });
+        let done = submit(handle, on_behalf(Principal::anonymous(), command)).await;
+        done.map_err(|error| recast(error, Code::InvalidRequest, Code::Forbidden))?;
+    }
+    Ok(Response::default())
+}
+
+fn recast(error: ApiError, from: Code, to: Code) -> ApiError {
+    if error.code() == from.as_str() {
+        error.recast(to, "groupId")
+    } else {
+        error
+    }
+}
+
+fn shown(image: &Image, group: &Group) -> Value {
+    json!({
+        "groupId": group.id(), "topic": group.topic.as_str(), "appId": group.app.as_str(),
+        "groupLeaderBrokerId": group.leader.0,
+        "groupLeaderUrl": image.broker(group.leader).map(|broker| broker.address()),
+        "createdAt": group.created_at.0, "lastModifiedAt": group.modified_at.0,
+    })
+}

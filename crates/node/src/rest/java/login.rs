@@ -1,0 +1,158 @@
+//! Logins of the Java client, and its tokens. Every node gives them out, because a token needs no state.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::status::Code;
+use dmq_metadata::Principal;
+use http::HeaderMap;
+use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+
+use super::Java;
+use super::error::JavaError;
+use super::files::{self, Services, User};
+use crate::auth::bearer;
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Json, PeerAddr};
+use crate::rest::state::App;
+use crate::rest::{convert, respond};
+
+const ISSUER: &str = "dmq-cluster";
+const AUDIENCE: &str = "dmq-clients";
+
+/// What a token says. Brokers read the same claims.
+#[derive(Serialize, Deserialize)]
+struct Claims {
+    sub: String,
+    roles: Vec<String>,
+    iss: String,
+    aud: serde_json::Value,
+    iat: i64,
+    exp: i64,
+}
+
+/// Body of a login.
+#[derive(Deserialize)]
+pub(super) struct Login {
+    username: String,
+    password: String,
+}
+
+/// `POST /api/v1/auth/login`.
+pub(super) async fn login(
+    State(app): State<App>,
+    Extension(java): Extension<Arc<Java>>,
+    Extension(PeerAddr(peer)): Extension<PeerAddr>,
+    body: Result<Json<Login>, ApiError>,
+) -> Result<Response, JavaError> {
+    let Json(login) = body?;
+    let users = users(&java).await?;
+    let is_right = |user: &&User| {
+        let same = Sha256::digest(&user.password).ct_eq(&Sha256::digest(&login.password));
+        bool::from(same) && user.username == login.username
+    };
+    let user = users.iter().find(is_right);
+    let secret = [login.username.as_bytes(), &[0], login.password.as_bytes()].concat();
+    let counted = app.gate.count_login(peer.ip(), &secret, user.is_some());
+    counted.map_err(|error| ApiError::new(Code::TooManyWrongTokens, error.to_string()))?;
+    answer(&java.services(), user)
+}
+
+/// `POST /api/v1/auth/refresh`. The new token has the roles that the user has now.
+pub(super) async fn refresh(
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+) -> Result<Response, JavaError> {
+    let services = java.services();
+    let claims = claims(&services, &headers)?;
+    let users = users(&java).await?;
+    answer(
+        &services,
+        users.iter().find(|user| user.username == claims.sub),
+    )
+}
+
+/// The user of a request, if the token has one of these roles. An empty list takes every role.
+pub(super) fn admit(
+    java: &Java,
+    headers: &HeaderMap,
+    roles: &[&str],
+) -> Result<Principal, ApiError> {
+    let claims = claims(&java.services(), headers)?;
+    if !roles.is_empty()
+        && !claims
+            .roles
+            .iter()
+            .any(|role| roles.contains(&role.as_str()))
+    {
+        let detail = format!("`{}` needs the role {}", claims.sub, roles.join(" or "));
+        return Err(ApiError::new(Code::Forbidden, detail));
+    }
+    Ok(Principal::parse(&format!("java:{}", claims.sub))?)
+}
+
+/// Whether a token has the form of a JWT: three parts, the first a JSON object.
+pub(super) fn is_java_token(token: &[u8]) -> bool {
+    token.starts_with(b"ey") && token.split(|byte| *byte == b'.').count() == 3
+}
+
+async fn users(java: &Java) -> Result<Vec<User>, ApiError> {
+    let file = java.config.users_file.clone();
+    let read = tokio::task::spawn_blocking(move || files::read_users(file.as_deref())).await;
+    let read = read.map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
+    read.map_err(|error| {
+        tracing::warn!(%error, "a login was refused");
+        ApiError::new(
+            Code::Unauthenticated,
+            "the server cannot read compat.users-file; its log says why",
+        )
+    })
+}
+
+fn answer(services: &Services, user: Option<&User>) -> Result<Response, JavaError> {
+    let user = user.ok_or_else(|| ApiError::new(Code::Unauthenticated, "Invalid credentials"))?;
+    let now = convert::now_ms() / 1000;
+    let claims = Claims {
+        sub: user.username.clone(),
+        roles: user.roles.clone(),
+        iss: ISSUER.to_owned(),
+        aud: json!([AUDIENCE]),
+        iat: now,
+        exp: now + i64::from(services.token_seconds),
+    };
+    let key = EncodingKey::from_secret(services.secret.as_bytes());
+    let token = jsonwebtoken::encode(&Header::new(Algorithm::HS256), &claims, &key);
+    let token = token.map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
+    let body =
+        json!({"token": token, "expiresIn": services.token_seconds, "username": user.username});
+    Ok(respond::json(&body)?)
+}
+
+fn claims(services: &Services, headers: &HeaderMap) -> Result<Claims, ApiError> {
+    let refusal = |detail: String| ApiError::new(Code::Unauthenticated, detail);
+    let token = bearer(headers).and_then(|token| std::str::from_utf8(token).ok());
+    let token = token.ok_or_else(|| {
+        let others = format!("other clients send Accept: {}", dmq_api::rest::MEDIA_TYPE);
+        refusal(format!(
+            "with compat.dmq-java this route needs the token of a login; {others}"
+        ))
+    })?;
+    let mut rules = Validation::new(Algorithm::HS256);
+    rules.set_issuer(&[ISSUER]);
+    rules.set_audience(&[AUDIENCE]);
+    rules.leeway = 0;
+    let decoded = jsonwebtoken::decode(
+        token,
+        &DecodingKey::from_secret(services.secret.as_bytes()),
+        &rules,
+    );
+    let decoded = decoded
+        .map_err(|error| refusal(format!("the token is not valid ({error}); log in again")))?;
+    Ok(decoded.claims)
+}

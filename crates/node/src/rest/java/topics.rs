@@ -1,0 +1,220 @@
+//! Topics as the Java client reads them. The client fails on any further field, so no shape here is shared with other routes.
+
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest};
+use dmq_api::status::Code;
+use dmq_metadata::{
+    BrokerId, Command, DeleteTopic, Image, Partition, Principal, Topic, TopicName, TopicRef,
+};
+use dmq_replica::{Ack, View};
+use http::HeaderMap;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::Java;
+use super::error::JavaError;
+use super::login::admit;
+use crate::handle::{CommandRequest, Handle};
+use crate::rest::error::{ApiError, required};
+use crate::rest::extract::{Json, Path, read_request};
+use crate::rest::submit::submit;
+use crate::rest::topics::{find, to_create};
+use crate::rest::{cluster, confirm, respond};
+
+/// Body of a creation. The client sends null for what the user left out.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Create {
+    topic_name: Option<String>,
+    #[serde(alias = "numPartitions")]
+    partition_count: Option<u32>,
+    replication_factor: Option<u32>,
+    retention_ms: Option<ConfigValue>,
+    retention_bytes: Option<ConfigValue>,
+    segment_bytes: Option<ConfigValue>,
+    compression_type: Option<ConfigValue>,
+    min_insync_replicas: Option<ConfigValue>,
+}
+
+/// The topic in a path.
+#[derive(Deserialize)]
+pub(super) struct TopicPath {
+    topic: String,
+}
+
+impl TopicPath {
+    /// No topic has an invalid name, and the client knows only 404 for that.
+    fn named(&self) -> Result<TopicRef, ApiError> {
+        let name = TopicName::parse(&self.topic).map(TopicRef::Name);
+        name.map_err(|refusal| ApiError::from(refusal).recast(Code::NotFound, "topicName"))
+    }
+}
+
+/// `POST /topics`. A topic that exists is the answer, whatever the request asks for.
+pub(super) async fn create(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+    body: Result<Json<Create>, ApiError>,
+) -> Result<Response, JavaError> {
+    let user = admit(&java, &headers, &["ADMIN"])?;
+    let request = body?.0.native()?;
+    let create = to_create(&request)?;
+    let (name, command) = (
+        TopicRef::Name(create.name.clone()),
+        Command::CreateTopic(create),
+    );
+    command.check()?;
+    confirm::leading(&handle.status())?;
+    let image = &handle.view().image;
+    if image.topic(&name).is_none() {
+        check_online(image, request.replication_factor.unwrap_or_default())?;
+    }
+    match submit(&handle, on_behalf(user, command)).await {
+        Err(error) if error.code() != Code::TopicAlreadyExists.as_str() => Err(error.into()),
+        _ => answer(&handle.view(), &name),
+    }
+}
+
+impl Create {
+    fn native(self) -> Result<CreateTopicRequest, ApiError> {
+        let settings = [
+            ("retentionMs", self.retention_ms),
+            ("retentionBytes", self.retention_bytes),
+            ("segmentBytes", self.segment_bytes),
+            ("compressionType", self.compression_type),
+            ("minInsyncReplicas", self.min_insync_replicas),
+        ];
+        let given = settings
+            .into_iter()
+            .filter_map(|(name, value)| Some((name.to_owned(), value?)));
+        Ok(CreateTopicRequest {
+            topic_name: self.topic_name,
+            partition_count: Some(required(self.partition_count, "partitionCount")?),
+            replication_factor: self.replication_factor,
+            configs: Some(given.collect()),
+            ..CreateTopicRequest::default()
+        })
+    }
+}
+
+/// Java brokers never report in-sync replicas, so a replica on a fenced broker would stay out of sync.
+fn check_online(image: &Image, replication_factor: u32) -> Result<(), ApiError> {
+    let online = image.active_brokers().len();
+    if replication_factor as usize <= online {
+        return Ok(());
+    }
+    let (value, rule) = (
+        replication_factor.to_string(),
+        format!("only {online} broker(s) are online"),
+    );
+    Err(ApiError::of_field(
+        Code::InvalidReplicationFactor,
+        "replicationFactor",
+        &value,
+        &rule,
+    ))
+}
+
+/// `GET /topics`.
+pub(super) async fn list(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+) -> Result<Response, JavaError> {
+    let view = admitted_view(&handle, &java, &headers).await?;
+    let names: Vec<&str> = view
+        .image
+        .topics_by_name(None)
+        .map(|topic| topic.name.as_str())
+        .collect();
+    Ok(respond::viewed(&view, &names)?)
+}
+
+/// `GET /topics/{topic}`.
+pub(super) async fn describe(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+    Path(path): Path<TopicPath>,
+) -> Result<Response, JavaError> {
+    let view = admitted_view(&handle, &java, &headers).await?;
+    answer(&view, &path.named()?)
+}
+
+/// `DELETE /topics/{topic}`.
+pub(super) async fn delete(
+    State(handle): State<Handle>,
+    Extension(java): Extension<Arc<Java>>,
+    headers: HeaderMap,
+    Path(path): Path<TopicPath>,
+) -> Result<Response, JavaError> {
+    let user = admit(&java, &headers, &["ADMIN"])?;
+    let topic = path.named()?;
+    let done = submit(
+        &handle,
+        on_behalf(user, Command::DeleteTopic(DeleteTopic { topic })),
+    )
+    .await?;
+    Ok(respond::deleted(&done))
+}
+
+/// The node's own state, for a user with any role.
+pub(super) async fn admitted_view(
+    handle: &Handle,
+    java: &Java,
+    headers: &HeaderMap,
+) -> Result<Arc<View>, ApiError> {
+    admit(java, headers, &[])?;
+    Ok(handle.read(read_request(None, None, None)?).await?)
+}
+
+/// A write with the defaults of the native routes.
+pub(super) fn on_behalf(principal: Principal, command: Command) -> CommandRequest {
+    CommandRequest {
+        command,
+        principal,
+        idempotency: None,
+        ack: Ack::Projected,
+        timeout: None,
+    }
+}
+
+fn answer(view: &View, topic: &TopicRef) -> Result<Response, JavaError> {
+    Ok(respond::viewed(
+        view,
+        &shown(&view.image, find(&view.image, topic)?),
+    )?)
+}
+
+fn shown(image: &Image, topic: &Topic) -> Value {
+    let config = cluster::config(image, topic);
+    let partitions = image
+        .partitions_of(topic.id)
+        .map(|row| partition(image, topic, row));
+    json!({
+        "topicName": topic.name.as_str(), "partitionCount": topic.partition_count,
+        "replicationFactor": topic.replication_factor, "createdAt": topic.created_at.0,
+        "partitions": Value::from_iter(partitions),
+        "config": {
+            "retentionMs": config.retention_ms, "retentionBytes": config.retention_bytes,
+            "segmentBytes": config.segment_bytes, "compressionType": config.compression_type,
+            "minInsyncReplicas": config.min_insync_replicas,
+        },
+    })
+}
+
+/// A broker that is not registered has no address, so it is left out.
+fn partition(image: &Image, topic: &Topic, row: &Partition) -> Value {
+    let node = |id: &BrokerId| image.broker(*id).map(|_| cluster::replica(image, *id));
+    let nodes = |ids: &[BrokerId]| ids.iter().filter_map(node).collect::<Vec<_>>();
+    json!({
+        "topicName": topic.name.as_str(), "partitionId": row.partition_id.0,
+        "leader": cluster::named_leader(row).as_ref().and_then(node),
+        "replicas": nodes(&row.replicas), "isr": nodes(&row.isr), "startOffset": 0, "endOffset": 0,
+    })
+}

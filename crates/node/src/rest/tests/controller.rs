@@ -1,0 +1,475 @@
+//! The routes for the work of a controller: partitions, settings, features, batches and requests.
+
+use dmq_metadata::FeatureLevel;
+use serde_json::{Value, json};
+
+use super::fake::{Got, Rig, request_with};
+use crate::handle::Member as _;
+
+/// Brokers 1 to 3, with epochs 2, 4 and 6, and topic `orders` on brokers 1 and 2.
+async fn orders() -> Rig {
+    let rig = Rig::new();
+    for id in 1..=3 {
+        rig.member.broker(id);
+    }
+    ok(
+        &rig,
+        "POST",
+        "/topics",
+        json!({ "topicName": "orders", "assignments": [[1, 2]] }),
+    )
+    .await;
+    rig
+}
+
+async fn send(rig: &Rig, method: &str, path: &str, body: Value) -> Got {
+    rig.json(method, path, &body.to_string()).await
+}
+
+async fn ok(rig: &Rig, method: &str, path: &str, body: Value) -> Value {
+    let got = send(rig, method, path, body).await;
+    assert!(got.status.is_success(), "{got:?}");
+    got.json()
+}
+
+async fn keyed(rig: &Rig, method: &str, path: &str, body: Value, key: &str) -> Got {
+    rig.send(request_with(
+        method,
+        path,
+        &body.to_string(),
+        &[("idempotency-key", key)],
+    ))
+    .await
+}
+
+fn names(rig: &Rig) -> Vec<String> {
+    let view = rig.member.view();
+    let mut names: Vec<_> = view
+        .image
+        .topics()
+        .map(|topic| topic.name.to_string())
+        .collect();
+    names.sort();
+    names
+}
+
+fn creation(name: &str) -> Value {
+    json!({ "createTopic": { "topicName": name, "numPartitions": 1, "replicationFactor": 1 } })
+}
+
+fn isr(epoch: u32, members: &[u32]) -> Value {
+    let item = json!({ "topicName": "orders", "partitionId": 0, "leaderEpoch": 0, "partitionEpoch": epoch, "isr": members });
+    json!({ "brokerId": 1, "brokerEpoch": 2, "partitions": [item] })
+}
+
+async fn setting(rig: &Rig, path: &str, name: &str) -> Value {
+    let all = rig.get(path).await.json();
+    let mut all = all["configs"].as_array().unwrap().iter();
+    all.find(|config| config["name"] == name).unwrap().clone()
+}
+
+#[tokio::test]
+async fn a_topic_grows_but_not_in_a_trial_run() {
+    let (rig, path) = (orders().await, "/topics/orders/partitions");
+    ok(
+        &rig,
+        "POST",
+        &format!("{path}?validateOnly=true"),
+        json!({ "count": 9 }),
+    )
+    .await;
+    ok(
+        &rig,
+        "POST",
+        path,
+        json!({ "count": 2, "assignments": [[3, 1]] }),
+    )
+    .await;
+    assert_eq!(
+        rig.get(&format!("{path}/1")).await.json()["replicas"],
+        json!([3, 1])
+    );
+    send(&rig, "POST", path, json!({ "count": 2 }))
+        .await
+        .assert_problem(422, "INVALID_PARTITIONS");
+}
+
+#[tokio::test]
+async fn a_reassignment_is_listed_until_it_ends_or_is_cancelled() {
+    let rig = orders().await;
+    let begin =
+        json!({ "partitions": [{ "topicName": "orders", "partitionId": 0, "replicas": [3, 2] }] });
+    let cancel = json!({ "partitions": [{ "topicName": "orders", "partitionId": 0 }] });
+    let begun = ok(&rig, "PUT", "/reassignments", begin.clone()).await;
+    let row = &begun["results"][0]["partition"];
+    assert_eq!(
+        (&row["addingReplicas"], &row["removingReplicas"]),
+        (&json!([3]), &json!([1]))
+    );
+    assert!(rig.get("/reassignments").await.text.contains("orders"));
+    assert_eq!(
+        ok(&rig, "DELETE", "/reassignments", cancel.clone()).await["failed"],
+        0
+    );
+    assert!(!rig.get("/reassignments").await.text.contains("orders"));
+    ok(&rig, "PUT", "/reassignments", begin).await;
+    let stale = ok(&rig, "POST", "/partitions:alter", isr(0, &[1, 2, 3])).await;
+    assert_eq!(
+        stale["results"][0]["error"]["code"],
+        "INVALID_UPDATE_VERSION"
+    );
+    let ended = ok(&rig, "POST", "/partitions:alter", isr(3, &[1, 2, 3])).await;
+    let row = &ended["results"][0]["partition"];
+    assert_eq!(
+        (&row["replicas"], &row["leaderId"]),
+        (&json!([3, 2]), &json!(3))
+    );
+    let late = ok(&rig, "DELETE", "/reassignments", cancel).await;
+    assert_eq!(
+        late["results"][0]["error"]["code"],
+        "NO_REASSIGNMENT_IN_PROGRESS"
+    );
+}
+
+#[tokio::test]
+async fn each_election_of_a_batch_has_its_own_result() {
+    let rig = orders().await;
+    let partitions = json!([
+        { "topicName": "orders", "partitionId": 0, "brokerId": 2 },
+        { "topicName": "orders", "partitionId": 0, "type": "UNCLEAN" },
+        { "topicName": "orders", "partitionId": 0, "type": "PREFERRED" },
+    ]);
+    let done = ok(
+        &rig,
+        "POST",
+        "/elections",
+        json!({ "partitions": partitions }),
+    )
+    .await;
+    assert_eq!(done["failed"], 1);
+    assert_eq!(done["results"][0]["partition"]["leaderId"], 2);
+    assert_eq!(done["results"][1]["error"]["code"], "ELECTION_NOT_NEEDED");
+    assert_eq!(done["results"][2]["partition"]["leaderId"], 1);
+}
+
+#[tokio::test]
+async fn a_setting_shows_where_its_value_comes_from() {
+    let (rig, topic) = (orders().await, "/configs/topics/orders");
+    assert_eq!(
+        setting(&rig, topic, "retention.ms").await["source"],
+        "DEFAULT"
+    );
+    ok(
+        &rig,
+        "PATCH",
+        "/configs/brokers/default",
+        json!({ "set": { "log.retention.ms": 20 } }),
+    )
+    .await;
+    assert_eq!(
+        setting(&rig, topic, "retention.ms").await["source"],
+        "CLUSTER_DEFAULT"
+    );
+    let edits = json!({ "set": { "retention.ms": "10", "min.insync.replicas": 2 }, "append": { "cleanup.policy": "compact" } });
+    assert_eq!(
+        ok(&rig, "PATCH", topic, edits).await,
+        json!({ "changed": 3 })
+    );
+    let synonyms = json!([
+        { "name": "retention.ms", "value": "10", "source": "TOPIC" },
+        { "name": "log.retention.ms", "value": "20", "source": "CLUSTER_DEFAULT" },
+        { "name": "retention.ms", "value": "604800000", "source": "DEFAULT" },
+    ]);
+    let expected = json!({ "name": "retention.ms", "value": "10", "source": "TOPIC", "type": "LONG", "sensitive": false, "synonyms": synonyms });
+    assert_eq!(setting(&rig, topic, "retention.ms").await, expected);
+    rig.member.fence(2);
+    assert_eq!(
+        rig.get("/topics/orders").await.json()["minInsyncReplicas"],
+        2
+    );
+    assert!(
+        rig.get("/partitions?underMinIsr=true")
+            .await
+            .text
+            .contains("orders")
+    );
+    send(
+        &rig,
+        "PATCH",
+        topic,
+        json!({ "set": { "retention.ms": -2 } }),
+    )
+    .await
+    .assert_problem(422, "INVALID_CONFIG");
+}
+
+#[tokio::test]
+async fn no_answer_and_no_fingerprint_depends_on_a_password() {
+    let mut hashes = Vec::new();
+    for password in ["first-secret", "second-secret"] {
+        let (rig, path) = (orders().await, "/configs/brokers/1");
+        let edits = json!({ "set": { "ssl.key.password": password } });
+        assert_eq!(keyed(&rig, "PATCH", path, edits, "k").await.status, 200);
+        let wrong = send(
+            &rig,
+            "PATCH",
+            path,
+            json!({ "append": { "ssl.key.password": password } }),
+        )
+        .await;
+        assert!(
+            wrong.status == 422 && !wrong.text.contains(password),
+            "{wrong:?}"
+        );
+        for path in [path, "/snapshot", "/changes?from=2"] {
+            let text = rig.get(path).await.text;
+            assert!(
+                text.contains("ssl.key.password") && !text.contains(password),
+                "{text}"
+            );
+        }
+        let other = json!({ "set": { "ssl.keystore.password": password } });
+        assert_eq!(keyed(&rig, "PATCH", path, other, "k").await.status, 422);
+        let view = rig.member.view();
+        hashes.push(view.image.dedup_entries().next().unwrap().fingerprint);
+    }
+    assert_eq!(hashes[0], hashes[1]);
+}
+
+#[tokio::test]
+async fn a_flag_needs_the_support_of_every_broker() {
+    let rig = Rig::new();
+    let listeners =
+        json!([{ "name": "INTERNAL", "host": "inner", "port": 9093, "securityProtocol": "SSL" }]);
+    let broker = json!({ "id": 1, "host": "localhost", "port": 9092, "listeners": listeners, "features": { "flags": ["x"] } });
+    ok(&rig, "POST", "/brokers", broker).await;
+    assert_eq!(rig.get("/brokers/1").await.json()["listeners"], listeners);
+    ok(
+        &rig,
+        "PUT",
+        "/features?validateOnly=true",
+        json!({ "flags": { "x": true } }),
+    )
+    .await;
+    assert_eq!(rig.get("/features").await.json()["flags"], json!([]));
+    let refused = send(&rig, "PUT", "/features", json!({ "flags": { "y": true } })).await;
+    assert!(
+        refused.text.contains("FEATURE_UPDATE_FAILED") && refused.text.contains("broker 1"),
+        "{refused:?}"
+    );
+    ok(&rig, "PUT", "/features", json!({ "flags": { "x": true } })).await;
+    assert_eq!(rig.get("/features").await.json()["flags"], json!(["x"]));
+}
+
+#[tokio::test]
+async fn a_broker_gets_a_block_of_producer_ids() {
+    let rig = orders().await;
+    let block = ok(
+        &rig,
+        "POST",
+        "/producer-ids",
+        json!({ "brokerId": 1, "brokerEpoch": 2 }),
+    )
+    .await;
+    assert_eq!(
+        block,
+        json!({ "producerIdStart": 9000, "producerIdLen": 1000 })
+    );
+    send(
+        &rig,
+        "POST",
+        "/producer-ids",
+        json!({ "brokerId": 1, "brokerEpoch": 1 }),
+    )
+    .await
+    .assert_problem(409, "STALE_BROKER_EPOCH");
+}
+
+#[tokio::test]
+async fn a_batch_does_what_it_can_and_a_transaction_does_all_or_nothing() {
+    let rig = orders().await;
+    let operations =
+        json!([creation("a"), creation("orders"), { "deleteTopic": { "topicName": "orders" } }]);
+    let problem = send(&rig, "POST", "/txn", json!({ "then": operations }))
+        .await
+        .assert_problem(409, "TOPIC_ALREADY_EXISTS");
+    assert!(problem.detail.contains("then[1]"), "{problem:?}");
+    assert_eq!(names(&rig), ["orders"]);
+    let done = ok(
+        &rig,
+        "POST",
+        "/topics:batch",
+        json!({ "operations": operations }),
+    )
+    .await;
+    assert_eq!(
+        (&done["failed"], &done["results"][1]["error"]["code"]),
+        (&json!(1), &json!("TOPIC_ALREADY_EXISTS"))
+    );
+    let compare = json!([{ "field": "createdIndex", "topicName": "b", "value": 0 }]);
+    let once = json!({ "compare": compare, "then": [creation("b")], "else": [creation("c")] });
+    for holds in [true, false] {
+        assert_eq!(
+            ok(&rig, "POST", "/txn", once.clone()).await["succeeded"],
+            holds
+        );
+    }
+    assert_eq!(names(&rig), ["a", "b", "c"]);
+}
+
+#[tokio::test]
+async fn the_outcome_of_a_write_is_found_by_its_key() {
+    let rig = orders().await;
+    let topic = creation("a")["createTopic"].clone();
+    rig.get("/requests/first")
+        .await
+        .assert_problem(404, "UNKNOWN_REQUEST");
+    assert_eq!(
+        rig.member.calls.lock().unwrap().last().unwrap(),
+        "BATCH",
+        "an entry settles earlier writes"
+    );
+    for key in ["first", "second"] {
+        keyed(&rig, "POST", "/topics", topic.clone(), key).await;
+    }
+    assert_eq!(
+        rig.get("/requests/first").await.json(),
+        json!({ "id": "first", "index": 10, "applied": true })
+    );
+    let second = rig.get("/requests/second").await.json();
+    assert_eq!(
+        (&second["applied"], &second["error"]["code"]),
+        (&json!(false), &json!("TOPIC_ALREADY_EXISTS"))
+    );
+}
+
+#[tokio::test]
+async fn a_user_past_the_quota_is_told_how_long_to_wait_and_brokers_go_on() {
+    let rig = orders().await;
+    ok(
+        &rig,
+        "PATCH",
+        "/configs/users/anonymous",
+        json!({ "set": { "controller_mutation_rate": 1 } }),
+    )
+    .await;
+    let large = json!({ "topicName": "large", "numPartitions": 10_000, "replicationFactor": 1 });
+    assert!(
+        keyed(&rig, "POST", "/topics", large.clone(), "k")
+            .await
+            .status
+            .is_success()
+    );
+    let refused = rig.json("DELETE", "/topics/orders", "").await;
+    refused.assert_problem(429, "THROTTLING_QUOTA_EXCEEDED");
+    assert!(
+        refused
+            .header("retry-after")
+            .unwrap()
+            .parse::<u32>()
+            .unwrap()
+            > 1000
+    );
+    assert_eq!(rig.get("/requests/unknown").await.status, 429);
+    assert!(
+        keyed(&rig, "POST", "/topics", large, "k")
+            .await
+            .status
+            .is_success(),
+        "a repetition is free"
+    );
+    ok(&rig, "POST", "/partitions:alter", isr(0, &[1])).await;
+    ok(
+        &rig,
+        "PATCH",
+        "/configs/users/anonymous",
+        json!({ "delete": ["controller_mutation_rate"] }),
+    )
+    .await;
+    assert!(
+        rig.json("DELETE", "/topics/orders", "")
+            .await
+            .status
+            .is_success()
+    );
+}
+
+#[tokio::test]
+async fn the_pages_of_a_pinned_list_show_one_index() {
+    let rig = orders().await;
+    for path in ["/topics?limit=10&", "/partitions?"] {
+        let first = rig.get(&format!("{path}pin=true")).await;
+        let index = first.header("x-metadata-index").unwrap();
+        ok(
+            &rig,
+            "POST",
+            "/topics",
+            creation(&format!("t{index}"))["createTopic"].clone(),
+        )
+        .await;
+        let again = rig.get(&format!("{path}atIndex={index}")).await;
+        assert_eq!(
+            (&again.text, again.header("x-metadata-index")),
+            (&first.text, Some(index))
+        );
+        assert_eq!(rig.get(&format!("{path}atIndex=2")).await.status, 410);
+    }
+}
+
+#[tokio::test]
+async fn changes_are_filtered_and_old_ones_are_gone() {
+    let rig = orders().await;
+    ok(
+        &rig,
+        "POST",
+        "/topics:batch",
+        json!({ "operations": [creation("a"), creation("b")] }),
+    )
+    .await;
+    let kinds = async |query: &str| -> Vec<String> {
+        let text = rig.get(&format!("/changes?{query}")).await.text;
+        let events = text
+            .lines()
+            .map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let rows = events.flat_map(|event| event["changes"].as_array().unwrap().clone());
+        rows.map(|row| row["kind"].as_str().unwrap().to_owned())
+            .collect()
+    };
+    assert_eq!(
+        kinds("from=2&topic=a&kinds=topics,partitions").await,
+        ["topic", "partition"]
+    );
+    assert_eq!(kinds("from=2&kinds=brokers").await, ["broker"; 6]);
+    assert_eq!(kinds("from=9&kinds=topics").await, ["topic"; 2]);
+    for count in [2000, 4000] {
+        ok(
+            &rig,
+            "POST",
+            "/topics/a/partitions",
+            json!({ "count": count }),
+        )
+        .await;
+    }
+    let gone = rig.get("/changes?from=2").await;
+    assert!(
+        gone.status == 410 && gone.text.contains("/snapshot"),
+        "{gone:?}"
+    );
+}
+
+#[tokio::test]
+async fn the_routes_of_level_4_name_the_level_that_they_need() {
+    let rig = Rig::new();
+    rig.member.begin_at(FeatureLevel(3));
+    let got = send(
+        &rig,
+        "POST",
+        "/topics:batch",
+        json!({ "operations": [creation("a")] }),
+    )
+    .await;
+    assert!(
+        got.text.contains("UNSUPPORTED_VERSION") && got.text.contains("level 4"),
+        "{got:?}"
+    );
+}

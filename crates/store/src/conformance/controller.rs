@@ -1,0 +1,190 @@
+//! The rows of feature level 4, and the views that show them.
+
+use dmq_metadata::{
+    AlterConfigs, AlterReassignment, BrokerFeatures, BrokerId, BrokerSession, Command,
+    ConfigAction, ConfigEdit, ConfigResource, CreateTopic, DeleteGroup, FeatureLevel,
+    FindOrCreateGroup, Listener, PartitionId, RegisterBroker, Rejection, Scope, SetFlags,
+    TopicConfigs, TopicId, TopicLayout, TopicRef, preview,
+};
+use uuid::Uuid;
+
+use super::history::History;
+use super::{Backend, assert_at, bring_to};
+use crate::StoreError;
+
+/// Queries on [`controller_history`], each with the number that it answers.
+pub const VIEW_ANSWERS: [(&str, i64); 9] = [
+    (
+        "SELECT count(*) FROM under_replicated_partitions WHERE topic = 'orders'",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM under_replicated_partitions WHERE partition_id = 2 AND leader = 2",
+        1,
+    ),
+    ("SELECT count(*) FROM offline_partitions", 0),
+    (
+        "SELECT count(*) FROM under_min_isr_partitions WHERE min_insync_replicas = 2",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM reassignments WHERE partition_id = 0",
+        1,
+    ),
+    (
+        "SELECT leaders * 10 + preferred_leaders FROM leaders_by_broker WHERE broker_id = 2",
+        21,
+    ),
+    (
+        "SELECT leaders * 10 + preferred_leaders FROM leaders_by_broker WHERE broker_id = 3",
+        2,
+    ),
+    (
+        "SELECT count(*) FROM cluster_properties WHERE name = 'ssl.key.password' AND value IS NULL",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM consumer_groups WHERE topic = 'orders'",
+        1,
+    ),
+];
+
+/// Every row is written by a batch of its own, and again by a rebuild.
+pub async fn the_rows_of_level_4_come_back_as_they_went(
+    backend: &dyn Backend,
+) -> Result<(), StoreError> {
+    let history = controller_history();
+    let mut store = backend.open();
+    bring_to(&mut *store, &history, 0).await?;
+    for index in 1..=history.last().0 {
+        store.apply(&history.batch(index, index)).await?;
+        assert_at(backend, &history, index).await?;
+    }
+    store
+        .rebuild(history.image(), &history.checkpoint(history.last()))
+        .await?;
+    assert_at(backend, &history, history.last().0).await
+}
+
+/// Three brokers and topic `orders`. Broker 3 shuts down, and partition 0 moves to it.
+pub fn controller_history() -> History {
+    let mut history = History::new(0, 0);
+    for command in commands().expect("valid names") {
+        let mut envelope = history.wrap(command);
+        envelope.idempotency = envelope.idempotency.filter(|_| history.last().0 > 0);
+        preview(history.image(), &envelope).expect("a command that succeeds");
+        history.append(Some(&envelope));
+    }
+    history
+}
+
+fn commands() -> Result<Vec<Command>, Rejection> {
+    let session = |id| BrokerSession {
+        broker_id: BrokerId(id),
+        epoch: dmq_metadata::BrokerEpoch(u64::from(id) + 1),
+    };
+    let group = |app: &str| {
+        Ok::<_, Rejection>(Command::FindOrCreateGroup(FindOrCreateGroup {
+            topic: "orders".parse()?,
+            app: app.parse()?,
+        }))
+    };
+    let assigned = [[1, 2], [2, 1], [3, 2]].map(|ids| ids.map(BrokerId).to_vec());
+    Ok(vec![
+        Command::SetFeatureLevel(FeatureLevel::MAX),
+        register(1)?,
+        register(2)?,
+        register(3)?,
+        Command::UnfenceBrokers([1, 2, 3].map(session).into()),
+        Command::CreateTopic(CreateTopic {
+            topic_id: TopicId(Uuid::max()),
+            name: "orders".parse()?,
+            layout: TopicLayout::Assigned(assigned.into()),
+            configs: TopicConfigs::default(),
+        }),
+        Command::AlterReassignment(AlterReassignment {
+            topic: TopicRef::Id(TopicId(Uuid::max())),
+            partition_id: PartitionId(0),
+            target: vec![BrokerId(3), BrokerId(1)],
+        }),
+        edit(
+            "brokers/default",
+            ConfigAction::Set,
+            "min.insync.replicas",
+            "2",
+        )?,
+        edit("brokers/1", ConfigAction::Set, "ssl.key.password", "secret")?,
+        edit(
+            "brokers/1",
+            ConfigAction::Set,
+            "ssl.keystore.location",
+            "o'brien \"\\ ü",
+        )?,
+        edit(
+            "users/o'brien",
+            ConfigAction::Set,
+            "controller_mutation_rate",
+            "5",
+        )?,
+        edit(
+            "users/o'brien",
+            ConfigAction::Set,
+            "controller_mutation_rate",
+            "6",
+        )?,
+        edit(
+            "users/o'brien",
+            ConfigAction::Delete,
+            "controller_mutation_rate",
+            "",
+        )?,
+        Command::SetFlags(SetFlags {
+            on: vec!["x".parse()?],
+            off: Vec::new(),
+        }),
+        group("billing")?,
+        group("o'brien")?,
+        Command::DeleteGroup(DeleteGroup {
+            id: "G_orders_billing".to_owned(),
+            leader: None,
+        }),
+        Command::ShutDownBroker(session(3)),
+    ])
+}
+
+fn register(id: u32) -> Result<Command, Rejection> {
+    let listener = Listener {
+        name: "INTERNAL".parse()?,
+        host: "inner.example".parse()?,
+        port: u16::MAX,
+        security_protocol: "SASL_SSL".parse()?,
+    };
+    let features = BrokerFeatures {
+        level_min: FeatureLevel(1),
+        level_max: FeatureLevel(u32::MAX),
+        flags: vec!["x".parse()?],
+    };
+    Ok(Command::RegisterBroker(RegisterBroker {
+        broker_id: BrokerId(id),
+        cluster_id: None,
+        incarnation: None,
+        host: "broker.example".parse()?,
+        port: 9092,
+        rack: None,
+        listeners: vec![listener],
+        features: Some(features),
+        previous_epoch: None,
+    }))
+}
+
+fn edit(scope: &str, action: ConfigAction, name: &str, value: &str) -> Result<Command, Rejection> {
+    let edits = vec![ConfigEdit {
+        name: name.to_owned(),
+        action,
+        value: value.to_owned(),
+    }];
+    Ok(Command::AlterConfigs(AlterConfigs {
+        resource: ConfigResource::Scope(Scope::parse(scope)?),
+        edits,
+    }))
+}
