@@ -1,9 +1,11 @@
 //! The NetworkPolicies of a quorum, enforced: members and the named clients get in, and a stranger does not.
 
-use dmq_rig::kube::{Namespace, Operator, Quorum, apply, kubectl, until};
+use dmq_rig::kube::{Namespace, Operator, Quorum, apply, get, kubectl, until};
+use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi}
+  compat: {dmqJava: {jwtSecret: the-tokens-of-this-test-have-this-key}}
   updateStrategy: {minReadySeconds: 1}";
 
 const REST: u16 = 8080;
@@ -29,6 +31,7 @@ fn a_stranger_reaches_neither_the_peers_port_nor_a_closed_rest_port() -> anyhow:
     }
     // The members and the operator get in, or nothing would settle.
     quorum.wait_settled()?;
+    serves_java(&quorum)?;
     for pod in ["shop", "stranger"] {
         let ready = [
             "wait",
@@ -53,6 +56,23 @@ fn a_stranger_reaches_neither_the_peers_port_nor_a_closed_rest_port() -> anyhow:
         Ok((strangers == [REST, METRICS, CONTROLLER, PEERS]).then_some(()))
     })?;
     namespace.passed();
+    Ok(())
+}
+
+/// The ConfigMap of `spec.compat.dmqJava` lists a node under its own address, and a node answers in the Java shape.
+fn serves_java(quorum: &Quorum) -> anyhow::Result<()> {
+    let space = quorum.namespace();
+    let map = get(&["configmap", "meta-java-services", "-n", space])?;
+    let text = map["data"]["services.json"].as_str().unwrap_or_default();
+    let services = &serde_json::from_str::<Value>(text)?["services"];
+    assert_eq!(services["storage-services"], json!([]));
+    let path = format!("/api/v1/namespaces/{space}/pods/meta-0:{REST}/proxy/api/v1/raft/status");
+    let status: Value = serde_json::from_str(&kubectl(&["get", "--raw", &path])?)?;
+    assert_eq!(status["leader"], status["state"] == "LEADER", "{status}");
+    let first = &services["metadata-services"][0];
+    assert_eq!(status["nodeId"], first["id"], "{status}");
+    let nodes = &quorum.read_pod("meta-0", "/cluster")?["activeMetadataNodes"];
+    assert_eq!(nodes[0]["url"], first["url"], "{nodes}");
     Ok(())
 }
 

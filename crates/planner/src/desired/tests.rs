@@ -5,6 +5,7 @@ mod backup;
 mod create_once;
 mod golden;
 mod invalid;
+mod java;
 mod kept;
 mod restore;
 mod rules;

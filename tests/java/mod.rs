@@ -1,0 +1,69 @@
+//! The Java side of `process_java`: `wire` (its requests), `broker` (a played broker), `token`, and `golden` (the expected bodies).
+
+pub(crate) mod broker;
+pub(crate) mod golden;
+pub(crate) mod token;
+pub(crate) mod wire;
+
+use dmq_rig::harness::{Quorum, QuorumOptions};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use self::broker::Broker;
+
+const USERS: &str = "users:
+- {username: root, password: root-word, roles: [ADMIN]}
+- {username: writer, password: writer-word, roles: [PRODUCER]}
+- {username: reader, password: reader-word, roles: [CONSUMER]}
+";
+
+/// The files of `compat.dmq-java`.
+pub(crate) struct Files(pub(crate) TempDir);
+
+impl Files {
+    pub(crate) fn new(brokers: &[&Broker]) -> anyhow::Result<Self> {
+        let files = Self(tempfile::tempdir()?);
+        std::fs::write(files.path("users.yaml"), USERS)?;
+        files.list(brokers)?;
+        Ok(files)
+    }
+
+    /// Replaces `services.json` in one step.
+    pub(crate) fn list(&self, brokers: &[&Broker]) -> anyhow::Result<()> {
+        let entry = |Broker { id, port, .. }: &Broker| {
+            let url = format!("http://127.0.0.1:{port}");
+            json!({"id": id, "host": "127.0.0.1", "port": port, "url": url})
+        };
+        let listed: Value = brokers.iter().map(|broker| entry(broker)).collect();
+        let services = json!({
+            "services": {"metadata-services": [], "storage-services": listed},
+            "jwt": {"secret": token::SECRET, "algorithm": "HS256", "access-token-expiry-seconds": 900},
+        });
+        std::fs::write(self.path("next.json"), services.to_string())?;
+        Ok(std::fs::rename(
+            self.path("next.json"),
+            self.path("services.json"),
+        )?)
+    }
+
+    /// No session ends by itself, so a test fences a broker when it wants to.
+    pub(crate) fn options(&self, nodes: u32) -> QuorumOptions {
+        QuorumOptions {
+            nodes,
+            ..QuorumOptions::default()
+        }
+        .with("compat.dmq-java", "true")
+        .with("compat.services-file", self.path("services.json"))
+        .with("compat.users-file", self.path("users.yaml"))
+        .with("broker.session-timeout-ms", "3600000")
+    }
+
+    fn path(&self, name: &str) -> String {
+        self.0.path().join(name).display().to_string()
+    }
+}
+
+/// The address that a node tells its clients.
+pub(crate) fn url(quorum: &mut Quorum, node: u32) -> anyhow::Result<String> {
+    Ok(format!("http://127.0.0.1:{}", quorum.node(node)?.rest_port))
+}
