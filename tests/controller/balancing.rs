@@ -1,0 +1,55 @@
+//! The controller returns partitions to their preferred leaders, unless it is told not to.
+
+use dmq_rig::harness::{Quorum, wait_until};
+use reqwest::Method;
+use serde_json::json;
+
+use super::{one_node, write};
+
+/// Broker 101 is its preferred leader.
+const PARTITION: &str = "/topics/audit/partitions/0";
+
+async fn set_balancing(quorum: &mut Quorum, on: bool) -> anyhow::Result<()> {
+    let body = json!({"set": {
+        "leader.imbalance.check.interval.seconds": 1,
+        "auto.leader.rebalance.enable": on,
+    }});
+    write(quorum, Method::PATCH, "/configs/brokers/default", &body).await?;
+    Ok(())
+}
+
+async fn move_leader(quorum: &mut Quorum) -> anyhow::Result<()> {
+    let (path, body) = (format!("{PARTITION}/leader"), json!({"brokerId": 102}));
+    let moved = write(quorum, Method::POST, &path, &body).await?;
+    assert_eq!(moved.number("leaderId")?, 102);
+    Ok(())
+}
+
+async fn leader(quorum: &mut Quorum) -> anyhow::Result<u64> {
+    quorum.rest(1)?.get(PARTITION).await?.number("leaderId")
+}
+
+async fn leader_returns(quorum: &mut Quorum) -> anyhow::Result<()> {
+    wait_until("the preferred leader leads", async || {
+        Ok((leader(quorum).await? == 101).then_some(()))
+    })
+    .await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn the_preferred_leader_returns_only_while_balancing_is_on() -> anyhow::Result<()> {
+    let mut off = Quorum::of_shop(one_node()).await?;
+    let mut on = Quorum::of_shop(one_node()).await?;
+    set_balancing(&mut off, false).await?;
+    move_leader(&mut off).await?;
+    set_balancing(&mut on, true).await?;
+    // The rounds of one quorum are the clock of the other one.
+    for _ in 0..3 {
+        move_leader(&mut on).await?;
+        leader_returns(&mut on).await?;
+    }
+    assert_eq!(leader(&mut off).await?, 102);
+    set_balancing(&mut off, true).await?;
+    leader_returns(&mut off).await
+}

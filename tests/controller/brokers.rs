@@ -1,0 +1,301 @@
+//! One hundred played brokers lag, crash, stop and return while controllers are killed.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::rest::batch::BatchResponse;
+use dmq_api::rest::brokers::HeartbeatResponse;
+use dmq_api::rest::topics::PartitionResponse;
+use dmq_rig::harness::{Answer, PATIENCE, Quorum, QuorumOptions, Rest, check_rows, wait_until};
+use dmq_testkit::dice::Dice;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::mirror::{Mirror, events};
+use super::{seed, url, write};
+
+const BROKERS: u32 = 100;
+const KILLS: usize = 3;
+
+/// What a broker does.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+enum Life {
+    #[default]
+    Serving,
+    /// It sends heartbeats, and reads nothing behind this index.
+    Lagging(u64),
+    /// It asks for a controlled shutdown.
+    Stopping,
+    Dead,
+}
+
+#[derive(Debug, Default)]
+struct Broker {
+    life: Life,
+    /// The number of its restarts.
+    run: u64,
+    /// `None`: this run is not registered yet.
+    epoch: Option<u64>,
+    /// The epoch of the last run that stopped in order.
+    clean_epoch: Option<u64>,
+}
+
+/// The client of the brokers.
+struct Nodes {
+    all: Vec<Rest>,
+    next: usize,
+}
+
+/// All brokers. They share one copy of the metadata.
+struct Play {
+    brokers: BTreeMap<u32, Broker>,
+    nodes: Nodes,
+    mirror: Mirror,
+}
+
+impl Nodes {
+    /// `None`: the node did not decide, and the next request goes to another node.
+    async fn post(&mut self, path: &str, body: &Value) -> Option<Answer> {
+        let answer = self.all[self.next].post(path, body).await.ok();
+        let answer = answer.filter(|answer| !matches!(answer.status, 503 | 504));
+        if answer.is_none() {
+            self.pass();
+        }
+        answer
+    }
+
+    fn pass(&mut self) {
+        self.next = (self.next + 1) % self.all.len();
+    }
+}
+
+impl Broker {
+    fn meet_fate(&mut self, dice: &mut Dice, index: u64) {
+        let was_dead = self.life == Life::Dead;
+        let (life, restarts) = match dice.below(12) {
+            0 => (Life::Dead, false),
+            1 if !was_dead => (Life::Stopping, false),
+            2 => (Life::Lagging(index), was_dead),
+            3 => (Life::Lagging(index), true),
+            4 => (Life::Serving, true),
+            _ => (Life::Serving, was_dead),
+        };
+        self.life = life;
+        if restarts {
+            (self.run, self.epoch) = (self.run + 1, None);
+        }
+    }
+
+    async fn step(&mut self, id: u32, nodes: &mut Nodes, index: u64) -> anyhow::Result<()> {
+        match (self.life, self.epoch) {
+            (Life::Dead, _) => Ok(()),
+            (_, None) => self.register(id, nodes).await,
+            (Life::Lagging(read), Some(epoch)) => self.beat(id, nodes, epoch, read).await,
+            (_, Some(epoch)) => self.beat(id, nodes, epoch, index).await,
+        }
+    }
+
+    async fn register(&mut self, id: u32, nodes: &mut Nodes) -> anyhow::Result<()> {
+        let body = json!({
+            "id": id, "host": "127.0.0.1", "port": 9092, "rack": format!("rack-{}", id % 4),
+            "incarnationId": format!("{id:08x}-0000-4000-8000-{:012x}", self.run),
+            "previousBrokerEpoch": self.clean_epoch,
+        });
+        // The run before this one keeps the number until its session ends.
+        let answer = nodes.post("/brokers?ack=applied", &body).await;
+        let is_decided = |answer: &Answer| answer.code() != "DUPLICATE_BROKER_REGISTRATION";
+        if let Some(answer) = answer.filter(is_decided) {
+            self.epoch = Some(answer.success()?.number("brokerEpoch")?);
+        }
+        Ok(())
+    }
+
+    async fn beat(
+        &mut self,
+        id: u32,
+        nodes: &mut Nodes,
+        epoch: u64,
+        read: u64,
+    ) -> anyhow::Result<()> {
+        let stops = self.life == Life::Stopping;
+        let body =
+            json!({"brokerEpoch": epoch, "currentMetadataIndex": read, "wantShutDown": stops});
+        let Some(answer) = nodes.post(&format!("/brokers/{id}/heartbeat"), &body).await else {
+            return Ok(());
+        };
+        let told: HeartbeatResponse = answer.success()?.body()?;
+        ensure!(told.is_caught_up == (read >= epoch), "{told:?} to {body}");
+        ensure!(told.is_caught_up || told.is_fenced, "{told:?} to {body}");
+        ensure!(stops || !told.should_shut_down, "{told:?} to {body}");
+        if told.should_shut_down {
+            (self.life, self.clean_epoch) = (Life::Dead, Some(epoch));
+        }
+        Ok(())
+    }
+
+    /// Whether the metadata shows what this broker does.
+    fn is_settled(&self, id: u32, mirror: &Mirror) -> bool {
+        let row = mirror.brokers.get(&id);
+        let row = row.filter(|row| Some(row.broker_epoch) == self.epoch);
+        row.is_some_and(|row| match self.life {
+            Life::Stopping => false,
+            Life::Dead => row.fenced,
+            Life::Lagging(read) if read < row.broker_epoch => row.fenced,
+            Life::Lagging(_) | Life::Serving => mirror.is_active(id),
+        })
+    }
+}
+
+impl Play {
+    async fn new(quorum: &mut Quorum) -> anyhow::Result<Self> {
+        let http = dmq_api::client::http_builder().timeout(PATIENCE).build()?;
+        let rest = |id| Ok(Rest::with(http.clone(), url(quorum, id)?));
+        let all = (1..=3).map(rest).collect::<anyhow::Result<_>>()?;
+        let controller = quorum.controller().await?;
+        Ok(Self {
+            brokers: (1..=BROKERS).map(|id| (id, Broker::default())).collect(),
+            nodes: Nodes { all, next: 0 },
+            mirror: Mirror::of_snapshot(&quorum.rest(controller)?).await?,
+        })
+    }
+
+    /// Every broker acts once. Returns what is not settled yet.
+    async fn round(&mut self) -> anyhow::Result<Vec<String>> {
+        for (id, broker) in &mut self.brokers {
+            let stepped = broker.step(*id, &mut self.nodes, self.mirror.index).await;
+            stepped.with_context(|| format!("broker {id}: {broker:?}"))?;
+        }
+        let mut open = Vec::new();
+        if !self.read().await? {
+            open.push("no node gave the changes".to_owned());
+        }
+        for (leader, partitions) in self.reports() {
+            let epoch = self.brokers[&leader].epoch;
+            let body = json!({"brokerId": leader, "brokerEpoch": epoch, "partitions": partitions});
+            open.push(body.to_string());
+            let path = "/partitions:alter?ack=applied";
+            if let Some(answer) = self.nodes.post(path, &body).await {
+                let results = answer.success()?.body::<BatchResponse>()?.results;
+                open.extend(results.into_iter().filter_map(|r| Some(r.error?.detail)));
+            }
+        }
+        let brokers = self.brokers.iter();
+        let unsettled = brokers.filter(|(id, broker)| !broker.is_settled(**id, &self.mirror));
+        open.extend(unsettled.map(|broker| format!("{broker:?}")));
+        Ok(open)
+    }
+
+    async fn read(&mut self) -> anyhow::Result<bool> {
+        let path = format!("/changes?from={}", self.mirror.index + 1);
+        let answer = self.nodes.all[self.nodes.next].get(&path).await.ok();
+        let Some(answer) = answer.filter(|answer| answer.status != 503) else {
+            self.nodes.pass();
+            return Ok(false);
+        };
+        for event in events(&answer.success()?.text)? {
+            self.mirror.apply(&event)?;
+        }
+        Ok(true)
+    }
+
+    /// The changes of in-sync replicas that each running leader wants.
+    fn reports(&self) -> BTreeMap<u32, Vec<Value>> {
+        let mut reports = BTreeMap::<u32, Vec<Value>>::new();
+        for (name, topic) in &self.mirror.topics {
+            for row in topic.partitions.values() {
+                if let Some((leader, isr)) = self.new_isr(row) {
+                    let epoch = |id| self.mirror.brokers[id].broker_epoch;
+                    reports.entry(leader).or_default().push(json!({
+                        "topicName": name, "partitionId": row.partition_id,
+                        "leaderEpoch": row.leader_epoch, "partitionEpoch": row.partition_epoch,
+                        "isrEpochs": isr.iter().map(epoch).collect::<Vec<_>>(), "isr": isr,
+                    }));
+                }
+            }
+        }
+        reports
+    }
+
+    /// A leader drops the replicas that lag, and adds those that have returned.
+    fn new_isr(&self, row: &PartitionResponse) -> Option<(u32, Vec<u32>)> {
+        let runs = |id: u32| {
+            let broker = &self.brokers[&id];
+            self.mirror.is_active(id) && broker.is_settled(id, &self.mirror)
+        };
+        let leader = row.leader_id.filter(|leader| runs(*leader))?;
+        let is_in_sync = |id: &u32| match self.brokers[id].life {
+            _ if *id == leader => true,
+            Life::Lagging(_) => false,
+            // Only the controller removes a broker that is gone.
+            _ => row.isr.contains(id) || runs(*id),
+        };
+        let isr: Vec<u32> = row.replicas.iter().copied().filter(is_in_sync).collect();
+        let is_same = isr.len() == row.isr.len() && isr.iter().all(|id| row.isr.contains(id));
+        (!is_same).then_some((leader, isr))
+    }
+
+    /// Plays until live brokers are active and in sync, and dead ones are fenced.
+    async fn settle(&mut self) -> anyhow::Result<()> {
+        let mut open = Vec::new();
+        let settled = wait_until("the metadata shows what the brokers do", async || {
+            open = self.round().await?;
+            Ok(open.is_empty().then_some(()))
+        });
+        settled.await.with_context(|| open.join("\n"))
+    }
+}
+
+async fn play(quorum: &mut Quorum, mut dice: Dice) -> anyhow::Result<()> {
+    let mut play = Play::new(quorum).await?;
+    play.settle().await?;
+    for topic in 0..4 {
+        // Placement needs no active broker, so a busy machine cannot make it fail.
+        let replicas = |first| [0, 7, 31].map(|step| (first + step * (topic + 1)) % BROKERS + 1);
+        let assignments: Vec<_> = (0..BROKERS).map(replicas).collect();
+        let body = json!({"topicName": format!("topic-{topic}"), "assignments": assignments});
+        write(quorum, Method::POST, "/topics", &body).await?;
+        play.settle().await?;
+    }
+    for _ in 0..KILLS {
+        for broker in play.brokers.values_mut() {
+            broker.meet_fate(&mut dice, play.mirror.index);
+        }
+        for _ in 0..=dice.below(3) {
+            play.round().await?;
+        }
+        let controller = quorum.controller().await?;
+        quorum.node(controller)?.kill()?;
+        play.settle().await?;
+        quorum.node(controller)?.start()?;
+    }
+    // The brokers are silent from here on. The end of their sessions is the last change.
+    wait_until("all brokers are fenced", async || {
+        play.read().await?;
+        let mut brokers = play.mirror.brokers.values();
+        Ok(brokers.all(|broker| broker.fenced).then_some(()))
+    })
+    .await?;
+    quorum.applied(play.mirror.index).await?;
+    for id in 1..=3 {
+        quorum.node(id)?.wait_until_ready().await?;
+    }
+    let index = quorum.same_state_everywhere().await?;
+    for id in 1..=3 {
+        play.mirror.check_against(&quorum.rest(id)?).await?;
+        wait_until("the database has every change", async || {
+            let at = check_rows(quorum, id).await?;
+            Ok((at >= index.min(play.mirror.index)).then_some(()))
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn a_hundred_brokers_come_and_go_while_controllers_are_killed() -> anyhow::Result<()> {
+    let options = QuorumOptions::default().with("broker.session-timeout-ms", "2000");
+    let mut quorum = Quorum::start(&options).await?;
+    let played = play(&mut quorum, Dice::new(seed())).await;
+    played.with_context(|| format!("DMQ_TEST_SEED={}\n{}", seed(), quorum.logs()))
+}

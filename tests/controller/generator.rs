@@ -1,0 +1,154 @@
+//! Values from schemas: mostly valid ones that name what exists, and now and then an invalid one.
+
+use dmq_testkit::dice::Dice;
+use serde_json::{Map, Value, json};
+
+use super::schema::{Document, fields, items, types};
+
+const UUID: &str = "7d444840-9dc0-41d1-b245-5ffdce74fad2";
+/// Keys of maps: settings of every kind and owner, a flag, and an unknown name.
+const KEYS: [&str; 9] = [
+    "retention.ms",
+    "cleanup.policy",
+    "min.insync.replicas",
+    "min.cleanable.dirty.ratio",
+    "unclean.leader.election.enable",
+    "log.retention.ms",
+    "ssl.key.password",
+    "controller_mutation_rate",
+    "flag",
+];
+
+/// Makes the values of one request after the other.
+pub(super) struct Generator<'a> {
+    pub(super) document: &'a Document,
+    pub(super) dice: Dice,
+    /// The epochs of the brokers.
+    pub(super) epochs: Vec<u64>,
+    /// The present request may have invalid values.
+    pub(super) is_faulty: bool,
+    /// The present request has the examples and the likeliest values, so that it may succeed.
+    pub(super) is_plain: bool,
+}
+
+impl Generator<'_> {
+    /// A value for the field or parameter of this name.
+    pub(super) fn value(&mut self, name: &str, schema: &Value) -> Value {
+        let schema = self.document.resolve(schema);
+        if self.is_faulty && self.dice.once_in(6) {
+            return self.odd();
+        }
+        let choices = items(&schema["oneOf"]).iter();
+        let choices: Vec<&Value> = choices.filter(|one| one["type"] != "null").collect();
+        if !choices.is_empty() {
+            let choice = choices[self.dice.below(choices.len())];
+            return self.value(name, choice);
+        }
+        if schema["enum"].is_array() {
+            return self.pick(&schema["enum"]);
+        }
+        match types(schema).next() {
+            Some("boolean") => self.dice.once_in(2).into(),
+            Some("integer") if self.is_faulty && self.dice.once_in(4) => self.pick(&json!([
+                i32::MAX,
+                1_u32 << 31,
+                u32::MAX,
+                i64::MAX,
+                u64::MAX
+            ])),
+            Some("integer") if self.is_plain && schema["example"].is_number() => {
+                schema["example"].clone()
+            }
+            Some("integer") => self.number(name),
+            Some("string") if schema["format"] == "uuid" => UUID.into(),
+            Some("string") => self.text(name, schema),
+            Some("array") => (0..=self.dice.below(2))
+                .map(|_| self.value(name, &schema["items"]))
+                .collect(),
+            _ => self.object(schema),
+        }
+    }
+
+    fn object(&mut self, schema: &Value) -> Value {
+        let mut object = Map::new();
+        let count = fields(&schema["properties"]).count();
+        let rarity = 1 + self.dice.below(count.max(1));
+        for (name, field) in fields(&schema["properties"]) {
+            let is_given = if items(&schema["required"]).contains(&json!(name)) {
+                !(self.is_faulty && self.dice.once_in(10))
+            } else if self.is_plain && !field["example"].is_null() {
+                true
+            } else {
+                self.dice.once_in(rarity + 1)
+            };
+            if is_given {
+                object.insert(name.clone(), self.value(name, field));
+            }
+        }
+        let others = &schema["additionalProperties"];
+        if others.is_object() || (self.is_faulty && self.dice.once_in(10)) {
+            let key = KEYS[self.dice.below(KEYS.len())];
+            object.insert(key.to_owned(), self.value("value", others));
+        }
+        object.into()
+    }
+
+    fn number(&mut self, name: &str) -> Value {
+        self.likely(&match name {
+            "timeoutMs" => json!([60_000]),
+            "brokerEpoch" | "previousBrokerEpoch" | "isrEpochs" => json!(self.epochs),
+            "id" | "brokerId" | "brokers" | "heartbeat" => json!([101, 102, 102, 103, 104, 1]),
+            "isr" | "replicas" | "assignments" => json!([101, 102, 103]),
+            "count" => json!([4, 5, 6, 1]),
+            _ => json!([0, 0, 1, 1, 2, 3]),
+        })
+    }
+
+    fn text(&mut self, name: &str, schema: &Value) -> Value {
+        let id = format!("id:{UUID}");
+        let texts = match name {
+            // The node never connects to a broker. Even so, no other machine is named.
+            "host" => json!(["127.0.0.1"]),
+            "topicName" if self.dice.once_in(3) => json!(["new"]),
+            "topic" | "topics" | "topicName" => json!(["orders", "orders", "audit", "new", id]),
+            "configs" => json!(["topics", "brokers"]),
+            "{type}" => json!(["orders", "default", "101"]),
+            // A quota of all users would refuse the other requests.
+            "users" => json!(["alice"]),
+            "requests" | "Idempotency-Key" => json!(["key-1", "key-2", "key-3"]),
+            "If-Match" => json!(["\"0\"", "\"1\""]),
+            "kinds" => json!(["topics,partitions", "brokers", "configs,features,groups"]),
+            "clusterId" => json!(["dmq"]),
+            "value" => json!(["compact", "1", "0.5", "true"]),
+            "delete" | "flags" => json!(KEYS),
+            _ if schema["example"].is_string() => json!([schema["example"]]),
+            _ => json!(["orders", "o", "orders:1"]),
+        };
+        self.likely(&texts)
+    }
+
+    /// A value that few schemas allow. None of these is the name of a host.
+    fn odd(&mut self) -> Value {
+        let long = "x ".repeat(150);
+        self.pick(&json!([
+            null, true, -1, 0, 1.5, 65_536, u64::MAX, i64::MIN, 1e300,
+            "", " ", "a b", "é€", "../ ..", "id: x", "\u{0}", "%", long,
+            [], [[]], [null], {}, {"a": {}},
+        ]))
+    }
+
+    /// The first value of each list is the likeliest one.
+    fn likely(&mut self, list: &Value) -> Value {
+        if self.is_plain && !self.dice.once_in(8) {
+            list[0].clone()
+        } else {
+            self.pick(list)
+        }
+    }
+
+    fn pick(&mut self, list: &Value) -> Value {
+        let list = items(list);
+        let picked = list.get(self.dice.below(list.len().max(1)));
+        picked.cloned().unwrap_or_default()
+    }
+}

@@ -1,0 +1,53 @@
+//! The tests of `process_controller`, and what they share.
+
+mod balancing;
+mod brokers;
+mod commands;
+mod generator;
+mod mirror;
+mod requests;
+mod schema;
+mod stream;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use dmq_api::rest::PREFIX;
+use dmq_rig::harness::{Answer, Quorum, QuorumOptions, decided};
+use reqwest::Method;
+use serde_json::Value;
+
+fn seed() -> u64 {
+    dmq_testkit::number("DMQ_TEST_SEED").unwrap_or(16)
+}
+
+fn one_node() -> QuorumOptions {
+    QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    }
+}
+
+fn url(quorum: &mut Quorum, node: u32) -> anyhow::Result<String> {
+    Ok(format!("http://127.0.0.1:{}", quorum.node(node)?.rest_port))
+}
+
+/// The write succeeds once, at whichever node is the controller. A null body is left out.
+async fn write(
+    quorum: &mut Quorum,
+    method: Method,
+    path: &str,
+    body: &Value,
+) -> anyhow::Result<Answer> {
+    static KEYS: AtomicU64 = AtomicU64::new(0);
+    let key = format!("write-{}", KEYS.fetch_add(1, Ordering::Relaxed));
+    let (path, headers) = (format!("{PREFIX}{path}"), [("idempotency-key", &*key)]);
+    let ask = async || {
+        let controller = quorum.controller().await?;
+        let rest = quorum.rest(controller)?;
+        let body = (!body.is_null()).then(|| body.to_string());
+        Ok(rest.send(method.clone(), &path, body, &headers).await.ok())
+    };
+    let what = format!("{method} {path} is decided");
+    let answer = decided(&what, ask, |answer| !answer.may_repeat()).await?;
+    answer.success()
+}

@@ -1,0 +1,239 @@
+//! Requests that are generated from the OpenAPI document get only answers that it describes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, ensure};
+use dmq_rig::harness::{PATIENCE, Quorum, Rest};
+use dmq_testkit::dice::Dice;
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::generator::Generator;
+use super::schema::{Document, fields, items};
+use super::{one_node, seed, url};
+
+/// Requests for each operation.
+const PASSES: usize = 100;
+
+/// One generated request.
+#[derive(Debug)]
+struct Request {
+    method: Method,
+    path: String,
+    query: BTreeMap<String, String>,
+    headers: Vec<(String, String)>,
+    body: Option<String>,
+}
+
+/// What came back. The body of a stream that follows is not read.
+struct Reply {
+    status: u16,
+    media_type: String,
+    body: Option<String>,
+}
+
+fn plain(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
+}
+
+fn escaped(text: &str) -> String {
+    let escape = |byte: u8| match byte {
+        b'0'..=b'9' | b'a'..=b'z' | b'-' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(escape).collect()
+}
+
+impl Request {
+    fn new(from: &mut Generator<'_>, method: Method, template: &str, operation: &Value) -> Self {
+        let body = operation.pointer("/requestBody/content/application~1json/schema");
+        let is_faulty = from.dice.once_in(2);
+        from.is_plain = from.dice.once_in(3);
+        // A fault in a parameter would hide those of the body.
+        from.is_faulty = is_faulty && (body.is_none() || from.dice.once_in(4));
+        let mut request = Self {
+            method,
+            path: template.to_owned(),
+            query: BTreeMap::new(),
+            headers: Vec::new(),
+            body: None,
+        };
+        for parameter in items(&operation["parameters"]) {
+            request.add(from, template, parameter);
+        }
+        // An index may never come.
+        let waits = ["minIndex", "index"].map(|name| request.query.contains_key(name));
+        let mut parameters = items(&operation["parameters"]).iter();
+        if waits.contains(&true) && parameters.any(|one| one["name"] == "timeoutMs") {
+            request.query.insert("timeoutMs".to_owned(), "1".to_owned());
+        }
+        from.is_faulty = is_faulty;
+        request.body = body.map(|schema| from.value("", schema).to_string());
+        if let Some(body) = &mut request.body
+            && is_faulty
+            && from.dice.once_in(20)
+        {
+            body.pop();
+        }
+        request
+    }
+
+    fn add(&mut self, from: &mut Generator<'_>, template: &str, parameter: &Value) {
+        let (name, schema) = (plain(&parameter["name"]), &parameter["schema"]);
+        if parameter["in"] == "path" {
+            // The segment before a parameter says what it names.
+            let place = format!("{{{name}}}");
+            let segments = template.split('/').take_while(|segment| *segment != place);
+            let text = plain(&from.value(segments.last().unwrap_or_default(), schema));
+            // An empty segment would make another route.
+            let text = if text.is_empty() { " " } else { &text };
+            self.path = self.path.replace(&place, &escaped(text));
+        } else if parameter["in"] == "query" && from.dice.once_in(3) {
+            let text = plain(&from.value(&name, schema));
+            self.query.insert(name, escaped(&text));
+        } else if parameter["in"] == "header" && from.dice.once_in(8) {
+            let text = plain(&from.value(&name, schema));
+            self.headers.push((name, text.replace('\0', "")));
+        }
+    }
+
+    fn has(&self, name: &str, value: &str) -> bool {
+        self.query.get(name).is_some_and(|given| given == value)
+    }
+
+    async fn send(&self, http: &reqwest::Client, base: &str) -> anyhow::Result<Reply> {
+        let pairs = self.query.iter();
+        let pairs: Vec<String> = pairs.map(|(name, text)| format!("{name}={text}")).collect();
+        let target = format!("{base}{}?{}", self.path, pairs.join("&"));
+        let mut request = http.request(self.method.clone(), target);
+        for (name, value) in &self.headers {
+            request = request.header(name, value);
+        }
+        if let Some(body) = self.body.clone() {
+            request = request
+                .header("content-type", "application/json")
+                .body(body);
+        }
+        let response = request.send().await?;
+        let (status, media_type) = (response.status(), response.headers().get("content-type"));
+        let media_type = media_type
+            .map_or(Ok(""), |value| value.to_str())?
+            .to_owned();
+        let follows = status.is_success() && self.has("follow", "true");
+        Ok(Reply {
+            status: status.as_u16(),
+            media_type,
+            body: if follows {
+                None
+            } else {
+                Some(response.text().await?)
+            },
+        })
+    }
+}
+
+fn check(
+    document: &Document,
+    operation: &Value,
+    request: &Request,
+    reply: &Reply,
+) -> anyhow::Result<()> {
+    let (status, media_type) = (reply.status, &reply.media_type);
+    let is_late = status == 504 && request.has("timeoutMs", "1");
+    ensure!(status < 500 || is_late, "a healthy node answers {status}");
+    let described = operation["responses"].get(status.to_string());
+    let content = &described.with_context(|| format!("{status} is not described"))?["content"];
+    if content.is_null() {
+        ensure!(reply.body.as_deref() == Some(""), "{status} has a body");
+        return Ok(());
+    }
+    let described = content.get(media_type);
+    let schema = &described.with_context(|| format!("{media_type} is not described"))?["schema"];
+    // The description of `GET /cluster` names this other schema in its text.
+    let compact = json!({"$ref": "#/components/schemas/CompactClusterResponse"});
+    let is_compact = status == 200 && request.has("compact", "true");
+    let schema = if is_compact { &compact } else { schema };
+    let body = reply
+        .body
+        .as_deref()
+        .filter(|_| media_type.contains("json"));
+    for value in serde_json::Deserializer::from_str(body.unwrap_or_default()).into_iter() {
+        document.check(schema, &value?)?;
+    }
+    Ok(())
+}
+
+/// Brings back the brokers and topics that requests have removed, and returns the brokers' epochs. Refusals do not matter.
+async fn restock(rest: &Rest) -> anyhow::Result<Vec<u64>> {
+    let mut epochs = Vec::new();
+    for id in [101, 102, 103] {
+        let broker = json!({"id": id, "host": "127.0.0.1", "port": 9092});
+        epochs.extend(rest.post("/brokers", &broker).await?.number("brokerEpoch"));
+        rest.post(&format!("/heartbeat/{id}"), &json!({})).await?;
+    }
+    rest.delete("/topics/new").await?;
+    for name in ["orders", "audit"] {
+        rest.delete(&format!("/topics/{name}")).await?;
+        let topic = json!({"topicName": name, "assignments": [[101, 102], [102, 103], [101, 103]]});
+        rest.post("/topics", &topic).await?;
+    }
+    Ok(epochs)
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn generated_requests_get_only_described_answers() -> anyhow::Result<()> {
+    // The address book has only this node, so no change of members can name another machine.
+    let mut quorum = Quorum::of_shop(one_node()).await?;
+    let (rest, base) = (quorum.rest(1)?, url(&mut quorum, 1)?);
+    // The node closes a connection whose body it did not read, so none is used twice.
+    let http = dmq_api::client::http_builder().pool_max_idle_per_host(0);
+    let http = http.timeout(PATIENCE).build()?;
+    let served = rest.send(Method::GET, "/openapi.json", None, &[]).await?;
+    let document = Document(served.success()?.json);
+    let paths = fields(&document.0["paths"]);
+    let operations: Vec<_> = paths
+        .flat_map(|(path, item)| fields(item).map(move |(method, one)| (method, path, one)))
+        .collect();
+    let mut generator = Generator {
+        document: &document,
+        dice: Dice::new(seed()),
+        epochs: Vec::new(),
+        is_faulty: false,
+        is_plain: false,
+    };
+    let id = |operation: &Value| plain(&operation["operationId"]);
+    let mut refused: BTreeSet<String> = operations.iter().map(|(.., one)| id(one)).collect();
+    let mut faults = BTreeMap::new();
+    for _ in 0..PASSES {
+        generator.epochs = restock(&rest).await?;
+        let first = generator.dice.below(operations.len());
+        for (method, path, operation) in operations[first..].iter().chain(&operations[..first]) {
+            let method = method.to_uppercase().parse()?;
+            let request = Request::new(&mut generator, method, path, operation);
+            let reply = request.send(&http, &base).await;
+            let reply = reply.with_context(|| format!("{request:?}\n{}", quorum.logs()))?;
+            if reply.status < 300 {
+                refused.remove(&id(operation));
+            }
+            if let Err(fault) = check(&document, operation, &request, &reply) {
+                let example = format!("{request:?}\n    {:.400}", reply.body.unwrap_or_default());
+                let fault = format!("{}: {fault:#}", id(operation));
+                faults.entry(fault).or_insert(example);
+            }
+        }
+    }
+    println!(
+        "{} operations; never a success: {refused:?}",
+        operations.len()
+    );
+    let faults = faults
+        .iter()
+        .map(|(fault, example)| format!("{fault}\n    {example}"));
+    let faults = faults.collect::<Vec<_>>().join("\n");
+    ensure!(faults.is_empty(), "DMQ_TEST_SEED={}\n{faults}", seed());
+    ensure!(refused.len() * 5 <= operations.len(), "{refused:?}");
+    quorum.node(1)?.wait_until_ready().await
+}

@@ -1,0 +1,120 @@
+//! The part of JSON Schema that the OpenAPI document uses.
+
+use anyhow::{Context as _, bail, ensure};
+use serde_json::{Map, Value};
+
+/// The OpenAPI document of a node.
+pub(super) struct Document(pub(super) Value);
+
+/// The items of a list; none if it is missing.
+pub(super) fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// The fields of an object; none if it is missing.
+pub(super) fn fields(object: &Value) -> impl Iterator<Item = (&String, &Value)> {
+    object.as_object().into_iter().flat_map(Map::iter)
+}
+
+/// The names of the types that a schema allows.
+pub(super) fn types(schema: &Value) -> impl Iterator<Item = &str> {
+    let all = std::iter::once(&schema["type"]).chain(items(&schema["type"]));
+    all.filter_map(Value::as_str)
+}
+
+impl Document {
+    /// The schema itself, or the one that it refers to.
+    pub(super) fn resolve<'a>(&'a self, schema: &'a Value) -> &'a Value {
+        let target = schema["$ref"].as_str();
+        let target = target.and_then(|target| self.0.pointer(target.strip_prefix('#')?));
+        target.unwrap_or(schema)
+    }
+
+    /// Fails if the value is outside the schema. A field that the schema does not name is outside too.
+    pub(super) fn check(&self, schema: &Value, value: &Value) -> anyhow::Result<()> {
+        self.check_part(schema, value)?;
+        let mut names = fields(value).map(|(name, _)| name);
+        let unknown = names.find(|name| !self.has_field(schema, name));
+        unknown.map_or(Ok(()), |name| bail!("{name} is not described"))
+    }
+
+    fn has_field(&self, schema: &Value, name: &str) -> bool {
+        let schema = self.resolve(schema);
+        let mut parts = items(&schema["allOf"])
+            .iter()
+            .chain(items(&schema["oneOf"]));
+        let is_free = schema["type"] == "object" && schema["properties"].is_null();
+        is_free
+            || schema["properties"].get(name).is_some()
+            || parts.any(|part| self.has_field(part, name))
+    }
+
+    fn check_part(&self, schema: &Value, value: &Value) -> anyhow::Result<()> {
+        let schema = self.resolve(schema);
+        check_plain(schema, value)?;
+        for part in items(&schema["allOf"]) {
+            self.check_part(part, value)?;
+        }
+        let choices = items(&schema["oneOf"]);
+        let misfits = choices
+            .iter()
+            .filter_map(|one| self.check(one, value).err());
+        let misfits: Vec<String> = misfits.map(|error| format!("{error:#}")).collect();
+        ensure!(
+            choices.is_empty() || misfits.len() + 1 == choices.len(),
+            "not exactly one choice fits: {misfits:?}"
+        );
+        if let Some(schema) = schema.get("items") {
+            let mut items = items(value).iter();
+            items.try_for_each(|item| self.check(schema, item))?;
+        }
+        for (name, field) in fields(value) {
+            let others = schema.get("additionalProperties");
+            if let Some(schema) = schema["properties"].get(name).or(others) {
+                self.check(schema, field).with_context(|| name.clone())?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Checks the rules that have no schemas within them.
+fn check_plain(schema: &Value, value: &Value) -> anyhow::Result<()> {
+    ensure!(*schema != false, "no such field is allowed");
+    ensure!(schema["$ref"].is_null(), "{schema} leads nowhere");
+    let fits = |name| match name {
+        "null" => value.is_null(),
+        "boolean" => value.is_boolean(),
+        "integer" => value.is_i64() || value.is_u64(),
+        "number" => value.is_number(),
+        "string" => value.is_string(),
+        "array" => value.is_array(),
+        _ => value.is_object(),
+    };
+    let kind = &schema["type"];
+    ensure!(kind.is_null() || types(schema).any(fits), "no {kind}");
+    let names = items(&schema["enum"]);
+    ensure!(
+        names.is_empty() || names.contains(value),
+        "none of its names"
+    );
+    if let (Some(lowest), Some(number)) = (schema["minimum"].as_f64(), value.as_f64()) {
+        ensure!(number >= lowest, "below {lowest}");
+    }
+    let has_format = match (schema["format"].as_str(), value) {
+        (Some("int32"), Value::Number(_)) => value.as_i64().is_some_and(is_int32),
+        (Some("int64"), Value::Number(_)) => value.is_i64(),
+        (Some("uuid"), Value::String(text)) => text.split('-').map(str::len).eq([8, 4, 4, 4, 12]),
+        _ => true,
+    };
+    ensure!(has_format, "no {}", schema["format"]);
+    for name in items(&schema["required"]).iter().filter_map(Value::as_str) {
+        let is_missing = value.is_object() && value.get(name).is_none();
+        ensure!(!is_missing, "{name} is missing");
+    }
+    Ok(())
+}
+
+fn is_int32(number: i64) -> bool {
+    i32::try_from(number).is_ok()
+}
