@@ -79,11 +79,15 @@ pub(super) async fn register_broker(
 
 fn to_register(body: &RegisterBrokerRequest) -> Result<RegisterBroker, ApiError> {
     let host = required(body.host.as_deref(), "host")?;
+    let id = required(body.id, "id")?;
+    if i32::try_from(id).is_err() {
+        return Err(ApiError::invalid("id", id, "0 to 2147483647"));
+    }
     let listeners = body.listeners.iter().flatten().map(to_listener);
     let mut listeners: Vec<Listener> = listeners.collect::<Result<_, _>>()?;
     listeners.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(RegisterBroker {
-        broker_id: BrokerId(required(body.id, "id")?),
+        broker_id: BrokerId(id),
         cluster_id: body
             .cluster_id
             .as_deref()
@@ -116,9 +120,11 @@ fn to_features(body: &BrokerFeaturesBody) -> Result<BrokerFeatures, Rejection> {
         .flatten()
         .map(|flag| FlagName::parse(flag));
     let flags: Result<BTreeSet<FlagName>, _> = flags.collect();
+    // A level that no answer could show is no limit.
+    let level_max = body.supported_max.filter(|max| i32::try_from(*max).is_ok());
     Ok(BrokerFeatures {
         level_min: FeatureLevel(body.supported_min.unwrap_or(0)),
-        level_max: FeatureLevel(body.supported_max.unwrap_or(u32::MAX)),
+        level_max: FeatureLevel(level_max.unwrap_or(u32::MAX)),
         flags: Vec::from_iter(flags.map_err(|refusal| refusal.within("features"))?),
     })
 }
