@@ -432,7 +432,8 @@ async fn with_accounts_only_listed_brokers_need_none() -> anyhow::Result<()> {
     })
     .await?;
     let moved = with(listed.registration(), &json!({"port": stranger.port}));
-    for registration in [stranger.registration(), moved] {
+    let native = with(listed.registration(), &json!({"features": {"flags": []}}));
+    for registration in [stranger.registration(), moved, native] {
         has_status(&caller.post("/brokers", &registration).await?, 403);
     }
     has_status(&caller.post_nothing("/heartbeat/102").await?, 403);

@@ -39,9 +39,15 @@ pub(super) async fn register(
     Extension(java): Extension<Arc<Java>>,
     write: Write<WriteQuery, RegisterBrokerRequest>,
 ) -> Result<Response, ApiError> {
-    let RegisterBrokerRequest { id, host, port, .. } = &write.body;
+    let body = &write.body;
+    let has_java_fields_only = body.incarnation_id.is_none()
+        && body.listeners.is_none()
+        && body.features.is_none()
+        && body.previous_broker_epoch.is_none();
     check_listed(&app, &java, |listed| {
-        (Some(listed.id), Some(&listed.host), Some(listed.port)) == (*id, host.as_ref(), *port)
+        has_java_fields_only
+            && (Some(listed.id), Some(&listed.host), Some(listed.port))
+                == (body.id, body.host.as_ref(), body.port)
     })?;
     register_broker(State(app.handle), write).await
 }
@@ -66,7 +72,7 @@ fn check_listed(
     if !app.gate.has_accounts() || java.services().brokers.iter().any(is_caller) {
         return Ok(());
     }
-    let detail = "a broker without an account must be in services.json with this id, host and port";
+    let detail = "a broker without an account must be in services.json with this id, host and port, and may add only a rack";
     Err(ApiError::new(Code::Forbidden, detail))
 }
 
