@@ -52,6 +52,12 @@ fn seeds() -> Vec<Vec<u8>> {
             r#"{{"voters": [{{"id": 2, "directoryId": "{uuid}"}}], "expectedMembershipIndex": 9}}"#
         ),
         format!(r#"{{"id": 4, "directoryId": "{uuid}", "expectedMembershipIndex": 9}}"#),
+        r#"{"count": 3, "assignments": [[1, 2]]}"#.to_owned(),
+        r#"{"set": {"min.cleanable.dirty.ratio": 0.5}, "delete": ["segment.ms"], "append": {"cleanup.policy": "compact"}}"#.to_owned(),
+        r#"{"partitions": [{"topicName": "a", "partitionId": 0, "replicas": [2, 1]}]}"#.to_owned(),
+        r#"{"operations": [{"deleteTopic": {"topicName": "a"}}, {"createPartitions": {"topicName": "b", "count": 2}}]}"#.to_owned(),
+        r#"{"compare": [{"field": "leaderId", "op": "LESS", "value": 0, "topicName": "a", "partitionId": 0}],
+            "then": [{"electLeader": {"topicName": "a", "partitionId": 0, "type": "UNCLEAN"}}], "else": []}"#.to_owned(),
         r"{}".to_owned(),
     ];
     bodies.into_iter().map(String::into_bytes).collect()

@@ -76,7 +76,7 @@ impl RowChanges {
                 self.deleted_dedup.insert(key.clone());
             }
             Change::PutProperty(row) => {
-                drop(self.properties.insert(row.key(), Some(Arc::clone(row))))
+                self.properties.insert(row.key(), Some(Arc::clone(row)));
             }
             Change::DeleteProperty(key) => drop(self.properties.insert(key.clone(), None)),
             Change::PutGroup(row) => drop(self.groups.insert(row.id(), Some(Arc::clone(row)))),

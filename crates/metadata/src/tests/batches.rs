@@ -2,10 +2,11 @@
 
 use super::fixtures::{Cluster, assigned, by_name, create_topic, every_operation};
 use crate::RejectionCode::{InvalidPartitions, InvalidRequest, StaleBrokerEpoch};
+use crate::Relation::{Equal, Greater, Less, NotEqual};
 use crate::dedup::DEDUP_OPERATIONS_MAX;
 use crate::{
     Batch, BrokerId, Command, Comparison, DeleteTopic, OPERATIONS_MAX, Operation, PartitionId,
-    Relation, Reply, Subject, Transaction,
+    Reply, Subject, Transaction,
 };
 
 fn batch(operations: Vec<Operation>) -> Command {
@@ -47,57 +48,28 @@ fn a_batch_goes_on_after_a_rejection_and_a_transaction_does_nothing() {
 
 #[test]
 fn the_conditions_choose_the_branch() {
+    let other = || by_name("other");
     let (orders, first) = (|| by_name("orders"), PartitionId(0));
     for (subject, relation, value, holds) in [
-        (
-            Subject::CreatedIndex(by_name("other")),
-            Relation::Equal,
-            "0",
-            true,
-        ),
-        (Subject::CreatedIndex(orders()), Relation::Equal, "0", false),
-        (
-            Subject::PartitionCount(orders()),
-            Relation::Less,
-            "10",
-            true,
-        ),
-        (
-            Subject::PartitionCount(by_name("other")),
-            Relation::NotEqual,
-            "1",
-            false,
-        ),
+        (Subject::CreatedIndex(other()), Equal, "0", true),
+        (Subject::CreatedIndex(orders()), Equal, "0", false),
+        (Subject::PartitionCount(orders()), Less, "10", true),
+        (Subject::PartitionCount(other()), NotEqual, "1", false),
         (
             Subject::Setting(orders(), "cleanup.policy".into()),
-            Relation::Equal,
+            Equal,
             "delete",
             true,
         ),
-        (
-            Subject::Leader(orders(), first),
-            Relation::NotEqual,
-            "1",
-            false,
-        ),
-        (
-            Subject::LeaderEpoch(orders(), first),
-            Relation::Greater,
-            "-1",
-            true,
-        ),
+        (Subject::Leader(orders(), first), NotEqual, "1", false),
+        (Subject::LeaderEpoch(orders(), first), Greater, "-1", true),
         (
             Subject::PartitionEpoch(orders(), first),
-            Relation::Greater,
+            Greater,
             "0",
             false,
         ),
-        (
-            Subject::BrokerEpoch(BrokerId(1)),
-            Relation::Equal,
-            "2",
-            true,
-        ),
+        (Subject::BrokerEpoch(BrokerId(1)), Equal, "2", true),
     ] {
         let mut cluster = Cluster::with_brokers(1);
         cluster.expect(assigned("orders", &[&[1], &[1]]));

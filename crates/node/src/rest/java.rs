@@ -149,12 +149,17 @@ pub(super) fn router(app: App, java: Arc<Java>, surface: Surface, native: Router
     for (path, methods) in own {
         router = router.route(path, counted(path, methods));
     }
+    or_else(router, native)
+        .layer(Extension(java))
+        .with_state(app)
+}
+
+/// Other paths and methods go to the `native` routes.
+fn or_else(router: Router<App>, native: Router) -> Router<App> {
     let to_native = move |request: Request| natively(native.clone(), request);
     router
         .fallback(to_native.clone())
         .method_not_allowed_fallback(to_native)
-        .layer(Extension(java))
-        .with_state(app)
 }
 
 /// Java services never send a query to these routes, our media type, or the token of an account.

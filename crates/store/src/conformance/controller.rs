@@ -83,12 +83,6 @@ fn commands() -> Result<Vec<Command>, Rejection> {
         broker_id: BrokerId(id),
         epoch: dmq_metadata::BrokerEpoch(u64::from(id) + 1),
     };
-    let group = |app: &str| {
-        Ok::<_, Rejection>(Command::FindOrCreateGroup(FindOrCreateGroup {
-            topic: "orders".parse()?,
-            app: app.parse()?,
-        }))
-    };
     let assigned = [[1, 2], [2, 1], [3, 2]].map(|ids| ids.map(BrokerId).to_vec());
     Ok(vec![
         Command::SetFeatureLevel(FeatureLevel::MAX),
@@ -150,6 +144,11 @@ fn commands() -> Result<Vec<Command>, Rejection> {
         }),
         Command::ShutDownBroker(session(3)),
     ])
+}
+
+fn group(app: &str) -> Result<Command, Rejection> {
+    let (topic, app) = ("orders".parse()?, app.parse()?);
+    Ok(Command::FindOrCreateGroup(FindOrCreateGroup { topic, app }))
 }
 
 fn register(id: u32) -> Result<Command, Rejection> {

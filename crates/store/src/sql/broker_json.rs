@@ -15,7 +15,8 @@ pub(crate) fn listeners_text(broker: &Broker) -> String {
             "securityProtocol": listener.security_protocol.as_str(),
         })
     };
-    Value::from_iter(broker.listeners.iter().map(shown)).to_string()
+    let listeners: Value = broker.listeners.iter().map(shown).collect();
+    listeners.to_string()
 }
 
 /// The column `features`.

@@ -146,27 +146,21 @@ pub(super) fn put_rows(connection: &Connection, rows: &RowChanges) -> Result<()>
             row.shutdown_index.map(|index| signed(index.0)),
         )
     })?;
-    put(
-        connection,
-        PUT_PROPERTY,
-        rows.properties.values().flatten(),
-        |row| (row.scope.to_string(), &row.name, row.shown()),
-    )?;
-    put(
-        connection,
-        PUT_GROUP,
-        rows.groups.values().flatten(),
-        |row| {
-            (
-                row.id(),
-                row.topic.as_str(),
-                row.app.as_str(),
-                row.leader.0,
-                row.created_at.0,
-                row.modified_at.0,
-            )
-        },
-    )?;
+    let properties = rows.properties.values().flatten();
+    put(connection, PUT_PROPERTY, properties, |row| {
+        (row.scope.to_string(), &row.name, row.shown())
+    })?;
+    let groups = rows.groups.values().flatten();
+    put(connection, PUT_GROUP, groups, |row| {
+        (
+            row.id(),
+            row.topic.as_str(),
+            row.app.as_str(),
+            row.leader.0,
+            row.created_at.0,
+            row.modified_at.0,
+        )
+    })?;
     put(connection, PUT_DEDUP, rows.dedup.values(), |row| {
         (
             row.key.principal.as_str(),

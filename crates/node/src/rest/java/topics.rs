@@ -199,7 +199,7 @@ fn shown(image: &Image, topic: &Topic) -> Value {
     json!({
         "topicName": topic.name.as_str(), "partitionCount": topic.partition_count,
         "replicationFactor": topic.replication_factor, "createdAt": topic.created_at.0,
-        "partitions": Value::from_iter(partitions),
+        "partitions": partitions.collect::<Value>(),
         "config": {
             "retentionMs": config.retention_ms, "retentionBytes": config.retention_bytes,
             "segmentBytes": config.segment_bytes, "compressionType": config.compression_type,

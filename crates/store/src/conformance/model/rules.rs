@@ -154,11 +154,11 @@ impl Model {
                     .ok_or(UnknownTopicOrPartition)?;
                 match step {
                     PartitionStep::Isr { epoch, members } => {
-                        row.set_isr(brokers, *epoch, members)?
+                        row.set_isr(brokers, *epoch, members)?;
                     }
                     PartitionStep::Lead(broker) => row.lead(brokers, *broker)?,
                     PartitionStep::Move(target) => {
-                        row.move_to(brokers, target, topic.min_in_sync)?
+                        row.move_to(brokers, target, topic.min_in_sync)?;
                     }
                 }
             }
