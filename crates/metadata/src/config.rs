@@ -27,6 +27,9 @@ pub struct ConfigSpec {
     pub default: &'static str,
 }
 
+/// Longest spelling of a name. A rejection repeats the spelling, and the rejection may be remembered.
+const NAME_LENGTH_MAX: usize = 255;
+
 /// The settings that a topic has itself: known names with valid values only.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicConfigs(BTreeMap<&'static str, String>);
@@ -114,7 +117,7 @@ impl ConfigSpec {
             let letters = text.bytes().filter(|byte| !b"._".contains(byte));
             letters.map(|byte| byte.to_ascii_lowercase())
         }
-        letters(self.name).eq(letters(name))
+        name.len() <= NAME_LENGTH_MAX && letters(self.name).eq(letters(name))
     }
 }
 

@@ -242,6 +242,16 @@ impl Image {
             .filter_map(|key| self.partitions.get(key))
     }
 
+    /// The partitions of one topic that have a reassignment.
+    pub(crate) fn moving_partitions_of(
+        &self,
+        topic: TopicId,
+    ) -> impl Iterator<Item = &Arc<Partition>> {
+        let all = (topic, PartitionId(0))..=(topic, PartitionId(u32::MAX));
+        let keys = self.indexes.moving_partitions.range(all);
+        keys.filter_map(|key| self.partitions.get(key))
+    }
+
     /// The partitions with a reassignment, sorted by topic id and number.
     pub fn moving_partitions(&self) -> impl Iterator<Item = &Arc<Partition>> {
         let keys = self.indexes.moving_partitions.iter();

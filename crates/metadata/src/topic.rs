@@ -15,7 +15,7 @@ pub struct Topic {
     pub name: TopicName,
     /// Number of partitions. They are numbered from 0.
     pub partition_count: u32,
-    /// Replicas of every partition at creation.
+    /// Replicas of partition 0, after its reassignment if it has one.
     pub replication_factor: u32,
     /// Time of the creation, shown to people.
     pub created_at: WallTime,

@@ -57,7 +57,7 @@ pub struct TopicResponse {
     pub topic_id: Uuid,
     /// Number of partitions.
     pub num_partitions: u32,
-    /// Replicas of each partition at creation.
+    /// Replicas of partition 0, after its reassignment if it has one.
     pub replication_factor: u32,
     /// Milliseconds since 1970-01-01 UTC, by the clock of the controller of that time.
     pub created_at: i64,
@@ -137,7 +137,7 @@ pub struct TopicSummary {
     pub topic_id: Uuid,
     /// Number of partitions.
     pub num_partitions: u32,
-    /// Replicas of each partition at creation.
+    /// Replicas of partition 0, after its reassignment if it has one.
     pub replication_factor: u32,
 }
 

@@ -135,12 +135,27 @@ impl AlterConfigs {
             ConfigResource::Scope(scope) => self.of_scope(context.image, scope)?,
         };
         if changed.contains(&MIN_INSYNC_REPLICAS) {
-            changes.extend(completed_moves(context.image, &changes));
+            changes.extend(completed_moves(
+                context.image,
+                &self.moves(context.image),
+                &changes,
+            ));
         }
         Ok(Decision::new(
             Reply::ConfigsAltered(count(changed.len())),
             changes,
         ))
+    }
+
+    /// The moving partitions whose settings may change.
+    pub(super) fn moves<'a>(&self, image: &'a Image) -> Vec<&'a Arc<Partition>> {
+        let ConfigResource::Topic(topic) = &self.resource else {
+            return image.moving_partitions().collect();
+        };
+        let topic = image.topic(topic).into_iter();
+        topic
+            .flat_map(|topic| image.moving_partitions_of(topic.id))
+            .collect()
     }
 
     /// The names that change, and the rows.
@@ -192,13 +207,13 @@ impl AlterConfigs {
 }
 
 /// A lower `min.insync.replicas` may be all that a move waited for.
-fn completed_moves(image: &Image, changes: &[Change]) -> Vec<Change> {
+fn completed_moves(image: &Image, moves: &[&Arc<Partition>], changes: &[Change]) -> Vec<Change> {
     let mut after = image.clone();
     for change in changes {
         after.absorb(change);
     }
-    let ended = |old: &Arc<Partition>| successor(&after, old, Partition::clone(old));
-    let ended = after.moving_partitions().filter_map(ended);
+    let ended = |old: &&Arc<Partition>| successor(&after, old, Partition::clone(old));
+    let ended = moves.iter().filter_map(ended);
     ended.map(Change::PutPartition).collect()
 }
 

@@ -1,7 +1,10 @@
 //! `ALTER_REASSIGNMENT`: begins, changes or cancels the move of a partition to other brokers (KIP-455).
 
-use super::decision::{Context, Decision, repeated};
+use std::sync::Arc;
+
+use super::decision::{Context, Decision, count, repeated};
 use super::{Body, Reply};
+use crate::changes::Change;
 use crate::election::successor;
 use crate::ids::{BrokerId, PartitionId};
 use crate::image::Image;
@@ -10,7 +13,7 @@ use crate::reassignment::{Reassignment, on_replicas};
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
-use crate::topic::TopicRef;
+use crate::topic::{Topic, TopicRef};
 use crate::wire::wire_struct;
 
 /// The new replicas of one partition.
@@ -56,7 +59,8 @@ impl Body for AlterReassignment {
 impl AlterReassignment {
     /// A new target replaces the one of a running move. The original replicas stay those from before the first move.
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
-        let old = context.partition(context.topic(&self.topic)?, self.partition_id)?;
+        let topic = context.topic(&self.topic)?;
+        let old = context.partition(topic, self.partition_id)?;
         let original = old
             .reassignment
             .as_ref()
@@ -66,12 +70,11 @@ impl AlterReassignment {
             let rule = "only replicas that the change would drop are in sync";
             return Err(invalid(format!("{:?}", numbers(&row.replicas)), rule));
         }
+        let resized = resized(topic, &row);
         let revised = successor(context.image, old, row);
-        Ok(Decision::for_partition(
-            old,
-            revised,
-            Reply::PartitionReassigned,
-        ))
+        let mut decision = Decision::for_partition(old, revised, Reply::PartitionReassigned);
+        decision.changes.extend(resized);
+        Ok(decision)
     }
 
     fn target<'a>(
@@ -115,6 +118,19 @@ fn moving(old: &Partition, original: &[BrokerId], target: &[BrokerId]) -> Partit
         reassignment: moves.then(|| Box::new(reassignment)),
         ..on_replicas(old, [target, &removing].concat())
     }
+}
+
+/// A topic has the replication factor of partition 0, as in Kafka.
+fn resized(topic: &Topic, partition: &Partition) -> Option<Change> {
+    let replication_factor = count(partition.target().len());
+    let is_new =
+        partition.partition_id == PartitionId(0) && replication_factor != topic.replication_factor;
+    is_new.then(|| {
+        Change::PutTopic(Arc::new(Topic {
+            replication_factor,
+            ..topic.clone()
+        }))
+    })
 }
 
 fn numbers(brokers: &[BrokerId]) -> Vec<u32> {

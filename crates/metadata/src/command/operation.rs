@@ -117,12 +117,31 @@ impl<'a> Sequence<'a> {
             Ok(decision) => decision,
             Err(rejection) => return Ok(Err(rejection)),
         };
+        self.partitions += visited(&self.image, operation, &decision);
         self.count(&decision)?;
         for change in &decision.changes {
             self.image.absorb(change);
         }
-        self.changes.extend(decision.changes);
+        for change in decision.changes {
+            self.keep(change);
+        }
         Ok(Ok(decision.reply))
+    }
+
+    /// A topic's row replaces the row that an earlier operation wrote. The settings make these rows large.
+    fn keep(&mut self, change: Change) {
+        if let Change::PutTopic(new) = &change {
+            let last = self.changes.iter_mut().rfind(|earlier| match earlier {
+                Change::PutTopic(row) => row.id == new.id,
+                Change::DeleteTopic(id) => *id == new.id,
+                _ => false,
+            });
+            if let Some(last @ Change::PutTopic(_)) = last {
+                *last = change;
+                return;
+            }
+        }
+        self.changes.push(change);
     }
 
     /// The decision of the whole entry.
@@ -153,6 +172,17 @@ impl<'a> Sequence<'a> {
             value,
             &rule,
         ))
+    }
+}
+
+/// The number of partitions that an operation deletes or looks at without writing them.
+fn visited(image: &Image, operation: &Operation, decision: &Decision) -> usize {
+    match operation {
+        Operation::DeleteTopic(delete) => image
+            .topic(&delete.topic)
+            .map_or(0, |topic| topic.partition_count as usize),
+        Operation::AlterConfigs(alter) if !decision.changes.is_empty() => alter.moves(image).len(),
+        _ => 0,
     }
 }
 

@@ -1,6 +1,9 @@
 //! Batches and transactions.
 
-use super::fixtures::{Cluster, assigned, by_name, create_topic, every_operation};
+use super::fixtures::{
+    Cluster, assigned, by_name, configure, create_topic, every_operation, reassign,
+};
+use crate::ConfigAction::Set;
 use crate::RejectionCode::{InvalidPartitions, InvalidRequest, StaleBrokerEpoch};
 use crate::Relation::{Equal, Greater, Less, NotEqual};
 use crate::dedup::DEDUP_OPERATIONS_MAX;
@@ -120,5 +123,34 @@ fn remembered_answers_hold_a_bounded_number_of_operations() {
     assert_eq!(
         cluster.image.counts().dedup_operations,
         DEDUP_OPERATIONS_MAX
+    );
+}
+
+#[test]
+fn deleted_partitions_and_moves_that_a_setting_may_end_count_as_touched() {
+    let mut cluster = Cluster::with_brokers(2);
+    for name in ["a", "b"] {
+        cluster.expect(assigned(name, &vec![&[1][..]; 6000]));
+    }
+    cluster.expect_refusal(
+        batch(vec![delete("a"), delete("b")]),
+        InvalidPartitions,
+        "body",
+    );
+    for partition in 0..20 {
+        cluster.expect(reassign("a", partition, &[2]));
+    }
+    let edits = |topic| {
+        let edit = |number: usize| {
+            Operation::AlterConfigs(configure(topic, Set, "retention.ms", &number.to_string()))
+        };
+        batch((0..OPERATIONS_MAX).map(edit).collect())
+    };
+    cluster.expect_refusal(edits("a"), InvalidPartitions, "body");
+    let applied = cluster.apply(&cluster.envelope(edits("b")));
+    assert_eq!(
+        applied.changes.rows,
+        [crate::Change::PutTopic(cluster.topic("b"))],
+        "the row is written once"
     );
 }

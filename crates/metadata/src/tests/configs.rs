@@ -130,3 +130,12 @@ fn a_later_setting_needs_level_4_also_in_a_new_topic() {
     create.configs = TopicConfigs::parse([("segment.ms", "5")]).unwrap();
     cluster.expect_refusal(Command::CreateTopic(create), UnsupportedVersion, "command");
 }
+
+#[test]
+fn a_rejection_is_short_however_long_the_name_is() {
+    let name = format!("cleanup{}policy", ".".repeat(100_000));
+    let rejection = orders().refuse(Command::AlterConfigs(configure(
+        "orders", Subtract, &name, "delete",
+    )));
+    assert!(format!("{rejection:?}").len() < 1000);
+}

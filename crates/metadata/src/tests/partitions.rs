@@ -81,6 +81,15 @@ fn a_cancelled_move_returns_to_the_first_replicas() {
 }
 
 #[test]
+fn the_replication_factor_follows_partition_0() {
+    let mut cluster = orders();
+    for (target, factor) in [(&[1, 2, 3][..], 3), (&[], 2), (&[2], 1)] {
+        cluster.expect(reassign("orders", 0, target));
+        assert_eq!(cluster.topic("orders").replication_factor, factor);
+    }
+}
+
+#[test]
 fn no_change_of_a_move_drops_the_last_replica_in_sync() {
     let mut cluster = orders();
     cluster.expect(reassign("orders", 0, &[3, 4]));
