@@ -6,8 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_metadata::{
-    AlterConfigs, Command, ConfigResource, CreateTopic, Image, Operation, Principal, Scope,
-    TopicLayout, TopicRef,
+    AlterConfigs, Command, ConfigResource, CreateTopic, Image, Operation, Outcome, Principal,
+    Scope, TopicLayout, TopicRef,
 };
 
 /// The setting of users that has the quota.
@@ -73,10 +73,9 @@ pub(crate) fn rate(image: &Image, user: &Principal) -> Option<u32> {
 pub(crate) fn cost(image: &Image, command: &Command) -> u32 {
     let partitions = |topic: &TopicRef| image.topic(topic).map_or(0, |topic| topic.partition_count);
     let sum = |operations: &[Operation]| {
-        let costs = operations
-            .iter()
-            .map(|operation| cost(image, &operation.clone().into()));
-        costs.fold(0, u32::saturating_add)
+        costs(image, operations)
+            .into_iter()
+            .fold(0, u32::saturating_add)
     };
     match command {
         Command::CreateTopic(CreateTopic { layout, .. }) => match layout {
@@ -101,6 +100,21 @@ pub(crate) fn cost(image: &Image, command: &Command) -> u32 {
         }
         _ => 0,
     }
+}
+
+/// The cost of each operation.
+pub(crate) fn costs(image: &Image, operations: &[Operation]) -> Vec<u32> {
+    let of = |operation: &Operation| cost(image, &operation.clone().into());
+    operations.iter().map(of).collect()
+}
+
+/// The cost of the operations that were rejected.
+pub(crate) fn of_rejected(costs: &[u32], outcomes: &[Outcome]) -> u32 {
+    let rejected = costs
+        .iter()
+        .zip(outcomes)
+        .filter(|(_, outcome)| outcome.is_err());
+    rejected.map(|(cost, _)| *cost).fold(0, u32::saturating_add)
 }
 
 #[cfg(test)]

@@ -92,10 +92,8 @@ pub(super) fn router(app: App, java: Arc<Java>, surface: Surface, native: Router
         }
     };
     let counted = |path: &str, methods: MethodRouter<App>| {
-        methods.route_layer(from_fn_with_state(
-            Arc::new(app.metrics.route(path)),
-            observe,
-        ))
+        let route = Arc::new(app.metrics.route(path));
+        methods.route_layer(from_fn_with_state(route, observe))
     };
     let shared = [
         ("/controller", on_surface(get(brokers::get_controller))),

@@ -26,13 +26,18 @@ pub(super) async fn submit(
     check_level(handle, &request).await?;
     let cost = charge(handle, &request)?;
     let user = request.principal.clone();
+    let item_costs = match &request.command {
+        Command::Batch(batch) if cost > 0 => quota::costs(&handle.view().image, &batch.operations),
+        _ => Vec::new(),
+    };
     let done = propose(handle, request).await;
-    if cost > 0
-        && done
-            .as_ref()
-            .is_err_and(|error| !error.problem().outcome_unknown)
-    {
-        handle.quotas().refund(&user, cost);
+    let unspent = match done.as_ref().map(|done| &done.reply) {
+        Ok(Reply::BatchDone(batch)) => quota::of_rejected(&item_costs, &batch.outcomes),
+        Err(error) if !error.problem().outcome_unknown => cost,
+        _ => 0,
+    };
+    if unspent > 0 {
+        handle.quotas().refund(&user, unspent.min(cost));
     }
     done
 }

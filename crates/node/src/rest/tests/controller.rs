@@ -353,6 +353,12 @@ async fn a_user_past_the_quota_is_told_how_long_to_wait_and_brokers_go_on() {
         json!({ "set": { "controller_mutation_rate": 1 } }),
     )
     .await;
+    let taken = json!({ "topicName": "orders", "numPartitions": 10_000, "replicationFactor": 1 });
+    let operations = json!({ "operations": [{ "createTopic": taken }] });
+    assert_eq!(
+        ok(&rig, "POST", "/topics:batch", operations).await["failed"],
+        1
+    );
     let large = json!({ "topicName": "large", "numPartitions": 10_000, "replicationFactor": 1 });
     assert!(
         keyed(&rig, "POST", "/topics", large.clone(), "k")
