@@ -34,7 +34,7 @@ pub(super) fn play(count: u32, plan: &Plan) -> Result<JoinSet<()>, Failure> {
             host: Some("localhost".to_owned()),
             port: Some(port),
             rack: Some(format!("rack-{}", number % RACKS + 1)),
-            incarnation_id: Some(uuid::Uuid::new_v4()),
+            // Without an incarnation, the next start counts as the same run and keeps its replicas in sync.
             ..RegisterBrokerRequest::default()
         };
         brokers.spawn(live(Arc::clone(&client), FIRST_BROKER_ID + number, request));
