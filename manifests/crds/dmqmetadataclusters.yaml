@@ -598,6 +598,7 @@ spec:
                             id:
                               description: Its `BROKER_ID`.
                               format: int32
+                              maximum: 2147483647
                               minimum: 0
                               type: integer
                             port:

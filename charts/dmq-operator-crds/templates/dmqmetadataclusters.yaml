@@ -581,6 +581,66 @@ spec:
                 maxLength: 64
                 minLength: 1
                 type: string
+              compat:
+                description: Support for other programs' protocols.
+                properties:
+                  dmqJava:
+                    description: Serves the unmodified Java brokers and clients of DMQ, and writes their `services.json` into the ConfigMap `<name>-java-services`. Adding or removing this restarts the nodes one by one.
+                    properties:
+                      brokers:
+                        default: []
+                        description: The brokers, at most 1000. The controller pushes changes to them. A change restarts nothing.
+                        items:
+                          description: A Java broker.
+                          properties:
+                            host:
+                              description: Its host name or IPv4 address.
+                              maxLength: 253
+                              minLength: 1
+                              pattern: ^[A-Za-z0-9._-]+$
+                              type: string
+                            id:
+                              description: Its `BROKER_ID`.
+                              format: int32
+                              maximum: 2147483647
+                              minimum: 0
+                              type: integer
+                            port:
+                              description: Its `SERVER_PORT`, 1 to 65535.
+                              format: int32
+                              maximum: 65535
+                              minimum: 1
+                              type: integer
+                          required:
+                          - host
+                          - id
+                          - port
+                          type: object
+                        maxItems: 1000
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - id
+                        x-kubernetes-list-type: map
+                      jwtSecret:
+                        description: The key of the clients' tokens, 32 to 256 characters. Brokers read it from `services.json`, so every reader of this object or of the ConfigMap can make tokens.
+                        maxLength: 256
+                        minLength: 32
+                        type: string
+                      usersSecretRef:
+                        description: "A Secret whose key `users.yaml` has the users in the form of the nodes' `compat.users-file`. Left out: no login succeeds."
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    required:
+                    - jwtSecret
+                    type: object
+                type: object
               config:
                 additionalProperties:
                   maxLength: 256
@@ -1304,9 +1364,9 @@ spec:
                     - name
                     x-kubernetes-list-type: map
                     x-kubernetes-validations:
-                    - message: env may not set DMQ_*, SERVER_*, MANAGEMENT_*, TLS_PEERS_*, TLS_SERVER_*, TLS_MANAGEMENT_*, STORE_*, BROKER_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec
+                    - message: env may not set DMQ_*, SERVER_*, MANAGEMENT_*, TLS_PEERS_*, TLS_SERVER_*, TLS_MANAGEMENT_*, STORE_*, BROKER_*, COMPAT_DMQ_*, COMPAT_SERVICES_*, COMPAT_USERS_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec
                       reason: FieldValueForbidden
-                      rule: self.all(item, !item.name.matches('^(DMQ|SERVER|MANAGEMENT|TLS_PEERS|TLS_SERVER|TLS_MANAGEMENT|STORE|BROKER|AUTH|LOG|POD)_'))
+                      rule: self.all(item, !item.name.matches('^(DMQ|SERVER|MANAGEMENT|TLS_PEERS|TLS_SERVER|TLS_MANAGEMENT|STORE|BROKER|COMPAT_DMQ|COMPAT_SERVICES|COMPAT_USERS|AUTH|LOG|POD)_'))
                   labels:
                     additionalProperties:
                       maxLength: 63

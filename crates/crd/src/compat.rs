@@ -37,7 +37,7 @@ pub struct DmqJava {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct JavaBroker {
     /// Its `BROKER_ID`.
-    #[schemars(range(min = 0))]
+    #[schemars(range(min = 0, max = 2_147_483_647))]
     pub id: i32,
     /// Its host name or IPv4 address.
     #[schemars(length(min = 1, max = 253), regex(pattern = "^[A-Za-z0-9._-]+$"))]

@@ -313,7 +313,7 @@
   bad: [{pod: {nodeSelector: {disk: "s s d"}}}]
   good: [{pod: {nodeSelector: {disk: ssd}}}]
 - at: spec.pod.env
-  says: "env may not set DMQ_*, SERVER_*, MANAGEMENT_*, TLS_PEERS_*, TLS_SERVER_*, TLS_MANAGEMENT_*, STORE_*, BROKER_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec"
+  says: "env may not set DMQ_*, SERVER_*, MANAGEMENT_*, TLS_PEERS_*, TLS_SERVER_*, TLS_MANAGEMENT_*, STORE_*, BROKER_*, COMPAT_DMQ_*, COMPAT_SERVICES_*, COMPAT_USERS_*, AUTH_*, LOG_* and POD_*, from which the node reads its configuration; use spec.config or the fields of spec"
   bad: [{pod: {env: [{name: DMQ_KRAFT_NODE_ID, value: "1"}]}}, {pod: {env: [{name: A, value: b}, {name: LOG_LEVEL, value: debug}]}}]
   good: [{pod: {env: [{name: RUST_BACKTRACE, value: "1"}, {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}]}}]
 
