@@ -93,7 +93,7 @@ async fn data_of_the_first_release_goes_on() -> anyhow::Result<()> {
         .await?
         .success()?;
     let now = answers(&rest).await?;
-    ensure!(now["repeated"] == before["repeated"], "{now}");
+    ensure!(holds(&before["repeated"], &now["repeated"]), "{now}");
     Ok(())
 }
 
