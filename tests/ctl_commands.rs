@@ -115,6 +115,20 @@ async fn topics_come_and_go_through_a_follower() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
+async fn a_replica_that_a_move_adds_is_not_missed() -> anyhow::Result<()> {
+    let (mut quorum, shell) = shop(1).await?;
+    let rest = quorum.rest(1)?;
+    let topic = serde_json::json!({ "topicName": "moving", "assignments": [[101]] });
+    rest.post("/topics", &topic).await?.success()?;
+    let moves = serde_json::json!({ "partitions": [{ "topicName": "moving", "partitionId": 0, "replicas": [102] }] });
+    assert_eq!(rest.put("/reassignments", &moves).await?.json["failed"], 0);
+    let list = "dmqctl partitions list --under-replicated --topic moving -o name";
+    assert_eq!(shell.out(list)?, "");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
 async fn lists_are_whole_and_fit_their_reader() -> anyhow::Result<()> {
     let (mut quorum, shell) = shop(1).await?;
     quorum.fence_broker().await?;

@@ -9,12 +9,11 @@ use serde_json::json;
 struct Dev {
     process: Process,
     rest_port: u16,
-    _folder: tempfile::TempDir,
+    folder: tempfile::TempDir,
 }
 
 /// `dev` on ports of its own, with three nodes and three played brokers.
-fn start() -> anyhow::Result<Dev> {
-    let folder = tempfile::tempdir()?;
+fn start(folder: tempfile::TempDir) -> anyhow::Result<Dev> {
     let rest_port = free_ports_in_a_row(3)?;
     let grpc_port = free_ports_in_a_row(3)?;
     let mut command = Command::new(server_binary()?);
@@ -30,7 +29,7 @@ fn start() -> anyhow::Result<Dev> {
     Ok(Dev {
         process,
         rest_port,
-        _folder: folder,
+        folder,
     })
 }
 
@@ -55,7 +54,7 @@ async fn controller(dev: &mut Dev) -> anyhow::Result<u16> {
 #[tokio::test]
 #[ignore = "needs a server and curl: cargo xtask test tour"]
 async fn dev_serves_the_first_curl_and_survives_a_killed_node() -> anyhow::Result<()> {
-    let mut dev = start()?;
+    let mut dev = start(tempfile::tempdir()?)?;
     let port = controller(&mut dev).await?;
     assert_eq!(port, dev.rest_port, "node 1 is the first controller");
     let orders = json!({ "topicName": "orders", "numPartitions": 3, "replicationFactor": 2 });
@@ -89,6 +88,37 @@ async fn dev_serves_the_first_curl_and_survives_a_killed_node() -> anyhow::Resul
         let answer = Rest::new(dev.rest_port + node)?.get("/controller").await;
         assert!(answer.is_err(), "a node outlived `dev`");
     }
+    Ok(())
+}
+
+/// A new epoch would be an unclean restart, and the played brokers never report an ISR.
+#[tokio::test]
+#[ignore = "needs a server and curl: cargo xtask test tour"]
+async fn the_played_brokers_keep_their_epochs_over_a_restart() -> anyhow::Result<()> {
+    let (mut folder, mut seen) = (tempfile::tempdir()?, Vec::new());
+    for _ in 0..2 {
+        let mut dev = start(folder)?;
+        let epoch = wait_until("the played brokers have registered", async || {
+            let rest = Rest::new(controller(&mut dev).await?)?;
+            let metrics = rest
+                .send(reqwest::Method::GET, "/metrics", None, &[])
+                .await?
+                .text;
+            let is_beat =
+                |line: &str| line.contains("/heartbeat") && line.contains("status=\"200\"");
+            let brokers = rest.get("/brokers").await?.json;
+            let epochs: Vec<_> = (0..3)
+                .filter_map(|at| brokers[at]["brokerEpoch"].as_u64())
+                .collect();
+            Ok((metrics.lines().any(is_beat) && epochs.len() == 3).then_some(epochs))
+        })
+        .await?;
+        seen.push(epoch);
+        dev.process.signal(Signal::INT)?;
+        dev.process.wait().await?;
+        folder = dev.folder;
+    }
+    assert_eq!(seen[0], seen[1]);
     Ok(())
 }
 
