@@ -31,7 +31,6 @@ fn a_stranger_reaches_neither_the_peers_port_nor_a_closed_rest_port() -> anyhow:
     }
     // The members and the operator get in, or nothing would settle.
     quorum.wait_settled()?;
-    serves_java(&quorum)?;
     for pod in ["shop", "stranger"] {
         let ready = [
             "wait",
@@ -55,6 +54,8 @@ fn a_stranger_reaches_neither_the_peers_port_nor_a_closed_rest_port() -> anyhow:
         let strangers = reached(&quorum, "stranger")?;
         Ok((strangers == [REST, METRICS, CONTROLLER, PEERS]).then_some(()))
     })?;
+    // This check asks through the API server, which the policies kept out too.
+    serves_java(&quorum)?;
     namespace.passed();
     Ok(())
 }
