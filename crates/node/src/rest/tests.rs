@@ -2,12 +2,14 @@
 
 mod accounts;
 mod auth;
+mod changes;
 mod connections;
 mod controller;
 mod controller_port;
 mod errors;
 mod events;
 mod fake;
+mod members;
 mod openapi;
 mod probes;
 mod secure;

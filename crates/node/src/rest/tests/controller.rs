@@ -7,7 +7,7 @@ use super::fake::{Got, Rig, request_with};
 use crate::handle::Member as _;
 
 /// Brokers 1 to 3, with epochs 2, 4 and 6, and topic `orders` on brokers 1 and 2.
-async fn orders() -> Rig {
+pub(super) async fn orders() -> Rig {
     let rig = Rig::new();
     for id in 1..=3 {
         rig.member.broker(id);
@@ -22,11 +22,11 @@ async fn orders() -> Rig {
     rig
 }
 
-async fn send(rig: &Rig, method: &str, path: &str, body: Value) -> Got {
+pub(super) async fn send(rig: &Rig, method: &str, path: &str, body: Value) -> Got {
     rig.json(method, path, &body.to_string()).await
 }
 
-async fn ok(rig: &Rig, method: &str, path: &str, body: Value) -> Value {
+pub(super) async fn ok(rig: &Rig, method: &str, path: &str, body: Value) -> Value {
     let got = send(rig, method, path, body).await;
     assert!(got.status.is_success(), "{got:?}");
     got.json()
@@ -53,7 +53,7 @@ fn names(rig: &Rig) -> Vec<String> {
     names
 }
 
-fn creation(name: &str) -> Value {
+pub(super) fn creation(name: &str) -> Value {
     json!({ "createTopic": { "topicName": name, "numPartitions": 1, "replicationFactor": 1 } })
 }
 
@@ -107,11 +107,23 @@ async fn a_reassignment_is_listed_until_it_ends_or_is_cancelled() {
         (&json!([3]), &json!([1]))
     );
     assert!(rig.get("/reassignments").await.text.contains("orders"));
+    assert!(
+        rig.get("/partitions?reassigning=true")
+            .await
+            .text
+            .contains("orders")
+    );
     assert_eq!(
         ok(&rig, "DELETE", "/reassignments", cancel.clone()).await["failed"],
         0
     );
     assert!(!rig.get("/reassignments").await.text.contains("orders"));
+    assert!(
+        !rig.get("/partitions?reassigning=true")
+            .await
+            .text
+            .contains("orders")
+    );
     ok(&rig, "PUT", "/reassignments", begin).await;
     let stale = ok(&rig, "POST", "/partitions:alter", isr(0, &[1, 2, 3])).await;
     assert_eq!(
@@ -420,47 +432,6 @@ async fn the_pages_of_a_pinned_list_show_one_index() {
         );
         assert_eq!(rig.get(&format!("{path}atIndex=2")).await.status, 410);
     }
-}
-
-#[tokio::test]
-async fn changes_are_filtered_and_old_ones_are_gone() {
-    let rig = orders().await;
-    ok(
-        &rig,
-        "POST",
-        "/topics:batch",
-        json!({ "operations": [creation("a"), creation("b")] }),
-    )
-    .await;
-    let kinds = async |query: &str| -> Vec<String> {
-        let text = rig.get(&format!("/changes?{query}")).await.text;
-        let events = text
-            .lines()
-            .map(|line| serde_json::from_str::<Value>(line).unwrap());
-        let rows = events.flat_map(|event| event["changes"].as_array().unwrap().clone());
-        rows.map(|row| row["kind"].as_str().unwrap().to_owned())
-            .collect()
-    };
-    assert_eq!(
-        kinds("from=2&topic=a&kinds=topics,partitions").await,
-        ["topic", "partition"]
-    );
-    assert_eq!(kinds("from=2&kinds=brokers").await, ["broker"; 6]);
-    assert_eq!(kinds("from=9&kinds=topics").await, ["topic"; 2]);
-    for count in [2000, 4000] {
-        ok(
-            &rig,
-            "POST",
-            "/topics/a/partitions",
-            json!({ "count": count }),
-        )
-        .await;
-    }
-    let gone = rig.get("/changes?from=2").await;
-    assert!(
-        gone.status == 410 && gone.text.contains("/snapshot"),
-        "{gone:?}"
-    );
 }
 
 #[tokio::test]

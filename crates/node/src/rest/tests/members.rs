@@ -1,0 +1,97 @@
+//! What REST says about brokers and voters: their numbers, their shutdown and their feature levels.
+
+use dmq_metadata::{
+    BrokerEpoch, BrokerId, BrokerSession, Command, FeatureLevel, RegisterBroker, Reply,
+};
+use dmq_replica::ReportRow;
+use serde_json::json;
+
+use super::controller::{ok, orders, send};
+use super::fake::{Rig, member};
+
+/// Earlier releases took numbers past the documented range.
+#[tokio::test]
+async fn a_number_past_the_range_is_refused_unless_the_broker_is_registered() {
+    let rig = Rig::new();
+    let body = json!({ "id": u32::MAX, "host": "localhost", "port": 9092 });
+    send(&rig, "POST", "/brokers", body.clone())
+        .await
+        .assert_problem(422, "INVALID_REQUEST");
+    let Reply::BrokerRegistered(stored) =
+        rig.member.commit(Command::RegisterBroker(RegisterBroker {
+            broker_id: BrokerId(u32::MAX),
+            cluster_id: None,
+            incarnation: None,
+            host: "localhost".parse().unwrap(),
+            port: 9092,
+            rack: None,
+            listeners: Vec::new(),
+            features: None,
+            previous_epoch: None,
+        }))
+    else {
+        panic!("no registration")
+    };
+    assert_eq!(
+        ok(&rig, "POST", "/brokers", body).await["brokerEpoch"],
+        stored.epoch.0
+    );
+}
+
+#[tokio::test]
+async fn a_broker_shows_its_shutdown_until_it_is_fenced() {
+    let rig = orders().await;
+    let session = BrokerSession {
+        broker_id: BrokerId(1),
+        epoch: BrokerEpoch(2),
+    };
+    rig.member.commit(Command::ShutDownBroker(session));
+    let shown = rig.get("/brokers/1").await.json();
+    assert_eq!(
+        (&shown["shuttingDown"], &shown["fenced"]),
+        (&json!(true), &json!(false))
+    );
+    rig.member.fence(1);
+    assert_eq!(rig.get("/brokers/1").await.json().get("shuttingDown"), None);
+}
+
+#[tokio::test]
+async fn an_unclean_election_is_counted_and_a_clean_one_is_not() {
+    let rig = orders().await;
+    let allowed = json!({ "set": { "unclean.leader.election.enable": true } });
+    ok(&rig, "PATCH", "/configs/topics/orders", allowed).await;
+    for (fenced, count) in [(1, 0), (2, 1)] {
+        rig.member.fence(fenced);
+        rig.member.broker(1);
+        let line = format!("dmq_controller_unclean_leader_elections_total {count}\n");
+        assert!(rig.get("//metrics").await.text.contains(&line), "{line}");
+    }
+}
+
+#[tokio::test]
+async fn a_trial_run_names_the_voter_that_lacks_the_level() {
+    let rig = Rig::new();
+    rig.member.begin_at(FeatureLevel(3));
+    let row = |id, level| ReportRow {
+        member: member(id),
+        hashes: Vec::new(),
+        features: (FeatureLevel(1), FeatureLevel(level)),
+        projection_healthy: true,
+        log_blocked: false,
+        holds_back: false,
+    };
+    let (path, body) = ("/features?validateOnly=true", json!({ "featureLevel": 4 }));
+    rig.publish(|status| status.rows = vec![row(1, 4), row(2, 4), row(3, 3)]);
+    let problem = send(&rig, "PUT", path, body.clone())
+        .await
+        .assert_problem(503, "UNAVAILABLE");
+    assert!(problem.detail.contains("node 3"), "{problem:?}");
+    let third = &rig.get("/quorum").await.json()["nodes"][2];
+    assert_eq!(
+        (&third["id"], &third["supportedMax"]),
+        (&json!(3), &json!(3))
+    );
+    rig.publish(|status| status.rows[2] = row(3, 4));
+    ok(&rig, "PUT", path, body).await;
+    assert_eq!(rig.get("/features").await.json()["featureLevel"], 3);
+}
