@@ -11,8 +11,9 @@ use dmq_api::rest::brokers::{
 use dmq_api::rest::query::{ReadQuery, WriteQuery};
 use dmq_metadata::{
     AllocateProducerIds, BrokerEpoch, BrokerFeatures, BrokerId, BrokerIncarnation, ClusterId,
-    Command, FeatureLevel, FlagName, Host, Listener, ListenerName, LogIndex, PRODUCER_ID_BLOCK,
-    Rack, RegisterBroker, Rejection, RejectionCode, Reply, SecurityProtocol, UnregisterBroker,
+    Command, FeatureLevel, FlagName, Host, Image, Listener, ListenerName, LogIndex,
+    PRODUCER_ID_BLOCK, Rack, RegisterBroker, Rejection, RejectionCode, Reply, SecurityProtocol,
+    UnregisterBroker,
 };
 use dmq_raft::EntryId;
 use dmq_replica::{Heartbeat, HeartbeatAnswer};
@@ -69,6 +70,7 @@ pub(super) async fn register_broker(
 ) -> Result<Response, ApiError> {
     let register = to_register(&write.body)?;
     write.caller.check_broker(register.broker_id.0)?;
+    check_number(&handle.view().image, register.broker_id)?;
     let command = Command::RegisterBroker(register);
     let done = submit(&handle, write.command(command)?).await?;
     done.answer(|reply| match reply {
@@ -77,17 +79,21 @@ pub(super) async fn register_broker(
     })
 }
 
+/// Earlier releases took numbers past the range. Those brokers must be able to register again.
+fn check_number(image: &Image, id: BrokerId) -> Result<(), ApiError> {
+    if i32::try_from(id.0).is_ok() || image.broker(id).is_some() {
+        return Ok(());
+    }
+    Err(ApiError::invalid("id", id, "0 to 2147483647"))
+}
+
 fn to_register(body: &RegisterBrokerRequest) -> Result<RegisterBroker, ApiError> {
     let host = required(body.host.as_deref(), "host")?;
-    let id = required(body.id, "id")?;
-    if i32::try_from(id).is_err() {
-        return Err(ApiError::invalid("id", id, "0 to 2147483647"));
-    }
     let listeners = body.listeners.iter().flatten().map(to_listener);
     let mut listeners: Vec<Listener> = listeners.collect::<Result<_, _>>()?;
     listeners.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(RegisterBroker {
-        broker_id: BrokerId(id),
+        broker_id: BrokerId(required(body.id, "id")?),
         cluster_id: body
             .cluster_id
             .as_deref()
