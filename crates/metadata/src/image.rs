@@ -123,7 +123,7 @@ impl Image {
         self.counts
     }
 
-    /// Unclean elections since this image was loaded, for metrics. The number is no part of the state.
+    /// Unclean elections since this image was loaded, for metrics. Snapshots and the state hash leave the number out.
     pub fn unclean_elections(&self) -> u64 {
         self.unclean_elections
     }

@@ -273,7 +273,7 @@ impl Parts {
         }
     }
 
-    /// Tasks beside the servers: the address book, certificates, preferred leaders, and the bootstrap of a new quorum.
+    /// The background tasks update addresses and certificates, elect preferred leaders, and bootstrap a new quorum.
     fn background(
         &self,
         config: &Config,

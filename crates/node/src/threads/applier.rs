@@ -130,8 +130,8 @@ fn note_changes(feed: &FeedInput, ports: &ApplierPorts) {
     }
 }
 
-/// The view before the answers: whoever is answered because of this output must find it. Hashes and changes
-/// come before the view: a reader that sees an index must find them up to it.
+/// The order matters. Hashes and changes come first, so a reader of the view finds them. The view comes before the answers, so a client
+/// finds its own write.
 fn hand_on(output: ApplierOutput, ports: &ApplierPorts) {
     if let Some(last) = output.note {
         ports.note.keep(last);
