@@ -68,8 +68,16 @@ async fn register(rest: &Rest, broker: u32) -> anyhow::Result<u64> {
     answer.number("brokerEpoch")
 }
 
-async fn state_hash(rest: &Rest) -> anyhow::Result<String> {
-    let answer = rest.get("/state-hash").await?.success()?;
+/// The hash at the index that follows these words in a program's output.
+async fn state_hash(rest: &Rest, said: &str, words: &str) -> anyhow::Result<String> {
+    let position = said
+        .split_once(words)
+        .and_then(|(_, rest)| rest.split_once('@'));
+    let (index, _) = position.with_context(|| said.to_owned())?;
+    let answer = rest
+        .get(&format!("/state-hash?index={index}"))
+        .await?
+        .success()?;
     let hash = answer.json["stateHash"].as_str().context("stateHash")?;
     Ok(hash.to_owned())
 }
@@ -102,7 +110,8 @@ async fn a_lost_quorum_begins_anew_from_its_backup() -> anyhow::Result<()> {
     let node = url(quorum.node(controller)?.rest_port);
     let (code, said) = type_block(&quorum, "backup", &node)?;
     assert_eq!(code, 0, "{said}");
-    assert!(said.contains(&state_hash(&rest).await?), "{said}");
+    let hash = state_hash(&rest, &said, "up to ").await?;
+    assert!(said.contains(&hash), "{said}");
     create(&rest, "lost").await?;
     let old_epoch = register(&rest, 104).await?;
 
@@ -114,7 +123,8 @@ async fn a_lost_quorum_begins_anew_from_its_backup() -> anyhow::Result<()> {
     let rest = quorum.rest(1)?;
     let list = rest.get("/topics?consistency=linearizable").await?;
     assert_eq!(list.success()?.json["total"], json!(1));
-    assert!(said.contains(&state_hash(&rest).await?), "{said}");
+    let hash = state_hash(&rest, &said, "begins at ").await?;
+    assert!(said.contains(&hash), "{said}");
     let history = incarnation(&rest).await?;
     assert!(
         history.starts_with("2-") && said.contains(&history),

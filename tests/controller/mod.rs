@@ -4,6 +4,7 @@ mod balancing;
 mod brokers;
 mod commands;
 mod generator;
+mod members;
 mod mirror;
 mod requests;
 mod schema;

@@ -151,10 +151,6 @@ fn check(
     }
     let described = content.get(media_type);
     let schema = &described.with_context(|| format!("{media_type} is not described"))?["schema"];
-    // The description of `GET /cluster` names this other schema in its text.
-    let compact = json!({"$ref": "#/components/schemas/CompactClusterResponse"});
-    let is_compact = status == 200 && request.has("compact", "true");
-    let schema = if is_compact { &compact } else { schema };
     let body = reply
         .body
         .as_deref()

@@ -40,9 +40,8 @@ impl Document {
 
     fn has_field(&self, schema: &Value, name: &str) -> bool {
         let schema = self.resolve(schema);
-        let mut parts = items(&schema["allOf"])
-            .iter()
-            .chain(items(&schema["oneOf"]));
+        let lists = ["allOf", "anyOf", "oneOf"].into_iter();
+        let mut parts = lists.flat_map(|list| items(&schema[list]));
         let is_free = schema["type"] == "object" && schema["properties"].is_null();
         is_free
             || schema["properties"].get(name).is_some()
@@ -55,15 +54,18 @@ impl Document {
         for part in items(&schema["allOf"]) {
             self.check_part(part, value)?;
         }
-        let choices = items(&schema["oneOf"]);
-        let misfits = choices
-            .iter()
-            .filter_map(|one| self.check(one, value).err());
-        let misfits: Vec<String> = misfits.map(|error| format!("{error:#}")).collect();
-        ensure!(
-            choices.is_empty() || misfits.len() + 1 == choices.len(),
-            "not exactly one choice fits: {misfits:?}"
-        );
+        for (list, most) in [("oneOf", 1), ("anyOf", usize::MAX)] {
+            let choices = items(&schema[list]);
+            let misfits = choices
+                .iter()
+                .filter_map(|one| self.check(one, value).err());
+            let misfits: Vec<String> = misfits.map(|error| format!("{error:#}")).collect();
+            let fitting = choices.len() - misfits.len();
+            ensure!(
+                choices.is_empty() || (1..=most).contains(&fitting),
+                "{fitting} choices of {list} fit: {misfits:?}"
+            );
+        }
         if let Some(schema) = schema.get("items") {
             let mut items = items(value).iter();
             items.try_for_each(|item| self.check(schema, item))?;

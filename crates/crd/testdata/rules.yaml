@@ -249,7 +249,7 @@
 
 # --- config
 - at: spec.config
-  says: "config takes log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries and server.page only; the operator sets the other keys"
+  says: "config takes log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms and server.page only; the operator sets the other keys"
   bad: [{config: {server.port: "80"}}, {config: {log-level: info}}]
   good: [{config: {log.level: info, log.format: json}}, {config: {}}]
 - at: spec.config

@@ -21,7 +21,7 @@ pub struct Envelope {
     pub seed: u64,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -71,6 +71,10 @@ pub mod envelope {
         FindOrCreateGroup(super::FindOrCreateGroup),
         #[prost(message, tag = "36")]
         DeleteGroup(super::DeleteGroup),
+        #[prost(message, tag = "37")]
+        RegisterController(super::RegisterController),
+        #[prost(message, tag = "38")]
+        Noop(super::Noop),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -362,12 +366,33 @@ pub struct DeleteGroup {
     #[prost(uint32, optional, tag = "2")]
     pub leader: ::core::option::Option<u32>,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RegisterController {
+    #[prost(uint32, tag = "1")]
+    pub node_id: u32,
+    /// Absent: the node has left the quorum.
+    #[prost(message, optional, tag = "2")]
+    pub registration: ::core::option::Option<ControllerRegistration>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ControllerRegistration {
+    #[prost(bytes = "vec", tag = "1")]
+    pub directory_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(string, tag = "2")]
+    pub url: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub level_min: u32,
+    #[prost(uint32, tag = "4")]
+    pub level_max: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Noop {}
 /// The answer to a command.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Outcome {
     #[prost(
         oneof = "outcome::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23"
     )]
     pub kind: ::core::option::Option<outcome::Kind>,
 }
@@ -421,6 +446,11 @@ pub mod outcome {
         GroupFound(super::Group),
         #[prost(bool, tag = "21")]
         GroupDeleted(bool),
+        /// Whether the registration changed.
+        #[prost(bool, tag = "22")]
+        ControllerRegistered(bool),
+        #[prost(message, tag = "23")]
+        Noop(super::Noop),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -603,10 +633,10 @@ pub struct Broker {
     #[prost(uint64, optional, tag = "12")]
     pub shutdown_index: ::core::option::Option<u64>,
 }
-/// A setting of brokers or users, or a feature flag.
+/// A setting of brokers or users, a field of a controller's registration, or a feature flag.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Property {
-    /// `brokers/1`, `brokers/default`, `users/NAME`, `users/default` or `flags`.
+    /// `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `controllers/1` or `flags`.
     #[prost(string, tag = "1")]
     pub scope: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]

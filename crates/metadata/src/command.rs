@@ -11,8 +11,10 @@ mod decision;
 mod delete_topic;
 mod fence_brokers;
 mod groups;
+mod noop;
 mod operation;
 mod register_broker;
+mod register_controller;
 mod set_feature_level;
 mod set_flags;
 mod table;
@@ -34,8 +36,10 @@ pub use self::delete_topic::{DeleteTopic, TopicDeleted};
 pub use self::fence_brokers::{BrokerSession, SessionChanged, SessionsChanged};
 use self::fence_brokers::{SessionState, decide_together};
 pub use self::groups::{DeleteGroup, FindOrCreateGroup};
+pub use self::noop::Noop;
 pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::register_broker::RegisterBroker;
+pub use self::register_controller::RegisterController;
 pub use self::set_flags::SetFlags;
 pub use self::transaction::{Comparison, Relation, Subject, Transaction, TransactionDone};
 pub use self::unregister_broker::UnregisterBroker;
@@ -94,6 +98,10 @@ table::commands! { context:
     FIND_OR_CREATE_GROUP since 4: FindOrCreateGroup(find: FindOrCreateGroup) => find.decide(context);
     /// Deletes a consumer group.
     DELETE_GROUP since 4: DeleteGroup(delete: DeleteGroup) => delete.decide(context);
+    /// Stores or removes the address and the feature levels of a member of the quorum.
+    REGISTER_CONTROLLER since 5: RegisterController(register: RegisterController) => Ok(register.decide(context));
+    /// Only takes an index.
+    NOOP since 5: Noop(noop: Noop) => Ok(noop.decide());
 }
 
 impl Command {
@@ -160,6 +168,10 @@ pub enum Reply {
     GroupFound(Arc<Group>),
     /// Whether the consumer group existed.
     GroupDeleted(bool),
+    /// Whether the registration of the member changed.
+    ControllerRegistered(bool),
+    /// Nothing changed.
+    Noop(Noop),
 }
 
 wire_enum! {
@@ -167,7 +179,7 @@ wire_enum! {
         TopicCreated, TopicDeleted, PartitionUpdated, LeaderElected, BrokerRegistered, BrokerFenced,
         BrokerUnfenced, FeatureLevelSet, SessionsChanged, BrokerUnregistered, BrokerShuttingDown,
         PartitionsCreated, PartitionReassigned, ConfigsAltered, ProducerIdsAllocated, FlagsSet,
-        BatchDone, TransactionDone, GroupFound, GroupDeleted,
+        BatchDone, TransactionDone, GroupFound, GroupDeleted, ControllerRegistered, Noop,
     }
     Kind::Rejected(_) => return Err(malformed("reply", "it is a rejection")),
 }

@@ -51,7 +51,7 @@ impl ConfigSpec {
         let tables: [&[Self]; 3] = match scope {
             Scope::Broker(_) => [TOPIC_CONFIGS, BROKER_CONFIGS, CLUSTER_CONFIGS],
             Scope::User(_) => [&[], USER_CONFIGS, &[]],
-            Scope::Flags => [&[]; 3],
+            Scope::Controller(_) | Scope::Flags => [&[]; 3],
         };
         let [of_topics, own, of_cluster] = tables;
         let renamed = of_topics.iter().map(|spec| Self {

@@ -20,6 +20,13 @@ macro_rules! id {
             }
         }
 
+        wire_id!($name($inner));
+    };
+}
+
+/// A newtype is written as its content.
+macro_rules! wire_id {
+    ($name:ident($inner:ty)) => {
         impl Wire for $name {
             type Message = <$inner as Wire>::Message;
 
@@ -94,6 +101,8 @@ id! {
 }
 
 counter!(LeaderEpoch, PartitionEpoch);
+wire_id!(NodeId(u32));
+wire_id!(DirectoryId(Uuid));
 
 impl FeatureLevel {
     /// The level of a new cluster, which accepts only `SET_FEATURE_LEVEL`.
@@ -101,9 +110,11 @@ impl FeatureLevel {
     /// The lowest level of a quorum that this version can work in: that of the last release.
     pub const MIN: Self = Self(1);
     /// The highest level that this version supports.
-    pub const MAX: Self = Self(4);
+    pub const MAX: Self = Self(5);
     /// The level that adds reassignments, settings, batches, transactions and controlled shutdown.
     pub const CONTROLLER_WORK: Self = Self(4);
+    /// The level that adds the registration of the quorum's members.
+    pub const REGISTRATION: Self = Self(5);
 }
 
 impl LogTime {

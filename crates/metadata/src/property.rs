@@ -1,9 +1,9 @@
-//! The row of a setting of brokers or users, or of a feature flag.
+//! The row of a setting of brokers or users, of a field of a controller's registration, or of a feature flag.
 
 use std::fmt;
 
 use crate::config::is_sensitive;
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, NodeId};
 use crate::names::Principal;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::wire::{DecodeError, Wire, malformed, wire_struct};
@@ -38,7 +38,9 @@ pub enum Scope {
     Broker(Option<BrokerId>),
     /// One user; `None`: the defaults of all users.
     User(Option<Principal>),
-    /// The feature flags. Each flag that is on has a row.
+    /// The registration of a member of the quorum.
+    Controller(NodeId),
+    /// The feature flags. Each flag that is on has a row. This scope sorts last.
     Flags,
 }
 
@@ -66,7 +68,7 @@ impl fmt::Debug for Property {
 }
 
 impl Scope {
-    /// Reads `brokers/1`, `brokers/default`, `users/NAME`, `users/default` or `flags`.
+    /// Reads `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `controllers/1` or `flags`.
     ///
     /// # Errors
     /// `INVALID_REQUEST` on field `name` or `principal`.
@@ -81,8 +83,12 @@ impl Scope {
             },
             Some(("users", DEFAULT)) => Ok(Self::User(None)),
             Some(("users", name)) => Ok(Self::User(Some(Principal::parse(name)?))),
+            Some(("controllers", id)) => match id.parse() {
+                Ok(id) => Ok(Self::Controller(NodeId(id))),
+                Err(_) => Err(refusal(id, "the number of a node")),
+            },
             None if text == "flags" => Ok(Self::Flags),
-            _ => Err(refusal(text, "a broker, a user or the flags")),
+            _ => Err(refusal(text, "a broker, a user, a controller or the flags")),
         }
     }
 
@@ -102,6 +108,7 @@ impl fmt::Display for Scope {
             Self::Broker(None) => write!(f, "brokers/{DEFAULT}"),
             Self::User(Some(name)) => write!(f, "users/{name}"),
             Self::User(None) => write!(f, "users/{DEFAULT}"),
+            Self::Controller(id) => write!(f, "controllers/{id}"),
             Self::Flags => f.write_str("flags"),
         }
     }

@@ -2,8 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use dmq_metadata::{Batch, Command, FeatureLevel, OPERATIONS_MAX, Operation, Principal, balance};
-use dmq_replica::Ack;
+use dmq_metadata::{Batch, Command, FeatureLevel, OPERATIONS_MAX, Operation, balance};
 
 use crate::handle::{CommandRequest, Handle, HandleError};
 
@@ -45,14 +44,8 @@ async fn round(handle: &Handle) -> Result<(), HandleError> {
         scanned.map_err(|error| HandleError::Internal(error.to_string()))?;
     for operations in elections.chunks(OPERATIONS_MAX).map(<[Operation]>::to_vec) {
         tracing::info!(partitions = operations.len(), "electing preferred leaders");
-        let request = CommandRequest {
-            command: Command::Batch(Batch { operations }),
-            principal: Principal::controller(),
-            idempotency: None,
-            ack: Ack::Applied,
-            timeout: None,
-        };
-        handle.propose(request).await?;
+        let command = Command::Batch(Batch { operations });
+        handle.propose(CommandRequest::own(command)).await?;
     }
     Ok(())
 }

@@ -113,6 +113,8 @@ pub struct RaftConfig {
     pub snapshot_interval: Duration,
     /// `kept-entries`: entries kept in the log behind the newest snapshot.
     pub kept_entries: u64,
+    /// `max-idle-interval-ms`: an idle controller writes an empty entry after this time. `None`: never.
+    pub max_idle_interval: Option<Duration>,
 }
 
 /// The REST endpoint.

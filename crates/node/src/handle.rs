@@ -39,6 +39,19 @@ pub struct CommandRequest {
     pub timeout: Option<Duration>,
 }
 
+impl CommandRequest {
+    /// A command that the controller gives by itself.
+    pub(crate) fn own(command: Command) -> Self {
+        Self {
+            command,
+            principal: Principal::controller(),
+            idempotency: None,
+            ack: Ack::Applied,
+            timeout: None,
+        }
+    }
+}
+
 /// A snapshot on its way to a reader. It stays readable when the node removes the file.
 pub struct SnapshotFile {
     /// What the file says of itself.

@@ -79,7 +79,7 @@ impl<D: Disk> RunningMember<D> {
             driver,
             view: Arc::new(ArcSwap::from_pointee(member.view.clone())),
             status,
-            hashes: Arc::default(),
+            hashes: Arc::new(HashRing::starting_at(&member.view)),
             changes: Arc::new(ChangeLog::new(
                 member.view.last.index,
                 config.server.kept_changes,

@@ -273,7 +273,7 @@ impl Parts {
         }
     }
 
-    /// The background tasks update addresses and certificates, elect preferred leaders, and bootstrap a new quorum.
+    /// The background tasks update addresses and certificates, do the controller's own writes, and bootstrap a new quorum.
     fn background(
         &self,
         config: &Config,
@@ -286,6 +286,13 @@ impl Parts {
         ))];
         tasks.push(tokio::spawn(self.tls.clone().follow()));
         tasks.push(tokio::spawn(crate::balancer::run(self.handle.clone())));
+        tasks.push(tokio::spawn(crate::registrar::run(self.handle.clone())));
+        if let Some(interval) = config.raft.max_idle_interval {
+            tasks.push(tokio::spawn(crate::idle::run(
+                self.handle.clone(),
+                interval,
+            )));
+        }
         if self.unborn {
             let data_dir = self.data_dir.clone();
             let node = lifecycle::EmptyNode {

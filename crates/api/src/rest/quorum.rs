@@ -91,6 +91,9 @@ pub struct NodeResponse {
     pub supported_min: u32,
     /// Highest one.
     pub supported_max: u32,
+    /// Whether the log has all of this. From feature level 5 on, the controller registers each member.
+    #[serde(default)]
+    pub registered: bool,
 }
 
 /// The file system of a node's log.

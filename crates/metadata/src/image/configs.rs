@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::Image;
 use crate::config::{ConfigSpec, MIN_INSYNC_REPLICAS, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION};
-use crate::ids::TopicId;
+use crate::controller::FIELDS;
+use crate::ids::{NodeId, TopicId};
 use crate::property::{Property, Scope};
 use crate::topic::Topic;
 
@@ -32,7 +33,7 @@ pub struct DescribedConfig<'a> {
 type Layer<'a> = (ConfigSource, &'a str);
 
 impl Image {
-    /// All settings of brokers and users, and all flags, sorted by scope and name.
+    /// All settings of brokers and users, all registrations of controllers and all flags, sorted by scope and name.
     pub fn properties(&self) -> impl Iterator<Item = &Arc<Property>> {
         self.properties.values()
     }
@@ -49,6 +50,17 @@ impl Image {
     pub fn flags(&self) -> impl Iterator<Item = &str> {
         let last_scope = self.properties.range(Scope::Flags.key("")..);
         last_scope.map(|(key, _)| key.name.as_str())
+    }
+
+    /// The nodes that have a [registration](crate::ControllerRegistration), sorted.
+    pub fn controllers(&self) -> impl Iterator<Item = NodeId> {
+        let first = Scope::Controller(NodeId(0)).key("");
+        self.properties
+            .range(first..)
+            .filter_map(|(key, _)| match key.scope {
+                Scope::Controller(node) if key.name == FIELDS[0] => Some(node),
+                _ => None,
+            })
     }
 
     /// The value in force for a topic; `None` for an unknown name.
@@ -108,7 +120,7 @@ impl Image {
     ) -> impl Iterator<Item = Layer<'_>> + use<'_> {
         let of_all = match scope {
             Scope::Broker(_) => Scope::Broker(None),
-            Scope::User(_) | Scope::Flags => Scope::User(None),
+            Scope::User(_) | Scope::Controller(_) | Scope::Flags => Scope::User(None),
         };
         let own = self.property(scope, spec.name).filter(|_| *scope != of_all);
         layers(own, self.property(&of_all, spec.name), spec)

@@ -19,6 +19,7 @@ use utoipa_axum::routes;
 use super::error::ApiError;
 use super::extract::{Params, read_request};
 use super::large::{self, Gone, Pieces};
+use super::openapi::WholeOrCompact;
 use super::router::Routes;
 use super::{convert, respond};
 use crate::handle::Handle;
@@ -38,7 +39,7 @@ const HEALTHY_WITHIN_MS: u128 = 10_000;
     get, path = "/cluster", tag = "cluster", operation_id = "getCluster",
     params(ClusterQuery),
     responses(
-        (status = 200, description = "The metadata; with `compact` a `CompactClusterResponse`", body = ClusterResponse),
+        (status = 200, description = "The metadata; with `compact` a `CompactClusterResponse`", body = inline(WholeOrCompact)),
         (status = 503, description = "This node does not know the present state yet, or too many of these answers are under way: ask another one, or try again"),
         (status = 504, description = "minIndex was not applied in time"),
     )

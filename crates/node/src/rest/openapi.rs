@@ -2,7 +2,8 @@
 
 use dmq_api::problem::{self, Problem};
 use dmq_api::rest::PREFIX;
-use dmq_api::rest::controller::CompactClusterResponse;
+use dmq_api::rest::controller::{ClusterResponse, CompactClusterResponse};
+use utoipa::openapi::schema::{AnyOfBuilder, Schema};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityScheme};
 use utoipa::openapi::{Content, OpenApi as Document, Ref, RefOr, Response};
 use utoipa::{IntoParams, IntoResponses, Modify, OpenApi, ToSchema};
@@ -24,7 +25,7 @@ use utoipa::{IntoParams, IntoResponses, Modify, OpenApi, ToSchema};
         (name = "quorum", description = "The metadata quorum"),
         (name = "health", description = "Health, metrics, this description"),
     ),
-    components(schemas(Problem, CompactClusterResponse)),
+    components(schemas(Problem, ClusterResponse, CompactClusterResponse)),
     modifiers(&AdminToken),
 )]
 pub(super) struct Description;
@@ -91,6 +92,20 @@ pub(super) fn describe_errors(document: &mut Document) {
 #[schema(value_type = String, format = Binary)]
 #[expect(dead_code, reason = "only describes")]
 pub(super) struct FileContent(Vec<u8>);
+
+/// The body of `GET /cluster`. The whole document of an empty cluster fits both schemas, so this is `anyOf`.
+pub(super) struct WholeOrCompact;
+
+impl utoipa::PartialSchema for WholeOrCompact {
+    fn schema() -> RefOr<Schema> {
+        let either = AnyOfBuilder::new()
+            .item(Ref::from_schema_name(ClusterResponse::name()))
+            .item(Ref::from_schema_name(CompactClusterResponse::name()));
+        Schema::AnyOf(either.build()).into()
+    }
+}
+
+impl ToSchema for WholeOrCompact {}
 
 /// Refusals of every admin route.
 #[derive(IntoResponses)]

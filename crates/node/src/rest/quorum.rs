@@ -11,8 +11,10 @@ use dmq_api::rest::quorum::{
     QuorumResponse, TransferRequest, TransferResponse, VoterBody,
 };
 use dmq_api::rest::security::SecurityResponse;
-use dmq_metadata::{ClusterId, DirectoryId, FeatureLevel, MemberId, NodeId, Term};
-use dmq_replica::{ReportRow, RequestError, Status};
+use dmq_metadata::{
+    ClusterId, ControllerRegistration, DirectoryId, FeatureLevel, Image, MemberId, NodeId, Term,
+};
+use dmq_replica::{RequestError, Status};
 use http::StatusCode;
 use utoipa_axum::routes;
 
@@ -26,6 +28,7 @@ use super::topics::freshness;
 use super::{body, confirm, controller_port, convert, respond};
 use crate::handle::{Handle, HandleError};
 use crate::identity::parse_incarnation;
+use crate::registrar;
 use crate::status::{PublishedStatus, last_contact};
 
 /// The routes of this file.
@@ -72,7 +75,7 @@ pub(super) async fn get_quorum(
             accounts: app.gate.accounts_fingerprint(),
         }),
         disk: *app.disk.borrow(),
-        ..quorum(&status)
+        ..quorum(&status, &app.handle.view().image)
     })?;
     Ok(respond::stamped(
         response,
@@ -82,7 +85,7 @@ pub(super) async fn get_quorum(
 }
 
 /// The document of a status.
-pub(super) fn quorum(status: &PublishedStatus) -> QuorumResponse {
+fn quorum(status: &PublishedStatus, image: &Image) -> QuorumResponse {
     let (membership_index, members) = &status.configuration;
     let show = |members: &BTreeSet<MemberId>| -> Vec<MemberResponse> {
         members.iter().map(|row| member(status, *row)).collect()
@@ -123,17 +126,29 @@ pub(super) fn quorum(status: &PublishedStatus) -> QuorumResponse {
         alarms: convert::alarms(status),
         security: None,
         disk: None,
-        nodes: status.rows.iter().map(|row| node(status, row)).collect(),
+        nodes: status
+            .members()
+            .filter_map(|row| node(status, image, row))
+            .collect(),
     }
 }
 
-fn node(status: &PublishedStatus, row: &ReportRow) -> NodeResponse {
-    NodeResponse {
-        id: row.member.node.0,
-        url: member(status, row.member).url,
-        supported_min: row.features.0.max(FeatureLevel::MIN).0,
-        supported_max: row.features.1.0,
-    }
+/// A follower may have a member's levels from the controller, and no address.
+fn node(status: &PublishedStatus, image: &Image, member: MemberId) -> Option<NodeResponse> {
+    let known = registrar::known(status, image, member);
+    let (lowest, highest) = match status.rows.iter().find(|row| row.member == member) {
+        Some(row) => row.features,
+        None => known
+            .as_ref()
+            .map(|known| (known.level_min, known.level_max))?,
+    };
+    Some(NodeResponse {
+        id: member.node.0,
+        registered: known.is_some() && known == ControllerRegistration::of(image, member.node),
+        url: known.map(|known| known.url),
+        supported_min: lowest.max(FeatureLevel::MIN).0,
+        supported_max: highest.0,
+    })
 }
 
 /// The largest time of all voters; none if a voter was never caught up.

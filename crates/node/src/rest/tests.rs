@@ -12,6 +12,7 @@ mod fake;
 mod members;
 mod openapi;
 mod probes;
+mod registration;
 mod secure;
 mod shapes;
 mod snapshots;

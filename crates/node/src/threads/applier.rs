@@ -24,6 +24,13 @@ const HASHES_KEPT: usize = 8_192;
 pub struct HashRing(Mutex<VecDeque<(LogIndex, StateHash, FeatureLevel)>>);
 
 impl HashRing {
+    /// Begins with the state that the node starts with, so a user can compare a restored node with its backup.
+    pub fn starting_at(view: &View) -> Self {
+        let image = &view.image;
+        let first = (view.last.index, image.state_hash(), image.feature_level());
+        Self(Mutex::new(VecDeque::from([first])))
+    }
+
     /// The hash after the entry at `index`, if it is kept.
     pub fn at(&self, index: LogIndex) -> Option<(StateHash, FeatureLevel)> {
         let ring = self.0.lock().unwrap_or_else(PoisonError::into_inner);

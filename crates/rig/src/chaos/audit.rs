@@ -86,6 +86,7 @@ pub(super) async fn examine(
     history: &[Operation],
     mut log: SeenLogs,
 ) -> anyhow::Result<Findings> {
+    stage.quorum.registered().await?;
     let commit = stage.quorum.same_state_everywhere().await?;
     let node = stage.ids()[0];
     let answer = stage

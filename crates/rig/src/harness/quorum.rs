@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use dmq_api::rest::quorum::QuorumResponse;
+use dmq_metadata::FeatureLevel;
 use tempfile::TempDir;
 
 use super::links::Links;
@@ -79,16 +81,19 @@ impl Quorum {
     pub async fn start(options: &QuorumOptions) -> anyhow::Result<Self> {
         let mut quorum = Self::prepare(options).await?;
         quorum.start_all()?;
-        let controller = quorum.controller().await?;
-        let rest = quorum.rest(controller)?;
-        let waited = wait_until("the quorum has a feature level", async || {
-            let answer = rest.get("/features").await;
-            let level = answer.and_then(|answer| answer.number("featureLevel"));
-            Ok((level.unwrap_or(0) > 0).then_some(()))
+        quorum.registered().await?;
+        Ok(quorum)
+    }
+
+    /// Waits until the quorum has a feature level, and has registered all members if that level does so.
+    pub async fn registered(&mut self) -> anyhow::Result<()> {
+        let waited = wait_until("the members are registered", async || {
+            let controller = self.controller().await?;
+            let is_done = is_registered(&self.rest(controller)?).await;
+            Ok(is_done.unwrap_or(false).then_some(()))
         })
         .await;
-        waited.with_context(|| quorum.logs())?;
-        Ok(quorum)
+        waited.with_context(|| self.logs())
     }
 
     /// Three nodes with defaults.
@@ -284,6 +289,16 @@ impl Quorum {
             .map(|node| format!("-- node {}:\n{}\n", node.id, node.log_tail(20)));
         tails.collect()
     }
+}
+
+async fn is_registered(controller: &Rest) -> anyhow::Result<bool> {
+    let level = controller.get("/features").await?.number("featureLevel")?;
+    if level < u64::from(FeatureLevel::REGISTRATION.0) {
+        return Ok(level > 0);
+    }
+    let seen: QuorumResponse = controller.get("/quorum").await?.body()?;
+    let registered = seen.nodes.iter().filter(|node| node.registered);
+    Ok(registered.count() >= seen.voters.len() + seen.observers.len())
 }
 
 impl Drop for Quorum {

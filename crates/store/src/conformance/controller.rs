@@ -1,10 +1,11 @@
-//! The rows of feature level 4, and the views that show them.
+//! The rows of feature levels 4 and 5, and the views that show them.
 
 use dmq_metadata::{
     AlterConfigs, AlterReassignment, BrokerFeatures, BrokerId, BrokerSession, Command,
-    ConfigAction, ConfigEdit, ConfigResource, CreateTopic, DeleteGroup, FeatureLevel,
-    FindOrCreateGroup, Listener, PartitionId, RegisterBroker, Rejection, Scope, SetFlags,
-    TopicConfigs, TopicId, TopicLayout, TopicRef, preview,
+    ConfigAction, ConfigEdit, ConfigResource, ControllerRegistration, CreateTopic, DeleteGroup,
+    DirectoryId, FeatureLevel, FindOrCreateGroup, Listener, NodeId, PartitionId, RegisterBroker,
+    RegisterController, Rejection, Scope, SetFlags, TopicConfigs, TopicId, TopicLayout, TopicRef,
+    preview,
 };
 use uuid::Uuid;
 
@@ -136,6 +137,10 @@ fn commands() -> Result<Vec<Command>, Rejection> {
             on: vec!["x".parse()?],
             off: Vec::new(),
         }),
+        controller(1, Some("http://old:8080")),
+        controller(1, Some("https://o'brien:8080")),
+        controller(2, Some("http://second:8080")),
+        controller(2, None),
         group("billing")?,
         group("o'brien")?,
         Command::DeleteGroup(DeleteGroup {
@@ -144,6 +149,18 @@ fn commands() -> Result<Vec<Command>, Rejection> {
         }),
         Command::ShutDownBroker(session(3)),
     ])
+}
+
+fn controller(node: u32, url: Option<&str>) -> Command {
+    Command::RegisterController(RegisterController {
+        node_id: NodeId(node),
+        registration: url.map(|url| ControllerRegistration {
+            directory_id: DirectoryId::from_u128(7),
+            url: url.to_owned(),
+            level_min: FeatureLevel::MIN,
+            level_max: FeatureLevel::MAX,
+        }),
+    })
 }
 
 fn group(app: &str) -> Result<Command, Rejection> {

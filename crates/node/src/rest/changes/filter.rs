@@ -97,7 +97,7 @@ impl Filter {
     }
 }
 
-/// A row that belongs to no topic, with its kind.
+/// A row that belongs to no topic, with its kind. Readers do not get the registrations of controllers.
 fn other(change: &Change) -> Option<(&'static str, ChangedRow)> {
     let flag = |name: &str, on| {
         (
@@ -116,6 +116,8 @@ fn other(change: &Change) -> Option<(&'static str, ChangedRow)> {
             },
         ),
         Change::DeleteBroker(id) => ("brokers", ChangedRow::BrokerDeleted { broker_id: id.0 }),
+        Change::PutProperty(row) if matches!(row.scope, Scope::Controller(_)) => return None,
+        Change::DeleteProperty(key) if matches!(key.scope, Scope::Controller(_)) => return None,
         Change::PutProperty(row) if row.scope == Scope::Flags => flag(&row.name, true),
         Change::DeleteProperty(key) if key.scope == Scope::Flags => flag(&key.name, false),
         Change::PutProperty(row) => {

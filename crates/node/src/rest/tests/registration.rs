@@ -1,0 +1,87 @@
+//! Which members the controller registers, and what REST shows of them.
+
+use dmq_metadata::{Command, DirectoryId, FeatureLevel, MemberId};
+use dmq_raft::{Configuration, Role};
+use dmq_replica::ReportRow;
+use serde_json::json;
+
+use super::fake::{Rig, member};
+use crate::handle::Member as _;
+use crate::registrar;
+
+fn row(id: u32, level: u32) -> ReportRow {
+    ReportRow {
+        member: member(id),
+        hashes: Vec::new(),
+        features: (FeatureLevel::ZERO, FeatureLevel(level)),
+        projection_healthy: true,
+        log_blocked: false,
+        holds_back: false,
+    }
+}
+
+/// Commits what is due. Returns each node, and whether the node is registered now.
+fn register(rig: &Rig) -> Vec<(u32, bool)> {
+    let due = registrar::due(&rig.status.borrow(), &rig.member.view().image);
+    for command in &due {
+        rig.member
+            .commit(Command::RegisterController(command.clone()));
+    }
+    let done = due
+        .iter()
+        .map(|due| (due.node_id.0, due.registration.is_some()));
+    done.collect()
+}
+
+#[tokio::test]
+async fn a_member_is_registered_once_for_each_change() {
+    let rig = Rig::new();
+    rig.publish(|status| status.rows = vec![row(1, 5), row(2, 5)]);
+    assert_eq!(register(&rig), [(1, true), (2, true)]);
+    assert_eq!(register(&rig), []);
+    rig.publish(|status| status.rows = vec![row(1, 5), row(2, 6), row(3, 5)]);
+    let shown = rig.get("/quorum").await.json();
+    let are_registered = [0, 1, 2].map(|row| shown["nodes"][row]["registered"].as_bool());
+    assert_eq!(are_registered, [true, false, false].map(Some));
+    assert_eq!(register(&rig), [(2, true), (3, true)]);
+
+    // A restarted controller has heard of no other member.
+    rig.publish(|status| status.rows.truncate(1));
+    assert_eq!(register(&rig), []);
+    assert_eq!(
+        rig.get("/quorum").await.json()["nodes"][1],
+        json!({"id": 2, "url": "http://localhost:8081", "supportedMin": 1, "supportedMax": 6, "registered": true})
+    );
+
+    // Node 3 has left, and node 2 has a new disk.
+    let directory = DirectoryId::from_u128(99);
+    let voters = [
+        member(1),
+        MemberId {
+            directory,
+            ..member(2)
+        },
+    ];
+    rig.publish(|status| status.configuration.1 = Configuration::of_voters(voters).into());
+    assert_eq!(rig.get("/quorum").await.json()["nodes"].get(1), None);
+    assert_eq!(register(&rig), [(2, false), (3, false)]);
+    for path in ["/changes?from=2", "/snapshot"] {
+        let got = rig.get(path).await;
+        assert!(
+            got.status == 200 && !got.text.contains("controllers/"),
+            "{got:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn only_a_controller_at_level_5_registers_members() {
+    let rig = Rig::new();
+    rig.publish(|status| (status.rows, status.role) = (vec![row(1, 5)], Role::Follower));
+    assert_eq!(register(&rig), []);
+    rig.publish(|status| status.role = Role::Leader);
+    rig.member.begin_at(FeatureLevel(4));
+    assert_eq!(register(&rig), []);
+    rig.member.begin_at(FeatureLevel(5));
+    assert_eq!(register(&rig), [(1, true)]);
+}
