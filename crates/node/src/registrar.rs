@@ -8,7 +8,7 @@ use dmq_metadata::{
 };
 
 use crate::handle::{CommandRequest, Handle};
-use crate::status::PublishedStatus;
+use crate::status::{PublishedStatus, last_contact};
 
 /// After a command that failed.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -29,19 +29,22 @@ pub(crate) async fn run(handle: Handle) {
     }
 }
 
-/// The newest that this node knows of a member: the member's own words, or else its registration.
+/// The newest that this node knows of a member. Words from an earlier term may be older than the registration.
 pub(crate) fn known(
     status: &PublishedStatus,
     image: &Image,
     member: MemberId,
 ) -> Option<ControllerRegistration> {
-    heard(status, member).or_else(|| {
+    let has_answered = status.progress(member).and_then(last_contact).is_some();
+    let is_current = has_answered || member == status.identity.member;
+    heard(status, member).filter(|_| is_current).or_else(|| {
         let stored = ControllerRegistration::of(image, member.node);
         stored.filter(|stored| stored.directory_id == member.directory)
     })
 }
 
-/// The commands after which exactly the known members are registered.
+/// The commands after which exactly the known members are registered. A node with a new disk is two members for a while: the
+/// observer comes last and gets the registration.
 pub(crate) fn due(status: &PublishedStatus, image: &Image) -> Vec<RegisterController> {
     if !status.is_leader() || status.stopping || image.feature_level() < FeatureLevel::REGISTRATION
     {

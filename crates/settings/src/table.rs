@@ -78,7 +78,7 @@ settings! {
     KEPT_ENTRIES = "dmq.kraft.raft.kept-entries", Number(0, 1 << 40), "10000",
         "Entries kept in the log behind the newest snapshot";
     MAX_IDLE_INTERVAL_MS = "dmq.kraft.raft.max-idle-interval-ms", Number(0, 86_400_000), "0",
-        "A controller without writes appends an empty entry after this time; 0 for never";
+        "The controller appends an empty entry after each such interval without a write; 0 for never";
     SERVER_HOST = "server.host", Text, "",
         "IP address that the ports are bound to, or localhost; if absent, localhost if the own entry's host is loopback, else every address, over IPv4 and IPv6";
     SERVER_PORT = "server.port", Number(1, 65_535), "8080",

@@ -74,7 +74,7 @@ pub struct QuorumResponse {
     /// The disk of the node's log, a few seconds ago. Absent if the node does not know it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskResponse>,
-    /// Address and feature levels of each member that has reported them.
+    /// Address and feature levels of each member that has reported them or is registered.
     #[serde(default)]
     pub nodes: Vec<NodeResponse>,
 }
@@ -85,13 +85,15 @@ pub struct QuorumResponse {
 pub struct NodeResponse {
     /// Node id.
     pub id: u32,
+    /// Directory id. A node with a new disk is two members for a while.
+    pub directory_id: Option<Uuid>,
     /// REST address, if it is known here.
     pub url: Option<String>,
     /// Lowest feature level that its program supports.
     pub supported_min: u32,
     /// Highest one.
     pub supported_max: u32,
-    /// Whether the log has all of this. From feature level 5 on, the controller registers each member.
+    /// Whether the log has this address and these levels. From feature level 5 on, the controller registers each member.
     #[serde(default)]
     pub registered: bool,
 }

@@ -133,21 +133,24 @@ fn quorum(status: &PublishedStatus, image: &Image) -> QuorumResponse {
     }
 }
 
-/// A follower may have a member's levels from the controller, and no address.
-fn node(status: &PublishedStatus, image: &Image, member: MemberId) -> Option<NodeResponse> {
-    let known = registrar::known(status, image, member);
-    let (lowest, highest) = match status.rows.iter().find(|row| row.member == member) {
-        Some(row) => row.features,
-        None => known
-            .as_ref()
-            .map(|known| (known.level_min, known.level_max))?,
+/// Without a registration, a follower has a member's levels from the controller, and may have no address.
+fn node(status: &PublishedStatus, image: &Image, id: MemberId) -> Option<NodeResponse> {
+    let known = registrar::known(status, image, id);
+    let registered = known.is_some() && known == ControllerRegistration::of(image, id.node);
+    let (url, (lowest, highest)) = match known {
+        Some(known) => (Some(known.url), (known.level_min, known.level_max)),
+        None => (
+            member(status, id).url,
+            status.rows.iter().find(|row| row.member == id)?.features,
+        ),
     };
     Some(NodeResponse {
-        id: member.node.0,
-        registered: known.is_some() && known == ControllerRegistration::of(image, member.node),
-        url: known.map(|known| known.url),
+        id: id.node.0,
+        directory_id: Some(id.directory.0),
+        url,
         supported_min: lowest.max(FeatureLevel::MIN).0,
         supported_max: highest.0,
+        registered,
     })
 }
 

@@ -24,7 +24,7 @@ const HASHES_KEPT: usize = 8_192;
 pub struct HashRing(Mutex<VecDeque<(LogIndex, StateHash, FeatureLevel)>>);
 
 impl HashRing {
-    /// Begins with the state that the node starts with, so a user can compare a restored node with its backup.
+    /// Begins with the state that the node starts with, so a user can check the hash that `restore` printed.
     pub fn starting_at(view: &View) -> Self {
         let image = &view.image;
         let first = (view.last.index, image.state_hash(), image.feature_level());

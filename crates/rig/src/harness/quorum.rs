@@ -297,8 +297,16 @@ async fn is_registered(controller: &Rest) -> anyhow::Result<bool> {
         return Ok(level > 0);
     }
     let seen: QuorumResponse = controller.get("/quorum").await?.body()?;
-    let registered = seen.nodes.iter().filter(|node| node.registered);
-    Ok(registered.count() >= seen.voters.len() + seen.observers.len())
+    let has_row = |id| {
+        seen.nodes
+            .iter()
+            .any(|node| node.id == id && node.registered)
+    };
+    Ok(seen
+        .voters
+        .iter()
+        .chain(&seen.observers)
+        .all(|member| has_row(member.id)))
 }
 
 impl Drop for Quorum {
