@@ -122,35 +122,37 @@ pub trait Member: Send + Sync + 'static {
 
 /// Access to a running member. Clones share the member.
 #[derive(Clone)]
-pub struct Handle {
+pub struct Handle(Arc<Shared>);
+
+struct Shared {
     member: Arc<dyn Member>,
     status: watch::Receiver<Arc<PublishedStatus>>,
-    quotas: Arc<Quotas>,
+    quotas: Quotas,
 }
 
 impl Handle {
     /// A handle of `member`, which publishes its status through the sender of `status`.
     pub fn new(member: Arc<dyn Member>, status: watch::Receiver<Arc<PublishedStatus>>) -> Self {
-        Self {
+        Self(Arc::new(Shared {
             member,
             status,
-            quotas: Arc::default(),
-        }
+            quotas: Quotas::default(),
+        }))
     }
 
     /// What users have asked of this node as the controller.
     pub(crate) fn quotas(&self) -> &Quotas {
-        &self.quotas
+        &self.0.quotas
     }
 
     /// The last published status.
     pub fn status(&self) -> Arc<PublishedStatus> {
-        Arc::clone(&self.status.borrow())
+        Arc::clone(&self.0.status.borrow())
     }
 
     /// A receiver that sees every later status (a slow one sees only the newest).
     pub fn watch_status(&self) -> watch::Receiver<Arc<PublishedStatus>> {
-        self.status.clone()
+        self.0.status.clone()
     }
 }
 
@@ -158,7 +160,7 @@ impl std::ops::Deref for Handle {
     type Target = dyn Member;
 
     fn deref(&self) -> &Self::Target {
-        &*self.member
+        &*self.0.member
     }
 }
 

@@ -68,7 +68,7 @@ pub use self::forward::Forwarding;
 pub use self::java::Java;
 pub use self::router::Surface;
 pub use self::secure::NodeTls;
-use self::state::App;
+use self::state::{App, AppParts};
 use crate::auth::{Accounts, AdminAuth, Gate};
 use crate::complaints::Complaints;
 use crate::handle::Handle;
@@ -134,7 +134,7 @@ impl Rest {
             settings.wrong_tokens_per_second,
         ));
         Self {
-            app: App {
+            app: App(Arc::new(AppParts {
                 handle,
                 gate,
                 events,
@@ -149,7 +149,7 @@ impl Rest {
                 metrics,
                 disk: disk::follow(settings.directory),
                 has_page: settings.has_page,
-            },
+            })),
             idle_timeout: settings.idle_timeout,
             connections: Arc::default(),
         }

@@ -2,9 +2,7 @@
 
 use std::convert::Infallible;
 
-use axum::extract::{FromRequestParts, MatchedPath, Request, State};
-use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::extract::{FromRequestParts, MatchedPath};
 use dmq_api::rest::PREFIX;
 use dmq_api::rest::header::FORWARDED_FOR;
 use dmq_api::status::Code;
@@ -42,20 +40,14 @@ pub(super) fn needed(method: &Method, template: &str) -> Option<Role> {
     })
 }
 
-/// Layer of all routes: admits the caller, and notes who it is for the handler.
-pub(super) async fn admitted(State(app): State<App>, request: Request, next: Next) -> Response {
-    let (mut parts, body) = request.into_parts();
+/// Comes before every handler: admits the caller, and notes the caller for the handler.
+pub(super) async fn check(app: &App, parts: &mut Parts) -> Result<(), ApiError> {
     let path = parts.extensions.get::<MatchedPath>();
-    let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) else {
-        return next.run(Request::from_parts(parts, body)).await;
-    };
-    match admit(&mut parts, true, needed, &app).await {
-        Ok(caller) => {
-            parts.extensions.insert(caller);
-            next.run(Request::from_parts(parts, body)).await
-        }
-        Err(error) => error.into_response(),
+    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
+        let caller = admit(parts, true, needed, app).await?;
+        parts.extensions.insert(caller);
     }
+    Ok(())
 }
 
 /// Admits a request or says why not. With `trusts_loopback`, a client on this machine may need no token for admin routes.

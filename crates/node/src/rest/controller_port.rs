@@ -8,6 +8,7 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use dmq_api::problem::Problem;
+use dmq_api::rest::PREFIX;
 use dmq_api::rest::header::FORWARDED_BY;
 use dmq_api::status::Code;
 use dmq_metadata::NodeId;
@@ -35,14 +36,12 @@ const ANSWER_MAX: Duration = Duration::from_secs(130);
 /// Largest problem document that is read.
 const PROBLEM_BYTES_MAX: usize = 64 * 1024;
 
-/// Layer of all routes: only the controller answers a request that another node passed on.
-pub(super) async fn only_here(State(app): State<App>, request: Request, next: Next) -> Response {
-    if request.headers().contains_key(FORWARDED_BY)
-        && let Err(error) = confirm::leading(&app.handle.status())
-    {
-        return ApiError::from(error).into_response();
+/// Only the controller answers a request for metadata that another node passed on.
+pub(super) fn only_here(app: &App, request: &Request) -> Result<(), ApiError> {
+    if request.headers().contains_key(FORWARDED_BY) && request.uri().path().starts_with(PREFIX) {
+        confirm::leading(&app.handle.status())?;
     }
-    next.run(request).await
+    Ok(())
 }
 
 /// Layer of the controller port: the controller answers, whether it is this node or another one.

@@ -67,16 +67,7 @@ pub(super) fn is_for_admins(method: &Method, template: &str) -> bool {
 
 /// The router of a surface.
 pub(super) fn router(app: App, surface: Surface) -> Router {
-    let count = {
-        let app = app.clone();
-        // Refusals are counted too.
-        move |routes: Routes| counted(&app, admitted(&app, routes))
-    };
-    let (mut router, _) = described(surface, &count).split_for_parts();
-    if surface != Surface::Management {
-        let layer = from_fn_with_state(app.clone(), controller_port::only_here);
-        router = router.route_layer(layer);
-    }
+    let (mut router, _) = described(surface, &|routes| guarded(&app, routes)).split_for_parts();
     if surface == Surface::Controller {
         let layer = from_fn_with_state(app.clone(), controller_port::pass_on);
         router = router.route_layer(layer);
@@ -155,18 +146,34 @@ fn management_routes() -> Vec<Routes> {
     ]
 }
 
-/// Counts requests of a path under its template. The counters are looked up here, once.
-fn counted(app: &App, routes: Routes) -> Routes {
+/// Admits the requests of a path, and counts them under its template. The counters are looked up here, once.
+fn guarded(app: &App, routes: Routes) -> Routes {
     let path = routes.1.paths.keys().next().cloned().unwrap_or_default();
-    let metrics = Arc::new(app.metrics.route(&path));
-    routes.map(|methods| methods.layer(from_fn_with_state(metrics, observe)))
-}
-
-fn admitted(app: &App, routes: Routes) -> Routes {
-    let layer = from_fn_with_state(app.clone(), admission::admitted);
+    let layer = from_fn_with_state((app.clone(), Arc::new(app.metrics.route(&path))), guard);
     routes.map(|methods| methods.layer(layer))
 }
 
+/// One layer does it all, because each layer copies the request and allocates. Refusals are counted too, but not the
+/// attempts of another node to find the controller.
+async fn guard(
+    State((app, metrics)): State<(App, Arc<RouteMetrics>)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if let Err(error) = controller_port::only_here(&app, &request) {
+        return error.into_response();
+    }
+    let (started, method) = (Instant::now(), request.method().clone());
+    let (mut parts, body) = request.into_parts();
+    let response = match admission::check(&app, &mut parts).await {
+        Ok(()) => next.run(Request::from_parts(parts, body)).await,
+        Err(error) => error.into_response(),
+    };
+    metrics.observe(&method, response.status(), started.elapsed());
+    response
+}
+
+/// Counts the requests of a route that admits its callers by itself.
 pub(super) async fn observe(
     State(metrics): State<Arc<RouteMetrics>>,
     request: Request,

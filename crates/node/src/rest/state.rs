@@ -16,9 +16,12 @@ use crate::auth::Gate;
 use crate::handle::Handle;
 use crate::metrics::Metrics;
 
-/// The state of the router; clones share everything.
+/// The state of the router. Each request clones it several times, so it is one pointer.
 #[derive(Clone)]
-pub(super) struct App {
+pub(super) struct App(pub(super) Arc<AppParts>);
+
+/// What the handlers of all requests use.
+pub(super) struct AppParts {
     /// The member behind this server.
     pub(super) handle: Handle,
     /// The gate of all routes.
@@ -41,6 +44,14 @@ pub(super) struct App {
     pub(super) disk: watch::Receiver<Option<DiskResponse>>,
     /// `server.page`.
     pub(super) has_page: bool,
+}
+
+impl std::ops::Deref for App {
+    type Target = AppParts;
+
+    fn deref(&self) -> &AppParts {
+        &self.0
+    }
 }
 
 impl FromRef<App> for Arc<EventLog> {

@@ -230,6 +230,6 @@ fn put<R, P: Params>(
 
 /// `[1,2,3]`.
 fn list(brokers: &[BrokerId]) -> String {
-    let ids = brokers.iter().map(|id| id.0);
-    ids.collect::<serde_json::Value>().to_string()
+    let ids: Vec<u32> = brokers.iter().map(|id| id.0).collect();
+    serde_json::to_string(&ids).unwrap_or_default()
 }

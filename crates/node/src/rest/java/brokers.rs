@@ -49,7 +49,7 @@ pub(super) async fn register(
             && (Some(listed.id), Some(&listed.host), Some(listed.port))
                 == (body.id, body.host.as_ref(), body.port)
     })?;
-    register_broker(State(app.handle), write).await
+    register_broker(State(app.handle.clone()), write).await
 }
 
 /// `POST /heartbeat/{id}`.
@@ -60,7 +60,7 @@ pub(super) async fn heartbeat(
     Path(path): Path<BrokerPath>,
 ) -> Result<Response, ApiError> {
     check_listed(&app, &java, |listed| listed.id == path.id)?;
-    plain_heartbeat(State(app.handle), caller, Path(path)).await
+    plain_heartbeat(State(app.handle.clone()), caller, Path(path)).await
 }
 
 /// Where other callers need an account, only the brokers of `services.json` go without one.
