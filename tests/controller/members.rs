@@ -24,8 +24,10 @@ async fn a_member_that_is_down_is_known_after_a_restart_of_all_others() -> anyho
     quorum.node(3)?.stop().await?;
     quorum.node(3)?.set("server.advertised-url", address);
     quorum.node(3)?.start()?;
+    quorum.node(3)?.wait_until_ready().await?;
     let level = dmq_metadata::FeatureLevel::MAX.0;
-    let third = json!({"id": 3, "url": address, "supportedMin": 1, "supportedMax": level, "registered": true});
+    let directory = &quorum.member(3).await?["directoryId"];
+    let third = json!({"id": 3, "directoryId": directory, "url": address, "supportedMin": 1, "supportedMax": level, "registered": true});
     wait_until("the new address is registered", async || {
         let shown = shown(&mut quorum, 1, 3).await?;
         Ok(shown.filter(|shown| *shown == third).map(drop))
@@ -76,6 +78,15 @@ async fn an_idle_quorum_writes_empty_entries_only_if_it_is_told_to() -> anyhow::
     })
     .await?;
     assert_eq!(index(&mut off).await?, quiet);
+    let metrics = on
+        .rest(1)?
+        .send(Method::GET, "/metrics", None, &[])
+        .await?
+        .text;
+    let waits = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("dmq_raft_event_queue_seconds_count "));
+    assert!(waits.is_some_and(|count| count != "0"), "{metrics}");
     let path = format!("/changes?from={}", start + 1);
     let events = super::mirror::events(&on.rest(1)?.get(&path).await?.success()?.text)?;
     assert!(

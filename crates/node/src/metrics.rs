@@ -54,6 +54,10 @@ pub struct RaftMetrics {
     pub commit: Histogram,
     /// Time from queueing a command to its answer, on the controller.
     pub propose: Histogram,
+    /// Time that the oldest request of a turn waited for the event loop (Kafka's `EventQueueTimeMs`).
+    pub queue: Histogram,
+    /// Voters without an address in the configuration.
+    pub unknown_voters: Gauge<u64, AtomicU64>,
     election: Histogram,
     campaigning_since: Mutex<Option<Instant>>,
     elections: Counter,
@@ -186,6 +190,16 @@ impl RaftMetrics {
                 registry,
                 "propose_latency",
                 "From queueing a command to its answer",
+            ),
+            queue: seconds(
+                registry,
+                "event_queue",
+                "Wait for the event loop, of the oldest request of a turn",
+            ),
+            unknown_voters: controller::gauge(
+                registry,
+                "number_unknown_voter_connections",
+                "Voters without an address in this node's configuration",
             ),
             election: seconds(
                 registry,

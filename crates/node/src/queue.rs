@@ -20,6 +20,9 @@ pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
 }
 
+/// Wakes the reader when it is dropped.
+pub struct LateWakeUp<'s, T>(&'s Shared<T>);
+
 struct Shared<T> {
     state: Mutex<State<T>>,
     filled: Condvar,
@@ -37,7 +40,11 @@ struct State<T> {
     items: VecDeque<(Option<usize>, T)>,
     /// Places that are taken, by the number of the room.
     taken: Vec<usize>,
+    /// When the first single item came from outside, since the reader last asked.
+    first_at: Option<Instant>,
     reader_waits: bool,
+    /// A [`LateWakeUp`] exists.
+    wake_up_is_due: bool,
     /// Says which items need not wake the reader.
     can_wait: Option<fn(&T) -> bool>,
     closed: bool,
@@ -48,7 +55,9 @@ pub fn bounded<T>(bound: usize) -> (Sender<T>, Receiver<T>) {
     let state = State {
         items: VecDeque::new(),
         taken: vec![0],
+        first_at: None,
         reader_waits: false,
+        wake_up_is_due: false,
         can_wait: None,
         closed: false,
     };
@@ -82,14 +91,29 @@ impl<T> Sender<T> {
 
     /// Adds an item, or gives it back when the room is full or the queue closed. Never waits.
     pub fn push(&self, item: T) -> Result<(), Full<T>> {
+        let state = self.add(item)?;
+        self.shared.wake_for_last(state);
+        Ok(())
+    }
+
+    /// As [`Self::push`], but the reader sleeps on, so more items can gather. The first item for a sleeping reader gets the wake-up.
+    pub fn push_quietly(&self, item: T) -> Result<Option<LateWakeUp<'_, T>>, Full<T>> {
+        let mut state = self.add(item)?;
+        let is_first = state.reader_waits && !state.wake_up_is_due && !state.last_can_wait();
+        state.wake_up_is_due |= is_first;
+        Ok(is_first.then(|| LateWakeUp(&self.shared)))
+    }
+
+    fn add(&self, item: T) -> Result<MutexGuard<'_, State<T>>, Full<T>> {
         let Room { number, bound } = self.room;
         let mut state = self.shared.lock();
         if state.closed || state.taken[number] >= bound {
             return Err(Full(item));
         }
         state.taken[number] += 1;
-        self.shared.add(state, Some(number), item);
-        Ok(())
+        state.first_at.get_or_insert_with(Instant::now);
+        state.items.push_back((Some(number), item));
+        Ok(state)
     }
 
     /// Adds the first items for which there is room, under one lock; the others stay in `items`. Never waits.
@@ -112,9 +136,10 @@ impl<T> Sender<T> {
     /// Adds an item past the bound: for messages between the parts of one member, of which only a bounded
     /// number exists, and which must not get lost. After the reader's end they vanish.
     pub fn push_always(&self, item: T) {
-        let state = self.shared.lock();
+        let mut state = self.shared.lock();
         if !state.closed {
-            self.shared.add(state, None, item);
+            state.items.push_back((None, item));
+            self.shared.wake_for_last(state);
         }
     }
 
@@ -158,6 +183,11 @@ impl<T> Receiver<T> {
         self.shared.lock().can_wait = can_wait;
     }
 
+    /// The age of the first single item that came from outside since the last call.
+    pub fn longest_wait(&self) -> Option<Duration> {
+        self.shared.lock().first_at.take().map(|at| at.elapsed())
+    }
+
     /// As [`Receiver::drain_until`], but at most `max` items.
     pub fn drain_some_until(
         &self,
@@ -195,10 +225,8 @@ impl<T> Shared<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, mut state: MutexGuard<'_, State<T>>, room: Option<usize>, item: T) {
-        let can_wait = state.can_wait.is_some_and(|can_wait| can_wait(&item));
-        state.items.push_back((room, item));
-        if !can_wait {
+    fn wake_for_last(&self, state: MutexGuard<'_, State<T>>) {
+        if !state.last_can_wait() {
             self.wake(state);
         }
     }
@@ -222,6 +250,21 @@ impl<T> Shared<T> {
             .wait_timeout(state, wait)
             .unwrap_or_else(PoisonError::into_inner);
         state
+    }
+}
+
+impl<T> State<T> {
+    fn last_can_wait(&self) -> bool {
+        let last = self.can_wait.zip(self.items.back());
+        last.is_some_and(|(can_wait, (_, item))| can_wait(item))
+    }
+}
+
+impl<T> Drop for LateWakeUp<'_, T> {
+    fn drop(&mut self) {
+        let mut state = self.0.lock();
+        state.wake_up_is_due = false;
+        self.0.wake(state);
     }
 }
 
@@ -373,6 +416,48 @@ mod tests {
         assert!(sender.shared.lock().reader_waits);
         sender.push_all_always([7]);
         assert!(!sender.shared.lock().reader_waits);
+    }
+
+    #[test]
+    fn quiet_items_share_one_wake_up_and_delay_no_other_item() {
+        let (sender, _receiver) = bounded(8);
+        let sleep = || sender.shared.lock().reader_waits = true;
+        let sleeps = || sender.shared.lock().reader_waits;
+        assert!(
+            sender.push_quietly(1).unwrap().is_none(),
+            "the reader works"
+        );
+        sleep();
+        let wake_up = sender.push_quietly(2).unwrap();
+        assert!(sender.push_quietly(3).unwrap().is_none() && sleeps());
+        drop(wake_up);
+        assert!(!sleeps());
+
+        sleep();
+        let wake_up = sender.push_quietly(4).unwrap();
+        sender.push(5).unwrap();
+        assert!(wake_up.is_some() && !sleeps());
+    }
+
+    #[tokio::test]
+    async fn a_request_wakes_the_driver_after_other_tasks_or_when_its_caller_leaves() {
+        for is_leaving in [false, true] {
+            let (driver, inbox) = bounded(8);
+            driver.shared.lock().reader_waits = true;
+            let mut asking = Box::pin(crate::threads::ask(
+                &driver,
+                dmq_replica::DriverInput::TakeSnapshot,
+            ));
+            assert!(futures::poll!(&mut asking).is_pending());
+            assert!(driver.len() == 1 && driver.shared.lock().reader_waits);
+            if is_leaving {
+                drop(asking);
+            } else {
+                assert!(futures::poll!(&mut asking).is_pending());
+            }
+            assert!(!driver.shared.lock().reader_waits);
+            assert!(inbox.longest_wait().is_some() && inbox.longest_wait().is_none());
+        }
     }
 
     #[test]

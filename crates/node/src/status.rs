@@ -34,6 +34,15 @@ pub struct Contact {
     pub last_caught_up: Option<Duration>,
 }
 
+impl PublishedStatus {
+    /// The number of voters that the address book lacks. This node cannot call them.
+    pub fn voters_without_address(&self) -> usize {
+        let address = |voter| self.contacts.get(voter)?.peer_address.as_ref();
+        let voters = self.configuration.1.all_voters();
+        voters.filter(|voter| address(*voter).is_none()).count()
+    }
+}
+
 impl Deref for PublishedStatus {
     type Target = Status;
 

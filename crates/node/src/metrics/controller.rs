@@ -73,7 +73,7 @@ impl ControllerMetrics {
     }
 }
 
-fn gauge(registry: &mut Registry, name: &str, help: &str) -> Number {
+pub(super) fn gauge(registry: &mut Registry, name: &str, help: &str) -> Number {
     let gauge = Number::default();
     registry.register(name, help, gauge.clone());
     gauge

@@ -81,6 +81,10 @@ pub(super) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     app.metrics
         .controller
         .observe(unclean, timed_out, app.streams.readers());
+    app.metrics
+        .raft
+        .unknown_voters
+        .set(status.voters_without_address() as u64);
     app.metrics.observe_disk(*app.disk.borrow());
     for (port, valid) in app.tls.validities() {
         app.metrics.observe_certificate(port, &valid);

@@ -16,8 +16,11 @@ pub async fn ask<T: Send + 'static>(
     // A caller that went away has no receiver any more.
     let input = build(Reply::new(move |result| drop(sender.send(result))));
     let gone = without_answer(&input);
-    if driver.push(input).is_err() {
-        return Err(RequestError::Overloaded);
+    let pushed = driver.push_quietly(input);
+    if let Some(wake_up) = pushed.map_err(|_| RequestError::Overloaded)? {
+        // The other requests that have arrived go first. Otherwise the first request is a group of its own, with a sync on every node.
+        tokio::task::yield_now().await;
+        drop(wake_up);
     }
     answer.await.unwrap_or(Err(gone))
 }

@@ -104,6 +104,15 @@ fn run(driver: Driver, inbox: &Receiver<DriverInput>, ports: DriverPorts, catch_
         if turning.exiting || !open {
             return;
         }
+        if let Some(wait) = inbox.longest_wait() {
+            turning
+                .ports
+                .shell
+                .metrics
+                .raft
+                .queue
+                .observe(wait.as_secs_f64());
+        }
         let woken = Instant::now();
         turning.turn(&mut batch);
         let (waited, worked) = (woken.duration_since(turned), woken.elapsed());

@@ -40,17 +40,22 @@ async fn a_member_is_registered_once_for_each_change() {
     assert_eq!(register(&rig), [(1, true), (2, true)]);
     assert_eq!(register(&rig), []);
     rig.publish(|status| status.rows = vec![row(1, 5), row(2, 6), row(3, 5)]);
+    rig.publish(|status| status.peers[1].silent_ticks = 0);
     let shown = rig.get("/quorum").await.json();
     let are_registered = [0, 1, 2].map(|row| shown["nodes"][row]["registered"].as_bool());
     assert_eq!(are_registered, [true, false, false].map(Some));
     assert_eq!(register(&rig), [(2, true), (3, true)]);
+
+    // Node 2 said this in an earlier term, before its registration.
+    rig.publish(|status| (status.rows[1], status.peers[0].silent_ticks) = (row(2, 5), u32::MAX));
+    assert_eq!(register(&rig), []);
 
     // A restarted controller has heard of no other member.
     rig.publish(|status| status.rows.truncate(1));
     assert_eq!(register(&rig), []);
     assert_eq!(
         rig.get("/quorum").await.json()["nodes"][1],
-        json!({"id": 2, "url": "http://localhost:8081", "supportedMin": 1, "supportedMax": 6, "registered": true})
+        json!({"id": 2, "directoryId": member(2).directory.0, "url": "http://localhost:8081", "supportedMin": 1, "supportedMax": 6, "registered": true})
     );
 
     // Node 3 has left, and node 2 has a new disk.
@@ -71,6 +76,16 @@ async fn a_member_is_registered_once_for_each_change() {
             got.status == 200 && !got.text.contains("controllers/"),
             "{got:?}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_voter_without_an_address_is_counted() {
+    let rig = Rig::new();
+    for count in [0, 1] {
+        let line = format!("dmq_raft_number_unknown_voter_connections {count}\n");
+        assert!(rig.get("//metrics").await.text.contains(&line), "{line}");
+        rig.publish(|status| status.contacts.entry(member(3)).or_default().peer_address = None);
     }
 }
 
