@@ -57,5 +57,6 @@ pub(crate) fn system(side: Side) -> &'static str {
         Side::Applied => "DMQ, ack applied",
         Side::Tls => "DMQ, TLS",
         Side::Postgres => "DMQ, PostgreSQL",
+        Side::PostgresApplied => "DMQ, PostgreSQL, ack applied",
     }
 }

@@ -66,7 +66,7 @@ async fn caption(options: &QuorumOptions, folder: &Path) -> anyhow::Result<Strin
         etcd.leader().await?;
         others.push(etcd.description()? + "; ");
     }
-    if options.sides.contains(&Side::Postgres) {
+    if options.sides.iter().any(|side| side.has_postgres()) {
         others.push(Postgres::version()? + "; ");
     }
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
@@ -136,7 +136,7 @@ async fn etcd(workload: Workload, duty: Duty, folder: &Path) -> anyhow::Result<S
 async fn ours(cell: Cell, duty: Duty, folder: &Path) -> anyhow::Result<Sample> {
     // The nodes are dropped before their database.
     let (mut database, mut urls) = (None, Vec::new());
-    if cell.side == Side::Postgres {
+    if cell.side.has_postgres() {
         let started = database.insert(Postgres::start(folder).await?);
         for node in 1..=ours::NODES {
             urls.push(started.create_database(&format!("node{node}"))?);
@@ -159,7 +159,7 @@ async fn ours(cell: Cell, duty: Duty, folder: &Path) -> anyhow::Result<Sample> {
     let mut servers = quorum.processes();
     servers.extend(database.as_ref().map(Postgres::process));
     let ack = match cell.side {
-        Side::Applied => Ack::Applied,
+        Side::Applied | Side::PostgresApplied => Ack::Applied,
         _ => Ack::Projected,
     };
     let node = Endpoint {

@@ -84,19 +84,27 @@ pub enum Side {
     Applied,
     /// Ours with PostgreSQL, `ack: projected`.
     Postgres,
+    /// Ours with PostgreSQL and `ack: applied`.
+    PostgresApplied,
     /// Ours at defaults, with TLS for clients and between the nodes.
     Tls,
 }
 
 impl Side {
     /// In the order of the tables.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Etcd,
         Self::Default,
         Self::Applied,
         Self::Postgres,
+        Self::PostgresApplied,
         Self::Tls,
     ];
+
+    /// Whether the nodes write to a PostgreSQL server.
+    pub const fn has_postgres(self) -> bool {
+        matches!(self, Self::Postgres | Self::PostgresApplied)
+    }
 }
 
 /// How many signals of each kind.

@@ -25,11 +25,12 @@ const NEXT_PANEL: f64 = 440.0;
 const HALF_LETTER: f64 = 4.0;
 
 /// Colours of the systems on a light and on a dark ground, in the order of [`Side::ALL`].
-const COLOURS: [(&str, &str); 5] = [
+const COLOURS: [(&str, &str); Side::ALL.len()] = [
     ("#59636e", "#9aa4af"),
     ("#0b62c4", "#62a8ff"),
     ("#b34700", "#ff9a4d"),
     ("#087f5b", "#3fd0a0"),
+    ("#8a6d00", "#d9b93c"),
     ("#8250df", "#c297ff"),
 ];
 
