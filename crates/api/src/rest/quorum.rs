@@ -85,8 +85,6 @@ pub struct QuorumResponse {
 pub struct NodeResponse {
     /// Node id.
     pub id: u32,
-    /// Directory id. A node with a new disk is two members for a while.
-    pub directory_id: Option<Uuid>,
     /// REST address, if it is known here.
     pub url: Option<String>,
     /// Lowest feature level that its program supports.
@@ -96,6 +94,9 @@ pub struct NodeResponse {
     /// Whether the log has this address and these levels. From feature level 5 on, the controller registers each member.
     #[serde(default)]
     pub registered: bool,
+    // Not behind `id`: scripts from rest.md find the voters by that pair.
+    /// Directory id. A node with a new disk is two members for a while.
+    pub directory_id: Option<Uuid>,
 }
 
 /// The file system of a node's log.

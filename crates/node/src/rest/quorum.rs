@@ -146,11 +146,11 @@ fn node(status: &PublishedStatus, image: &Image, id: MemberId) -> Option<NodeRes
     };
     Some(NodeResponse {
         id: id.node.0,
-        directory_id: Some(id.directory.0),
         url,
         supported_min: lowest.max(FeatureLevel::MIN).0,
         supported_max: highest.0,
         registered,
+        directory_id: Some(id.directory.0),
     })
 }
 
