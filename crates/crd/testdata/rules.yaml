@@ -265,6 +265,10 @@
   bad: [{config: {dmq.kraft.raft.kept-entries: "-1"}}]
   good: [{config: {dmq.kraft.raft.kept-entries: "0"}}]
 - at: spec.config
+  says: "dmq.kraft.raft.max-idle-interval-ms must be a number from 0 to 86400000"
+  bad: [{config: {dmq.kraft.raft.max-idle-interval-ms: "86400001"}}]
+  good: [{config: {dmq.kraft.raft.max-idle-interval-ms: "500"}}]
+- at: spec.config
   says: "log.format must be human or json"
   bad: [{config: {log.format: xml}}]
   good: [{config: {log.format: human}}]
