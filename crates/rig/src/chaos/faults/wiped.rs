@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use super::{Fault, Stage};
 use crate::harness::wait_until;
 
-/// The other nodes must apply so many entries before the empty node joins.
+/// The other nodes apply this number of entries before the empty node joins.
 const ENTRIES: u64 = 100;
 
 #[derive(Default)]
