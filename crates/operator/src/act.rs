@@ -98,7 +98,9 @@ impl<'a> Actor<'a> {
                 self.begin_incarnation(identity, recovery).await
             }
             Action::CreateToken => self.create_token().await,
-            Action::CreateVoters(voters) => self.create_voters(voters).await,
+            Action::CreateVoters(voters) | Action::EndRecovery { voters, .. } => {
+                self.create_voters(voters).await
+            }
             Action::ChangeMembers {
                 controller,
                 change,
@@ -214,6 +216,7 @@ fn described(action: &Action) -> (&'static str, String) {
             ("ApplyStatefulSet", format!("{replicas} pods"))
         }
         Action::CreateVoters(voters) => ("CreateVoters", format!("{} voters", voters.len())),
+        Action::EndRecovery { survivor, .. } => ("EndRecovery", format!("from pod {survivor}")),
         Action::Initialize { ordinal, .. } => ("Initialize", format!("asked pod {ordinal}")),
         Action::TellAddresses { pods, .. } => ("TellAddresses", pods.join(", ")),
         Action::ChangeMembers { change, .. } => match change {

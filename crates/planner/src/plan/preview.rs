@@ -54,6 +54,7 @@ fn step(observed: &Observed, action: &Action) -> Option<String> {
         | Action::EndOperation(_)
         | Action::CreateToken
         | Action::CreateVoters(_)
+        | Action::EndRecovery { .. }
         | Action::DeleteTask { .. }
         | Action::TellAddresses { .. }
         | Action::TellSecrets { .. }

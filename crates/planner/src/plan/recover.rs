@@ -313,7 +313,9 @@ fn confirm(view: &View<'_>, leader: &Leader, plan: &mut PlanBuilder) {
             survivor,
             |ordinal| leader.has_member(names::node_id(ordinal)),
         ));
-    } else if unconfirmed(observed).is_some() && quorum.incarnation == identity.incarnation {
+    } else if let Some(recovery) = unconfirmed(observed)
+        && quorum.incarnation == identity.incarnation
+    {
         let message = format!(
             "the quorum goes on with {}",
             view.pod_name(leader.ordinal())
@@ -323,7 +325,10 @@ fn confirm(view: &View<'_>, leader: &Leader, plan: &mut PlanBuilder) {
             id: voter.id,
             directory_id: voter.directory_id,
         });
-        plan.act(Action::CreateVoters(voters.collect()));
+        plan.act(Action::EndRecovery {
+            survivor: recovery.survivor,
+            voters: voters.collect(),
+        });
     }
 }
 

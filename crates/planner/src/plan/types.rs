@@ -47,6 +47,13 @@ pub enum Action {
     },
     /// Create `<name>-voters-<number>` of the newest incarnation. An existing one is never changed.
     CreateVoters(Vec<Voter>),
+    /// The same for a recovered quorum, which ends the recovery.
+    EndRecovery {
+        /// Ordinal of the member that kept its data.
+        survivor: i32,
+        /// The voters.
+        voters: Vec<Voter>,
+    },
     /// `POST /quorum:initialize` at the node with the lowest id, with the voters of `<name>-voters-1`.
     Initialize {
         /// Ordinal of that node.

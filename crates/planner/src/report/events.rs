@@ -66,7 +66,7 @@ pub fn events(
     let last = last.unwrap_or(&nothing);
     let mut notes = Vec::new();
     notes.extend(done.iter().filter_map(|action| of_action(name, action)));
-    notes.extend(of_recovery(last, done));
+    notes.extend(done.iter().filter_map(|action| of_recovery(name, action)));
     let replaces = is_replacing(last, done);
     notes.extend(
         done.iter()
@@ -131,27 +131,28 @@ fn of_action(name: &str, action: &Action) -> Option<EventNote> {
     }
 }
 
-/// The beginning of a recovery, and its end: the voters of the new incarnation are written down.
-fn of_recovery(last: &Status, done: &[Action]) -> Option<EventNote> {
-    let is_recovery = |one: &&Operation| one.type_ == OperationType::Recover;
-    let begun = done.iter().find_map(|action| match action {
-        Action::BeginOperation(operation) => Some(operation).filter(is_recovery),
+/// The beginning of a recovery, and its end.
+fn of_recovery(name: &str, action: &Action) -> Option<EventNote> {
+    match action {
+        Action::BeginOperation(Operation {
+            type_: OperationType::Recover,
+            pod_name,
+            ..
+        }) => {
+            let note = format!(
+                "The majority is lost. All pods stop, and the quorum goes on with the data of {pod_name}"
+            );
+            Some(EventNote::warning(Reason::RecoveryStarted, &note).about(pod_name))
+        }
+        Action::EndRecovery { survivor, .. } => {
+            let pod = names::pod(name, *survivor);
+            let note = format!(
+                "{pod} leads with the data that it had, and the others join it with empty volumes"
+            );
+            Some(EventNote::normal(Reason::RecoveryCompleted, &note).about(&pod))
+        }
         _ => None,
-    });
-    if let Some(Operation { pod_name, .. }) = begun {
-        let note = format!(
-            "The majority is lost. All pods stop, and the quorum goes on with the data of {pod_name}"
-        );
-        return Some(EventNote::warning(Reason::RecoveryStarted, &note).about(pod_name));
     }
-    let Operation { pod_name, .. } = last.operation.as_ref().filter(is_recovery)?;
-    let has_ended = |action: &Action| matches!(action, Action::CreateVoters(_));
-    done.iter().any(has_ended).then(|| {
-        let note = format!(
-            "{pod_name} leads with the data that it had, and the others join it with empty volumes"
-        );
-        EventNote::normal(Reason::RecoveryCompleted, &note).about(pod_name)
-    })
 }
 
 /// A member is being replaced: the operation was stored before this pass, or by it.

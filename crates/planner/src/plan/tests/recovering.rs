@@ -91,6 +91,31 @@ fn an_operator_that_dies_after_any_write_recovers_the_quorum_once() {
     }
 }
 
+/// A pass ends the operation before it writes the voters, and may fail in between.
+#[test]
+fn the_end_of_a_recovery_is_one_event_whichever_pass_writes_the_voters() {
+    for writes in 1..8 {
+        let (mut world, made) = lost(1);
+        world.ask_to_recover(told(made.message()));
+        let (mut notes, mut first_with_leader) = (Vec::new(), Some(writes));
+        for _ in 0..60 {
+            world.tick();
+            let sight = world.look(&BTreeSet::new());
+            let limit = first_with_leader.take_if(|_| sight.observed.leader.is_some());
+            let limit = limit.unwrap_or(usize::MAX);
+            let made = world.act(&sight, limit, true, &mut Log::default());
+            let last = sight.observed.cluster.status.as_ref();
+            let next = report::status(&sight.observed, &made, last);
+            let actions = limit - usize::from(last != Some(&next));
+            let done = &made.actions[..actions.min(made.actions.len())];
+            notes.extend(report::events("meta", last, &next, &made, done));
+        }
+        notes.retain(|note| note.reason == Reason::RecoveryCompleted);
+        let pods: Vec<_> = notes.iter().map(|note| note.pod.as_deref()).collect();
+        assert_eq!(pods, [Some("meta-1")], "{writes} writes");
+    }
+}
+
 #[test]
 fn a_request_counts_once() {
     let (mut world, made) = lost(0);

@@ -119,7 +119,9 @@ impl World {
             }
             Action::DeleteStatefulSet { uid } => return self.delete_set(uid),
             Action::ScaleStatefulSet { replicas } => return self.scale_set(seen, *replicas),
-            Action::CreateVoters(voters) => self.create_voters(voters),
+            Action::CreateVoters(voters) | Action::EndRecovery { voters, .. } => {
+                self.create_voters(voters);
+            }
             Action::Initialize {
                 ordinal, voters, ..
             } => return self.initialize(*ordinal, voters),
