@@ -190,8 +190,8 @@ impl Dialect for Target {
         first: LogIndex,
     ) -> Result<(), SqlError> {
         write::delete_rows(connection, rows, first).await?;
-        write::put_topics(connection, rows).await?;
-        write::put_partitions(connection, rows).await?;
+        write::put_topics(connection, rows, first).await?;
+        write::put_partitions(connection, rows, first).await?;
         write::put_brokers(connection, rows).await?;
         write::set_properties(connection, rows).await?;
         write::set_groups(connection, rows).await?;

@@ -33,23 +33,21 @@ pub(super) const DELETE_DEDUP: &str = "
     DELETE FROM request_dedup d
     USING UNNEST($1::text[], $2::text[]) AS gone (principal, idempotency_key)
     WHERE d.principal = gone.principal AND d.idempotency_key = gone.idempotency_key";
-pub(super) const PUT_TOPICS: &str = "
+
+macro_rules! insert_topics {
+    () => {
+        "
     INSERT INTO topics
         (topic_id, name, partition_count, replication_factor, created_at, created_index)
     SELECT id, name, partitions, factor, to_timestamp(created_at_ms / 1000.0), created_index
     FROM UNNEST($1::uuid[], $2::text[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[])
-        AS new (id, name, partitions, factor, created_at_ms, created_index)
-    ON CONFLICT (topic_id) DO UPDATE SET
-        name = excluded.name,
-        partition_count = excluded.partition_count,
-        replication_factor = excluded.replication_factor,
-        created_at = excluded.created_at,
-        created_index = excluded.created_index";
-pub(super) const PUT_CONFIGS: &str = "
-    INSERT INTO topic_configs (topic_id, name, value)
-    SELECT * FROM UNNEST($1::uuid[], $2::text[], $3::text[])
-    ON CONFLICT (topic_id, name) DO UPDATE SET value = excluded.value";
-pub(super) const PUT_PARTITIONS: &str = "
+        AS new (id, name, partitions, factor, created_at_ms, created_index)"
+    };
+}
+
+macro_rules! insert_partitions {
+    () => {
+        "
     INSERT INTO partitions
         (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original_replicas,
          target_replicas)
@@ -57,7 +55,29 @@ pub(super) const PUT_PARTITIONS: &str = "
            recovering, original::bigint[], target::bigint[]
     FROM UNNEST($1::uuid[], $2::bigint[], $3::text[], $4::text[], $5::bigint[], $6::bigint[], $7::bigint[],
                 $8::boolean[], $9::text[], $10::text[])
-        AS new (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original, target)
+        AS new (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original, target)"
+    };
+}
+
+/// The `ADD_` statements are for rows that cannot exist yet. `ON CONFLICT` would search each index twice.
+pub(super) const ADD_TOPICS: &str = insert_topics!();
+pub(super) const ADD_PARTITIONS: &str = insert_partitions!();
+pub(super) const ADD_CONFIGS: &str = "
+    INSERT INTO topic_configs (topic_id, name, value)
+    SELECT * FROM UNNEST($1::uuid[], $2::text[], $3::text[])";
+pub(super) const PUT_TOPICS: &str = concat!(
+    insert_topics!(),
+    "
+    ON CONFLICT (topic_id) DO UPDATE SET
+        name = excluded.name,
+        partition_count = excluded.partition_count,
+        replication_factor = excluded.replication_factor,
+        created_at = excluded.created_at,
+        created_index = excluded.created_index"
+);
+pub(super) const PUT_PARTITIONS: &str = concat!(
+    insert_partitions!(),
+    "
     ON CONFLICT (topic_id, partition_id) DO UPDATE SET
         replicas = excluded.replicas,
         isr = excluded.isr,
@@ -66,7 +86,8 @@ pub(super) const PUT_PARTITIONS: &str = "
         partition_epoch = excluded.partition_epoch,
         recovering = excluded.recovering,
         original_replicas = excluded.original_replicas,
-        target_replicas = excluded.target_replicas";
+        target_replicas = excluded.target_replicas"
+);
 pub(super) const PUT_BROKERS: &str = "
     INSERT INTO brokers
         (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at, registered_index, listeners,

@@ -3,14 +3,16 @@
 //! Lists of brokers travel as array literals in text, since the inner arrays of an array must have one length. Times
 //! travel as milliseconds.
 
+use std::sync::Arc;
+
 use dmq_metadata::encoding::encode_outcome;
-use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Rack};
+use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Partition, Rack, Topic, TopicId};
 use sqlx::{Encode, PgConnection, Postgres, Type};
 
 use super::statements::{
-    DELETE_BROKERS, DELETE_CONFIGS, DELETE_DEDUP, DELETE_GROUPS, DELETE_PARTITIONS,
-    DELETE_PROPERTIES, DELETE_TOPICS, PUT_BROKERS, PUT_CONFIGS, PUT_DEDUP, PUT_GROUPS,
-    PUT_PARTITIONS, PUT_PROPERTIES, PUT_TOPICS,
+    ADD_CONFIGS, ADD_PARTITIONS, ADD_TOPICS, DELETE_BROKERS, DELETE_CONFIGS, DELETE_DEDUP,
+    DELETE_GROUPS, DELETE_PARTITIONS, DELETE_PROPERTIES, DELETE_TOPICS, PUT_BROKERS, PUT_DEDUP,
+    PUT_GROUPS, PUT_PARTITIONS, PUT_PROPERTIES, PUT_TOPICS,
 };
 use crate::RowChanges;
 use crate::sql::{
@@ -40,29 +42,22 @@ pub(super) async fn delete_rows(
     query.execute(connection).await.map(drop)
 }
 
-/// Writes topics and their settings.
+/// Writes topics and their settings. [`delete_rows`] has deleted their former settings.
 pub(super) async fn put_topics(
     connection: &mut PgConnection,
     rows: &RowChanges,
+    first: LogIndex,
 ) -> sqlx::Result<()> {
-    let topics: Vec<_> = rows.topics.values().collect();
-    if topics.is_empty() {
-        return Ok(());
-    }
-    let query = sqlx::query(PUT_TOPICS)
-        .bind(column(&topics, |row| row.id.0))
-        .bind(column(&topics, |row| row.name.as_str()))
-        .bind(column(&topics, |row| i64::from(row.partition_count)))
-        .bind(column(&topics, |row| i64::from(row.replication_factor)))
-        .bind(column(&topics, |row| row.created_at.0))
-        .bind(column(&topics, |row| signed(row.created_index.0)));
-    query.execute(&mut *connection).await?;
+    let topics = rows.topics.values().map(Arc::as_ref);
+    let (new, old): (Vec<_>, Vec<_>) = topics.partition(|row| is_new(rows, row.id, first));
+    write_topics(connection, PUT_TOPICS, &old).await?;
+    write_topics(connection, ADD_TOPICS, &new).await?;
     let settings = settings(rows);
     if settings.is_empty() {
         return Ok(());
     }
     let settings: Vec<_> = settings.iter().collect();
-    let query = sqlx::query(PUT_CONFIGS)
+    let query = sqlx::query(ADD_CONFIGS)
         .bind(column(&settings, |row| row.0))
         .bind(column(&settings, |row| row.1))
         .bind(column(&settings, |row| row.2));
@@ -73,25 +68,61 @@ pub(super) async fn put_topics(
 pub(super) async fn put_partitions(
     connection: &mut PgConnection,
     rows: &RowChanges,
+    first: LogIndex,
 ) -> sqlx::Result<()> {
-    let partitions: Vec<_> = rows.partitions.values().collect();
+    let partitions = rows.partitions.values().map(Arc::as_ref);
+    let (new, old): (Vec<_>, Vec<_>) =
+        partitions.partition(|row| is_new(rows, row.topic_id, first));
+    write_partitions(connection, PUT_PARTITIONS, &old).await?;
+    write_partitions(connection, ADD_PARTITIONS, &new).await
+}
+
+/// The entry `first` or a later one created the topic, so the database has no row of that topic.
+fn is_new(rows: &RowChanges, topic: TopicId, first: LogIndex) -> bool {
+    let topic = rows.topics.get(&topic);
+    topic.is_some_and(|topic| topic.created_index >= first)
+}
+
+async fn write_topics(
+    connection: &mut PgConnection,
+    sql: &'static str,
+    topics: &[&Topic],
+) -> sqlx::Result<()> {
+    if topics.is_empty() {
+        return Ok(());
+    }
+    let query = sqlx::query(sql)
+        .bind(column(topics, |row| row.id.0))
+        .bind(column(topics, |row| row.name.as_str()))
+        .bind(column(topics, |row| i64::from(row.partition_count)))
+        .bind(column(topics, |row| i64::from(row.replication_factor)))
+        .bind(column(topics, |row| row.created_at.0))
+        .bind(column(topics, |row| signed(row.created_index.0)));
+    query.execute(connection).await.map(drop)
+}
+
+async fn write_partitions(
+    connection: &mut PgConnection,
+    sql: &'static str,
+    partitions: &[&Partition],
+) -> sqlx::Result<()> {
     if partitions.is_empty() {
         return Ok(());
     }
     let recovering = LeaderRecovery::Recovering;
-    let query = sqlx::query(PUT_PARTITIONS)
-        .bind(column(&partitions, |row| row.topic_id.0))
-        .bind(column(&partitions, |row| i64::from(row.partition_id.0)))
-        .bind(column(&partitions, |row| array_literal(&row.replicas)))
-        .bind(column(&partitions, |row| array_literal(&row.isr)))
-        .bind(column(&partitions, |row| {
+    let query = sqlx::query(sql)
+        .bind(column(partitions, |row| row.topic_id.0))
+        .bind(column(partitions, |row| i64::from(row.partition_id.0)))
+        .bind(column(partitions, |row| array_literal(&row.replicas)))
+        .bind(column(partitions, |row| array_literal(&row.isr)))
+        .bind(column(partitions, |row| {
             row.leader.map(|id| i64::from(id.0))
         }))
-        .bind(column(&partitions, |row| i64::from(row.leader_epoch.0)))
-        .bind(column(&partitions, |row| i64::from(row.partition_epoch.0)))
-        .bind(column(&partitions, |row| row.recovery == recovering))
-        .bind(column(&partitions, |row| array_literal(move_lists(row)[0])))
-        .bind(column(&partitions, |row| array_literal(move_lists(row)[1])));
+        .bind(column(partitions, |row| i64::from(row.leader_epoch.0)))
+        .bind(column(partitions, |row| i64::from(row.partition_epoch.0)))
+        .bind(column(partitions, |row| row.recovery == recovering))
+        .bind(column(partitions, |row| array_literal(move_lists(row)[0])))
+        .bind(column(partitions, |row| array_literal(move_lists(row)[1])));
     query.execute(connection).await.map(drop)
 }
 
