@@ -60,9 +60,8 @@ pub(super) fn note_keeper() -> (NoteKeeper, NoteThread) {
 impl NoteKeeper {
     /// Returns when the entry is noted, or at once while the disk is late.
     pub fn keep(&self, last: EntryId) {
-        let mut state = self.0.lock();
-        state.wanted = Some(last);
-        self.0.changed.notify_all();
+        self.0.change(|state| state.wanted = Some(last));
+        let state = self.0.lock();
         if state.late {
             return;
         }
@@ -77,33 +76,37 @@ impl NoteKeeper {
 
 impl Drop for NoteKeeper {
     fn drop(&mut self) {
-        self.0.lock().ended = true;
-        self.0.changed.notify_all();
+        self.0.change(|state| state.ended = true);
     }
 }
 
 impl NoteThread {
     /// Writes the newest entry that is wanted, until the keeper is gone and has what it wanted.
     fn run(&self, write: impl Fn(EntryId)) {
-        let mut state = self.0.lock();
-        loop {
-            let idle = |state: &mut State| !state.is_behind() && !state.ended;
-            let waited = self.0.changed.wait_while(state, idle);
-            state = waited.unwrap_or_else(PoisonError::into_inner);
-            let Some(last) = state.wanted.filter(|_| state.is_behind()) else {
-                return;
-            };
-            drop(state);
+        while let Some(last) = self.next() {
             write(last);
-            state = self.0.lock();
-            state.written = Some(last);
-            state.late &= state.is_behind();
-            self.0.changed.notify_all();
+            self.0.change(|state| {
+                state.written = Some(last);
+                state.late &= state.is_behind();
+            });
         }
+    }
+
+    fn next(&self) -> Option<EntryId> {
+        let idle = |state: &mut State| !state.is_behind() && !state.ended;
+        let waited = self.0.changed.wait_while(self.0.lock(), idle);
+        let state = waited.unwrap_or_else(PoisonError::into_inner);
+        state.wanted.filter(|_| state.is_behind())
     }
 }
 
 impl Shared {
+    /// Releases the lock first, or the other thread would wake up only to wait for the lock.
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.lock());
+        self.changed.notify_all();
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
