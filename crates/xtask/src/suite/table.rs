@@ -57,6 +57,7 @@ pub(super) struct Suite {
     /// Its planned time in CI. A search takes this long, and gets at least this much CPU time. Any suite may take longer, until `hung_after`.
     pub(super) share: Duration,
     /// Its planned time in the short run, which has neither names nor `--all`. `None`: the suite is not part of it.
+    /// A long search begins with the seeds of the short one.
     pub(super) short: Option<Duration>,
     /// Whether it draws seeds until its time is over. `--minutes` and `--seed` are for these suites.
     pub(super) searches: bool,
@@ -144,7 +145,7 @@ pub(super) const SUITES: [Suite; 24] = [
         name: "fuzz",
         about: "every decoder: the corpus replayed, then inputs made of it",
         share: seconds(180),
-        short: Some(seconds(45)),
+        short: Some(seconds(20)),
         searches: true,
         shows: true,
         // Memory is counted for the whole process.
@@ -155,7 +156,7 @@ pub(super) const SUITES: [Suite; 24] = [
         name: "walker",
         about: "random walks through the consensus core with the safety invariants",
         share: seconds(120),
-        short: Some(seconds(20)),
+        short: Some(seconds(10)),
         searches: true,
         shows: true,
         ..PLAIN
@@ -164,7 +165,7 @@ pub(super) const SUITES: [Suite; 24] = [
         name: "sim",
         about: "whole nodes on a simulated disk and network: crashes, lost data, partitions",
         share: seconds(240),
-        short: Some(seconds(45)),
+        short: Some(seconds(20)),
         searches: true,
         shows: true,
         ..PLAIN
