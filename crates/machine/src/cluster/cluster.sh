@@ -10,8 +10,8 @@ part=$1 node=$2 value=${3:-}
 control=198.18.255.1
 address=198.18.255.$((node + 1))
 export KUBECONFIG="$HOME/components.kubeconfig"
-# The programs collect their garbage less often: the tests lack CPU time, not memory.
-export GOGC=300
+# The tests lack CPU time, not memory. So the programs collect their garbage less often, and have no second thread that looks for work.
+export GOGC=300 GOMAXPROCS=1
 
 # Pods that move to another node find their data there. The controller manager takes volumes from this path and no other.
 share_volumes() {
