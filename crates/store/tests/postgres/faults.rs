@@ -255,7 +255,6 @@ async fn tables_dropped_or_emptied_while_running_are_filled_again() {
         "DROP SCHEMA public CASCADE; CREATE SCHEMA public",
         "TRUNCATE node_meta, topics, topic_configs, partitions, brokers, request_dedup",
         "DROP TABLE partitions CASCADE",
-        "DROP VIEW topic_overview; ALTER TABLE topics DROP CONSTRAINT topics_pkey",
         "ALTER TABLE topics ALTER created_index TYPE boolean USING true",
     ] {
         bring_to(&mut *store, &history, 30).await.unwrap();
@@ -273,6 +272,24 @@ async fn tables_dropped_or_emptied_while_running_are_filled_again() {
             .unwrap();
         database.sql("DELETE FROM node_meta").await;
     }
+}
+
+/// New topics are inserted without the key. The next check finds that the key is missing.
+#[tokio::test]
+async fn a_key_dropped_while_running_is_made_again() {
+    let database = database!();
+    let history = History::new(76, 60);
+    let mut store = database.open();
+    bring_to(&mut *store, &history, 30).await.unwrap();
+    let dropped = "DROP VIEW topic_overview; ALTER TABLE topics DROP CONSTRAINT topics_pkey";
+    database.sql(dropped).await;
+    store.apply(&history.batch(31, 60)).await.unwrap();
+    let checked = store.check().await;
+    assert!(
+        matches!(checked, Err(StoreError::Unavailable(_))),
+        "{checked:?}"
+    );
+    assert_rebuilt(&database, &mut *store, &history).await;
 }
 
 #[tokio::test]
