@@ -107,7 +107,8 @@ mod tests {
             .unwrap();
         let used = loop {
             let used = used(&[child.id()]).unwrap();
-            if used.servers >= 3 * TICK || begin.elapsed() > Duration::from_mins(1) {
+            let both_ran = used.servers >= 3 * TICK && used.clients >= TICK;
+            if both_ran || begin.elapsed() > Duration::from_mins(1) {
                 break used;
             }
         };
