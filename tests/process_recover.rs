@@ -25,7 +25,12 @@ async fn killed(options: &QuorumOptions) -> anyhow::Result<(Quorum, History)> {
     let load = Load::start(&quorum.rest(controller)?, &ports, 4).await?;
     load.progress(60).await?;
     let history = load.finish().await?;
-    let last = history.last_index();
+    kill_all_after(&mut quorum, history.last_index()).await?;
+    Ok((quorum, history))
+}
+
+/// Kills all nodes when each has applied and stored the entry `last`.
+async fn kill_all_after(quorum: &mut Quorum, last: u64) -> anyhow::Result<()> {
     quorum.applied(last).await?;
     // The others may have committed an entry before this node's disk has it.
     for id in 1..=3 {
@@ -38,7 +43,7 @@ async fn killed(options: &QuorumOptions) -> anyhow::Result<(Quorum, History)> {
     for id in 1..=3 {
         quorum.node(id)?.kill()?;
     }
-    Ok((quorum, history))
+    Ok(())
 }
 
 /// `dmq-metadata recover` of a node; returns what it said.
@@ -141,10 +146,7 @@ async fn a_survivor_grows_to_three_again_under_load() -> anyhow::Result<()> {
     let mut quorum = Quorum::start(&options()).await?;
     let controller = quorum.controller().await?;
     let kept = create(&quorum.rest(controller)?, "kept").await?;
-    quorum.applied(kept).await?;
-    for id in 1..=3 {
-        quorum.node(id)?.kill()?;
-    }
+    kill_all_after(&mut quorum, kept).await?;
     recover(&quorum, 1)?;
     quorum.node(1)?.start()?;
     assert_eq!(quorum.controller_among(&[1]).await?, 1);
