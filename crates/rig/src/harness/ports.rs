@@ -1,11 +1,12 @@
 //! Ports of the loopback interface that stay free while a node is down.
 
 use std::collections::VecDeque;
-use std::net::{TcpListener, UdpSocket};
+use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
+use tokio::net::TcpSocket;
 
 /// Below the range from which the system takes the ports of outgoing connections: a port of a killed node that became
 /// somebody's outgoing port would keep the node from coming back.
@@ -41,7 +42,16 @@ fn reserve(port: u16) -> bool {
     let mut reserved = RESERVED.lock().unwrap_or_else(PoisonError::into_inner);
     reserved.push_front(socket);
     reserved.truncate(RESERVED_MAX);
-    TcpListener::bind(address).is_ok()
+    probe(port).is_ok()
+}
+
+/// Fails if the port has a listener. The probe does not listen itself: a process that another test starts has a copy of the socket for a
+/// moment, and that copy must not block the port.
+fn probe(port: u16) -> std::io::Result<TcpSocket> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
+    Ok(socket)
 }
 
 /// The first of so many free ports in a row.
@@ -63,7 +73,17 @@ pub fn free_ports_in_a_row(count: u16) -> anyhow::Result<u16> {
 
 #[cfg(test)]
 mod tests {
+    use std::net::TcpListener;
+
     use super::*;
+
+    #[test]
+    fn a_probe_finds_a_listener_and_blocks_none() {
+        let port = free_port().unwrap();
+        let _copy = probe(port).unwrap();
+        let _listener = TcpListener::bind(("127.0.0.1", port)).unwrap();
+        assert!(probe(port).is_err());
+    }
 
     #[test]
     fn a_port_is_given_out_once_although_no_node_listens_yet() {
