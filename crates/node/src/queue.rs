@@ -2,7 +2,7 @@
 //! draining, and no writer ever waits.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The queue is full, or its reader is gone; the item comes back.
@@ -13,19 +13,23 @@ pub struct Full<T>(pub T);
 pub struct Sender<T> {
     shared: Arc<Shared<T>>,
     room: Room,
+    /// See [`Sender::standing_in`].
+    stands_in: bool,
 }
 
-/// The reading side; one thread owns it. Dropping it closes the queue.
+/// The reading side; one thread waits on it. Dropping it closes the queue.
 pub struct Receiver<T> {
     shared: Arc<Shared<T>>,
 }
 
 /// Wakes the reader when it is dropped.
-pub struct LateWakeUp<'s, T>(&'s Shared<T>);
+pub struct LateWakeUp<'s, T>(&'s Sender<T>);
 
 struct Shared<T> {
     state: Mutex<State<T>>,
     filled: Condvar,
+    /// See [`Receiver::set_stand_in`].
+    stand_in: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
 /// The part of a queue that some senders share. Who fills it takes no place from the others.
@@ -64,12 +68,14 @@ pub fn bounded<T>(bound: usize) -> (Sender<T>, Receiver<T>) {
     let shared = Arc::new(Shared {
         state: Mutex::new(state),
         filled: Condvar::new(),
+        stand_in: OnceLock::new(),
     });
     let room = Room { number: 0, bound };
     (
         Sender {
             shared: Arc::clone(&shared),
             room,
+            stands_in: false,
         },
         Receiver { shared },
     )
@@ -84,15 +90,24 @@ impl<T> Sender<T> {
         let number = state.taken.len();
         state.taken.push(0);
         Self {
-            shared: Arc::clone(&self.shared),
             room: Room { number, bound },
+            ..self.clone()
+        }
+    }
+
+    /// A sender that calls the reader's stand-in instead of waking the reader. Its caller must hold no lock that the reader needs.
+    #[must_use]
+    pub fn standing_in(&self) -> Self {
+        Self {
+            stands_in: true,
+            ..self.clone()
         }
     }
 
     /// Adds an item, or gives it back when the room is full or the queue closed. Never waits.
     pub fn push(&self, item: T) -> Result<(), Full<T>> {
         let state = self.add(item)?;
-        self.shared.wake_for_last(state);
+        self.wake_for_last(state);
         Ok(())
     }
 
@@ -101,7 +116,7 @@ impl<T> Sender<T> {
         let mut state = self.add(item)?;
         let is_first = state.reader_waits && !state.wake_up_is_due && !state.last_can_wait();
         state.wake_up_is_due |= is_first;
-        Ok(is_first.then(|| LateWakeUp(&self.shared)))
+        Ok(is_first.then(|| LateWakeUp(self)))
     }
 
     fn add(&self, item: T) -> Result<MutexGuard<'_, State<T>>, Full<T>> {
@@ -130,7 +145,7 @@ impl<T> Sender<T> {
         state.taken[number] += count;
         let added = items.drain(..count).map(|item| (Some(number), item));
         state.items.extend(added);
-        self.shared.wake(state);
+        self.wake(state);
     }
 
     /// Adds an item past the bound: for messages between the parts of one member, of which only a bounded
@@ -139,7 +154,7 @@ impl<T> Sender<T> {
         let mut state = self.shared.lock();
         if !state.closed {
             state.items.push_back((None, item));
-            self.shared.wake_for_last(state);
+            self.wake_for_last(state);
         }
     }
 
@@ -150,7 +165,7 @@ impl<T> Sender<T> {
             state
                 .items
                 .extend(items.into_iter().map(|item| (None, item)));
-            self.shared.wake(state);
+            self.wake(state);
         }
     }
 
@@ -169,6 +184,31 @@ impl<T> Sender<T> {
         self.shared.lock().closed = true;
         self.shared.filled.notify_one();
     }
+
+    fn wake_for_last<'s>(&'s self, state: MutexGuard<'s, State<T>>) {
+        if !state.last_can_wait() {
+            self.wake(state);
+        }
+    }
+
+    /// Wakes the reader if there is something for it, once per wait, after the lock is free.
+    fn wake<'s>(&'s self, mut state: MutexGuard<'s, State<T>>) {
+        if self.stands_in
+            && state.needs_wake_up()
+            && let Some(stand_in) = self.shared.stand_in.get()
+        {
+            drop(state);
+            if stand_in() {
+                return;
+            }
+            state = self.shared.lock();
+        }
+        if state.needs_wake_up() {
+            state.reader_waits = false;
+            drop(state);
+            self.shared.filled.notify_one();
+        }
+    }
 }
 
 impl<T> Receiver<T> {
@@ -176,6 +216,27 @@ impl<T> Receiver<T> {
     /// is closed and empty.
     pub fn drain_until(&self, batch: &mut Vec<T>, deadline: Option<Instant>) -> bool {
         self.drain_some_until(batch, usize::MAX, deadline)
+    }
+
+    /// Waits for an item until `deadline`, and takes none. `false`: the queue is closed and empty.
+    pub fn wait_until(&self, deadline: Option<Instant>) -> bool {
+        self.shared.wait_until(deadline).is_open()
+    }
+
+    /// Number of waiting items.
+    pub fn len(&self) -> usize {
+        self.shared.lock().items.len()
+    }
+
+    /// Whether nothing waits.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// `stand_in` does the work of the sleeping reader on the thread of a [`Sender::standing_in`]. It returns `false` if items are
+    /// left for the reader. Only the first call counts.
+    pub fn set_stand_in(&self, stand_in: impl Fn() -> bool + Send + Sync + 'static) {
+        self.shared.stand_in.get_or_init(|| Box::new(stand_in));
     }
 
     /// From now on, a single item for which `can_wait` is true does not wake the reader. The reader gets it at its next wake-up.
@@ -195,17 +256,9 @@ impl<T> Receiver<T> {
         max: usize,
         deadline: Option<Instant>,
     ) -> bool {
-        let mut state = self.shared.lock();
-        while state.items.is_empty() {
-            if state.closed {
-                return false;
-            }
-            let Some(wait) = remaining(deadline) else {
-                return true;
-            };
-            state.reader_waits = true;
-            state = self.shared.wait(state, wait);
-            state.reader_waits = false;
+        let mut state = self.shared.wait_until(deadline);
+        if !state.is_open() {
+            return false;
         }
         let State { items, taken, .. } = &mut *state;
         let count = items.len().min(max);
@@ -225,19 +278,18 @@ impl<T> Shared<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wake_for_last(&self, state: MutexGuard<'_, State<T>>) {
-        if !state.last_can_wait() {
-            self.wake(state);
+    /// Returns when there is an item, the queue is closed, or the deadline has passed.
+    fn wait_until(&self, deadline: Option<Instant>) -> MutexGuard<'_, State<T>> {
+        let mut state = self.lock();
+        while state.items.is_empty() && !state.closed {
+            let Some(wait) = remaining(deadline) else {
+                break;
+            };
+            state.reader_waits = true;
+            state = self.wait(state, wait);
+            state.reader_waits = false;
         }
-    }
-
-    /// Wakes the reader if there is something for it, once per wait, after the lock is free.
-    fn wake(&self, mut state: MutexGuard<'_, State<T>>) {
-        let wake = !state.items.is_empty() && std::mem::take(&mut state.reader_waits);
-        drop(state);
-        if wake {
-            self.filled.notify_one();
-        }
+        state
     }
 
     fn wait<'a>(
@@ -254,6 +306,15 @@ impl<T> Shared<T> {
 }
 
 impl<T> State<T> {
+    /// A closed queue ends after its content.
+    fn is_open(&self) -> bool {
+        !self.closed || !self.items.is_empty()
+    }
+
+    fn needs_wake_up(&self) -> bool {
+        self.reader_waits && !self.items.is_empty()
+    }
+
     fn last_can_wait(&self) -> bool {
         let last = self.can_wait.zip(self.items.back());
         last.is_some_and(|(can_wait, (_, item))| can_wait(item))
@@ -262,7 +323,7 @@ impl<T> State<T> {
 
 impl<T> Drop for LateWakeUp<'_, T> {
     fn drop(&mut self) {
-        let mut state = self.0.lock();
+        let mut state = self.0.shared.lock();
         state.wake_up_is_due = false;
         self.0.wake(state);
     }
@@ -284,6 +345,7 @@ impl<T> Clone for Sender<T> {
         Self {
             shared: Arc::clone(&self.shared),
             room: self.room,
+            stands_in: self.stands_in,
         }
     }
 }
@@ -307,6 +369,30 @@ impl<T> Drop for Receiver<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl<T> Sender<T> {
+        pub(crate) fn wait_for_sleeping_reader(&self) {
+            while !self.shared.lock().reader_waits {
+                std::thread::yield_now();
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_sender_that_stands_in_lets_the_reader_sleep() {
+        for (stands_in, is_done) in [(false, true), (true, false), (true, true)] {
+            let (plain, receiver) = bounded(8);
+            receiver.set_stand_in(move || is_done);
+            let sender = if stands_in {
+                plain.standing_in()
+            } else {
+                plain
+            };
+            sender.shared.lock().reader_waits = true;
+            sender.with_own_room(1).push(1).unwrap();
+            assert_eq!(sender.shared.lock().reader_waits, stands_in && is_done);
+        }
+    }
 
     #[test]
     fn an_item_that_can_wait_lets_the_reader_sleep() {

@@ -9,6 +9,8 @@
 //! | `note`       | the commit note      | the newest position alone |
 //! | `snapshots`  | snapshot files       | one: the driver asks for one at a time |
 //! | a blocking task | `ProjectorFeed`   | the feed itself, which bounds its memory |
+//!
+//! A thread that sends the driver a little input makes the driver's turn itself; `turns` has the rule.
 
 mod applier;
 mod ask;
@@ -19,6 +21,7 @@ mod log_writer;
 mod note;
 mod pacing;
 mod snapshots;
+mod turns;
 
 use std::time::Duration;
 

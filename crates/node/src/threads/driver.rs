@@ -1,4 +1,4 @@
-//! The driver's thread: drains its queue into one turn, then hands the outputs on. No I/O, no apply, no SQL.
+//! A turn of the driver: drains its queue, then hands the outputs on. No I/O, no apply, no SQL.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,6 +12,7 @@ use tokio::sync::watch;
 
 use super::commit_times::CommitTimes;
 use super::pacing::{GROUPS_MAX, NextApply, NextGroup, is_command};
+use super::turns::{self, Turns};
 use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
@@ -73,57 +74,24 @@ pub(crate) fn spawn(
     election_timeout: Duration,
 ) -> Result<(), Failure> {
     let ticks = dmq_replica::ticks(TICK, election_timeout);
-    let catch_up = u32::try_from(ticks).unwrap_or(u32::MAX) / CATCH_UP_TICKS_DIVISOR;
-    let queue = ports.shell.driver.clone();
-    let run = move || run(driver, &inbox, ports, catch_up);
-    threads.start("driver", move || queue.close(), run)
-}
-
-/// Runs until the queue is closed or the driver says `Exit`. `catch_up_ticks_max`: most ticks that one turn
-/// makes up for after a pause.
-fn run(driver: Driver, inbox: &Receiver<DriverInput>, ports: DriverPorts, catch_up_ticks_max: u32) {
     let clock = Clock {
         next: Instant::now() + TICK,
-        catch_up_ticks_max,
+        catch_up_ticks_max: u32::try_from(ticks).unwrap_or(u32::MAX) / CATCH_UP_TICKS_DIVISOR,
     };
-    let mut turning = Turning {
+    let queue = ports.shell.driver.clone();
+    let turning = Turning {
         driver,
         ports,
         clock,
         commit_times: CommitTimes::default(),
         next_group: NextGroup::default(),
         next_apply: NextApply::default(),
+        batch: Vec::new(),
+        turned: Instant::now(),
         exiting: false,
     };
-    let mut batch = Vec::new();
-    let mut turned = Instant::now();
-    loop {
-        let deadline = Some(turning.clock.next);
-        inbox.sleep_through(turning.is_busy().then_some(is_command));
-        let open = inbox.drain_some_until(&mut batch, TURN_INPUTS_MAX, deadline);
-        if turning.exiting || !open {
-            return;
-        }
-        if let Some(wait) = inbox.longest_wait() {
-            turning
-                .ports
-                .shell
-                .metrics
-                .raft
-                .queue
-                .observe(wait.as_secs_f64());
-        }
-        let woken = Instant::now();
-        turning.turn(&mut batch);
-        let (waited, worked) = (woken.duration_since(turned), woken.elapsed());
-        turning
-            .ports
-            .shell
-            .metrics
-            .raft
-            .observe_turn(waited, worked);
-        turned = woken + worked;
-    }
+    let run = move || turns::run(turning, inbox);
+    threads.start("driver", move || queue.close(), run)
 }
 
 struct Turning {
@@ -133,12 +101,44 @@ struct Turning {
     commit_times: CommitTimes,
     next_group: NextGroup,
     next_apply: NextApply,
+    /// Empty between two turns; kept for its memory.
+    batch: Vec<DriverInput>,
+    /// When the last turn ended.
+    turned: Instant,
+    /// The driver has said `Exit`.
     exiting: bool,
+}
+
+impl Turns<DriverInput> for Turning {
+    fn turn(&mut self, inbox: &Receiver<DriverInput>) {
+        let began = Instant::now();
+        let mut batch = std::mem::take(&mut self.batch);
+        inbox.drain_some_until(&mut batch, TURN_INPUTS_MAX, Some(began));
+        if let Some(wait) = inbox.longest_wait() {
+            let queue = &self.ports.shell.metrics.raft.queue;
+            queue.observe(wait.as_secs_f64());
+        }
+        self.handle(&mut batch);
+        self.batch = batch;
+        inbox.sleep_through(self.is_busy().then_some(is_command));
+        let (waited, worked) = (began.duration_since(self.turned), began.elapsed());
+        self.ports.shell.metrics.raft.observe_turn(waited, worked);
+        self.turned = began + worked;
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        (!self.exiting).then_some(self.clock.next)
+    }
+
+    /// Whether this node leads, and enough groups wait for their commit.
+    fn is_busy(&self) -> bool {
+        self.commit_times.waiting() >= GROUPS_MAX && self.leads()
+    }
 }
 
 impl Turning {
     /// What arrived comes before the ticks: it happened earlier.
-    fn turn(&mut self, batch: &mut Vec<DriverInput>) {
+    fn handle(&mut self, batch: &mut Vec<DriverInput>) {
         let ticks = self.clock.elapsed();
         self.next_group.gather(batch, self.is_busy());
         self.next_apply.observe(batch, ticks);
@@ -151,11 +151,6 @@ impl Turning {
             self.carry_out(output, 0);
         }
         self.ports.beat.touch();
-    }
-
-    /// Whether this node leads, and enough groups wait for their commit.
-    fn is_busy(&self) -> bool {
-        self.commit_times.waiting() >= GROUPS_MAX && self.leads()
     }
 
     fn leads(&self) -> bool {
@@ -247,6 +242,7 @@ fn idle_tick(ticks: u32, log: &Sender<LogInput>) -> Option<LogInput> {
 /// Counts the ticks that went by.
 struct Clock {
     next: Instant,
+    /// Most ticks that one turn makes up for after a pause.
     catch_up_ticks_max: u32,
 }
 

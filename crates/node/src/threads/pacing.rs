@@ -1,4 +1,4 @@
-//! Under load, the driver's thread lets small pieces of work gather. Each group of entries costs every node a sync and several changes
+//! Under load, the driver lets small pieces of work gather. Each group of entries costs every node a sync and several changes
 //! of threads, however few entries the group has. Nothing waits longer than a tick, and a single client never waits.
 
 use dmq_replica::{ApplierInput, DriverInput};
