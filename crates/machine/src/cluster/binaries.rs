@@ -13,7 +13,7 @@ use crate::{apt, process, workspace};
 /// A program and the package that it is built from.
 type Program = (&'static str, &'static str);
 
-/// What a local cluster runs, and `helm`, in the order of `go.mod`.
+/// What a local cluster runs, and `helm`.
 const PROGRAMS: [Program; 10] = [
     ("coredns", "github.com/coredns/coredns"),
     ("etcd", "go.etcd.io/etcd/server/v3"),
@@ -24,16 +24,13 @@ const PROGRAMS: [Program; 10] = [
         "k8s.io/kubernetes/cmd/kube-controller-manager",
     ),
     ("kube-proxy", "k8s.io/kubernetes/cmd/kube-proxy"),
-    (
-        "kube-router",
-        "github.com/cloudnativelabs/kube-router/v2/cmd/kube-router",
-    ),
     ("kube-scheduler", "k8s.io/kubernetes/cmd/kube-scheduler"),
     ("kubectl", "k8s.io/kubernetes/cmd/kubectl"),
     ("kubelet", "k8s.io/kubernetes/cmd/kubelet"),
+    ("network-policies", "dmq.io/tests/cluster/network-policies"),
 ];
 
-/// Builds of conda-forge. They take seconds instead of minutes, and have all programs but `etcd` and `kube-router`.
+/// Builds of conda-forge. They take seconds instead of minutes, and have all programs but `etcd` and `network-policies`.
 const PACKAGES: [&str; 4] = [
     "kubernetes-server=1.34.3",
     "kubernetes-client=1.34.3",
@@ -77,10 +74,17 @@ pub(super) fn built(name: &str) -> Option<PathBuf> {
     program.is_file().then_some(program)
 }
 
-/// One folder for each set of versions, and for each way to link them.
+/// One folder for each set of versions and sources, and for each way to link them.
 fn folder() -> anyhow::Result<PathBuf> {
-    let key =
-        hash((read("go.sum")? + &link_flags(&read("go.mod")?)? + &PACKAGES.concat()).as_bytes());
+    let mut key = link_flags(&read("go.mod")?)? + &PACKAGES.concat();
+    for file in [
+        "go.sum",
+        "network-policies/main.go",
+        "network-policies/tables.go",
+    ] {
+        key += &read(file)?;
+    }
+    let key = hash(key.as_bytes());
     Ok(workspace::cache()?.join("cluster").join(&key[..16]))
 }
 
@@ -139,7 +143,7 @@ fn build(missing: &[Program], folder: &Path) -> anyhow::Result<()> {
     ));
     let mut command = Command::new(go(&module())?);
     command
-        .args(["install", "-trimpath", "-ldflags"])
+        .args(["install", "-trimpath", "-buildvcs=false", "-ldflags"])
         .arg(link_flags(&read("go.mod")?)?)
         .args(missing.iter().map(|(_, package)| package))
         .current_dir(module())

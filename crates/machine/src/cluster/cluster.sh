@@ -219,11 +219,9 @@ proxy)
         --cluster-cidr=198.18.0.0/16 --conntrack-max-per-core=0 --conntrack-min=0
     ;;
 policies)
-    # It enforces NetworkPolicies and nothing else, and ends if its node is unknown.
+    # The program ends if its node is unknown.
     until kubectl get node "node$node"; do sleep 0.1; done
-    exec kube-router --kubeconfig="$KUBECONFIG" --hostname-override="node$node" --run-firewall \
-        --run-router=false --run-service-proxy=false --enable-cni=false --service-cluster-ip-range=198.19.0.0/24 \
-        --health-port=0 --metrics-port=0
+    exec network-policies "node$node" 198.19.0.0/24
     ;;
 load-image)
     # VALUE is the archive.
