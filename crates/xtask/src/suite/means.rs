@@ -77,6 +77,9 @@ impl Means {
         Ok(vec![
             ("KUBECONFIG", running.kubeconfig.clone().into()),
             path_with(running.bin.clone())?,
+            // As for the cluster's own programs: `kubectl` and `helm` then take a quarter less CPU time.
+            ("GOGC", "300".into()),
+            ("GOMAXPROCS", "1".into()),
         ])
     }
 }
