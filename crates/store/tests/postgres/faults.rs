@@ -256,6 +256,8 @@ async fn tables_dropped_or_emptied_while_running_are_filled_again() {
         "TRUNCATE node_meta, topics, topic_configs, partitions, brokers, request_dedup",
         "DROP TABLE partitions CASCADE",
         "ALTER TABLE topics ALTER created_index TYPE boolean USING true",
+        // Only an update needs the key, and the batch changes older partitions.
+        "ALTER TABLE partitions DROP CONSTRAINT partitions_pkey CASCADE",
     ] {
         bring_to(&mut *store, &history, 30).await.unwrap();
         database.sql(emptied).await;
