@@ -1,6 +1,7 @@
 //! Which thread makes the driver's next turn. A short turn costs less than the wake-up of a thread, so a sender with little input
 //! makes the turn itself. The driver's own thread makes all other turns, and keeps the clock going.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -52,8 +53,14 @@ impl<T, W: Turns<T>> Shared<W, T> {
         work.deadline()
     }
 
-    /// `false`: the own thread must wake up. A sender never waits for the lock, which a turn on the same thread may hold.
+    /// `false`: the own thread must handle the inputs.
     fn turn_of_sender(&self) -> bool {
+        // A panic poisons the lock and so ends the work. The sender must go on: its request may be in the log already.
+        catch_unwind(AssertUnwindSafe(|| self.short_turn())).unwrap_or(false)
+    }
+
+    /// A sender never waits for the lock, which a turn on the same thread may hold.
+    fn short_turn(&self) -> bool {
         let Ok(mut work) = self.work.try_lock() else {
             return false;
         };
@@ -81,7 +88,9 @@ mod tests {
     /// The turn itself sends a 0.
     const ECHO: u32 = u32::MAX - 3;
 
-    /// Has no clock, so a lost wake-up hangs the test.
+    const HUNG_AFTER: Duration = Duration::from_mins(5);
+
+    /// Has no clock that would make up for a lost wake-up.
     struct Work {
         last: u32,
         own_queue: Sender<u32>,
@@ -139,10 +148,19 @@ mod tests {
         fn is_handled_here(&self, inputs: &[u32]) -> bool {
             self.sender.wait_for_sleeping_reader();
             self.sender.push_all_always(inputs.iter().copied());
-            let handled = self.handled.iter().take(inputs.len());
-            let threads: Vec<ThreadId> = handled.map(|(_, thread)| thread).collect();
-            assert_eq!(threads.len(), inputs.len());
+            let threads: Vec<ThreadId> = inputs.iter().map(|_| self.next().1).collect();
             threads[0] == thread::current().id()
+        }
+
+        fn next(&self) -> (u32, ThreadId) {
+            self.handled.recv_timeout(HUNG_AFTER).unwrap()
+        }
+
+        /// The work is dropped, and has handled nothing more.
+        fn assert_ends(self) {
+            let next = self.handled.recv_timeout(HUNG_AFTER);
+            assert_eq!(next, Err(mpsc::RecvTimeoutError::Disconnected));
+            self.thread.join().unwrap();
         }
     }
 
@@ -161,7 +179,7 @@ mod tests {
         let running = Running::start();
         assert!(running.is_handled_here(&[ECHO]));
         let own_thread = running.thread.thread().id();
-        assert_eq!(running.handled.recv().unwrap(), (0, own_thread));
+        assert_eq!(running.next(), (0, own_thread));
     }
 
     #[test]
@@ -169,20 +187,16 @@ mod tests {
         let running = Running::start();
         assert!(running.is_handled_here(&[END]));
         running.sender.push_always(1);
-        running.thread.join().unwrap();
-        assert!(running.handled.recv().is_err(), "the work is dropped");
+        running.assert_ends();
     }
 
     #[test]
-    fn no_turn_follows_a_panic_on_a_senders_thread() {
+    fn a_panic_in_a_turn_ends_the_work_and_not_the_sender() {
         let running = Running::start();
         running.sender.wait_for_sleeping_reader();
-        let sender = running.sender.clone();
-        let panicked = thread::spawn(move || sender.push_always(PANIC)).join();
-        assert!(panicked.is_err());
+        running.sender.push_always(PANIC);
         running.sender.push_always(1);
-        running.thread.join().unwrap();
-        assert!(running.handled.recv().is_err());
+        running.assert_ends();
     }
 
     #[test]
@@ -201,12 +215,12 @@ mod tests {
         }
         let mut next: Vec<u32> = (0..SENDERS).collect();
         for _ in 0..SENDERS * EACH {
-            let (input, _) = running.handled.recv().unwrap();
+            let (input, _) = running.next();
             let expected = &mut next[(input % SENDERS) as usize];
             assert_eq!(input, *expected);
             *expected += SENDERS;
         }
         running.sender.close();
-        running.thread.join().unwrap();
+        running.assert_ends();
     }
 }
