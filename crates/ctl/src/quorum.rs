@@ -223,13 +223,19 @@ async fn member<'a>(
     Member {
         seen,
         role,
-        state: state(view, seen).unwrap_or(if own.is_some() {
-            State::Up
-        } else {
-            State::Down
-        }),
+        state: shown_state(view, seen, own.is_some()),
         version: program.map(|program| program.version),
         disk: own.and_then(|own| own.disk),
+    }
+}
+
+/// A new controller takes every member for up at first. So the member's own answer decides until it has confirmed an entry.
+fn shown_state(view: &QuorumResponse, member: &MemberResponse, answers: bool) -> State {
+    match state(view, member) {
+        Some(_) if !answers && member.matched_index == Some(0) => State::Down,
+        Some(state) => state,
+        None if answers => State::Up,
+        None => State::Down,
     }
 }
 
@@ -250,6 +256,21 @@ pub(crate) mod tests {
             "voters": [voter], "observers": [], "ready": true, "stopping": false, "alarms": [],
         });
         serde_json::from_value(view).unwrap()
+    }
+
+    #[test]
+    fn a_member_that_died_before_the_election_is_down_at_once() {
+        let view = view();
+        let mut member = view.voters[0].clone();
+        (member.id, member.last_contact_ms, member.lag) = (2, Some(10), Some(8));
+        for (matched, answers, expected) in [
+            (0, false, State::Down),
+            (0, true, State::Up),
+            (1, false, State::Up),
+        ] {
+            member.matched_index = Some(matched);
+            assert_eq!(shown_state(&view, &member, answers), expected);
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use dmq_metadata::{
 };
 
 use crate::handle::{CommandRequest, Handle};
-use crate::status::{PublishedStatus, last_contact};
+use crate::status::{PublishedStatus, has_confirmed};
 
 /// After a command that failed.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ pub(crate) fn known(
     image: &Image,
     member: MemberId,
 ) -> Option<ControllerRegistration> {
-    let has_answered = status.progress(member).and_then(last_contact).is_some();
+    let has_answered = status.progress(member).is_some_and(has_confirmed);
     let is_current = has_answered || member == status.identity.member;
     heard(status, member).filter(|_| is_current).or_else(|| {
         let stored = ControllerRegistration::of(image, member.node);

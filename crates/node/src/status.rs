@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use dmq_raft::{LogIndex, MemberId, NodeId, PeerStatus, Term};
 use dmq_replica::{AlarmKind, Status};
+use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX};
 
 use crate::config::TICK;
 use crate::peers::PeerBook;
@@ -133,7 +134,28 @@ impl StatusView {
     }
 }
 
-/// Time since a member last answered the controller; `None`: never in this term.
+/// The voters that answer the controller and have caught up, the controller included.
+pub fn healthy_voters(status: &Status) -> u64 {
+    let keeps_up = |progress: PeerStatus| {
+        let answers = last_contact(progress)
+            .is_some_and(|silence| silence.as_millis() <= CONTACT_MAX_MS.into());
+        let lag = status.last.index.0.saturating_sub(progress.matched.0);
+        answers && has_confirmed(progress) && lag <= LAG_MAX
+    };
+    let voters = status.configuration.1.voters.iter();
+    voters
+        .filter(|voter| {
+            **voter == status.identity.member || status.progress(**voter).is_some_and(keeps_up)
+        })
+        .count() as u64
+}
+
+/// Whether a member has confirmed an entry to this controller. Until then [`last_contact`] may be that of a dead member.
+pub fn has_confirmed(peer: PeerStatus) -> bool {
+    peer.matched.0 > 0
+}
+
+/// Time since a member last answered the controller, or else since the election. `None`: the controller does not follow the member.
 pub fn last_contact(peer: PeerStatus) -> Option<Duration> {
     (peer.silent_ticks < u32::MAX).then(|| TICK * peer.silent_ticks)
 }

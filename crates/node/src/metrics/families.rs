@@ -4,16 +4,15 @@ use std::sync::atomic::AtomicU64;
 
 use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::{Counts, FeatureLevel};
-use dmq_raft::{MemberId, PeerStatus, Role};
+use dmq_raft::{MemberId, Role};
 use dmq_replica::Status;
-use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX};
 use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::status::{alarm_name, last_contact};
+use crate::status::{alarm_name, healthy_voters, last_contact};
 
 type Number = Gauge<u64, AtomicU64>;
 
@@ -268,20 +267,6 @@ impl StatusGauges {
                 .set(silence.as_secs_f64());
         }
     }
-}
-
-fn healthy_voters(status: &Status) -> u64 {
-    let keeps_up = |progress: PeerStatus| {
-        let answers = last_contact(progress)
-            .is_some_and(|silence| silence.as_millis() <= CONTACT_MAX_MS.into());
-        answers && status.last.index.0.saturating_sub(progress.matched.0) <= LAG_MAX
-    };
-    let voters = status.configuration.1.voters.iter();
-    voters
-        .filter(|voter| {
-            **voter == status.identity.member || status.progress(**voter).is_some_and(keeps_up)
-        })
-        .count() as u64
 }
 
 impl Raft {

@@ -17,7 +17,7 @@ use super::extract::Params;
 use super::router::Routes;
 use super::{confirm, respond};
 use crate::handle::Handle;
-use crate::status::last_contact;
+use crate::status::{has_confirmed, last_contact};
 
 /// A member learns of a commit with the next message of its controller, and writes go on meanwhile. A probe that did not
 /// wait would find every busy member behind.
@@ -113,6 +113,7 @@ fn why_not(status: &Status, voter: MemberId) -> Option<String> {
         }
         Some(_) if progress.stopping => Some("is stopping".to_owned()),
         Some(_) if progress.in_snapshot => Some("is being sent a snapshot".to_owned()),
+        Some(_) if !has_confirmed(progress) => Some("has confirmed no entry yet".to_owned()),
         Some(_) if lag > LAG_MAX => Some(format!("is {lag} entries behind")),
         Some(_) => None,
     }

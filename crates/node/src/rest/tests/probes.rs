@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::fake::{Rig, member};
 use crate::handle::HandleError;
-use crate::status::PublishedStatus;
+use crate::status::{PublishedStatus, healthy_voters};
 
 const PROBE: &str = "/quorum/probe/pre-restart?nodeId=3";
 
@@ -89,6 +89,21 @@ async fn an_unsafe_restart_names_the_voters_that_are_missing_and_why() {
         verdict["reason"],
         "1 of 3 voters would stay and be caught up, 2 are needed; voter 2 is silent for 5200 ms"
     );
+}
+
+/// A new controller counts silence from its election, and a short log makes every lag small.
+#[tokio::test]
+async fn a_voter_that_died_before_the_election_is_not_caught_up() {
+    let rig = Rig::new();
+    rig.publish(|status| {
+        (status.peers[1].silent_ticks, status.peers[1].matched) = (1, LogIndex(0));
+    });
+    let verdict = rig.get("/quorum/probe/pre-restart?nodeId=2").await.json();
+    assert_eq!(
+        verdict["reason"],
+        "1 of 3 voters would stay and be caught up, 2 are needed; voter 3 has confirmed no entry yet"
+    );
+    assert_eq!(healthy_voters(&rig.status.borrow()), 2);
 }
 
 #[tokio::test]

@@ -40,14 +40,14 @@ async fn a_member_is_registered_once_for_each_change() {
     assert_eq!(register(&rig), [(1, true), (2, true)]);
     assert_eq!(register(&rig), []);
     rig.publish(|status| status.rows = vec![row(1, 5), row(2, 6), row(3, 5)]);
-    rig.publish(|status| status.peers[1].silent_ticks = 0);
+    rig.publish(|status| (status.peers[1].silent_ticks, status.peers[1].matched.0) = (0, 42));
     let shown = rig.get("/quorum").await.json();
     let are_registered = [0, 1, 2].map(|row| shown["nodes"][row]["registered"].as_bool());
     assert_eq!(are_registered, [true, false, false].map(Some));
     assert_eq!(register(&rig), [(2, true), (3, true)]);
 
     // Node 2 said this in an earlier term, before its registration.
-    rig.publish(|status| (status.rows[1], status.peers[0].silent_ticks) = (row(2, 5), u32::MAX));
+    rig.publish(|status| (status.rows[1], status.peers[0].matched.0) = (row(2, 5), 0));
     assert_eq!(register(&rig), []);
 
     // A restarted controller has heard of no other member.
