@@ -4,7 +4,7 @@ use std::convert::Infallible;
 
 use axum::extract::{FromRequestParts, MatchedPath};
 use dmq_api::rest::PREFIX;
-use dmq_api::rest::header::FORWARDED_FOR;
+use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_api::status::Code;
 use dmq_metadata::Principal;
 use http::request::Parts;
@@ -57,12 +57,7 @@ pub(super) async fn admit(
     needed: Role,
     app: &App,
 ) -> Result<Caller, ApiError> {
-    let shown = Credentials {
-        headers: &parts.headers,
-        peer: parts.extensions.get::<PeerAddr>().map(|peer| peer.0),
-        trusts_loopback,
-        certificate: parts.extensions.get::<ClientCertificate>(),
-    };
+    let shown = credentials(parts, trusts_loopback);
     let admitted = app.gate.admit(shown, needed).await;
     if needed == Role::Admin {
         log(parts, &admitted);
@@ -84,6 +79,27 @@ pub(super) async fn admit(
         None => parts.headers.remove(FORWARDED_FOR),
     };
     Ok(caller)
+}
+
+/// The names under which the sender's writes are in the log. Without accounts, admin routes give a sender a second name.
+pub(super) async fn names_of(parts: &Parts, app: &App) -> Vec<Principal> {
+    let mut names = vec![of(parts).principal];
+    if !app.gate.has_accounts() {
+        // A node may pass a request on by loopback, so only a token proves the sender then.
+        let shown = credentials(parts, !parts.headers.contains_key(FORWARDED_BY));
+        let admin = app.gate.admit(shown, Role::Admin).await;
+        names.extend(admin.map(|admin| admin.principal));
+    }
+    names
+}
+
+fn credentials(parts: &Parts, trusts_loopback: bool) -> Credentials<'_> {
+    Credentials {
+        headers: &parts.headers,
+        peer: parts.extensions.get::<PeerAddr>().map(|peer| peer.0),
+        trusts_loopback,
+        certificate: parts.extensions.get::<ClientCertificate>(),
+    }
 }
 
 /// The log names every client that changed the quorum, or tried to.

@@ -10,17 +10,20 @@ use dmq_api::rest::transaction::{
 };
 use dmq_api::status::Code;
 use dmq_metadata::{
-    Batch, BrokerId, Command, Comparison, ConfigSpec, DedupKey, Operation, PartitionId, Relation,
-    Reply, Subject, Transaction,
+    Batch, BrokerId, Command, Comparison, ConfigSpec, DedupKey, Operation, PartitionId, Principal,
+    Relation, Reply, Subject, Transaction,
 };
 use dmq_replica::{Ack, View};
+use http::request::Parts;
 use serde::Deserialize;
 use utoipa_axum::routes;
 
+use super::admission;
 use super::error::{ApiError, required};
 use super::extract::{NoBody, Params, Path, Write};
 use super::openapi::{IdempotencyKey, NotDone};
 use super::router::Routes;
+use super::state::App;
 use super::submit::{submit, submit_or_try};
 use super::topics::topic_ref;
 use super::{operation, respond};
@@ -166,32 +169,33 @@ struct RequestPath {
     )
 )]
 async fn get_request(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     caller: Caller,
     Path(path): Path<RequestPath>,
+    parts: Parts,
     Params(NoBody {}): Params<NoBody>,
 ) -> Result<Response, ApiError> {
-    let key = DedupKey {
-        principal: caller.principal,
-        key: dmq_metadata::IdempotencyKey::parse(&path.id)?,
-    };
+    let key = dmq_metadata::IdempotencyKey::parse(&path.id)?;
+    let names = admission::names_of(&parts, &app).await;
+    let find = |view: &View| names.iter().find_map(|name| remembered(view, name, &key));
+    let handle = &app.handle;
     let mut view = handle.view();
-    if remembered(&view, &key).is_none() {
+    if find(&view).is_none() {
         // The write may be in a queue, or in the log and not committed. An empty entry behind it settles both.
         let barrier = CommandRequest {
             command: Command::Batch(Batch::default()),
-            principal: key.principal.clone(),
+            principal: caller.principal.clone(),
             idempotency: None,
             ack: Ack::Applied,
             timeout: None,
         };
-        submit(&handle, barrier).await?;
+        submit(handle, barrier).await?;
         view = handle.view();
     }
-    let Some(found) = remembered(&view, &key) else {
+    let Some(found) = find(&view) else {
         let rule = format!(
             "no write of `{}` with this key is remembered",
-            key.principal
+            caller.principal
         );
         let error = ApiError::of_field(Code::UnknownRequest, "id", &path.id, &rule);
         return Err(error.at(view.last.index, view.last.term));
@@ -199,7 +203,15 @@ async fn get_request(
     respond::viewed(&view, &found)
 }
 
-fn remembered(view: &View, key: &DedupKey) -> Option<RequestResponse> {
+fn remembered(
+    view: &View,
+    name: &Principal,
+    key: &dmq_metadata::IdempotencyKey,
+) -> Option<RequestResponse> {
+    let key = &DedupKey {
+        principal: name.clone(),
+        key: key.clone(),
+    };
     let entry = view
         .image
         .dedup(key)

@@ -1,10 +1,12 @@
 //! The routes for the work of a controller: partitions, settings, features, batches and requests.
 
+use dmq_api::rest::header::FORWARDED_BY;
 use dmq_metadata::FeatureLevel;
 use serde_json::{Value, json};
 
 use super::fake::{Got, Rig, request_with};
 use crate::handle::Member as _;
+use crate::rest::extract::PeerAddr;
 
 /// Brokers 1 to 3, with epochs 2, 4 and 6, and topic `orders` on brokers 1 and 2.
 pub(super) async fn orders() -> Rig {
@@ -353,6 +355,22 @@ async fn the_outcome_of_a_write_is_found_by_its_key() {
         (&second["applied"], &second["error"]["code"]),
         (&json!(false), &json!("TOPIC_ALREADY_EXISTS"))
     );
+}
+
+#[tokio::test]
+async fn without_accounts_only_an_admin_finds_the_outcome_of_an_admin_route() {
+    let rig = orders().await;
+    let quota = json!({ "set": { "controller_mutation_rate": 100 } });
+    keyed(&rig, "PATCH", "/configs/users/shop", quota, "quota").await;
+    assert_eq!(rig.get("/requests/quota").await.json()["applied"], true);
+    let mut remote = request_with("GET", "/requests/quota", "", &[]);
+    let peer = PeerAddr("10.1.2.3:50000".parse().unwrap());
+    remote.extensions_mut().insert(peer);
+    let passed_on = request_with("GET", "/requests/quota", "", &[(FORWARDED_BY, "2")]);
+    for request in [remote, passed_on] {
+        let answer = rig.send(request).await;
+        answer.assert_problem(404, "UNKNOWN_REQUEST");
+    }
 }
 
 #[tokio::test]
