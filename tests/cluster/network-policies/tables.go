@@ -9,7 +9,7 @@ import (
 // cachedTables remembers the answers of iptables about the controller's fixed chains. The controller asks the same 17 questions
 // after every change of a pod, each by a new process. That takes a tenth of the CPU time of the tests.
 //
-// The rules of the policies do not pass through here: the controller writes them with iptables-restore.
+// No other program changes these chains. The rules of the policies do not pass through here: the controller writes them with iptables-restore.
 type cachedTables struct {
 	utils.IPTablesHandler
 	answers map[string]any
