@@ -229,7 +229,7 @@ async fn member<'a>(
     }
 }
 
-/// A new controller takes every member for up at first. So the member's own answer decides until it has confirmed an entry.
+/// A new controller calls every member up at first. A member that is silent and has confirmed no entry is down.
 fn shown_state(view: &QuorumResponse, member: &MemberResponse, answers: bool) -> State {
     match state(view, member) {
         Some(_) if !answers && member.matched_index == Some(0) => State::Down,
