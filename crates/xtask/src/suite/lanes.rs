@@ -41,14 +41,12 @@ impl<'a> Lanes<'a> {
 
     /// Runs all suites, and returns their results.
     pub(super) fn run(&self) -> anyhow::Result<Vec<Outcome>> {
-        let mut outcomes = thread::scope(|scope| {
+        thread::scope(|scope| {
             let computing = scope.spawn(|| self.compute());
-            let mut outcomes = self.run_each(Lane::Nodes)?;
+            let mut outcomes = self.run_nodes()?;
             outcomes.extend(workers::join(computing)?);
-            anyhow::Ok(outcomes)
-        })?;
-        outcomes.extend(self.run_each(Lane::Alone)?);
-        Ok(outcomes)
+            Ok(outcomes)
+        })
     }
 
     fn compute(&self) -> anyhow::Result<Vec<Outcome>> {
@@ -58,9 +56,9 @@ impl<'a> Lanes<'a> {
         })
     }
 
-    fn run_each(&self, lane: Lane) -> anyhow::Result<Vec<Outcome>> {
+    fn run_nodes(&self) -> anyhow::Result<Vec<Outcome>> {
         let mut means = Means::new(self.options);
-        let suites = self.of(lane).into_iter();
+        let suites = self.of(Lane::Nodes).into_iter();
         suites
             .map(|suite| self.run_one(suite, &mut means))
             .collect()

@@ -37,15 +37,13 @@ pub(super) enum Need {
     Kubernetes,
 }
 
-/// The first two lanes run beside each other.
+/// The two lanes run beside each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     /// Suites that only compute. They have the lowest priority.
     Computing,
     /// Suites with real processes or pods, one suite at a time.
     Nodes,
-    /// Suites whose result depends on the speed of their clients.
-    Alone,
 }
 
 /// One row of the table.
@@ -75,8 +73,6 @@ impl Suite {
     pub(super) fn lane(&self) -> Lane {
         if self.needs.is_empty() {
             Lane::Computing
-        } else if self.wants(Need::Chaos) {
-            Lane::Alone
         } else {
             Lane::Nodes
         }
@@ -92,7 +88,7 @@ impl Suite {
         match self.lane() {
             // The other lane may take the whole processor for this time.
             Lane::Computing => own + Duration::from_mins(40),
-            Lane::Nodes | Lane::Alone => own,
+            Lane::Nodes => own,
         }
     }
 }
@@ -245,6 +241,17 @@ pub(super) const SUITES: [Suite; 24] = [
         share: seconds(60),
         ..PLAIN
     },
+    // Its clients need a free core. This early the other lane only searches, and gives way at once.
+    Suite {
+        name: "chaos",
+        about: "real nodes in namespaces of their own under every fault, with clients whose histories are checked",
+        needs: &[Need::Chaos],
+        share: seconds(300),
+        searches: true,
+        shows: true,
+        threads: Some(1),
+        ..PLAIN
+    },
     Suite {
         name: "page",
         about: "the page in a real browser, compared with REST",
@@ -319,16 +326,6 @@ pub(super) const SUITES: [Suite; 24] = [
             "e2e_scale",
             "e2e_backup",
         ],
-        ..PLAIN
-    },
-    Suite {
-        name: "chaos",
-        about: "real nodes in namespaces of their own under every fault, with clients whose histories are checked",
-        needs: &[Need::Chaos],
-        share: seconds(300),
-        searches: true,
-        shows: true,
-        threads: Some(1),
         ..PLAIN
     },
 ];
