@@ -1,6 +1,7 @@
 //! Where the checkout is, which packages it has, and how `cargo` is called in it.
 
-use std::fs::File;
+use std::fs::{self, File};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -97,10 +98,28 @@ pub fn build_server() -> anyhow::Result<PathBuf> {
 /// them again.
 pub fn hold_programs() -> anyhow::Result<File> {
     let folder = programs_of(TEST_PROFILE)?;
-    std::fs::create_dir_all(&folder)?;
+    fs::create_dir_all(&folder)?;
     let turn = File::open(folder)?;
     turn.lock()?;
     Ok(turn)
+}
+
+/// Writes a script that cargo calls instead of the compiler. Cargo compares its path, so it lies in the build folder, whichever
+/// checkout builds.
+pub fn write_wrapper(name: &str, script: &str) -> anyhow::Result<PathBuf> {
+    let folder = metadata()?.target_directory.into_std_path_buf();
+    let path = folder.join(name);
+    // After every change of this file, cargo asks the compiler again for its version.
+    if fs::read_to_string(&path).is_ok_and(|text| text == script) {
+        return Ok(path);
+    }
+    fs::create_dir_all(&folder)?;
+    let file = tempfile::NamedTempFile::new_in(folder)?;
+    fs::write(file.path(), script)?;
+    fs::set_permissions(file.path(), fs::Permissions::from_mode(0o755))?;
+    file.persist(&path)
+        .with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(path)
 }
 
 /// The folder in which `cargo` puts the programs of a profile.
@@ -147,11 +166,6 @@ pub fn files(patterns: &[&str]) -> anyhow::Result<Vec<String>> {
 
 /// The files that match, with their texts. Deleted files and binary files are left out.
 pub fn texts(patterns: &[&str]) -> anyhow::Result<Vec<(String, String)>> {
-    let text = |file: String| {
-        Some((
-            file.clone(),
-            std::fs::read_to_string(root().join(file)).ok()?,
-        ))
-    };
+    let text = |file: String| Some((file.clone(), fs::read_to_string(root().join(file)).ok()?));
     Ok(files(patterns)?.into_iter().filter_map(text).collect())
 }

@@ -20,3 +20,116 @@ pub(crate) fn ci(options: &Options) -> anyhow::Result<()> {
         suite::conclude(&outcomes, began)
     })
 }
+
+/// Tests of `.ci/reuse-builds`, with a real cargo and a program that prints one word.
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::fs;
+    use std::path::{Path, PathBuf};
+    use std::process::{Command, Output};
+
+    use tempfile::TempDir;
+
+    const MANIFEST: &str = "[package]\nname = 'word'\nedition = '2024'\n[workspace]\n";
+    const RUN: &str = "cargo run --offline";
+
+    /// Clones that share a build folder.
+    struct Clones(TempDir);
+
+    impl Clones {
+        fn new() -> Self {
+            Self(TempDir::new().unwrap())
+        }
+
+        /// A fresh clone in the place of the last one.
+        fn add(&self, word: &str) -> PathBuf {
+            self.add_in("clone", word)
+        }
+
+        fn add_in(&self, folder: &str, word: &str) -> PathBuf {
+            let clone = self.0.path().join(folder);
+            drop(fs::remove_dir_all(&clone));
+            fs::create_dir_all(clone.join("src")).unwrap();
+            fs::write(clone.join("Cargo.toml"), MANIFEST).unwrap();
+            fs::write(clone.join("src/main.rs"), program(word)).unwrap();
+            let commit = "cargo generate-lockfile --offline && git init && git add . && \
+                git -c user.name=a -c user.email=a@b -c commit.gpgsign=false commit -m a";
+            assert!(self.shell(&clone, commit).status.success());
+            clone
+        }
+
+        fn shell(&self, clone: &Path, line: &str) -> Output {
+            let mut shell = Command::new("bash");
+            shell.args(["-c", line]).current_dir(clone);
+            shell.env("CARGO_TARGET_DIR", self.0.path().join("target"));
+            shell.env("SCRIPT", crate::workspace::root().join(".ci/reuse-builds"));
+            shell.output().unwrap()
+        }
+
+        /// The word that the program prints, and whether cargo compiled it.
+        fn run(&self, clone: &Path, line: &str) -> (String, bool) {
+            let output = self.shell(clone, &format!("bash \"$SCRIPT\" {line}"));
+            let remarks = String::from_utf8(output.stderr).unwrap();
+            assert!(output.status.success(), "{remarks}");
+            let word = String::from_utf8(output.stdout).unwrap();
+            (word, remarks.contains("Compiling"))
+        }
+    }
+
+    fn program(word: &str) -> String {
+        format!("fn main() {{ print!(\"{word}\") }}")
+    }
+
+    #[test]
+    fn a_fresh_clone_compiles_only_what_changed() {
+        let clones = Clones::new();
+        assert_eq!(clones.run(&clones.add("a"), RUN), ("a".into(), true));
+        assert_eq!(clones.run(&clones.add("a"), RUN), ("a".into(), false));
+        assert_eq!(clones.run(&clones.add("b"), RUN), ("b".into(), true));
+        assert_eq!(clones.run(&clones.add("a"), RUN), ("a".into(), true));
+    }
+
+    #[test]
+    fn a_clone_in_another_folder_is_compiled_whatever_its_age() {
+        let clones = Clones::new();
+        let old = clones.add_in("other", "a");
+        clones.run(&clones.add("a"), RUN);
+        assert_eq!(clones.run(&old, RUN), ("a".into(), true));
+    }
+
+    #[test]
+    fn a_build_of_other_sources_is_not_reused() {
+        let clones = Clones::new();
+        clones.run(&clones.add("a"), RUN);
+        assert_eq!(clones.shell(&clones.add("b"), RUN).stdout, b"b");
+        assert_eq!(clones.run(&clones.add("a"), RUN).0, "a");
+    }
+
+    #[test]
+    fn a_build_after_an_edit_during_the_run_is_not_reused() {
+        let clones = Clones::new();
+        let edit = format!("bash -c 'sed -i s/\\\"a/\\\"b/ src/main.rs && {RUN}'");
+        assert_eq!(clones.run(&clones.add("a"), &edit).0, "b");
+        assert_eq!(clones.run(&clones.add("a"), RUN).0, "a");
+    }
+
+    #[test]
+    fn a_working_checkout_keeps_its_times() {
+        let clones = Clones::new();
+        clones.run(&clones.add("a"), RUN);
+        let clone = clones.add("a");
+        fs::write(clone.join("notes"), "").unwrap();
+        let time = || fs::metadata(clone.join("src/main.rs"))?.modified();
+        let before = time().unwrap();
+        clones.run(&clone, "true");
+        assert_eq!(time().unwrap(), before);
+    }
+
+    #[test]
+    fn the_status_of_the_command_is_the_result() {
+        let clones = Clones::new();
+        let output = clones.shell(&clones.add("a"), "bash \"$SCRIPT\" sh -c 'exit 3'");
+        assert_eq!(output.status.code(), Some(3));
+    }
+}

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
 use anyhow::Context as _;
 
-use crate::workspace::{TEST_PROFILE, artifacts, build_command, hold_programs, metadata};
+use crate::workspace::{TEST_PROFILE, artifacts, build_command, hold_programs, write_wrapper};
 
 /// Cargo calls this instead of the compiler.
 const WRAPPER: &str = include_str!("rustc-static.sh");
@@ -20,7 +20,7 @@ const ATTEMPTS: usize = 3;
 
 /// Builds the programs `names` in the tests' profile, and returns their contents by name.
 pub(super) fn build(names: &[&str]) -> anyhow::Result<BTreeMap<String, Vec<u8>>> {
-    let wrapper = write_wrapper(metadata()?.target_directory.as_std_path())?;
+    let wrapper = write_wrapper("rustc-static.sh", WRAPPER)?;
     let _turn = hold_programs()?;
     for _ in 0..ATTEMPTS {
         let mut command = build_command(TEST_PROFILE, names);
@@ -62,22 +62,6 @@ fn remove_with_twins(path: &Path) -> anyhow::Result<()> {
         }
     }
     Ok(fs::remove_file(path)?)
-}
-
-/// The wrapper lies in the target directory, since its path is part of what cargo compares.
-fn write_wrapper(folder: &Path) -> anyhow::Result<PathBuf> {
-    let path = folder.join("rustc-static.sh");
-    // After every change of this file, cargo asks the compiler again for its version.
-    if fs::read_to_string(&path).is_ok_and(|text| text == WRAPPER) {
-        return Ok(path);
-    }
-    fs::create_dir_all(folder)?;
-    let file = tempfile::NamedTempFile::new_in(folder)?;
-    fs::write(file.path(), WRAPPER)?;
-    fs::set_permissions(file.path(), fs::Permissions::from_mode(0o755))?;
-    file.persist(&path)
-        .with_context(|| format!("cannot write {}", path.display()))?;
-    Ok(path)
 }
 
 #[cfg(test)]

@@ -14,21 +14,22 @@ use cargo_metadata::{Package, Target};
 use super::program::Program;
 use super::seeds::{Mutant, Sources};
 use crate::process;
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, programs_of, root};
+use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, programs_of, write_wrapper};
 
 /// What cargo calls instead of the compiler.
-const COMPILER: &str = "crates/xtask/src/mutants/rustc.sh";
+const WRAPPER: &str = include_str!("rustc.sh");
 
 /// Compiles the programs, and returns them with the quick ones first.
 pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Result<Vec<Program>> {
     let metadata = metadata()?;
     let folder = metadata.target_directory.join("mutants");
     let finders: BTreeSet<&str> = mutants.iter().map(|mutant| mutant.finder().0).collect();
+    let wrapper = write_wrapper("rustc-seeded.sh", WRAPPER)?;
     // `--workspace` gives shared dependencies the same features as in every other build.
     let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
     command
         .arg("--lib")
-        .env("RUSTC_WORKSPACE_WRAPPER", root().join(COMPILER))
+        .env("RUSTC_WORKSPACE_WRAPPER", wrapper)
         .env("DMQ_SEEDED", &folder)
         .env("CARGO_TARGET_DIR", own_builds(folder.as_std_path())?);
     for package in metadata.workspace_packages() {

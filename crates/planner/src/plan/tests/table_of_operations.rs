@@ -7,7 +7,8 @@ use kube::CustomResourceExt as _;
 
 use super::model::Log;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/design.md");
+/// A test runs in the folder of its crate.
+const PAGE: &str = "../../docs/design.md";
 /// The files that say why an operation has ended.
 const SOURCES: [&str; 2] = [
     include_str!("../operation.rs"),
