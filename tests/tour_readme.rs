@@ -60,9 +60,12 @@ fn type_line(line: &str, variables: &mut BTreeMap<String, String>) -> anyhow::Re
         Some(name) => format!("set -eu; {line}; printf %s \"${name}\""),
         None => format!("set -eu; {line}"),
     };
+    // A line may write a file.
+    let folder = tempfile::tempdir()?;
     let output = Command::new("bash")
         .args(["-c", &script])
         .envs(&*variables)
+        .current_dir(folder.path())
         .output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     if !output.status.success() {
@@ -258,10 +261,12 @@ async fn the_page_on_rest_shows_what_is_answered() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What does not change from run to run: the fields of an object, or a number as it is.
+/// What does not change from run to run: the fields of an object or of a list's first one, or a number as it is.
 fn shape(answer: &str) -> anyhow::Result<Vec<String>> {
-    let answer: Value = serde_json::from_str(answer).context(answer.to_owned())?;
-    Ok(match answer.as_object() {
+    // A stream has one object in each line.
+    let first = answer.lines().next().unwrap_or_default();
+    let answer: Value = serde_json::from_str(first).context(answer.to_owned())?;
+    Ok(match answer.get(0).unwrap_or(&answer).as_object() {
         Some(fields) => fields.keys().cloned().collect(),
         None => vec![answer.to_string()],
     })

@@ -1,4 +1,4 @@
-//! The page on REST names every route, and its table of error codes is made from the one that the server answers by.
+//! The page on REST names and shows every route, and its table of error codes is made from the one that the server answers by.
 #![allow(clippy::unwrap_used, reason = "a test")]
 
 use std::collections::BTreeSet;
@@ -59,6 +59,32 @@ fn the_manual_names_every_route_and_no_other() {
         differing.is_empty(),
         "only one of {PAGE} and {DESCRIPTION} has {differing:?}"
     );
+}
+
+/// The suite `tour` runs the examples, and compares their answers.
+#[test]
+fn the_manual_has_an_example_of_every_route() {
+    let text = std::fs::read_to_string(PAGE).unwrap();
+    let examples: Vec<String> = text.lines().filter_map(example).collect();
+    let mut missing = described();
+    missing.retain(|route| !examples.iter().any(|example| fits(route, example)));
+    let beside_the_api = ["/livez", "/metrics", "/openapi.json", "/readyz"];
+    missing.retain(|route| !beside_the_api.iter().any(|path| route.ends_with(path)));
+    assert!(missing.is_empty(), "{PAGE} has no example of {missing:?}");
+}
+
+/// `DELETE /topics/orders` of a line that calls `curl` for it.
+fn example(line: &str) -> Option<String> {
+    let (options, rest) = line.strip_prefix("curl ")?.split_once("$API")?;
+    let method = options.split_once("-X ").map_or("GET", |(_, rest)| rest);
+    let path = rest.split([' ', '?', '"']).next()?;
+    Some(format!("{} {path}", method.trim_end_matches([' ', '"'])))
+}
+
+fn fits(route: &str, example: &str) -> bool {
+    let mut parts = route.split('/').zip(example.split('/'));
+    route.matches('/').count() == example.matches('/').count()
+        && parts.all(|(wanted, part)| wanted == part || wanted.starts_with('{'))
 }
 
 /// The routes between backquotes on the page.
