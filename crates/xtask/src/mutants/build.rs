@@ -30,8 +30,7 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
     command
         .arg("--lib")
         .env("RUSTC_WORKSPACE_WRAPPER", wrapper)
-        .env("DMQ_SEEDED", &folder)
-        .env("CARGO_TARGET_DIR", own_builds(folder.as_std_path())?);
+        .env("DMQ_SEEDED", &folder);
     for package in metadata.workspace_packages() {
         for target in &package.targets {
             let is_finder = finders.contains(&*name(package, target));
@@ -45,6 +44,7 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
         }
     }
     mirror(folder.as_std_path(), &sources)?;
+    command.env("CARGO_TARGET_DIR", own_builds(folder.as_std_path())?);
     let mut programs = Vec::new();
     for artifact in artifacts(command, "the tests with seeded bugs")? {
         let package = &metadata[&artifact.package_id];
@@ -93,6 +93,11 @@ fn name(package: &Package, target: &Target) -> String {
 fn mirror(folder: &Path, sources: &Sources) -> anyhow::Result<()> {
     let list = folder.join("files");
     let old = fs::read_to_string(&list).unwrap_or_default();
+    // Cargo watches only the files of its last build, so it would miss the first seed of a crate.
+    let is_new = |file: &String| file.ends_with("/src/lib.rs") && !old.lines().any(|it| it == file);
+    if sources.keys().any(is_new) && folder.join("target").exists() {
+        fs::remove_dir_all(folder.join("target"))?;
+    }
     for file in old.lines().filter(|file| !sources.contains_key(*file)) {
         fs::remove_file(folder.join(file)).with_context(|| format!("cannot remove {file}"))?;
     }
@@ -137,5 +142,21 @@ mod tests {
         assert!(written("b") > b);
         assert!(folder.join("a/new").exists() && !folder.join("a/old").exists());
         fs::remove_dir_all(folder).unwrap();
+    }
+
+    #[test]
+    fn the_first_seed_of_a_crate_removes_the_builds() {
+        let folder = tempfile::tempdir().unwrap();
+        let builds = folder.path().join("target");
+        let mut sources = Sources::new();
+        let mut keeps_builds = |file: &str| {
+            fs::create_dir_all(&builds).unwrap();
+            sources.insert(file.to_owned(), String::new());
+            mirror(folder.path(), &sources).unwrap();
+            builds.exists()
+        };
+        assert!(!keeps_builds("crates/a/src/lib.rs"));
+        assert!(keeps_builds("crates/a/src/more.rs"));
+        assert!(!keeps_builds("crates/b/src/lib.rs"));
     }
 }
