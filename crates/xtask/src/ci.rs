@@ -39,7 +39,11 @@ mod tests {
 
     impl Clones {
         fn new() -> Self {
-            Self(TempDir::new().unwrap())
+            let folder = TempDir::new().unwrap();
+            // A build folder on another disk is a link.
+            fs::create_dir(folder.path().join("disk")).unwrap();
+            std::os::unix::fs::symlink("disk", folder.path().join("target")).unwrap();
+            Self(folder)
         }
 
         /// A fresh clone in the place of the last one.
@@ -53,15 +57,23 @@ mod tests {
             fs::create_dir_all(clone.join("src")).unwrap();
             fs::write(clone.join("Cargo.toml"), MANIFEST).unwrap();
             fs::write(clone.join("src/main.rs"), program(word)).unwrap();
-            let commit = "cargo generate-lockfile --offline && git init && git add . && \
-                git -c user.name=a -c user.email=a@b -c commit.gpgsign=false commit -m a";
-            assert!(self.shell(&clone, commit).status.success());
+            self.commit(&clone, "cargo generate-lockfile --offline && git init");
             clone
+        }
+
+        /// Commits what the line changes.
+        fn commit(&self, clone: &Path, line: &str) {
+            let git = "git -c user.name=a -c user.email=a@b -c commit.gpgsign=false";
+            let line = format!("{line} && git add . && {git} commit -m a");
+            assert!(self.shell(clone, &line).status.success());
         }
 
         fn shell(&self, clone: &Path, line: &str) -> Output {
             let mut shell = Command::new("bash");
-            shell.args(["-c", line]).current_dir(clone);
+            shell
+                .args(["-c", line])
+                .current_dir(clone)
+                .env("CI", "true");
             shell.env("CARGO_TARGET_DIR", self.0.path().join("target"));
             shell.env("SCRIPT", crate::workspace::root().join(".ci/reuse-builds"));
             shell.output().unwrap()
@@ -115,15 +127,36 @@ mod tests {
     }
 
     #[test]
-    fn a_working_checkout_keeps_its_times() {
+    fn a_link_to_another_old_file_is_a_change() {
         let clones = Clones::new();
-        clones.run(&clones.add("a"), RUN);
-        let clone = clones.add("a");
-        fs::write(clone.join("notes"), "").unwrap();
-        let time = || fs::metadata(clone.join("src/main.rs"))?.modified();
-        let before = time().unwrap();
-        clones.run(&clone, "true");
-        assert_eq!(time().unwrap(), before);
+        for word in ["a", "b"] {
+            let clone = clones.add("a");
+            fs::write(clone.join("src/b"), program("b")).unwrap();
+            let link = format!("mv src/main.rs src/a && ln -s {word} src/main.rs");
+            clones.commit(&clone, &link);
+            assert_eq!(clones.run(&clone, RUN).0, word);
+        }
+    }
+
+    #[test]
+    fn a_working_checkout_keeps_its_times() {
+        for work in ["touch notes", "unset CI"] {
+            let clones = Clones::new();
+            clones.run(&clones.add("a"), RUN);
+            let clone = clones.add("a");
+            let time = || fs::metadata(clone.join("src/main.rs"))?.modified();
+            let before = time().unwrap();
+            clones.shell(&clone, &format!("{work} && bash \"$SCRIPT\" true"));
+            assert_eq!(time().unwrap(), before, "{work}");
+        }
+    }
+
+    /// The command ends the script, and would print a word long after.
+    #[test]
+    fn the_end_of_the_script_ends_the_command() {
+        let clones = Clones::new();
+        let line = "bash \"$SCRIPT\" sh -c 'kill $PPID; for _ in $(seq 600); do sleep 0.1; done; echo alive'";
+        assert_eq!(clones.shell(&clones.add("a"), line).stdout, b"");
     }
 
     #[test]
