@@ -44,7 +44,7 @@ pub struct Settings {
     /// bytes. Default 20 MiB.
     pub snapshot_bytes_min: u64,
     /// A snapshot is taken after so many entries, however small they are; with a large state after more. Default
-    /// 20,000: a restart applies them in a second or two.
+    /// 20,000: a restart applies them within a second.
     pub snapshot_entries_min: u64,
     /// A snapshot is taken after this time if there is anything new, in ticks. Default 1 h.
     pub snapshot_ticks: u64,

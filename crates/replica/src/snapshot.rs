@@ -66,11 +66,12 @@ fn configuration_of(held: &HeldImage) -> (LogIndex, Configuration) {
 }
 
 fn counts(image: &Image) -> BTreeMap<String, u64> {
+    let counts = image.counts();
     let counted = [
-        ("topics", image.topics().count()),
-        ("partitions", image.partitions().count()),
+        ("topics", counts.topics),
+        ("partitions", counts.partitions),
         ("brokers", image.brokers().count()),
-        ("dedup", image.dedup_entries().count()),
+        ("dedup", counts.dedup_entries),
     ];
     counted
         .into_iter()

@@ -84,7 +84,7 @@ impl Driver {
         };
         let count = batch.entries.len() as u64;
         self.out.counters.applied += count;
-        let work = count + batch.rows / ROWS_PER_ENTRY;
+        let work = count.max(batch.rows / ROWS_PER_ENTRY);
         self.snapshots.grow(batch.size_bytes, work);
         for note in batch.hashes {
             self.reports.note(note);

@@ -6,12 +6,12 @@ use dmq_raft::{EntryId, LogIndex};
 use super::resend::Resends;
 use crate::{HeldImage, Reply, Settings};
 
-/// An entry takes as long to apply as so many bytes of a snapshot take to write.
-const SNAPSHOT_BYTES_PER_ENTRY: u64 = 1_000;
-/// An entry may change a million rows. So many of them count as one more entry.
-pub(super) const ROWS_PER_ENTRY: u64 = 16;
-/// However large the state is, a restart applies no more entries than this: it takes some ten seconds.
-const ENTRIES_MAX: u64 = 50_000;
+/// So many bytes of a snapshot take a third as long to write as an entry takes to apply.
+const SNAPSHOT_BYTES_PER_ENTRY: u64 = 100;
+/// An entry may change a million rows. So many of them count as one entry.
+pub(super) const ROWS_PER_ENTRY: u64 = 4;
+/// However large the state is, a restart applies no more entries than this: it takes a few seconds.
+const ENTRIES_MAX: u64 = 250_000;
 /// Before an orderly stop a snapshot is due after this part of the entries.
 const ENDS_SOON_DIVISOR: u64 = 10;
 
@@ -155,8 +155,8 @@ impl Snapshots {
         !matches!(self.stage, Stage::Idle) || (self.grown.entries > 0 && self.is_due(now))
     }
 
-    /// A restart applies fewer entries than this. They take about as long as a snapshot of the last one's size, so that
-    /// no snapshot costs more than it saves.
+    /// A restart applies fewer entries than this. Their number grows with the state, so snapshots take a small and steady
+    /// part of the processor.
     fn entries_max(&self) -> u64 {
         let worth = (self.newest_bytes / SNAPSHOT_BYTES_PER_ENTRY).min(ENTRIES_MAX);
         let entries = self.settings.snapshot_entries_min.max(worth);
@@ -453,6 +453,22 @@ mod tests {
         assert!(!snapshots.start(1, LogIndex(ENTRIES_MAX)));
         snapshots.grow(1, 1);
         assert!(snapshots.start(1, LogIndex(ENTRIES_MAX + 5)));
+    }
+
+    /// A new topic adds 25 bytes to a snapshot, and its entry has 150.
+    #[test]
+    fn snapshots_of_a_growing_state_cost_a_few_times_its_size() {
+        const TOPICS: u64 = 2_000_000;
+        let mut snapshots = Snapshots::new(&Settings::of_test(), None, 0);
+        let mut written = 0;
+        for topics in (1_000..=TOPICS).step_by(1_000) {
+            snapshots.grow(1_000 * 150, 1_000);
+            if snapshots.start(0, LogIndex(topics)) {
+                snapshots.written(at(topics), Some(topics * 25), 0);
+                written += topics;
+            }
+        }
+        assert!((2..10).contains(&(written / TOPICS)), "{written}");
     }
 
     #[test]
