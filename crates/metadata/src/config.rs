@@ -3,8 +3,6 @@
 mod kind;
 mod table;
 
-use std::collections::BTreeMap;
-
 pub use self::kind::ConfigKind;
 pub use self::table::MIN_INSYNC_REPLICAS;
 use self::table::{BROKER_CONFIGS, CLUSTER_CONFIGS, OF_LEVEL_1, USER_CONFIGS};
@@ -32,7 +30,10 @@ const NAME_LENGTH_MAX: usize = 255;
 
 /// The settings that a topic has itself: known names with valid values only.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TopicConfigs(BTreeMap<&'static str, String>);
+pub struct TopicConfigs(
+    /// Sorted by name. A map would take 450 bytes for the first setting, more than the rest of a topic.
+    Vec<(&'static str, String)>,
+);
 
 impl ConfigSpec {
     /// The setting of topics with this name. `retentionMs` counts as `retention.ms`.
@@ -151,7 +152,8 @@ impl TopicConfigs {
 
     /// The value that the topic has itself. [`crate::Image::topic_setting`] has the value in force.
     pub fn own(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str)
+        let setting = self.iter().find(|(known, _)| *known == name);
+        setting.map(|(_, value)| value)
     }
 
     /// Whether the topic has no setting of its own.
@@ -181,15 +183,17 @@ impl TopicConfigs {
 
     /// Sets a checked value, or deletes the setting.
     pub(crate) fn put(&mut self, name: &'static str, value: Option<String>) {
-        match value {
-            Some(value) => self.0.insert(name, value),
-            None => self.0.remove(name),
-        };
+        self.0.retain(|(known, _)| *known != name);
+        if let Some(value) = value {
+            let position = self.0.partition_point(|(known, _)| *known < name);
+            self.0.reserve_exact(1);
+            self.0.insert(position, (name, value));
+        }
     }
 
     /// The lowest feature level that knows all these names.
     pub(crate) fn since(&self) -> FeatureLevel {
-        if self.0.keys().all(|name| OF_LEVEL_1.contains(name)) {
+        if self.0.iter().all(|(name, _)| OF_LEVEL_1.contains(name)) {
             FeatureLevel::ZERO
         } else {
             FeatureLevel::CONTROLLER_WORK
