@@ -138,6 +138,31 @@ async fn a_restarted_node_that_is_alone_answers_what_it_knew() -> anyhow::Result
     Ok(())
 }
 
+#[cfg(target_os = "linux")]
+#[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn only_snapshots_give_way_to_other_threads() -> anyhow::Result<()> {
+    /// Place of `nice` among the fields behind the name, see proc(5).
+    const NICE: usize = 16;
+    let mut quorum = with_topics().await?;
+    let pid = quorum.node(1)?.pid()?;
+    let name_and_nice = |folder: std::path::PathBuf| {
+        let stat = std::fs::read_to_string(folder.join("stat")).ok()?;
+        let (name, fields) = stat.split_once('(')?.1.split_once(") ")?;
+        let nice: i32 = fields.split(' ').nth(NICE)?.parse().ok()?;
+        Some((name.to_owned(), nice))
+    };
+    let (_, usual) = name_and_nice(format!("/proc/{pid}").into()).context("no process")?;
+    wait_until("only the thread of snapshots has given way", async || {
+        let threads = std::fs::read_dir(format!("/proc/{pid}/task"))?;
+        let threads = threads.filter_map(|thread| name_and_nice(thread.ok()?.path()));
+        let others: Vec<_> = threads.filter(|(_, nice)| *nice != usual).collect();
+        let lower = [("snapshots".to_owned(), (usual + 10).min(19))];
+        Ok((others == lower || usual == 19).then_some(()))
+    })
+    .await
+}
+
 #[tokio::test]
 #[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
 async fn a_node_on_a_directory_of_the_first_version_waits_for_a_leader() -> anyhow::Result<()> {

@@ -11,6 +11,10 @@ use crate::exit::Failure;
 use crate::metrics::Metrics;
 use crate::queue::{Receiver, Sender};
 
+/// A snapshot gets a tenth of the processor time of a thread that serves requests.
+#[cfg(target_os = "linux")]
+const NICE: i32 = 10;
+
 /// What the thread works with.
 pub struct SnapshotWork<D: Disk> {
     /// Where files go.
@@ -32,6 +36,11 @@ pub fn spawn<D: Disk>(
 }
 
 fn run<D: Disk>(work: &SnapshotWork<D>, inbox: &Receiver<HeldImage>) {
+    // Only on Linux does a thread have a priority of its own.
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::process::nice(NICE) {
+        tracing::warn!(%error, "snapshots keep the priority of requests");
+    }
     let mut batch = Vec::new();
     while inbox.drain_until(&mut batch, None) {
         for image in batch.drain(..) {
