@@ -80,11 +80,12 @@ impl ChangeLog {
     ) {
         let mut names = Names {
             images: [after, before],
-            passing: BTreeMap::new(),
+            written: BTreeMap::new(),
         };
         let mut level = before.feature_level();
         let mut new = Vec::new();
         for (index, changes) in entries {
+            names.learn(changes);
             let mut rows = Vec::with_capacity(changes.rows.len());
             rows.extend(changes.rows.iter().filter_map(|change| names.row(change)));
             if std::mem::replace(&mut level, changes.feature_level) != level {
@@ -117,9 +118,9 @@ impl ChangeLog {
 impl LoggedRow {
     /// The rows of an image, as changes of an empty one.
     pub fn all_of(image: &Image) -> impl Iterator<Item = Self> {
-        let mut names = Names {
+        let names = Names {
             images: [image; 2],
-            passing: BTreeMap::new(),
+            written: BTreeMap::new(),
         };
         let rows = image
             .as_changes()
@@ -182,19 +183,22 @@ impl Kept {
 /// Finds the names of topics. Rows of partitions and deletions have only the id.
 struct Names<'a> {
     images: [&'a Image; 2],
-    /// Topics that were created and deleted between the two images.
-    passing: BTreeMap<TopicId, TopicName>,
+    /// Topics that were written between the two images. Some may be in neither.
+    written: BTreeMap<TopicId, TopicName>,
 }
 
 impl Names<'_> {
-    fn row(&mut self, change: &Change) -> Option<LoggedRow> {
-        let name = match change {
-            Change::PutTopic(topic) => {
-                if self.images[0].topic_by_id(topic.id).is_none() {
-                    self.passing.insert(topic.id, topic.name.clone());
-                }
-                topic.name.clone()
+    fn learn(&mut self, changes: &Changes) {
+        for change in &changes.rows {
+            if let Change::PutTopic(topic) = change {
+                self.written.insert(topic.id, topic.name.clone());
             }
+        }
+    }
+
+    fn row(&self, change: &Change) -> Option<LoggedRow> {
+        let name = match change {
+            Change::PutTopic(topic) => topic.name.clone(),
             Change::PutPartition(partition) => self.name(partition.topic_id)?,
             Change::DeleteTopic(id) => self.name(*id)?,
             Change::DeletePartitions(_) | Change::PutDedup(_) | Change::DeleteDedup(_) => {
@@ -206,10 +210,8 @@ impl Names<'_> {
     }
 
     fn name(&self, id: TopicId) -> Option<TopicName> {
-        let topic = self.images.iter().find_map(|image| image.topic_by_id(id));
-        topic
-            .map(|topic| &topic.name)
-            .or_else(|| self.passing.get(&id))
-            .cloned()
+        let stored = || self.images.iter().find_map(|image| image.topic_by_id(id));
+        let name = self.written.get(&id).or_else(|| Some(&stored()?.name));
+        name.cloned()
     }
 }
