@@ -134,13 +134,6 @@ async fn best_view(connection: &Connection) -> QuorumResponse {
 
 fn status(view: &QuorumResponse, format: Format) -> anyhow::Result<()> {
     let ids = |members: &[MemberResponse]| joined(members.iter().map(|member| member.id));
-    let up = view
-        .voters
-        .iter()
-        .filter(|voter| state(view, voter) == Some(State::Up))
-        .count();
-    let tolerated =
-        (view.state == NodeState::Leader).then(|| up.saturating_sub(majority(view.voters.len())));
     let controller = view
         .leader_id
         .map(|id| format!("node {id} at {}", or_dash(view.leader_url.as_ref())));
@@ -152,11 +145,18 @@ fn status(view: &QuorumResponse, format: Format) -> anyhow::Result<()> {
             ("Commit index", view.commit_index.to_string()),
             ("Voters", ids(&view.voters)),
             ("Observers", ids(&view.observers)),
-            ("Failures tolerated", or_dash(tolerated)),
+            ("Failures tolerated", or_dash(failures_tolerated(view))),
             ("Largest lag", or_dash(view.max_follower_lag)),
             ("Alarms", joined(&view.alarms)),
         ])
     })
+}
+
+/// Only the controller knows the number.
+fn failures_tolerated(view: &QuorumResponse) -> Option<usize> {
+    let is_up = |voter: &&MemberResponse| shown_state(view, voter, false) == State::Up;
+    let up = view.voters.iter().filter(is_up).count();
+    (view.state == NodeState::Leader).then(|| up.saturating_sub(majority(view.voters.len())))
 }
 
 async fn members(
@@ -271,6 +271,20 @@ pub(crate) mod tests {
             member.matched_index = Some(matched);
             assert_eq!(shown_state(&view, &member, answers), expected);
         }
+    }
+
+    #[test]
+    fn a_voter_that_died_before_the_election_is_a_failure_already() {
+        let mut view = view();
+        let mut voter = view.voters[0].clone();
+        (voter.last_contact_ms, voter.lag, voter.matched_index) = (Some(10), Some(8), Some(1));
+        for id in [2, 3] {
+            voter.id = id;
+            view.voters.push(voter.clone());
+        }
+        assert_eq!(failures_tolerated(&view), Some(1));
+        view.voters[2].matched_index = Some(0);
+        assert_eq!(failures_tolerated(&view), Some(0));
     }
 
     #[test]

@@ -23,7 +23,7 @@ use super::openapi::WholeOrCompact;
 use super::router::Routes;
 use super::{convert, respond};
 use crate::handle::Handle;
-use crate::status::{PublishedStatus, last_contact};
+use crate::status::{PublishedStatus, has_confirmed, last_contact};
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {
@@ -241,7 +241,8 @@ fn node(status: &PublishedStatus, member: MemberId, now: i64) -> MetadataNode {
     let silence = if is_self {
         Some(0)
     } else {
-        let contact = progress.and_then(last_contact);
+        let confirmed = progress.filter(|progress| has_confirmed(*progress));
+        let contact = confirmed.and_then(last_contact);
         contact.map(|contact| contact.as_millis())
     };
     let is_known = is_self || progress.is_some();

@@ -104,6 +104,8 @@ async fn a_voter_that_died_before_the_election_is_not_caught_up() {
         "1 of 3 voters would stay and be caught up, 2 are needed; voter 3 has confirmed no entry yet"
     );
     assert_eq!(healthy_voters(&rig.status.borrow()), 2);
+    let cluster = rig.get("/cluster").await.json();
+    assert_eq!(cluster["activeMetadataNodes"][2]["healthy"], false);
 }
 
 #[tokio::test]
