@@ -261,7 +261,7 @@ async fn the_page_on_rest_shows_what_is_answered() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What does not change from run to run: the fields of an object or of a list's first one, or a number as it is.
+/// The part of an answer that every run repeats: the fields of an object, or a number. The first item stands for a list.
 fn shape(answer: &str) -> anyhow::Result<Vec<String>> {
     // A stream has one object in each line.
     let first = answer.lines().next().unwrap_or_default();

@@ -104,8 +104,8 @@ pub fn hold_programs() -> anyhow::Result<File> {
     Ok(turn)
 }
 
-/// Writes a script that cargo calls instead of the compiler. Cargo compares its path, so it lies in the build folder, whichever
-/// checkout builds.
+/// Writes a script that cargo calls instead of the compiler. The script lies in the build folder, because another path
+/// would make cargo compile again.
 pub fn write_wrapper(name: &str, script: &str) -> anyhow::Result<PathBuf> {
     let folder = metadata()?.target_directory.into_std_path_buf();
     let path = folder.join(name);

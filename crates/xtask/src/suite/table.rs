@@ -37,7 +37,7 @@ pub(super) enum Need {
     Kubernetes,
 }
 
-/// The two lanes run beside each other.
+/// Both lanes run at the same time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Lane {
     /// Suites that only compute. They have the lowest priority.
@@ -241,7 +241,7 @@ pub(super) const SUITES: [Suite; 24] = [
         share: seconds(60),
         ..PLAIN
     },
-    // Its clients need a free core. This early the other lane only searches, and gives way at once.
+    // The clients need a free core. So this suite ends before the other lane begins to compile.
     Suite {
         name: "chaos",
         about: "real nodes in namespaces of their own under every fault, with clients whose histories are checked",
