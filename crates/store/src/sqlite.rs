@@ -1,6 +1,7 @@
 //! The embedded database: one SQLite file in the node's directory, one writer.
 
 mod file;
+mod insert;
 mod write;
 
 use std::path::PathBuf;

@@ -13,14 +13,16 @@ use crate::{Found, StoreError};
 
 /// How long a statement waits for a person who writes, or for a reader that delays a checkpoint.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// With 4096 pages of 4 KiB in the WAL, a commit copies them into the file. Then the WAL shrinks to 64 MiB.
+/// With 4096 pages of 4 KiB in the WAL, a commit copies them into the file. Then the WAL shrinks to 64 MiB. Undo data
+/// stays in memory, since a container may have no temporary folder.
 const WRITER_SETTINGS: &str = "
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = NORMAL;
+    PRAGMA temp_store = MEMORY;
     PRAGMA wal_autocheckpoint = 4096;
     PRAGMA journal_size_limit = 67108864";
 /// More than there are statements, so that all stay prepared.
-const STATEMENTS_KEPT: usize = 32;
+const STATEMENTS_KEPT: usize = 64;
 
 /// Where `PRAGMA application_id` is in the header of a file.
 const APPLICATION_ID_OFFSET: usize = 68;

@@ -1,10 +1,10 @@
-//! The statements that write. Each takes the values of one row: that is cheaper than JSON arrays, for one row and for
-//! thousands. All stay prepared.
+//! The statements that write. All stay prepared.
 
 use dmq_metadata::encoding::encode_outcome;
 use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Rack};
-use rusqlite::{Connection, Params, Result, params, params_from_iter};
+use rusqlite::{Connection, Result, params, params_from_iter};
 
+use super::insert::insert;
 use crate::sql::{
     features_text, fingerprint_text, listeners_text, move_lists, nonce_text, settings, signed,
     stale_settings,
@@ -15,28 +15,22 @@ use crate::{Checkpoint, RowChanges, SCHEMA_VERSION};
 /// `REPLACE` would take away another topic of the same name, which is a fault to be reported.
 const PUT_TOPIC: &str = "
     INSERT INTO topics
-        (topic_id, name, partition_count, replication_factor, created_at_ms, created_index)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
-const PUT_CONFIG: &str = "REPLACE INTO topic_configs (topic_id, name, value) VALUES (?1, ?2, ?3)";
+        (topic_id, name, partition_count, replication_factor, created_at_ms, created_index)";
+const PUT_CONFIG: &str = "REPLACE INTO topic_configs (topic_id, name, value)";
 const PUT_PARTITION: &str = "
     REPLACE INTO partitions
         (topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovering, original_replicas,
-         target_replicas)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)";
+         target_replicas)";
 const PUT_BROKER: &str = "
     REPLACE INTO brokers
         (broker_id, broker_epoch, incarnation_id, host, port, rack, fenced, registered_at_ms, registered_index, listeners,
-         features, shutdown_index)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)";
-const PUT_PROPERTY: &str =
-    "REPLACE INTO cluster_properties (scope, name, value) VALUES (?1, ?2, ?3)";
+         features, shutdown_index)";
+const PUT_PROPERTY: &str = "REPLACE INTO cluster_properties (scope, name, value)";
 const PUT_GROUP: &str = "
-    REPLACE INTO consumer_groups (group_id, topic, app_id, broker_id, created_at_ms, modified_at_ms)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
+    REPLACE INTO consumer_groups (group_id, topic, app_id, broker_id, created_at_ms, modified_at_ms)";
 const PUT_DEDUP: &str = "
     REPLACE INTO request_dedup
-        (principal, idempotency_key, fingerprint, entry_index, log_time_ms, outcome)
-    VALUES (?1, ?2, ?3, ?4, ?5, ?6)";
+        (principal, idempotency_key, fingerprint, entry_index, log_time_ms, outcome)";
 /// The last statement of a transaction: moves the position, if it is still where we left it and still ours.
 const ADVANCE: &str = "
     UPDATE node_meta SET
@@ -103,74 +97,12 @@ pub(super) fn delete_rows(
 
 /// Writes rows.
 pub(super) fn put_rows(connection: &Connection, rows: &RowChanges) -> Result<()> {
-    put(connection, PUT_TOPIC, rows.topics.values(), |row| {
-        (
-            row.id.to_string(),
-            row.name.as_str(),
-            row.partition_count,
-            row.replication_factor,
-            row.created_at.0,
-            signed(row.created_index.0),
-        )
-    })?;
-    put(connection, PUT_CONFIG, settings(rows), |row| {
-        (row.0.to_string(), row.1, row.2)
-    })?;
-    put(connection, PUT_PARTITION, rows.partitions.values(), |row| {
-        (
-            row.topic_id.to_string(),
-            row.partition_id.0,
-            list(&row.replicas),
-            list(&row.isr),
-            row.leader.map(|id| id.0),
-            row.leader_epoch.0,
-            row.partition_epoch.0,
-            row.recovery == LeaderRecovery::Recovering,
-            list(move_lists(row)[0]),
-            list(move_lists(row)[1]),
-        )
-    })?;
-    put(connection, PUT_BROKER, rows.brokers.values(), |row| {
-        (
-            row.id.0,
-            signed(row.epoch.0),
-            row.incarnation.map(|id| id.to_string()),
-            row.host.as_str(),
-            row.port,
-            row.rack.as_ref().map(Rack::as_str),
-            row.fenced,
-            row.registered_at.0,
-            signed(row.registered_index.0),
-            listeners_text(row),
-            features_text(row),
-            row.shutdown_index.map(|index| signed(index.0)),
-        )
-    })?;
-    let properties = rows.properties.values().flatten();
-    put(connection, PUT_PROPERTY, properties, |row| {
-        (row.scope.to_string(), &row.name, row.shown())
-    })?;
-    let groups = rows.groups.values().flatten();
-    put(connection, PUT_GROUP, groups, |row| {
-        (
-            row.id(),
-            row.topic.as_str(),
-            row.app.as_str(),
-            row.leader.0,
-            row.created_at.0,
-            row.modified_at.0,
-        )
-    })?;
-    put(connection, PUT_DEDUP, rows.dedup.values(), |row| {
-        (
-            row.key.principal.as_str(),
-            row.key.key.as_str(),
-            fingerprint_text(row.fingerprint),
-            signed(row.index.0),
-            signed(row.log_time.0),
-            encode_outcome(&row.outcome),
-        )
-    })
+    put_topics(connection, rows)?;
+    put_partitions(connection, rows)?;
+    put_brokers(connection, rows)?;
+    put_settings(connection, rows)?;
+    put_groups(connection, rows)?;
+    put_answers(connection, rows)
 }
 
 /// Moves the position. `false`: it was elsewhere, or is not ours any more.
@@ -213,19 +145,94 @@ pub(super) fn claim(connection: &Connection, claim: &Claim) -> Result<()> {
     connection.execute(CLAIM, values).map(drop)
 }
 
-/// Writes the rows of one table, if there are any.
-fn put<R, P: Params>(
-    connection: &Connection,
-    sql: &str,
-    rows: impl IntoIterator<Item = R>,
-    values: impl Fn(R) -> P,
-) -> Result<()> {
-    let mut rows = rows.into_iter().peekable();
-    if rows.peek().is_none() {
-        return Ok(());
-    }
-    let mut statement = connection.prepare_cached(sql)?;
-    rows.try_for_each(|row| statement.execute(values(row)).map(drop))
+fn put_topics(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    let topics = rows.topics.values();
+    insert(connection, PUT_TOPIC, topics, |row, values| {
+        values.bind(params![
+            row.id.to_string(),
+            row.name.as_str(),
+            row.partition_count,
+            row.replication_factor,
+            row.created_at.0,
+            signed(row.created_index.0),
+        ])
+    })
+}
+
+fn put_partitions(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    let partitions = rows.partitions.values();
+    insert(connection, PUT_PARTITION, partitions, |row, values| {
+        values.bind(params![
+            row.topic_id.to_string(),
+            row.partition_id.0,
+            list(&row.replicas),
+            list(&row.isr),
+            row.leader.map(|id| id.0),
+            row.leader_epoch.0,
+            row.partition_epoch.0,
+            row.recovery == LeaderRecovery::Recovering,
+            list(move_lists(row)[0]),
+            list(move_lists(row)[1]),
+        ])
+    })
+}
+
+fn put_brokers(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    let brokers = rows.brokers.values();
+    insert(connection, PUT_BROKER, brokers, |row, values| {
+        values.bind(params![
+            row.id.0,
+            signed(row.epoch.0),
+            row.incarnation.map(|id| id.to_string()),
+            row.host.as_str(),
+            row.port,
+            row.rack.as_ref().map(Rack::as_str),
+            row.fenced,
+            row.registered_at.0,
+            signed(row.registered_index.0),
+            listeners_text(row),
+            features_text(row),
+            row.shutdown_index.map(|index| signed(index.0)),
+        ])
+    })
+}
+
+/// The settings of topics and of the cluster, and the flags.
+fn put_settings(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    insert(connection, PUT_CONFIG, settings(rows), |row, values| {
+        values.bind(params![row.0.to_string(), row.1, row.2])
+    })?;
+    let properties = rows.properties.values().flatten();
+    insert(connection, PUT_PROPERTY, properties, |row, values| {
+        values.bind(params![row.scope.to_string(), row.name, row.shown()])
+    })
+}
+
+fn put_groups(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    let groups = rows.groups.values().flatten();
+    insert(connection, PUT_GROUP, groups, |row, values| {
+        values.bind(params![
+            row.id(),
+            row.topic.as_str(),
+            row.app.as_str(),
+            row.leader.0,
+            row.created_at.0,
+            row.modified_at.0,
+        ])
+    })
+}
+
+fn put_answers(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    insert(connection, PUT_DEDUP, rows.dedup.values(), |row, values| {
+        values.bind(params![
+            row.key.principal.as_str(),
+            row.key.key.as_str(),
+            fingerprint_text(row.fingerprint),
+            signed(row.index.0),
+            signed(row.log_time.0),
+            encode_outcome(&row.outcome),
+        ])
+    })
 }
 
 /// `[1,2,3]`.

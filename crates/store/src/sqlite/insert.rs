@@ -1,0 +1,114 @@
+//! Inserts many rows with few statements. That takes half the time of one statement for each row.
+
+use std::time::{Duration, Instant};
+
+use rusqlite::{Connection, Error, Result, Statement, ToSql};
+
+/// The numbers of rows that a statement may have. They are few, so that all statements stay prepared.
+const ROWS_OF_STATEMENTS: [usize; 3] = [32, 4, 1];
+/// A longer wait for the processor means that the processor is busy. Giving way again would only starve the database.
+const GIVE_WAY_MAX: Duration = Duration::from_millis(1);
+
+/// The parameters of a statement, filled row by row.
+pub(super) struct Values<'s, 'c> {
+    statement: &'s mut Statement<'c>,
+    bound: usize,
+}
+
+impl Values<'_, '_> {
+    /// Adds the values of one row.
+    pub(super) fn bind(&mut self, row: &[&dyn ToSql]) -> Result<()> {
+        row.iter().try_for_each(|value| {
+            self.bound += 1;
+            self.statement.raw_bind_parameter(self.bound, value)
+        })
+    }
+
+    /// SQLite would take old values for missing ones.
+    fn execute(self) -> Result<()> {
+        let wanted = self.statement.parameter_count();
+        if self.bound != wanted {
+            return Err(Error::InvalidParameterCount(self.bound, wanted));
+        }
+        self.statement.raw_execute().map(drop)
+    }
+}
+
+/// Writes the rows of one table. `head` is the statement up to its list of columns.
+pub(super) fn insert<R>(
+    connection: &Connection,
+    head: &str,
+    rows: impl IntoIterator<Item = R>,
+    bind: impl Fn(&R, &mut Values<'_, '_>) -> Result<()>,
+) -> Result<()> {
+    let rows: Vec<R> = rows.into_iter().collect();
+    let mut rest = rows.as_slice();
+    for count in ROWS_OF_STATEMENTS {
+        if rest.len() < count {
+            continue;
+        }
+        let mut statement = connection.prepare_cached(&text(head, count))?;
+        let chunks = rest.chunks_exact(count);
+        rest = chunks.remainder();
+        let mut gives_way = count == ROWS_OF_STATEMENTS[0];
+        for chunk in chunks {
+            let (statement, bound) = (&mut *statement, 0);
+            let mut values = Values { statement, bound };
+            chunk.iter().try_for_each(|row| bind(row, &mut values))?;
+            values.execute()?;
+            gives_way = gives_way && give_way();
+        }
+    }
+    Ok(())
+}
+
+/// Lets other threads run, so that no request waits behind a large batch. Returns `false` if the processor is busy.
+fn give_way() -> bool {
+    let began = Instant::now();
+    std::thread::yield_now();
+    began.elapsed() < GIVE_WAY_MAX
+}
+
+/// `<head> VALUES (?,?),(?,?)`.
+fn text(head: &str, rows: usize) -> String {
+    let row = format!("(?{}),", ",?".repeat(head.matches(',').count()));
+    format!("{head} VALUES {}", row.repeat(rows).trim_end_matches(','))
+}
+
+#[cfg(test)]
+mod tests {
+    use rusqlite::params;
+
+    use super::*;
+
+    #[test]
+    fn a_missing_value_is_an_error() {
+        let connection = Connection::open_in_memory().unwrap();
+        connection.execute("CREATE TABLE t (a, b)", []).unwrap();
+        let inserted = insert(&connection, "INSERT INTO t (a, b)", [1], |row, values| {
+            values.bind(params![row])
+        });
+        assert_eq!(inserted, Err(Error::InvalidParameterCount(1, 2)));
+    }
+
+    #[test]
+    fn every_number_of_rows_is_written_whole_and_in_order() {
+        let connection = Connection::open_in_memory().unwrap();
+        connection.execute("CREATE TABLE t (a, b)", []).unwrap();
+        for count in 0..=2 * ROWS_OF_STATEMENTS.iter().sum::<usize>() {
+            let text = |number: i64| (number % 3 != 0).then(|| format!("'{number}?,"));
+            let rows: Vec<_> = (0..).map(|n| (n, text(n))).take(count).collect();
+            insert(&connection, "INSERT INTO t (a, b)", &rows, |row, values| {
+                values.bind(params![row.0, row.1])
+            })
+            .unwrap();
+            let mut all = connection
+                .prepare("SELECT * FROM t ORDER BY rowid")
+                .unwrap();
+            let found = all.query_map([], |row| row.try_into()).unwrap();
+            let found: Result<Vec<(i64, Option<String>)>> = found.collect();
+            assert_eq!(found.unwrap(), rows);
+            connection.execute("DELETE FROM t", []).unwrap();
+        }
+    }
+}
