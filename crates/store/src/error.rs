@@ -9,7 +9,7 @@ pub enum StoreError {
     /// again.
     #[error("the database is unavailable: {0}")]
     Unavailable(String),
-    /// The connection broke during COMMIT: the batch may be in the database or not.
+    /// The connection broke during the commit: the batch may be in the database or not.
     /// Call [`prepare`](crate::prepare) again; the position says which.
     #[error("the outcome of the commit is unknown: {0}")]
     CommitUnknown(String),

@@ -1,5 +1,6 @@
 //! The projection in PostgreSQL: one database (or schema) for each node, one session that writes.
 
+mod combined;
 mod connect;
 mod credentials;
 mod error;
@@ -15,15 +16,16 @@ use sqlx::postgres::PgRow;
 use sqlx::{Connection, PgConnection, Row};
 use uuid::Uuid;
 
+use self::combined::Combined;
 use self::connect::Target;
 pub use self::credentials::Credentials;
-use self::error::unavailable;
-use self::statements::{ADVANCE, CLAIM, DROP_OURS, MISSING, TABLES_FOUND};
+use self::error::{of_commit, unavailable};
+use self::statements::{CLAIM, DROP_OURS, MISSING, TABLES_FOUND};
 use crate::sql::{
     Dialect, MIGRATIONS_TABLE, SqlError, SqlRow, SqlStore, SqlValue, inspect, nonce_text, signed,
 };
 use crate::store::Claim;
-use crate::{Checkpoint, Found, Owner, RowChanges, SCHEMA_VERSION, StoreError};
+use crate::{Batch, Checkpoint, Found, Owner, RowChanges, SCHEMA_VERSION, StoreError};
 
 /// Our tables, as of [`SCHEMA_VERSION`].
 const TABLES: [&str; 8] = [
@@ -190,12 +192,12 @@ impl Dialect for Target {
         first: LogIndex,
     ) -> Result<(), SqlError> {
         write::delete_rows(connection, rows, first).await?;
-        write::put_topics(connection, rows, first).await?;
-        write::put_partitions(connection, rows, first).await?;
-        write::put_brokers(connection, rows).await?;
-        write::set_properties(connection, rows).await?;
-        write::set_groups(connection, rows).await?;
-        Ok(write::put_dedup(connection, rows).await?)
+        let mut statement = Combined::always();
+        write::add_rows(&mut statement, rows, first);
+        if statement.has_rows() {
+            statement.run(connection).await?;
+        }
+        Ok(())
     }
 
     async fn advance(
@@ -204,22 +206,21 @@ impl Dialect for Target {
         expected: Option<LogIndex>,
         claim: &Claim,
     ) -> Result<bool, SqlError> {
-        let configuration = at.configuration.as_ref();
-        let moved = sqlx::query(ADVANCE)
-            .bind(signed(at.index.0))
-            .bind(signed(at.term.0))
-            .bind(configuration.map(|configuration| configuration.bytes.as_slice()))
-            .bind(configuration.map(|configuration| signed(configuration.index.0)))
-            .bind(i64::from(at.feature_level.0))
-            .bind(signed(at.log_time.0))
-            .bind(at.state_hash.to_string())
-            .bind(signed(at.snapshot_index.0))
-            .bind(expected.map(|index| signed(index.0)))
-            .bind(signed(claim.epoch))
-            .bind(claim.owner.directory.0)
-            .execute(connection)
-            .await?;
-        Ok(moved.rows_affected() == 1)
+        Ok(write::advance(at, expected, claim).run(connection).await?)
+    }
+
+    /// The parts of one statement do not see each other, so rows that may be written again are deleted before.
+    async fn commit_at_once(
+        connection: &mut PgConnection,
+        batch: &Batch,
+        claim: &Claim,
+    ) -> Option<Result<bool, SqlError>> {
+        if !write::has_no_deletes(&batch.rows, batch.first) {
+            return None;
+        }
+        let mut statement = write::advance(&batch.at, Some(batch.expected()), claim);
+        write::add_rows(&mut statement, &batch.rows, batch.first);
+        Some(statement.run(connection).await.map_err(of_commit))
     }
 }
 

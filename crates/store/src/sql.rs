@@ -51,8 +51,8 @@ const DELETE_ROWS: [&str; 7] = [
 #[derive(Debug)]
 pub struct SqlStore<D: Dialect> {
     database: D,
-    /// Taken out during every write. If the write fails or is dropped, the connection closes, and the database rolls
-    /// the transaction back.
+    /// Taken out during every write. If the write fails or is dropped, the connection closes. A commit that is on
+    /// its way may still take effect, so the next claim reads the position under the writer lock.
     session: Option<Session<D::Connection>>,
     /// The highest owner epoch that this store ever had.
     epoch_seen: u64,
@@ -204,8 +204,8 @@ impl<D: Dialect> SqlStore<D> {
         session: &mut Session<D::Connection>,
         batch: &Batch,
     ) -> Result<(), StoreError> {
-        let begun = begin_batch::<D>(&mut session.connection, batch, &session.claim).await;
-        self.finish(session, begun, batch.at.index).await
+        let committed = commit_batch::<D>(&mut session.connection, batch, &session.claim).await;
+        self.finish(session, committed, batch.at.index).await
     }
 
     async fn write_image(
@@ -214,28 +214,25 @@ impl<D: Dialect> SqlStore<D> {
         image: &Image,
         at: &Checkpoint,
     ) -> Result<(), StoreError> {
-        let begun = begin_image::<D>(&mut session.connection, image, at, &session.claim).await;
-        self.finish(session, begun, at.index).await
+        let committed = commit_image::<D>(&mut session.connection, image, at, &session.claim).await;
+        self.finish(session, committed, at.index).await
     }
 
-    /// Commits the transaction that was begun. If the position was not ours any more (`false`), or a statement failed,
-    /// nothing is written.
+    /// Notes the new position, or rolls back and finds the reason. `false`: the position was not ours any more.
     async fn finish(
         &mut self,
         session: &mut Session<D::Connection>,
-        begun: Result<bool, SqlError>,
+        committed: Result<bool, SqlError>,
         index: LogIndex,
     ) -> Result<(), StoreError> {
-        let refused_row = match begun {
+        let refused_row = match committed {
             Ok(true) => {
-                let committed = D::run(&mut session.connection, "COMMIT").await;
-                committed.map_err(|error| StoreError::CommitUnknown(error.to_string()))?;
                 session.index = index;
                 return Ok(());
             }
             Ok(false) => None,
             Err(SqlError::Refused(text)) => Some(text),
-            Err(error) => return Err(self.unavailable(error)),
+            Err(error) => return Err(self.noticed(error)),
         };
         // PostgreSQL answers no question in a transaction that failed. SQLite may have ended it already.
         drop(D::run(&mut session.connection, "ROLLBACK").await);
@@ -245,10 +242,10 @@ impl<D: Dialect> SqlStore<D> {
 
     async fn inspect(&mut self, session: &mut Session<D::Connection>) -> Result<Found, StoreError> {
         let found = inspect::<D>(&mut session.connection).await;
-        found.map_err(|error| self.unavailable(error))
+        found.map_err(|error| self.noticed(error))
     }
 
-    fn unavailable(&mut self, error: SqlError) -> StoreError {
+    fn noticed(&mut self, error: SqlError) -> StoreError {
         self.database.notice(&error);
         error.into()
     }
@@ -267,19 +264,22 @@ async fn claim_empty<D: Dialect>(
     D::run(connection, "COMMIT").await
 }
 
-/// The rows of a batch and its position, without the commit. `false`: the position is not ours any more.
-async fn begin_batch<D: Dialect>(
+/// Commits the rows of a batch and its position. `false`: the position is not ours any more.
+async fn commit_batch<D: Dialect>(
     connection: &mut D::Connection,
     batch: &Batch,
     claim: &Claim,
 ) -> Result<bool, SqlError> {
+    if let Some(committed) = D::commit_at_once(connection, batch, claim).await {
+        return committed;
+    }
     D::run(connection, D::BEGIN).await?;
     D::write_rows(connection, &batch.rows, batch.first).await?;
-    D::advance(connection, &batch.at, Some(batch.expected()), claim).await
+    advance_and_commit::<D>(connection, &batch.at, Some(batch.expected()), claim).await
 }
 
-/// All rows of an image in place of the present ones, without the commit. `false`: the position is not ours any more.
-async fn begin_image<D: Dialect>(
+/// Commits all rows of an image in place of the present ones. `false`: the position is not ours any more.
+async fn commit_image<D: Dialect>(
     connection: &mut D::Connection,
     image: &Image,
     at: &Checkpoint,
@@ -290,7 +290,21 @@ async fn begin_image<D: Dialect>(
     for chunk in chunks::of(image) {
         D::write_rows(connection, &chunk, LogIndex(0)).await?;
     }
-    D::advance(connection, at, None, claim).await
+    advance_and_commit::<D>(connection, at, None, claim).await
+}
+
+async fn advance_and_commit<D: Dialect>(
+    connection: &mut D::Connection,
+    at: &Checkpoint,
+    expected: Option<LogIndex>,
+    claim: &Claim,
+) -> Result<bool, SqlError> {
+    if !D::advance(connection, at, expected, claim).await? {
+        return Ok(false);
+    }
+    let committed = D::run(connection, "COMMIT").await;
+    committed.map_err(|error| SqlError::CommitUnknown(error.to_string()))?;
+    Ok(true)
 }
 
 async fn delete_rows<D: Dialect>(connection: &mut D::Connection) -> Result<(), SqlError> {

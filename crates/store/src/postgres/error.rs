@@ -1,5 +1,7 @@
 //! What PostgreSQL's errors mean for the store.
 
+use sqlx::postgres::{PgDatabaseError, PgSeverity};
+
 use crate::StoreError;
 use crate::sql::SqlError;
 
@@ -35,6 +37,17 @@ impl From<sqlx::Error> for SqlError {
 /// The error of a database that cannot be used now.
 pub(super) fn unavailable(error: sqlx::Error) -> StoreError {
     SqlError::from(error).into()
+}
+
+/// The error of a statement that commits by itself. Severity `ERROR` means that nothing was written. After any other
+/// failure the outcome is unknown.
+pub(super) fn of_commit(error: sqlx::Error) -> SqlError {
+    let answer = error.as_database_error();
+    let answer = answer.and_then(|answer| answer.try_downcast_ref::<PgDatabaseError>());
+    if answer.is_some_and(|answer| answer.severity() == PgSeverity::Error) {
+        return error.into();
+    }
+    SqlError::CommitUnknown(error.to_string())
 }
 
 /// The five characters of SQLSTATE, if the server answered at all.

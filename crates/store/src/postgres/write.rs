@@ -1,25 +1,34 @@
-//! Writes rows: one statement for each table, one array for each column.
-//!
-//! Lists of brokers travel as array literals in text, since the inner arrays of an array must have one length. Times
-//! travel as milliseconds.
+//! Writes rows: one statement for each table that loses rows, then one statement for all other changes.
 
 use std::sync::Arc;
 
 use dmq_metadata::encoding::encode_outcome;
-use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Partition, Rack, Topic, TopicId};
-use sqlx::{Encode, PgConnection, Postgres, Type};
+use dmq_metadata::{Broker, LeaderRecovery, LogIndex, Partition, Rack, Topic, TopicId};
+use sqlx::error::BoxDynError;
+use sqlx::postgres::PgArguments;
+use sqlx::{Arguments, Encode, PgConnection, Postgres, Type};
 
+use super::combined::{Combined, Table};
 use super::statements::{
-    ADD_CONFIGS, ADD_PARTITIONS, ADD_TOPICS, DELETE_BROKERS, DELETE_CONFIGS, DELETE_DEDUP,
-    DELETE_GROUPS, DELETE_PARTITIONS, DELETE_PROPERTIES, DELETE_TOPICS, PUT_BROKERS, PUT_DEDUP,
-    PUT_GROUPS, PUT_PARTITIONS, PUT_PROPERTIES, PUT_TOPICS,
+    ADVANCE, DELETE_BROKERS, DELETE_CONFIGS, DELETE_GROUPS, DELETE_PARTITIONS, DELETE_PROPERTIES,
+    DELETE_TOPICS,
 };
-use crate::RowChanges;
 use crate::sql::{
     features_text, fingerprint_text, listeners_text, move_lists, settings, signed, stale_settings,
 };
+use crate::store::Claim;
+use crate::{Checkpoint, RowChanges};
 
-/// Deletes rows of every kind. Tables without any are left out.
+/// Whether [`delete_rows`] has nothing to do.
+pub(super) fn has_no_deletes(rows: &RowChanges, first: LogIndex) -> bool {
+    stale_settings(rows, first).is_empty()
+        && rows.deleted_partitions.is_empty()
+        && rows.deleted_brokers.is_empty()
+        && rows.properties.is_empty()
+        && rows.groups.is_empty()
+}
+
+/// Deletes topics, partitions and brokers. Also deletes the settings, flags and groups that changed.
 pub(super) async fn delete_rows(
     connection: &mut PgConnection,
     rows: &RowChanges,
@@ -32,49 +41,51 @@ pub(super) async fn delete_rows(
     delete(connection, DELETE_PARTITIONS, topics.collect()).await?;
     let brokers = rows.deleted_brokers.iter().map(|id| i64::from(id.0));
     delete(connection, DELETE_BROKERS, brokers.collect()).await?;
-    let keys: Vec<_> = rows.deleted_dedup.iter().collect();
-    if keys.is_empty() {
-        return Ok(());
-    }
-    let query = sqlx::query(DELETE_DEDUP)
-        .bind(column(&keys, |key| key.principal.as_str()))
-        .bind(column(&keys, |key| key.key.as_str()));
-    query.execute(connection).await.map(drop)
+    let groups = rows.groups.keys().cloned();
+    delete(connection, DELETE_GROUPS, groups.collect()).await?;
+    delete_properties(connection, rows).await
 }
 
-/// Writes topics and their settings. [`delete_rows`] has deleted their former settings.
-pub(super) async fn put_topics(
-    connection: &mut PgConnection,
-    rows: &RowChanges,
-    first: LogIndex,
-) -> sqlx::Result<()> {
+/// Adds all changes that [`delete_rows`] leaves.
+pub(super) fn add_rows(statement: &mut Combined, rows: &RowChanges, first: LogIndex) {
     let topics = rows.topics.values().map(Arc::as_ref);
-    let (new, old): (Vec<_>, Vec<_>) = topics.partition(|row| is_new(rows, row.id, first));
-    write_topics(connection, PUT_TOPICS, &old).await?;
-    write_topics(connection, ADD_TOPICS, &new).await?;
-    let settings = settings(rows);
-    if settings.is_empty() {
-        return Ok(());
-    }
-    let settings: Vec<_> = settings.iter().collect();
-    let query = sqlx::query(ADD_CONFIGS)
-        .bind(column(&settings, |row| row.0))
-        .bind(column(&settings, |row| row.1))
-        .bind(column(&settings, |row| row.2));
-    query.execute(connection).await.map(drop)
+    let (new, old) = topics.partition(|row| is_new(rows, row.id, first));
+    topic_table(statement, old).upsert(1);
+    topic_table(statement, new).insert();
+    let partitions = rows.partitions.values().map(Arc::as_ref);
+    let (new, old) = partitions.partition(|row| is_new(rows, row.topic_id, first));
+    partition_table(statement, old).upsert(2);
+    partition_table(statement, new).insert();
+    broker_table(statement, rows).upsert(1);
+    add_settings(statement, rows);
+    add_groups(statement, rows);
+    add_answers(statement, rows);
 }
 
-/// Writes partitions.
-pub(super) async fn put_partitions(
-    connection: &mut PgConnection,
-    rows: &RowChanges,
-    first: LogIndex,
-) -> sqlx::Result<()> {
-    let partitions = rows.partitions.values().map(Arc::as_ref);
-    let (new, old): (Vec<_>, Vec<_>) =
-        partitions.partition(|row| is_new(rows, row.topic_id, first));
-    write_partitions(connection, PUT_PARTITIONS, &old).await?;
-    write_partitions(connection, ADD_PARTITIONS, &new).await
+/// A statement that moves the position. It writes its rows only if the position was at `expected`, and is still ours.
+pub(super) fn advance(at: &Checkpoint, expected: Option<LogIndex>, claim: &Claim) -> Combined {
+    Combined::when(ADVANCE, advance_arguments(at, expected, claim))
+}
+
+fn advance_arguments(
+    at: &Checkpoint,
+    expected: Option<LogIndex>,
+    claim: &Claim,
+) -> Result<PgArguments, BoxDynError> {
+    let configuration = at.configuration.as_ref();
+    let mut arguments = PgArguments::default();
+    arguments.add(signed(at.index.0))?;
+    arguments.add(signed(at.term.0))?;
+    arguments.add(configuration.map(|configuration| configuration.bytes.as_slice()))?;
+    arguments.add(configuration.map(|configuration| signed(configuration.index.0)))?;
+    arguments.add(i64::from(at.feature_level.0))?;
+    arguments.add(signed(at.log_time.0))?;
+    arguments.add(at.state_hash.to_string())?;
+    arguments.add(signed(at.snapshot_index.0))?;
+    arguments.add(expected.map(|index| signed(index.0)))?;
+    arguments.add(signed(claim.epoch))?;
+    arguments.add(claim.owner.directory.0)?;
+    Ok(arguments)
 }
 
 /// The entry `first` or a later one created the topic, so the database has no row of that topic.
@@ -83,139 +94,108 @@ fn is_new(rows: &RowChanges, topic: TopicId, first: LogIndex) -> bool {
     topic.is_some_and(|topic| topic.created_index >= first)
 }
 
-async fn write_topics(
-    connection: &mut PgConnection,
-    sql: &'static str,
-    topics: &[&Topic],
-) -> sqlx::Result<()> {
-    if topics.is_empty() {
-        return Ok(());
-    }
-    let query = sqlx::query(sql)
-        .bind(column(topics, |row| row.id.0))
-        .bind(column(topics, |row| row.name.as_str()))
-        .bind(column(topics, |row| i64::from(row.partition_count)))
-        .bind(column(topics, |row| i64::from(row.replication_factor)))
-        .bind(column(topics, |row| row.created_at.0))
-        .bind(column(topics, |row| signed(row.created_index.0)));
-    query.execute(connection).await.map(drop)
+fn topic_table<'s, 'r>(statement: &'s mut Combined, rows: Vec<&'r Topic>) -> Table<'s, &'r Topic> {
+    statement
+        .table("topics", rows)
+        .column("topic_id", |row| row.id.0)
+        .column("name", |row| row.name.as_str())
+        .column("partition_count", |row| i64::from(row.partition_count))
+        .column("replication_factor", |row| {
+            i64::from(row.replication_factor)
+        })
+        .time("created_at", |row| row.created_at.0)
+        .column("created_index", |row| signed(row.created_index.0))
 }
 
-async fn write_partitions(
-    connection: &mut PgConnection,
-    sql: &'static str,
-    partitions: &[&Partition],
-) -> sqlx::Result<()> {
-    if partitions.is_empty() {
-        return Ok(());
-    }
+fn partition_table<'s, 'r>(
+    statement: &'s mut Combined,
+    rows: Vec<&'r Partition>,
+) -> Table<'s, &'r Partition> {
     let recovering = LeaderRecovery::Recovering;
-    let query = sqlx::query(sql)
-        .bind(column(partitions, |row| row.topic_id.0))
-        .bind(column(partitions, |row| i64::from(row.partition_id.0)))
-        .bind(column(partitions, |row| array_literal(&row.replicas)))
-        .bind(column(partitions, |row| array_literal(&row.isr)))
-        .bind(column(partitions, |row| {
-            row.leader.map(|id| i64::from(id.0))
-        }))
-        .bind(column(partitions, |row| i64::from(row.leader_epoch.0)))
-        .bind(column(partitions, |row| i64::from(row.partition_epoch.0)))
-        .bind(column(partitions, |row| row.recovery == recovering))
-        .bind(column(partitions, |row| array_literal(move_lists(row)[0])))
-        .bind(column(partitions, |row| array_literal(move_lists(row)[1])));
-    query.execute(connection).await.map(drop)
+    statement
+        .table("partitions", rows)
+        .column("topic_id", |row| row.topic_id.0)
+        .column("partition_id", |row| i64::from(row.partition_id.0))
+        .brokers("replicas", |row| &row.replicas)
+        .brokers("isr", |row| &row.isr)
+        .column("leader", |row| row.leader.map(|id| i64::from(id.0)))
+        .column("leader_epoch", |row| i64::from(row.leader_epoch.0))
+        .column("partition_epoch", |row| i64::from(row.partition_epoch.0))
+        .column("recovering", |row| row.recovery == recovering)
+        .brokers("original_replicas", |row| move_lists(row)[0])
+        .brokers("target_replicas", |row| move_lists(row)[1])
 }
 
-/// Writes brokers.
-pub(super) async fn put_brokers(
-    connection: &mut PgConnection,
-    rows: &RowChanges,
-) -> sqlx::Result<()> {
-    let brokers: Vec<_> = rows.brokers.values().collect();
-    if brokers.is_empty() {
-        return Ok(());
-    }
-    let query = sqlx::query(PUT_BROKERS)
-        .bind(column(&brokers, |row| i64::from(row.id.0)))
-        .bind(column(&brokers, |row| signed(row.epoch.0)))
-        .bind(column(&brokers, |row| row.incarnation.map(|id| id.0)))
-        .bind(column(&brokers, |row| row.host.as_str()))
-        .bind(column(&brokers, |row| i32::from(row.port)))
-        .bind(column(&brokers, |row| row.rack.as_ref().map(Rack::as_str)))
-        .bind(column(&brokers, |row| row.fenced))
-        .bind(column(&brokers, |row| row.registered_at.0))
-        .bind(column(&brokers, |row| signed(row.registered_index.0)))
-        .bind(column(&brokers, |row| listeners_text(row)))
-        .bind(column(&brokers, |row| features_text(row)))
-        .bind(column(&brokers, |row| {
+fn broker_table<'s, 'r>(
+    statement: &'s mut Combined,
+    rows: &'r RowChanges,
+) -> Table<'s, &'r Broker> {
+    statement
+        .table("brokers", rows.brokers.values().map(Arc::as_ref))
+        .column("broker_id", |row| i64::from(row.id.0))
+        .column("broker_epoch", |row| signed(row.epoch.0))
+        .column("incarnation_id", |row| row.incarnation.map(|id| id.0))
+        .column("host", |row| row.host.as_str())
+        .column("port", |row| i32::from(row.port))
+        .column("rack", |row| row.rack.as_ref().map(Rack::as_str))
+        .column("fenced", |row| row.fenced)
+        .time("registered_at", |row| row.registered_at.0)
+        .column("registered_index", |row| signed(row.registered_index.0))
+        .column("listeners", listeners_text)
+        .column("features", features_text)
+        .column("shutdown_index", |row| {
             row.shutdown_index.map(|index| signed(index.0))
-        }));
-    query.execute(connection).await.map(drop)
+        })
 }
 
-/// Deletes the settings and flags that changed, and writes those that remain.
-pub(super) async fn set_properties(
-    connection: &mut PgConnection,
-    rows: &RowChanges,
-) -> sqlx::Result<()> {
-    let keys: Vec<_> = rows.properties.keys().collect();
-    if keys.is_empty() {
-        return Ok(());
-    }
-    let query = sqlx::query(DELETE_PROPERTIES)
-        .bind(column(&keys, |key| key.scope.to_string()))
-        .bind(column(&keys, |key| key.name.as_str()));
-    query.execute(&mut *connection).await?;
-    let properties: Vec<_> = rows.properties.values().flatten().collect();
-    let query = sqlx::query(PUT_PROPERTIES)
-        .bind(column(&properties, |row| row.scope.to_string()))
-        .bind(column(&properties, |row| row.name.as_str()))
-        .bind(column(&properties, |row| row.shown()));
-    query.execute(connection).await.map(drop)
+/// The settings of topics and of the cluster, and the flags.
+fn add_settings(statement: &mut Combined, rows: &RowChanges) {
+    statement
+        .table("topic_configs", settings(rows))
+        .column("topic_id", |row| row.0)
+        .column("name", |row| row.1)
+        .column("value", |row| row.2)
+        .insert();
+    statement
+        .table("cluster_properties", rows.properties.values().flatten())
+        .column("scope", |row| row.scope.to_string())
+        .column("name", |row| row.name.as_str())
+        .column("value", |row| row.shown())
+        .insert();
 }
 
-/// Deletes the consumer groups that changed, and writes those that remain.
-pub(super) async fn set_groups(
-    connection: &mut PgConnection,
-    rows: &RowChanges,
-) -> sqlx::Result<()> {
-    if rows.groups.is_empty() {
-        return Ok(());
-    }
-    delete(
-        connection,
-        DELETE_GROUPS,
-        rows.groups.keys().cloned().collect(),
-    )
-    .await?;
-    let groups: Vec<_> = rows.groups.values().flatten().collect();
-    let query = sqlx::query(PUT_GROUPS)
-        .bind(column(&groups, |row| row.id()))
-        .bind(column(&groups, |row| row.topic.as_str()))
-        .bind(column(&groups, |row| row.app.as_str()))
-        .bind(column(&groups, |row| i64::from(row.leader.0)))
-        .bind(column(&groups, |row| row.created_at.0))
-        .bind(column(&groups, |row| row.modified_at.0));
-    query.execute(connection).await.map(drop)
+fn add_groups(statement: &mut Combined, rows: &RowChanges) {
+    statement
+        .table("consumer_groups", rows.groups.values().flatten())
+        .column("group_id", |row| row.id())
+        .column("topic", |row| row.topic.as_str())
+        .column("app_id", |row| row.app.as_str())
+        .column("broker_id", |row| i64::from(row.leader.0))
+        .column("created_at_ms", |row| row.created_at.0)
+        .column("modified_at_ms", |row| row.modified_at.0)
+        .insert();
 }
 
-/// Writes remembered answers.
-pub(super) async fn put_dedup(
-    connection: &mut PgConnection,
-    rows: &RowChanges,
-) -> sqlx::Result<()> {
-    let entries: Vec<_> = rows.dedup.values().collect();
-    if entries.is_empty() {
-        return Ok(());
-    }
-    let query = sqlx::query(PUT_DEDUP)
-        .bind(column(&entries, |row| row.key.principal.as_str()))
-        .bind(column(&entries, |row| row.key.key.as_str()))
-        .bind(column(&entries, |row| fingerprint_text(row.fingerprint)))
-        .bind(column(&entries, |row| signed(row.index.0)))
-        .bind(column(&entries, |row| signed(row.log_time.0)))
-        .bind(column(&entries, |row| encode_outcome(&row.outcome)));
-    query.execute(connection).await.map(drop)
+/// Under load, answers expire in every batch. So their delete must not need a statement of its own.
+fn add_answers(statement: &mut Combined, rows: &RowChanges) {
+    let expired = rows.deleted_dedup.iter();
+    statement
+        .table(
+            "request_dedup",
+            expired.filter(|key| !rows.dedup.contains_key(key)),
+        )
+        .column("principal", |key| key.principal.as_str())
+        .column("idempotency_key", |key| key.key.as_str())
+        .delete();
+    statement
+        .table("request_dedup", rows.dedup.values())
+        .column("principal", |row| row.key.principal.as_str())
+        .column("idempotency_key", |row| row.key.key.as_str())
+        .column("fingerprint", |row| fingerprint_text(row.fingerprint))
+        .column("entry_index", |row| signed(row.index.0))
+        .column("log_time_ms", |row| signed(row.log_time.0))
+        .column("outcome", |row| encode_outcome(&row.outcome))
+        .upsert(2);
 }
 
 async fn delete<T: Send>(
@@ -233,13 +213,13 @@ where
     deleted.map(drop)
 }
 
-/// One value of every row.
-fn column<'r, R, T>(rows: &[&'r R], value: impl Fn(&'r R) -> T) -> Vec<T> {
-    rows.iter().map(|row| value(row)).collect()
-}
-
-/// `{1,2,3}`.
-fn array_literal(brokers: &[BrokerId]) -> String {
-    let ids: Vec<String> = brokers.iter().map(ToString::to_string).collect();
-    format!("{{{}}}", ids.join(","))
+async fn delete_properties(connection: &mut PgConnection, rows: &RowChanges) -> sqlx::Result<()> {
+    if rows.properties.is_empty() {
+        return Ok(());
+    }
+    let keys = rows.properties.keys();
+    let keys = keys.map(|key| (key.scope.to_string(), key.name.as_str()));
+    let (scopes, names): (Vec<_>, Vec<_>) = keys.unzip();
+    let query = sqlx::query(DELETE_PROPERTIES).bind(scopes).bind(names);
+    query.execute(connection).await.map(drop)
 }

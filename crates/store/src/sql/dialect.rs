@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::SqlError;
 use crate::store::Claim;
-use crate::{Checkpoint, Found, Owner, RowChanges, StoreError};
+use crate::{Batch, Checkpoint, Found, Owner, RowChanges, StoreError};
 
 /// One database, and the SQL that it speaks.
 #[async_trait]
@@ -101,6 +101,16 @@ pub trait Dialect: fmt::Debug + Send + Sync + Sized + 'static {
         expected: Option<LogIndex>,
         claim: &Claim,
     ) -> Result<bool, SqlError>;
+
+    /// Writes rows and position with one statement, which commits by itself. `false` as for [`Self::advance`]. `None`: the
+    /// batch needs more statements, and nothing was done.
+    async fn commit_at_once(
+        _connection: &mut Self::Connection,
+        _batch: &Batch,
+        _claim: &Claim,
+    ) -> Option<Result<bool, SqlError>> {
+        None
+    }
 
     /// Notes an error of the writer that says something about the state of the database.
     fn notice(&mut self, _error: &SqlError) {}

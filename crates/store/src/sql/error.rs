@@ -17,6 +17,9 @@ pub enum SqlError {
     /// The content of the file is broken.
     #[error("{0}")]
     Corrupt(String),
+    /// The commit failed, and may have taken effect all the same.
+    #[error("{0}")]
+    CommitUnknown(String),
     /// Any other reason.
     #[error("{0}")]
     Unavailable(String),
@@ -31,6 +34,9 @@ impl SqlError {
 
 impl From<SqlError> for StoreError {
     fn from(error: SqlError) -> Self {
-        Self::Unavailable(error.to_string())
+        match error {
+            SqlError::CommitUnknown(text) => Self::CommitUnknown(text),
+            error => Self::Unavailable(error.to_string()),
+        }
     }
 }

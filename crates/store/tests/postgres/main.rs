@@ -3,5 +3,6 @@
 
 mod conformance;
 mod faults;
+mod one_statement;
 mod server;
 mod tls;

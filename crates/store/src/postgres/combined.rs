@@ -1,0 +1,179 @@
+//! One statement that writes rows of many tables. Each column travels as one array.
+//!
+//! ```sql
+//! WITH allowed AS (<condition>),
+//!      rows_1 AS (INSERT INTO topics (topic_id, name) SELECT unnest($1), unnest($2) FROM allowed),
+//!      rows_2 AS (...)
+//! SELECT FROM allowed
+//! ```
+//!
+//! `unnest` stands in the select list, because PostgreSQL copies the rows of an `unnest` after `FROM`.
+
+use std::fmt::Write;
+
+use dmq_metadata::BrokerId;
+use sqlx::error::BoxDynError;
+use sqlx::postgres::PgArguments;
+use sqlx::{Arguments, AssertSqlSafe, Encode, PgConnection, Postgres, Type};
+
+/// The statement. Its text has only our own names; all values are parameters.
+pub(super) struct Combined {
+    /// The parts after `WITH`.
+    parts: Vec<String>,
+    arguments: Result<PgArguments, BoxDynError>,
+}
+
+/// The rows for one table.
+#[must_use]
+pub(super) struct Table<'s, R> {
+    statement: &'s mut Combined,
+    name: &'static str,
+    rows: Vec<R>,
+    columns: Vec<&'static str>,
+    values: Vec<String>,
+}
+
+impl Combined {
+    /// Writes without a condition.
+    pub(super) fn always() -> Self {
+        Self::when("SELECT", Ok(PgArguments::default()))
+    }
+
+    /// Writes only if `condition` returns a row. The condition must not return more than one.
+    pub(super) fn when(condition: &str, arguments: Result<PgArguments, BoxDynError>) -> Self {
+        let parts = vec![format!("allowed AS ({condition})")];
+        Self { parts, arguments }
+    }
+
+    /// Begins a table. A table without rows is left out.
+    pub(super) fn table<R>(
+        &mut self,
+        name: &'static str,
+        rows: impl IntoIterator<Item = R>,
+    ) -> Table<'_, R> {
+        Table {
+            statement: self,
+            name,
+            rows: rows.into_iter().collect(),
+            columns: Vec::new(),
+            values: Vec::new(),
+        }
+    }
+
+    /// Whether a table has rows.
+    pub(super) fn has_rows(&self) -> bool {
+        self.parts.len() > 1
+    }
+
+    /// Runs the statement. `false`: the condition returned no row, and nothing is written.
+    pub(super) async fn run(self, connection: &mut PgConnection) -> sqlx::Result<bool> {
+        let sql = format!("WITH {} SELECT FROM allowed", self.parts.join(", "));
+        let arguments = self.arguments.map_err(sqlx::Error::Encode)?;
+        let query = sqlx::query_with(AssertSqlSafe(sql), arguments);
+        Ok(query.execute(connection).await?.rows_affected() == 1)
+    }
+
+    /// Returns the number of the parameter.
+    fn bind<'t, T: Encode<'t, Postgres> + Type<Postgres>>(&mut self, value: T) -> usize {
+        if let Ok(arguments) = &mut self.arguments
+            && let Err(error) = arguments.add(value)
+        {
+            self.arguments = Err(error);
+        }
+        self.arguments.as_ref().map_or(0, Arguments::len)
+    }
+}
+
+impl<R: Copy> Table<'_, R> {
+    /// A column whose type is that of the value.
+    pub(super) fn column<'t, T>(self, name: &'static str, value: impl Fn(R) -> T) -> Self
+    where
+        Vec<T>: Encode<'t, Postgres> + Type<Postgres>,
+    {
+        self.converted(name, value, |number| format!("unnest(${number})"))
+    }
+
+    /// A time, from milliseconds since 1970.
+    pub(super) fn time(self, name: &'static str, value: impl Fn(R) -> i64) -> Self {
+        let convert = |number| format!("to_timestamp(unnest(${number})::float8 / 1000)");
+        self.converted(name, value, convert)
+    }
+
+    /// A list of brokers. It travels as text, since the inner arrays of an array must have one length.
+    pub(super) fn brokers<'r>(
+        self,
+        name: &'static str,
+        value: impl Fn(R) -> &'r [BrokerId],
+    ) -> Self {
+        let convert = |number| format!("unnest(${number})::bigint[]");
+        self.converted(name, |row| array_literal(value(row)), convert)
+    }
+
+    /// Inserts rows that cannot exist yet. `ON CONFLICT` would search each index twice.
+    pub(super) fn insert(self) {
+        self.insert_with("");
+    }
+
+    /// Inserts the rows, and overwrites those with the same key. The key is the first `key_columns` columns.
+    pub(super) fn upsert(self, key_columns: usize) {
+        let (key, others) = self.columns.split_at(key_columns.min(self.columns.len()));
+        let assign = |column| format!("{column} = excluded.{column}");
+        let assignments: Vec<String> = others.iter().map(assign).collect();
+        let (key, assignments) = (key.join(", "), assignments.join(", "));
+        self.insert_with(&format!(" ON CONFLICT ({key}) DO UPDATE SET {assignments}"));
+    }
+
+    /// Deletes the rows with these values. No other part of the statement may write those rows.
+    pub(super) fn delete(self) {
+        self.finish(|name, columns, rows| {
+            format!("DELETE FROM {name} WHERE ({columns}) IN ({rows})")
+        });
+    }
+
+    fn converted<'t, T>(
+        mut self,
+        name: &'static str,
+        value: impl Fn(R) -> T,
+        convert: impl Fn(usize) -> String,
+    ) -> Self
+    where
+        Vec<T>: Encode<'t, Postgres> + Type<Postgres>,
+    {
+        if !self.rows.is_empty() {
+            let array: Vec<T> = self.rows.iter().copied().map(value).collect();
+            self.columns.push(name);
+            self.values.push(convert(self.statement.bind(array)));
+        }
+        self
+    }
+
+    fn insert_with(self, on_conflict: &str) {
+        self.finish(|name, columns, rows| {
+            format!("INSERT INTO {name} ({columns}) {rows}{on_conflict}")
+        });
+    }
+
+    /// `text` gets the name of the table, its columns, and the query for the rows.
+    fn finish(self, text: impl FnOnce(&str, &str, &str) -> String) {
+        if self.rows.is_empty() {
+            return;
+        }
+        let rows = format!("SELECT {} FROM allowed", self.values.join(", "));
+        let text = text(self.name, &self.columns.join(", "), &rows);
+        let parts = &mut self.statement.parts;
+        parts.push(format!("rows_{} AS ({text})", parts.len()));
+    }
+}
+
+/// `{1,2,3}`.
+fn array_literal(brokers: &[BrokerId]) -> String {
+    let mut literal = String::with_capacity(16);
+    literal.push('{');
+    for (position, id) in brokers.iter().enumerate() {
+        let comma = if position == 0 { "" } else { "," };
+        // A string takes every write.
+        let _ = write!(literal, "{comma}{}", id.0);
+    }
+    literal.push('}');
+    literal
+}
