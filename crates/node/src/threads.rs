@@ -31,7 +31,7 @@ pub use driver::Beat;
 pub(crate) use driver::{DriverPorts, spawn as spawn_driver};
 pub use group::{Ended, Threads};
 pub use log_writer::spawn as spawn_log_writer;
-pub use note::{NoteKeeper, spawn as spawn_note};
+pub use note::{EarlyNote, NoteKeeper, spawn as spawn_note};
 pub use snapshots::{SnapshotWork, spawn as spawn_snapshots};
 
 /// Requests that wait for the driver, at most. A turn handles one in about 2 us, so that

@@ -152,6 +152,7 @@ impl Parts {
             driver: driver.standing_in(),
             metrics: Arc::clone(metrics),
         };
+        let note = ports.note.early();
         let applier = threads::spawn_applier(threads, member.applier, ports)?;
         let work = SnapshotWork {
             store: Arc::clone(&self.snapshots),
@@ -164,6 +165,7 @@ impl Parts {
         let ports = DriverPorts {
             log,
             applier,
+            note,
             snapshots,
             durable,
             shell,

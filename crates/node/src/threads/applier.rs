@@ -147,9 +147,8 @@ fn hand_on(output: ApplierOutput, ports: &ApplierPorts) {
         ports.hashes.note(feed);
         note_changes(feed, ports);
     }
-    if let Some(view) = output.view {
-        ports.view.store(Arc::new(view));
-    }
+    // The old view is freed after the answers.
+    let _old_view = output.view.map(|view| ports.view.swap(Arc::new(view)));
     if let Some(feed) = output.feed {
         ports.feed.push(feed);
     }

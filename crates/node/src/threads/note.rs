@@ -15,6 +15,9 @@ const PATIENCE: Duration = Duration::from_millis(20);
 /// The applier's end: says what is to be noted. Dropping it ends the thread.
 pub struct NoteKeeper(Arc<Shared>);
 
+/// The driver's end: lets the thread write while the applier works.
+pub struct EarlyNote(Arc<Shared>);
+
 /// The thread's end.
 pub(super) struct NoteThread(Arc<Shared>);
 
@@ -37,6 +40,11 @@ impl State {
     fn is_behind(&self) -> bool {
         self.written != self.wanted
     }
+
+    fn has_written(&self, last: EntryId) -> bool {
+        self.written
+            .is_some_and(|written| written.index >= last.index)
+    }
 }
 
 /// Starts the thread, which ends with the keeper.
@@ -58,9 +66,9 @@ pub(super) fn note_keeper() -> (NoteKeeper, NoteThread) {
 }
 
 impl NoteKeeper {
-    /// Returns when the entry is noted, or at once while the disk is late.
+    /// Returns when the entry or a later one is noted, or at once while the disk is late.
     pub fn keep(&self, last: EntryId) {
-        self.0.change(|state| state.wanted = Some(last));
+        self.0.want(last);
         let state = self.0.lock();
         if state.late {
             return;
@@ -68,9 +76,21 @@ impl NoteKeeper {
         let waited = self
             .0
             .changed
-            .wait_timeout_while(state, PATIENCE, |state| state.is_behind());
+            .wait_timeout_while(state, PATIENCE, |state| !state.has_written(last));
         let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        state.late = state.is_behind();
+        state.late = !state.has_written(last);
+    }
+
+    /// An end for the driver.
+    pub fn early(&self) -> EarlyNote {
+        EarlyNote(Arc::clone(&self.0))
+    }
+}
+
+impl EarlyNote {
+    /// Asks for the note, and returns at once.
+    pub fn begin(&self, last: EntryId) {
+        self.0.want(last);
     }
 }
 
@@ -101,6 +121,16 @@ impl NoteThread {
 }
 
 impl Shared {
+    /// The note only moves forward: the driver may be ahead of the applier.
+    fn want(&self, last: EntryId) {
+        let mut state = self.lock();
+        if state.wanted.is_none_or(|wanted| wanted.index < last.index) {
+            state.wanted = Some(last);
+            drop(state);
+            self.changed.notify_all();
+        }
+    }
+
     /// Releases the lock first, or the other thread would wake up only to wait for the lock.
     fn change(&self, change: impl FnOnce(&mut State)) {
         change(&mut self.lock());
@@ -136,6 +166,21 @@ mod tests {
         drop(keeper);
         writer.join().unwrap();
         assert_eq!(noted.iter().last(), Some(entry(99)));
+    }
+
+    #[test]
+    fn an_early_note_is_written_once_and_never_goes_back() {
+        let (keeper, thread) = note_keeper();
+        let (sender, noted) = mpsc::channel();
+        let writer = thread::spawn(move || thread.run(|last| sender.send(last).unwrap()));
+        keeper.early().begin(entry(9));
+        assert_eq!(noted.recv(), Ok(entry(9)));
+        for index in [7, 9, 10] {
+            keeper.keep(entry(index));
+        }
+        drop(keeper);
+        writer.join().unwrap();
+        assert_eq!(noted.iter().collect::<Vec<_>>(), [entry(10)]);
     }
 
     /// The disk answers no write at first. The applier goes on, and the newest position is written in the end.

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use dmq_log::sim::Survivors;
-use dmq_raft::Role;
-use dmq_replica::Ack;
+use dmq_raft::{EntryId, Role, Term};
+use dmq_replica::{Ack, Status};
 
 use crate::shell::{self, Shell};
 
@@ -159,4 +159,47 @@ fn a_node_never_answers_before_it_is_ready_with_less_than_before_its_restart() {
         Some(vec![1, 2, 3]),
         "what it acknowledged itself"
     );
+}
+
+#[test]
+fn only_the_controllers_own_entries_are_noted_early() {
+    let mut shell = Shell::initialized(3, |_| ());
+    shell.write(0, 1, Ack::Applied);
+    shell.until("all answer reads", |shell| {
+        (0..3).all(|node| shell.status(node).readable)
+    });
+    let own = shell.status(0).applied;
+    let (earlier, later) = (Term(own.term.0 - 1), Term(own.term.0 + 1));
+    assert!(shell.status(0).may_note_early(own));
+    assert!(!shell.status(1).may_note_early(own), "a follower");
+    assert!(
+        !shell
+            .status(0)
+            .may_note_early(EntryId::new(later, own.index))
+    );
+    let behind = Status {
+        applied: EntryId::new(earlier, own.index),
+        ..shell.status(0).clone()
+    };
+    assert!(!behind.may_note_early(own), "older entries come first");
+    let closed = Status {
+        readable: false,
+        ..shell.status(0).clone()
+    };
+    assert!(!closed.may_note_early(own));
+}
+
+#[test]
+fn a_note_ahead_of_the_image_is_reached_after_a_restart() {
+    let mut shell = Shell::initialized(3, |_| ());
+    shell.write(0, 1, Ack::Applied);
+    shell.nodes[0].applier_held = true;
+    shell.write(0, 2, Ack::Applied);
+    let last = shell.status(0).last;
+    assert_eq!(shell.status(0).commit, last.index);
+    shell.nodes[0].member.as_ref().unwrap().note.write(last);
+    (0..3).for_each(|node| shell.kill(node));
+    shell.nodes[0].applier_held = false;
+    shell.start(0);
+    assert_eq!(shown(&shell, 0), Some(vec![1, 2]));
 }
