@@ -258,7 +258,8 @@ impl<D: Disk> Projector<'_, D> {
         let snapshot = *self.context.snapshot_index.borrow();
         match work {
             FeedWork::Apply(batch) => {
-                let Some(rows) = batches::batch_of(batch, snapshot) else {
+                let is_urgent = self.context.demand.is_urgent();
+                let Some(rows) = batches::batch_of(batch, snapshot, is_urgent) else {
                     return Ok(());
                 };
                 let began = Instant::now();

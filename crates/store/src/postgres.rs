@@ -190,6 +190,7 @@ impl Dialect for Target {
         connection: &mut PgConnection,
         rows: &RowChanges,
         first: LogIndex,
+        _is_urgent: bool,
     ) -> Result<(), SqlError> {
         write::delete_rows(connection, rows, first).await?;
         let mut statement = Combined::always();

@@ -184,9 +184,10 @@ impl Dialect for DatabaseFile {
         connection: &mut Connection,
         rows: &RowChanges,
         first: LogIndex,
+        is_urgent: bool,
     ) -> Result<(), SqlError> {
         write::delete_rows(connection, rows, first)?;
-        Ok(write::put_rows(connection, rows)?)
+        Ok(write::put_rows(connection, rows, is_urgent)?)
     }
 
     async fn advance(
