@@ -2,6 +2,7 @@
 //! Not for production: it trusts every client on the loopback port.
 
 mod binaries;
+mod port;
 mod process;
 #[cfg(feature = "conformance")]
 mod reconfigure;
@@ -9,8 +10,6 @@ mod user;
 
 use std::fmt;
 use std::fs::File;
-use std::net::TcpListener;
-use std::ops::Range;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -21,9 +20,9 @@ use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use sqlx::{ConnectOptions, Connection};
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
-use uuid::Uuid;
 
 use self::binaries::Binaries;
+use self::port::Port;
 use self::process::{Running, children_of, send};
 use self::user::User;
 
@@ -31,8 +30,6 @@ use self::user::User;
 const PATIENCE: Duration = Duration::from_mins(2);
 /// Pause between two checks of a server that starts or stops.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
-/// Where to look for a free port.
-const PORTS: Range<u16> = 20_000..30_000;
 /// The superuser of the new cluster, whichever user runs it.
 const SUPERUSER: &str = "postgres";
 
@@ -73,7 +70,7 @@ pub struct PostgresServer {
     binaries: Binaries,
     user: User,
     directory: PathBuf,
-    port: u16,
+    port: Port,
     running: Option<Running>,
     /// The directory, if it is removed with the server.
     temporary: Option<TempDir>,
@@ -105,7 +102,7 @@ impl PostgresServer {
 
     /// URL of a database of this server through its Unix socket. The database need not exist yet.
     pub fn url(&self, database: &str) -> String {
-        let (directory, port) = (self.socket_directory(), self.port);
+        let (directory, port) = (self.socket_directory(), self.port());
         format!(
             "postgres://{SUPERUSER}@localhost/{database}?host={}&port={port}",
             directory.display()
@@ -116,13 +113,13 @@ impl PostgresServer {
     pub fn tcp_url(&self, database: &str) -> String {
         format!(
             "postgres://{SUPERUSER}@127.0.0.1:{}/{database}?sslmode=disable",
-            self.port
+            self.port()
         )
     }
 
     /// The loopback port.
     pub const fn port(&self) -> u16 {
-        self.port
+        self.port.number
     }
 
     /// Starts the server if it is down and waits until it answers.
@@ -175,7 +172,7 @@ impl PostgresServer {
         let user = User::to_run_as().ok_or(LocalPostgresError::NoUser)?;
         user.give(directory).map_err(io(directory.display()))?;
         let directory = directory.to_owned();
-        let port = free_port().map_err(io("a loopback port"))?;
+        let port = Port::free().map_err(io("a loopback port"))?;
         Ok(Self {
             binaries,
             user,
@@ -233,7 +230,10 @@ impl PostgresServer {
                 });
             }
             if gone {
-                self.port = self.port_for_next_try().map_err(io("a loopback port"))?;
+                // Another program may have taken the port since it was found free.
+                if self.port.has_listener() {
+                    self.port = Port::free().map_err(io("a loopback port"))?;
+                }
                 return Ok(false);
             }
             sleep(LOOK_AGAIN).await;
@@ -249,7 +249,7 @@ impl PostgresServer {
             .arg(self.data_directory())
             .arg("-k")
             .arg(self.socket_directory());
-        server.arg("-p").arg(self.port.to_string());
+        server.arg("-p").arg(self.port().to_string());
         for setting in [
             "listen_addresses=127.0.0.1,::1",
             "shared_buffers=32MB",
@@ -298,7 +298,7 @@ impl PostgresServer {
     async fn answers(&self) -> bool {
         let options = PgConnectOptions::new_without_pgpass()
             .socket(self.socket_directory())
-            .port(self.port)
+            .port(self.port())
             .username(SUPERUSER)
             .database("postgres")
             .ssl_mode(PgSslMode::Disable);
@@ -345,14 +345,6 @@ impl PostgresServer {
         command
     }
 
-    /// Another process may have taken the port since it was found free.
-    fn port_for_next_try(&self) -> std::io::Result<u16> {
-        match TcpListener::bind(("127.0.0.1", self.port)) {
-            Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => free_port(),
-            Ok(_) | Err(_) => Ok(self.port),
-        }
-    }
-
     fn data_directory(&self) -> PathBuf {
         self.directory.join("data")
     }
@@ -375,16 +367,4 @@ impl PostgresServer {
 fn io(what: impl fmt::Display) -> impl FnOnce(std::io::Error) -> LocalPostgresError {
     let what = what.to_string();
     move |source| LocalPostgresError::Io { what, source }
-}
-
-/// Finds a free port below the range that the kernel gives to outgoing connections, so that it stays free while the
-/// server is down. Each server begins its search at another port.
-fn free_port() -> std::io::Result<u16> {
-    let ports = PORTS.end - PORTS.start;
-    let offset = u16::try_from(Uuid::new_v4().as_u128() % u128::from(ports)).unwrap_or(0);
-    let mut candidates = (0..ports).map(|step| PORTS.start + (offset + step) % ports);
-    let free = |port: &u16| TcpListener::bind(("127.0.0.1", *port)).is_ok();
-    candidates
-        .find(free)
-        .ok_or_else(|| std::io::ErrorKind::AddrInUse.into())
 }
