@@ -210,7 +210,7 @@ impl Dialect for Target {
         Ok(write::advance(at, expected, claim).run(connection).await?)
     }
 
-    /// The parts of one statement do not see each other, so rows that may be written again are deleted before.
+    /// The parts of one statement do not see each other. So a batch with deletes needs a transaction.
     async fn commit_at_once(
         connection: &mut PgConnection,
         batch: &Batch,

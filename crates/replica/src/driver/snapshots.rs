@@ -6,7 +6,8 @@ use dmq_raft::{EntryId, LogIndex};
 use super::resend::Resends;
 use crate::{HeldImage, Reply, Settings};
 
-/// The next snapshot waits one entry for so many bytes of the last one. Snapshots then cost a third as much as applying.
+/// The size of the last snapshot, divided by this, is the number of entries until the next snapshot. Snapshots then cost a
+/// third as much as applying.
 const SNAPSHOT_BYTES_PER_ENTRY: u64 = 100;
 /// An entry may change a million rows. So many of them count as one entry.
 pub(super) const ROWS_PER_ENTRY: u64 = 4;

@@ -99,7 +99,7 @@ impl<R: Copy> Table<'_, R> {
         self.converted(name, value, convert)
     }
 
-    /// A list of brokers. It travels as text, since the inner arrays of an array must have one length.
+    /// A list of brokers. The list travels as text, since the inner arrays of an array must have one length.
     pub(super) fn brokers<'r>(
         self,
         name: &'static str,
