@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 
 use crate::image::hash;
-use crate::{apt, process, workspace};
+use crate::{apt, conda, process, workspace};
 
 /// A program and the package that it is built from.
 type Program = (&'static str, &'static str);
@@ -102,20 +102,7 @@ fn install_packages(folder: &Path) -> anyhow::Result<()> {
     if folder.join("helm").is_symlink() {
         return Ok(());
     }
-    let prefix = folder.join("conda");
-    // A killed installation leaves a folder that `micromamba` refuses.
-    let _ = fs::remove_dir_all(&prefix);
-    let mut command = Command::new("micromamba");
-    command.args([
-        "create",
-        "--yes",
-        "--quiet",
-        "--override-channels",
-        "--channel=conda-forge",
-        "--prefix",
-    ]);
-    command.arg(&prefix).args(PACKAGES);
-    process::run(command)?;
+    conda::install(&folder.join("conda"), &PACKAGES)?;
     let mut names = PROGRAMS.map(|(name, _)| name);
     names.sort_by_key(|name| *name == "helm");
     for name in names {
