@@ -15,16 +15,18 @@ COPY . .
 # The toolchain of the image is the one that rust-toolchain.toml asks for; naming it keeps rustup from fetching another.
 ARG RUST
 ENV RUSTUP_TOOLCHAIN=${RUST}
+RUN rustup component add llvm-tools
+# The training runs quorums on the loopback interface.
 # A target that is named keeps the flags from build scripts and macros, which cannot be static.
 RUN set -eu; \
+    cargo xtask train; \
     target="$(rustc -vV | sed -n 's/^host: //p')"; \
     RUSTFLAGS='-C target-feature=+crt-static -C strip=debuginfo' \
         cargo build --locked --profile production --target "$target" \
-        --package dmq-node --bin dmq-metadata \
         --package dmq-ctl --bin dmqctl \
         --package dmq-operator --bin dmq-operator; \
     mkdir /programs; \
-    for program in dmq-metadata dmqctl dmq-operator; do mv "target/$target/production/$program" /programs/; done; \
+    mv target/trained/dmq-metadata "target/$target/production/dmqctl" "target/$target/production/dmq-operator" /programs/; \
     rm -rf target
 
 FROM scratch AS local

@@ -29,18 +29,18 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use dmq_machine::{apt, process, workspace};
-use dmq_xtask::bench::Command;
+use dmq_xtask::bench::{Command, Options};
 
 /// Measures a quorum on this machine.
 #[derive(Debug, Parser)]
 #[command(name = "cargo xtask bench", bin_name = "cargo xtask bench")]
 struct Args {
-    #[command(subcommand)]
-    command: Command,
+    #[command(flatten)]
+    options: Options,
 }
 
 fn main() -> ExitCode {
-    match run(Args::parse().command) {
+    match run(Args::parse().options) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error:#}");
@@ -49,7 +49,10 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(command: Command) -> anyhow::Result<()> {
+fn run(Options { server, command }: Options) -> anyhow::Result<()> {
+    if let Some(program) = server {
+        ours::use_server(program);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;

@@ -1,11 +1,13 @@
-//! Our side: three nodes of this checkout's release build, with brokers and a topic to write to.
+//! Our side: three nodes, with brokers and a topic to write to.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use http::Method;
+use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::http::once;
@@ -25,6 +27,14 @@ pub(crate) const ENDLESS_SESSION: Duration = Duration::from_hours(1);
 pub(crate) const BROKERS: u32 = 3;
 /// Number of the first broker that a run plays.
 const FIRST_BROKER: u32 = 101;
+
+/// The program of `--server`.
+static SERVER: OnceLock<PathBuf> = OnceLock::new();
+
+/// All nodes run this program instead of the server beside the load generators.
+pub(crate) fn use_server(program: PathBuf) {
+    SERVER.get_or_init(|| program);
+}
 
 /// Three nodes.
 pub(crate) struct Quorum {
@@ -140,6 +150,20 @@ impl Quorum {
         Ok(())
     }
 
+    /// Ends the nodes in order. A server that `cargo xtask train` has built writes its counts only then.
+    pub(crate) async fn stop(mut self) -> anyhow::Result<()> {
+        for node in &self.nodes {
+            node.signal(Signal::TERM)?;
+        }
+        for node in &mut self.nodes {
+            wait_for("the node has stopped", async || {
+                Ok(node.has_ended()?.then_some(()))
+            })
+            .await?;
+        }
+        Ok(())
+    }
+
     async fn ready(&mut self, node: usize) -> anyhow::Result<()> {
         let port = self.rest_ports[node];
         wait_for("the node is ready again", async || {
@@ -153,7 +177,8 @@ impl Quorum {
 
     fn spawn(&self, node: usize) -> anyhow::Result<Server> {
         let id = node + 1;
-        let mut command = Command::new(std::env::current_exe()?.with_file_name(SERVER_BINARY));
+        let beside = std::env::current_exe()?.with_file_name(SERVER_BINARY);
+        let mut command = Command::new(SERVER.get().unwrap_or(&beside));
         command
             .args(["serve", "--bootstrap", "--config"])
             .arg(self.folder.join("quorum.yaml"))
@@ -291,4 +316,44 @@ pub(crate) fn number(of: &Value, field: &str) -> anyhow::Result<u64> {
     of[field]
         .as_u64()
         .with_context(|| format!("no number `{field}` in {of}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    /// The fourth word is the configuration file, and the fifth names the node.
+    const SCRIPT: &str = r#"#!/bin/sh
+trap 'sleep 0.2; touch "$4$5.stopped"; exit' TERM
+touch "$4$5.started"
+while :; do sleep 0.05; done
+"#;
+
+    #[tokio::test]
+    async fn the_chosen_server_runs_and_gets_time_to_end_in_order() {
+        let folder = tempfile::tempdir().unwrap();
+        let program = folder.path().join("server");
+        // Another process writes the program: a parallel test could inherit an open file of this process, and block the start.
+        let mut write = Command::new("sh");
+        write.args(["-c", r#"printf %s "$1" > "$0""#]);
+        assert!(write.arg(&program).arg(SCRIPT).status().unwrap().success());
+        std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
+        let count = |ending: &str| {
+            let files = std::fs::read_dir(folder.path()).unwrap();
+            let paths = files.map(|file| file.unwrap().path());
+            paths
+                .filter(|path| path.extension().is_some_and(|it| it == ending))
+                .count()
+        };
+        use_server(program);
+
+        let quorum = Quorum::start(folder.path().into(), Vec::new(), ENDLESS_SESSION).unwrap();
+        let started = async || Ok((count("started") == NODES).then_some(()));
+        wait_for("all nodes run", started).await.unwrap();
+        quorum.stop().await.unwrap();
+
+        assert_eq!(count("stopped"), NODES);
+    }
 }

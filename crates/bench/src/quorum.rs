@@ -166,11 +166,13 @@ async fn ours(cell: Cell, duty: Duty, folder: &Path) -> anyhow::Result<Sample> {
         port,
         tls: tls.as_ref(),
     };
-    match cell.workload {
+    let sample = match cell.workload {
         Workload::Update => update(node, &partitions, ack, duty, servers).await,
         Workload::Create => {
             closed_loop(duty, servers, async |_| Creator::open(node, ack).await).await
         }
         Workload::Read => closed_loop(duty, servers, async |_| Reader::open(node).await).await,
-    }
+    }?;
+    quorum.stop().await?;
+    Ok(sample)
 }

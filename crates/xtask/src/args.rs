@@ -3,7 +3,9 @@
 use clap::{Parser, Subcommand};
 
 use crate::generated::{MESSAGES, OPENAPI, crds};
-use crate::{bench, chaos, charts, check, ci, cluster, fix, fuzz, image, mutants, replay, suite};
+use crate::{
+    bench, chaos, charts, check, ci, cluster, fix, fuzz, image, mutants, replay, suite, train,
+};
 
 /// Development commands of DMQ Metadata.
 #[derive(Debug, Parser)]
@@ -66,8 +68,9 @@ enum Command {
     /// Builds the container images that changed, and prints where their archives are.
     Images,
     /// Measures a quorum on this machine.
-    #[command(subcommand)]
-    Bench(bench::Command),
+    Bench(bench::Options),
+    /// Builds the server that ships: the compiler optimises it for what a quorum does under load.
+    Train,
 }
 
 /// Parses the command line and does what it says.
@@ -88,7 +91,8 @@ pub(crate) fn run() -> anyhow::Result<()> {
         Command::Mutants(options) => mutants::mutants(&options),
         Command::Cluster(command) => cluster::run(command),
         Command::Images => image::list(),
-        Command::Bench(_) => bench::run(),
+        Command::Bench(options) => bench::run(&options),
+        Command::Train => train::run(),
     }
 }
 

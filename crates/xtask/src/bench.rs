@@ -8,13 +8,24 @@ use clap::{Args, Subcommand, ValueEnum};
 use dmq_machine::workspace::{SERVER_BINARY, build};
 
 /// Both are built as for production: a load generator without optimisation would measure itself.
-const PROFILE: &str = "production";
+pub const PROFILE: &str = "production";
 
 /// The load generators.
-const GENERATORS: &str = "dmq-bench";
+pub const GENERATORS: &str = "dmq-bench";
 
 /// Partitions that are updated and read, and keys of etcd. Each client updates partitions of its own.
 pub const PARTITIONS: u16 = 1_000;
+
+/// A measurement, and the server for it.
+#[derive(Debug, Args)]
+pub struct Options {
+    /// Measure this program, such as the result of `cargo xtask train`. The default is a build of this checkout without training.
+    #[arg(long, global = true, value_name = "PROGRAM", value_parser = existing_file)]
+    pub server: Option<PathBuf>,
+    /// The measurement.
+    #[command(subcommand)]
+    pub command: Command,
+}
 
 /// What can be measured.
 #[derive(Debug, Subcommand)]
@@ -163,11 +174,25 @@ pub struct ScaleOptions {
 }
 
 /// Builds the server and the load generators. This process becomes the load generators, which parse the same words.
-pub fn run() -> anyhow::Result<()> {
-    let folder = build(PROFILE, &[SERVER_BINARY, GENERATORS])?;
+pub fn run(options: &Options) -> anyhow::Result<()> {
+    let programs: &[&str] = match options.server {
+        Some(_) => &[GENERATORS],
+        None => &[SERVER_BINARY, GENERATORS],
+    };
+    let folder = build(PROFILE, programs)?;
     let error = std::process::Command::new(folder.join(GENERATORS))
         // Without the program and `bench`.
         .args(std::env::args_os().skip(2))
         .exec();
     Err(error.into())
+}
+
+/// The path is made absolute, because the system would search `PATH` for a bare name.
+fn existing_file(path: &str) -> Result<PathBuf, String> {
+    let path = std::fs::canonicalize(path).map_err(|error| error.to_string())?;
+    if path.is_file() {
+        Ok(path)
+    } else {
+        Err("the path names a folder".to_owned())
+    }
 }

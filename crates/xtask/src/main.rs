@@ -16,9 +16,10 @@ mod generated;
 mod mutants;
 mod replay;
 mod suite;
+mod train;
 mod workers;
 
-use dmq_machine::{apt, cluster, image, process, release, s3, workspace};
+use dmq_machine::{apt, cluster, conda, image, process, release, s3, workspace};
 use dmq_xtask::bench;
 
 fn main() -> std::process::ExitCode {
