@@ -10,15 +10,16 @@ ARG BINARIES=build
 ARG RUST=1.95.0
 
 FROM rust:${RUST}-slim-bookworm AS build
-WORKDIR /source
-COPY . .
 # The toolchain of the image is the one that rust-toolchain.toml asks for; naming it keeps rustup from fetching another.
 ARG RUST
 ENV RUSTUP_TOOLCHAIN=${RUST}
 RUN rustup component add llvm-tools
-# The training runs quorums on the loopback interface.
-# A target that is named keeps the flags from build scripts and macros, which cannot be static.
+WORKDIR /source
+COPY . .
+# `cargo fetch` refuses a stale Cargo.lock, which `cargo xtask` would rewrite. The training runs quorums on the loopback interface.
+# With `--target`, the flags do not apply to build scripts and macros, which cannot be static.
 RUN set -eu; \
+    cargo fetch --locked; \
     cargo xtask train; \
     target="$(rustc -vV | sed -n 's/^host: //p')"; \
     RUSTFLAGS='-C target-feature=+crt-static -C strip=debuginfo' \

@@ -31,7 +31,7 @@ const FIRST_BROKER: u32 = 101;
 /// The program of `--server`.
 static SERVER: OnceLock<PathBuf> = OnceLock::new();
 
-/// All nodes run this program instead of the server beside the load generators.
+/// All nodes run this program instead of the server in the folder of the load generators.
 pub(crate) fn use_server(program: PathBuf) {
     SERVER.get_or_init(|| program);
 }
@@ -150,16 +150,13 @@ impl Quorum {
         Ok(())
     }
 
-    /// Ends the nodes in order. A server that `cargo xtask train` has built writes its counts only then.
+    /// Asks all nodes to stop, and waits for them. The counting server of `cargo xtask train` writes its counts only then.
     pub(crate) async fn stop(mut self) -> anyhow::Result<()> {
         for node in &self.nodes {
             node.signal(Signal::TERM)?;
         }
         for node in &mut self.nodes {
-            wait_for("the node has stopped", async || {
-                Ok(node.has_ended()?.then_some(()))
-            })
-            .await?;
+            node.wait_for_success().await?;
         }
         Ok(())
     }
@@ -324,15 +321,15 @@ mod tests {
 
     use super::*;
 
-    /// The fourth word is the configuration file, and the fifth names the node.
+    /// The fourth word is the configuration file, and the fifth names the node. The last node fails at its exit.
     const SCRIPT: &str = r#"#!/bin/sh
-trap 'sleep 0.2; touch "$4$5.stopped"; exit' TERM
+trap 'sleep 0.2; touch "$4$5.stopped"; echo "last words"; [ "${5#*=}" != 3 ]; exit $?' TERM
 touch "$4$5.started"
 while :; do sleep 0.05; done
 "#;
 
     #[tokio::test]
-    async fn the_chosen_server_runs_and_gets_time_to_end_in_order() {
+    async fn a_stop_waits_for_the_chosen_server_and_reports_a_failed_exit() {
         let folder = tempfile::tempdir().unwrap();
         let program = folder.path().join("server");
         // Another process writes the program: a parallel test could inherit an open file of this process, and block the start.
@@ -352,8 +349,9 @@ while :; do sleep 0.05; done
         let quorum = Quorum::start(folder.path().into(), Vec::new(), ENDLESS_SESSION).unwrap();
         let started = async || Ok((count("started") == NODES).then_some(()));
         wait_for("all nodes run", started).await.unwrap();
-        quorum.stop().await.unwrap();
+        let error = quorum.stop().await.unwrap_err().to_string();
 
+        assert!(error.contains("last words"), "{error}");
         assert_eq!(count("stopped"), NODES);
     }
 }

@@ -16,7 +16,7 @@ pub const GENERATORS: &str = "dmq-bench";
 /// Partitions that are updated and read, and keys of etcd. Each client updates partitions of its own.
 pub const PARTITIONS: u16 = 1_000;
 
-/// A measurement, and the server for it.
+/// What to measure, and which server to run.
 #[derive(Debug, Args)]
 pub struct Options {
     /// Measure this program, such as the result of `cargo xtask train`. The default is a build of this checkout without training.
@@ -173,7 +173,7 @@ pub struct ScaleOptions {
     pub dir: Option<PathBuf>,
 }
 
-/// Builds the server and the load generators. This process becomes the load generators, which parse the same words.
+/// Builds the load generators, and the server unless `--server` names one. This process becomes the load generators, which parse the same words.
 pub fn run(options: &Options) -> anyhow::Result<()> {
     let programs: &[&str] = match options.server {
         Some(_) => &[GENERATORS],

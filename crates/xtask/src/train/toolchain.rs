@@ -21,7 +21,8 @@ pub(super) struct Toolchain {
 impl Toolchain {
     pub(super) fn find() -> anyhow::Result<Self> {
         let version = rustc("-vV")?;
-        Self::parse(&version).with_context(|| format!("rustc names no host or no LLVM:\n{version}"))
+        Self::parse(&version)
+            .with_context(|| format!("cannot find the host or the LLVM version in:\n{version}"))
     }
 
     /// The program of the component `llvm-tools`, or else that of conda-forge.
@@ -55,7 +56,7 @@ impl Toolchain {
     }
 }
 
-/// Runs in the checkout, which names the toolchain.
+/// Runs in the checkout, so that `rust-toolchain.toml` applies.
 fn rustc(option: &str) -> anyhow::Result<String> {
     let mut command = Command::new(std::env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
     command.arg(option).current_dir(workspace::root());
