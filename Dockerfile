@@ -18,12 +18,14 @@ WORKDIR /source
 COPY . .
 # `cargo fetch` refuses a stale Cargo.lock, which `cargo xtask` would rewrite. The training runs quorums on the loopback interface.
 # With `--target`, the flags do not apply to build scripts and macros, which cannot be static.
+# `dmq-node` adds its features to shared dependencies, as it does in the tests.
 RUN set -eu; \
     cargo fetch --locked; \
     cargo xtask train; \
     target="$(rustc -vV | sed -n 's/^host: //p')"; \
     RUSTFLAGS='-C target-feature=+crt-static -C strip=debuginfo' \
         cargo build --locked --profile production --target "$target" \
+        --package dmq-node \
         --package dmq-ctl --bin dmqctl \
         --package dmq-operator --bin dmq-operator; \
     mkdir /programs; \
