@@ -13,7 +13,8 @@ FROM rust:${RUST}-slim-bookworm AS build
 # The toolchain of the image is the one that rust-toolchain.toml asks for; naming it keeps rustup from fetching another.
 ARG RUST
 ENV RUSTUP_TOOLCHAIN=${RUST}
-RUN rustup component add llvm-tools
+# The build of jemalloc needs make.
+RUN rustup component add llvm-tools && apt-get update && apt-get install --yes --no-install-recommends make
 WORKDIR /source
 COPY . .
 # `cargo fetch` refuses a stale Cargo.lock, which `cargo xtask` would rewrite. The training runs quorums on the loopback interface.

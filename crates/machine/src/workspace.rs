@@ -79,7 +79,7 @@ pub fn build(profile: &str, programs: &[&str]) -> anyhow::Result<PathBuf> {
 }
 
 /// `cargo build` with the features of a build of the tests, so that every crate is compiled once.
-pub(crate) fn build_command(profile: &str, programs: &[&str]) -> Command {
+pub fn build_command(profile: &str, programs: &[&str]) -> Command {
     let mut command = cargo(&["build", "--workspace", "--profile", profile]);
     command.args(programs.iter().flat_map(|program| ["--bin", program]));
     if profile == TEST_PROFILE {

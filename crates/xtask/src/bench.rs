@@ -5,10 +5,14 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use dmq_machine::workspace::{SERVER_BINARY, build};
+use dmq_machine::process;
+use dmq_machine::workspace::{SERVER_BINARY, build_command, programs_of};
 
 /// Both are built as for production: a load generator without optimisation would measure itself.
 pub const PROFILE: &str = "production";
+
+/// The features of the server that ships.
+pub(crate) const SERVER_FEATURES: &str = "--features=dmq-node/jemalloc";
 
 /// The load generators.
 pub const GENERATORS: &str = "dmq-bench";
@@ -179,8 +183,10 @@ pub fn run(options: &Options) -> anyhow::Result<()> {
         Some(_) => &[GENERATORS],
         None => &[SERVER_BINARY, GENERATORS],
     };
-    let folder = build(PROFILE, programs)?;
-    let error = std::process::Command::new(folder.join(GENERATORS))
+    let mut build = build_command(PROFILE, programs);
+    build.args(options.server.is_none().then_some(SERVER_FEATURES));
+    process::run(build)?;
+    let error = std::process::Command::new(programs_of(PROFILE)?.join(GENERATORS))
         // Without the program and `bench`.
         .args(std::env::args_os().skip(2))
         .exec();

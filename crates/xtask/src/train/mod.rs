@@ -14,7 +14,7 @@ use anyhow::Context as _;
 
 use self::loads::Training;
 use self::toolchain::Toolchain;
-use crate::bench::{GENERATORS, PROFILE};
+use crate::bench::{GENERATORS, PROFILE, SERVER_FEATURES};
 use crate::process::{self, say};
 use crate::workspace::{self, SERVER_BINARY, TEST_PROFILE};
 
@@ -62,7 +62,7 @@ fn build(toolchain: &Toolchain, option: &str, path: &Path) -> anyhow::Result<Pat
 fn build_command(host: &str, option: &str, path: &Path) -> Command {
     let mut command = workspace::cargo(&["build", "--locked", "--profile", PROFILE]);
     command.args(["--target", host, "--package", "dmq-node"]);
-    command.args(["--bin", SERVER_BINARY]);
+    command.args(["--bin", SERVER_BINARY, SERVER_FEATURES]);
     // This variable replaces `RUSTFLAGS`, and allows spaces in the path.
     let flags = format!(
         "-Ctarget-feature=+crt-static\x1f-C{option}={}",
