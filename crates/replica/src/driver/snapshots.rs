@@ -7,12 +7,14 @@ use super::resend::Resends;
 use crate::{HeldImage, Reply, Settings};
 
 /// The size of the last snapshot, divided by this, is the number of entries until the next snapshot. Snapshots then cost a
-/// third as much as applying.
-const SNAPSHOT_BYTES_PER_ENTRY: u64 = 100;
+/// fifth as much as applying.
+const SNAPSHOT_BYTES_PER_ENTRY: u64 = 50;
+/// The log may grow by this multiple of the last snapshot's size. A snapshot is compressed, and the log is not.
+const LOG_BYTES_PER_SNAPSHOT_BYTE: u64 = 2;
 /// An entry may change a million rows. So many of them count as one entry.
 pub(super) const ROWS_PER_ENTRY: u64 = 4;
 /// However large the state is, a restart applies no more entries than this: it takes a few seconds.
-const ENTRIES_MAX: u64 = 250_000;
+const ENTRIES_MAX: u64 = 500_000;
 /// Before an orderly stop a snapshot is due after this part of the entries.
 const ENDS_SOON_DIVISOR: u64 = 10;
 
@@ -139,8 +141,8 @@ impl Snapshots {
     }
 
     fn is_due(&self, now: u64) -> bool {
-        let bytes_max = self.settings.snapshot_bytes_min.max(self.newest_bytes);
-        let grown = self.grown.bytes >= bytes_max || self.grown.entries >= self.entries_max();
+        let grown =
+            self.grown.bytes >= self.bytes_max() || self.grown.entries >= self.entries_max();
         let old = now >= self.taken_at + self.settings.snapshot_ticks;
         (grown || old) && now >= self.paused_until
     }
@@ -154,6 +156,13 @@ impl Snapshots {
     /// Whether a snapshot is being taken or is about to be.
     pub(super) fn is_busy(&self, now: u64) -> bool {
         !matches!(self.stage, Stage::Idle) || (self.grown.entries > 0 && self.is_due(now))
+    }
+
+    fn bytes_max(&self) -> u64 {
+        let worth = self
+            .newest_bytes
+            .saturating_mul(LOG_BYTES_PER_SNAPSHOT_BYTE);
+        self.settings.snapshot_bytes_min.max(worth)
     }
 
     /// A restart applies fewer entries than this. Their number grows with the state, so snapshots take a small and steady
@@ -408,12 +417,12 @@ mod tests {
     }
 
     #[test]
-    fn the_next_snapshot_waits_for_the_size_of_the_last() {
+    fn the_next_snapshot_waits_for_twice_the_size_of_the_last() {
         let mut snapshots = snapshots(0);
         snapshots.grow(100, 1);
         assert!(snapshots.start(0, LogIndex(5)));
         snapshots.written(at(5), Some(1_000), 0);
-        snapshots.grow(999, 1);
+        snapshots.grow(1_999, 1);
         assert!(!snapshots.start(1, LogIndex(6)));
         snapshots.grow(1, 1);
         assert!(snapshots.start(1, LogIndex(6)));
