@@ -58,7 +58,7 @@ macro_rules! name {
             type Message = String;
 
             fn to_message(&self) -> String {
-                self.to_string()
+                self.as_str().to_owned()
             }
 
             fn from_message(text: String) -> Result<Self, DecodeError> {
