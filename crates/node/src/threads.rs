@@ -6,7 +6,7 @@
 //! | `driver`     | `Driver`             | [`DRIVER_QUEUE_MAX`] requests and [`PEER_QUEUE_MAX`] messages of peers; the parts' own answers go past it |
 //! | `log-writer` | `LogWriter`          | what one turn of the driver persists; the core's uncommitted bytes bound it |
 //! | `applier`    | `Applier`            | committed entries; the core's uncommitted bytes bound it |
-//! | `note`       | the commit note      | the newest position alone |
+//! | `applier-deputy` | the same `Applier`, while the disk blocks the commit note | that of the applier |
 //! | `snapshots`  | snapshot files       | one: the driver asks for one at a time |
 //! | a blocking task | `ProjectorFeed`   | the feed itself, which bounds its memory |
 //!
@@ -31,7 +31,6 @@ pub use driver::Beat;
 pub(crate) use driver::{DriverPorts, spawn as spawn_driver};
 pub use group::{Ended, Threads};
 pub use log_writer::spawn as spawn_log_writer;
-pub use note::{EarlyNote, NoteKeeper, spawn as spawn_note};
 pub use snapshots::{SnapshotWork, spawn as spawn_snapshots};
 
 /// Requests that wait for the driver, at most. A turn handles one in about 2 us, so that

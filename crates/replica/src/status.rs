@@ -131,13 +131,6 @@ impl Status {
         self.role == Role::Leader
     }
 
-    /// Whether the commit note may name a committed entry before the applier has reached it. A controller understands its
-    /// own entries. The note of any other entry could close reads for ever, if this version cannot apply that entry.
-    pub fn may_note_early(&self, committed: EntryId) -> bool {
-        let are_own = self.applied.term == self.term && committed.term == self.term;
-        self.readable && self.is_leader() && are_own
-    }
-
     /// Whether its database is up, neither rebuilding nor stopped, and keeps up.
     pub fn projection_is_healthy(&self) -> bool {
         self.projection == ProjectionHealth::Healthy && !self.projection_lags

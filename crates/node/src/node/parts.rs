@@ -144,7 +144,6 @@ impl Parts {
             Arc::clone(metrics),
         )?;
         let ports = ApplierPorts {
-            note: threads::spawn_note(threads, member.note.clone())?,
             view: Arc::clone(&running.view),
             hashes: Arc::clone(&running.hashes),
             changes: Arc::clone(&running.changes),
@@ -152,8 +151,7 @@ impl Parts {
             driver: driver.standing_in(),
             metrics: Arc::clone(metrics),
         };
-        let note = ports.note.early();
-        let applier = threads::spawn_applier(threads, member.applier, ports)?;
+        let applier = threads::spawn_applier(threads, member.applier, member.note.clone(), ports)?;
         let work = SnapshotWork {
             store: Arc::clone(&self.snapshots),
             identity: self.data_dir.identity().clone(),
@@ -165,7 +163,6 @@ impl Parts {
         let ports = DriverPorts {
             log,
             applier,
-            note,
             snapshots,
             durable,
             shell,

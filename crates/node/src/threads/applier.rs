@@ -5,16 +5,17 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use arc_swap::ArcSwap;
-use dmq_log::Disk;
+use dmq_log::{CommitNote, Disk};
 use dmq_metadata::{FeatureLevel, LogIndex, StateHash};
 use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, View};
 
-use super::{NoteKeeper, Threads};
+use super::Threads;
+use super::note::{NotedWork, Work};
 use crate::changes::ChangeLog;
 use crate::exit::Failure;
 use crate::metrics::Metrics;
 use crate::projector::FeedInlet;
-use crate::queue::{Receiver, Sender};
+use crate::queue::{self, Receiver, Sender};
 
 /// State hashes that are kept for `GET /state-hash?index=`: one for every entry, 40 bytes each.
 const HASHES_KEPT: usize = 8_192;
@@ -59,8 +60,6 @@ impl HashRing {
 
 /// Where the applier's outputs go.
 pub struct ApplierPorts {
-    /// For the commit note.
-    pub note: NoteKeeper,
     /// The published view.
     pub view: Arc<ArcSwap<View>>,
     /// The kept hashes.
@@ -75,34 +74,66 @@ pub struct ApplierPorts {
     pub metrics: Arc<Metrics>,
 }
 
-/// Starts the thread.
+/// Starts the thread and its deputy.
 pub fn spawn<D: Disk>(
     threads: &mut Threads,
     applier: Applier<D>,
+    note: CommitNote<D>,
     ports: ApplierPorts,
 ) -> Result<Sender<ApplierInput>, Failure> {
-    threads.with_queue("applier", move |inbox| run(applier, inbox, &ports))
+    let (sender, inbox) = queue::bounded(0);
+    let inbox = Arc::new(inbox);
+    let work = Arc::new(NotedWork::new(Applying {
+        applier,
+        inbox: Arc::clone(&inbox),
+        batch: Vec::new(),
+        ports,
+    }));
+    let shared = Arc::clone(&work);
+    threads.with_queue("applier-deputy", move |end| run_deputy(&shared, end))?;
+    let queue = sender.clone();
+    let close = move || queue.close();
+    threads.start("applier", close, move || run(&work, &inbox, &note))?;
+    Ok(sender)
 }
 
-fn run<D: Disk>(mut applier: Applier<D>, inbox: &Receiver<ApplierInput>, ports: &ApplierPorts) {
-    let mut batch = Vec::new();
-    let mut idle = true;
-    loop {
-        // With work at hand only what has arrived already is taken along.
-        let deadline = (!idle).then(Instant::now);
-        if !inbox.drain_until(&mut batch, deadline) {
-            return;
-        }
-        batch.drain(..).for_each(|input| applier.push(input));
+fn run<D: Disk>(work: &NotedWork<impl Work>, inbox: &Receiver<ApplierInput>, note: &CommitNote<D>) {
+    while inbox.wait_until(None) && work.run(|last| note.write(last)).is_some() {}
+    // After an orderly stop, the note outlives a loss of power.
+    note.sync();
+}
+
+/// Runs until `end` is closed.
+fn run_deputy(work: &NotedWork<impl Work>, end: &Receiver<()>) {
+    while let Some(pause) = work.deputize(Instant::now())
+        && end.wait_until(Some(Instant::now() + pause))
+    {}
+}
+
+struct Applying<D: Disk> {
+    applier: Applier<D>,
+    inbox: Arc<Receiver<ApplierInput>>,
+    /// Empty between two pieces; kept for its memory.
+    batch: Vec<ApplierInput>,
+    ports: ApplierPorts,
+}
+
+impl<D: Disk> Work for Applying<D> {
+    fn next(&mut self) -> Option<ApplierOutput> {
         let started = Instant::now();
-        match applier.work() {
-            None => idle = true,
-            Some(output) => {
-                idle = false;
-                count(&output, started, &ports.metrics);
-                hand_on(output, ports);
-            }
+        if !self.inbox.drain_until(&mut self.batch, Some(started)) {
+            return None;
         }
+        for input in self.batch.drain(..) {
+            self.applier.push(input);
+        }
+        let output = self.applier.work()?;
+        count(&output, started, &self.ports.metrics);
+        Some(output)
+    }
+
+    fn hand_on(&mut self, output: ApplierOutput) {
+        hand_on(output, &self.ports);
     }
 }
 
@@ -140,9 +171,6 @@ fn note_changes(feed: &FeedInput, ports: &ApplierPorts) {
 /// The order matters. Hashes and changes come first, so a reader of the view finds them. The view comes before the answers, so a client
 /// finds its own write.
 fn hand_on(output: ApplierOutput, ports: &ApplierPorts) {
-    if let Some(last) = output.note {
-        ports.note.keep(last);
-    }
     if let Some(feed) = &output.feed {
         ports.hashes.note(feed);
         note_changes(feed, ports);
@@ -208,11 +236,10 @@ mod tests {
             last: EntryId::ZERO,
             configuration: (LogIndex(0), Arc::default()),
         };
-        let driver = crate::queue::bounded(1).0;
+        let driver = queue::bounded(1).0;
         let feed = ProjectorFeed::new(first.clone());
         let (feed, _projector) = crate::projector::feed(feed, driver.clone());
         let ports = ApplierPorts {
-            note: super::super::note::note_keeper().0,
             view: Arc::new(ArcSwap::from_pointee(first)),
             hashes: Arc::default(),
             changes: Arc::new(ChangeLog::new(LogIndex(0), 1)),

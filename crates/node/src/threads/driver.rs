@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use dmq_raft::{Entry, EntryId, LogIndex, MemberId};
+use dmq_raft::{LogIndex, MemberId};
 use dmq_replica::{
     Answer, ApplierInput, Driver, DriverInput, DriverOutput, HeldImage, LogInput, PeerMessage,
 };
@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use super::commit_times::CommitTimes;
 use super::pacing::{GROUPS_MAX, NextApply, NextGroup, is_command};
 use super::turns::{self, Turns};
-use super::{CATCH_UP_TICKS_DIVISOR, EarlyNote, TURN_INPUTS_MAX, Threads};
+use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
 use crate::queue::{Receiver, Sender};
@@ -25,8 +25,6 @@ pub(crate) struct DriverPorts {
     pub log: Sender<LogInput>,
     /// To the applier.
     pub applier: Sender<ApplierInput>,
-    /// To the commit note's thread.
-    pub note: EarlyNote,
     /// To the snapshot thread.
     pub snapshots: Sender<HeldImage>,
     /// To the projector feed: entries up to here are durable on this node.
@@ -219,24 +217,10 @@ impl Turning {
                 }
             }
         }
-        let early = self.early_note(&inputs);
         let inputs = self.next_apply.due(inputs, self.leads());
         if !inputs.is_empty() {
             self.ports.applier.push_all_always(inputs);
         }
-        if let Some(last) = early {
-            self.ports.note.begin(last);
-        }
-    }
-
-    /// Answers wait for the commit note, so the note is written while the applier works.
-    fn early_note(&self, inputs: &[ApplierInput]) -> Option<EntryId> {
-        let Some(ApplierInput::Apply(committed)) = inputs.last() else {
-            return None;
-        };
-        let last = committed.entries.last().map(Entry::id)?;
-        let status = self.ports.shell.published.borrow();
-        status.may_note_early(last).then_some(last)
     }
 
     /// A peer that takes no messages is reported to the core in the next turn. A report may be lost.

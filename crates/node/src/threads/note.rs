@@ -1,207 +1,229 @@
-//! The commit note's thread: a disk that does not answer holds up nobody for long.
+//! The applier's thread writes the commit note before it hands a result on. A disk may block that write for minutes, so a
+//! second thread, the deputy, then applies the entries. No answer waits long for the note.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
 
-use dmq_log::{CommitNote, Disk};
 use dmq_raft::EntryId;
+use dmq_replica::ApplierOutput;
 
-use super::Threads;
-use crate::exit::Failure;
-
-/// How long an answer waits for the note. A write into the page cache takes microseconds.
+/// The deputy looks this often, and takes over if the note has taken this long. A write into the page cache takes microseconds.
 const PATIENCE: Duration = Duration::from_millis(20);
+/// A deputy that has taken over looks for entries this often. Only the applier's thread may wait on the queue.
+const DEPUTY_PAUSE: Duration = Duration::from_millis(1);
 
-/// The applier's end: says what is to be noted. Dropping it ends the thread.
-pub struct NoteKeeper(Arc<Shared>);
+/// The work that the two threads share.
+pub(super) trait Work {
+    /// Does one piece. `None`: no work waits.
+    fn next(&mut self) -> Option<ApplierOutput>;
 
-/// The driver's end: lets the thread write while the applier works.
-pub struct EarlyNote(Arc<Shared>);
-
-/// The thread's end.
-pub(super) struct NoteThread(Arc<Shared>);
-
-#[derive(Default)]
-struct Shared {
-    state: Mutex<State>,
-    changed: Condvar,
+    /// Makes the result of a piece known.
+    fn hand_on(&mut self, output: ApplierOutput);
 }
 
-#[derive(Default)]
-struct State {
-    wanted: Option<EntryId>,
-    written: Option<EntryId>,
-    /// The disk was late, and has not caught up since.
-    late: bool,
-    ended: bool,
+/// Work whose results wait for the commit note. A panic of either thread poisons the lock, which ends both threads.
+pub(super) struct NotedWork<W>(Mutex<State<W>>);
+
+struct State<W> {
+    work: W,
+    /// The result that waits for its note.
+    held: Option<ApplierOutput>,
+    /// The newest entry whose note is not begun.
+    unnoted: Option<EntryId>,
+    /// Since then the applier's thread writes notes.
+    writes_since: Option<Instant>,
 }
 
-impl State {
-    fn is_behind(&self) -> bool {
-        self.written != self.wanted
+impl<W: Work> NotedWork<W> {
+    pub(super) const fn new(work: W) -> Self {
+        Self(Mutex::new(State {
+            work,
+            held: None,
+            unnoted: None,
+            writes_since: None,
+        }))
     }
 
-    fn has_written(&self, last: EntryId) -> bool {
-        self.written
-            .is_some_and(|written| written.index >= last.index)
-    }
-}
-
-/// Starts the thread, which ends with the keeper.
-pub fn spawn<D: Disk>(threads: &mut Threads, note: CommitNote<D>) -> Result<NoteKeeper, Failure> {
-    let (keeper, thread) = note_keeper();
-    let run = move || {
-        thread.run(|last| note.write(last));
-        // An orderly stop: the note outlives a loss of power.
-        note.sync();
-    };
-    threads.start("note", || (), run)?;
-    Ok(keeper)
-}
-
-/// Both ends.
-pub(super) fn note_keeper() -> (NoteKeeper, NoteThread) {
-    let shared = Arc::<Shared>::default();
-    (NoteKeeper(Arc::clone(&shared)), NoteThread(shared))
-}
-
-impl NoteKeeper {
-    /// Returns when the entry or a later one is noted, or at once while the disk is late.
-    pub fn keep(&self, last: EntryId) {
-        self.0.want(last);
-        let state = self.0.lock();
-        if state.late {
-            return;
+    /// For the applier's thread: does all the work that waits. `None`: the deputy has panicked.
+    pub(super) fn run(&self, write_note: impl Fn(EntryId)) -> Option<()> {
+        let mut state = self.0.lock().ok()?;
+        while state.hold_next() {
+            while let Some(last) = state.unnoted.take() {
+                state.writes_since.get_or_insert_with(Instant::now);
+                drop(state);
+                write_note(last);
+                state = self.0.lock().ok()?;
+            }
+            state.writes_since = None;
+            state.release();
         }
-        let waited = self
-            .0
-            .changed
-            .wait_timeout_while(state, PATIENCE, |state| !state.has_written(last));
-        let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        state.late = !state.has_written(last);
+        Some(())
     }
 
-    /// An end for the driver.
-    pub fn early(&self) -> EarlyNote {
-        EarlyNote(Arc::clone(&self.0))
-    }
-}
-
-impl EarlyNote {
-    /// Asks for the note, and returns at once.
-    pub fn begin(&self, last: EntryId) {
-        self.0.want(last);
-    }
-}
-
-impl Drop for NoteKeeper {
-    fn drop(&mut self) {
-        self.0.change(|state| state.ended = true);
-    }
-}
-
-impl NoteThread {
-    /// Writes the newest entry that is wanted, until the keeper is gone and has what it wanted.
-    fn run(&self, write: impl Fn(EntryId)) {
-        while let Some(last) = self.next() {
-            write(last);
-            self.0.change(|state| {
-                state.written = Some(last);
-                state.late &= state.is_behind();
-            });
+    /// For the deputy: does one piece if the note is late. Returns the pause before the next call, or `None` if the applier's
+    /// thread has panicked.
+    pub(super) fn deputize(&self, now: Instant) -> Option<Duration> {
+        let mut state = self.0.lock().ok()?;
+        if state
+            .writes_since
+            .is_none_or(|since| now < since + PATIENCE)
+        {
+            return Some(PATIENCE);
         }
-    }
-
-    fn next(&self) -> Option<EntryId> {
-        let idle = |state: &mut State| !state.is_behind() && !state.ended;
-        let waited = self.0.changed.wait_while(self.0.lock(), idle);
-        let state = waited.unwrap_or_else(PoisonError::into_inner);
-        state.wanted.filter(|_| state.is_behind())
+        state.release();
+        if !state.hold_next() {
+            return Some(DEPUTY_PAUSE);
+        }
+        state.release();
+        Some(Duration::ZERO)
     }
 }
 
-impl Shared {
-    /// The note only moves forward: the driver may be ahead of the applier.
-    fn want(&self, last: EntryId) {
-        let mut state = self.lock();
-        if state.wanted.is_none_or(|wanted| wanted.index < last.index) {
-            state.wanted = Some(last);
-            drop(state);
-            self.changed.notify_all();
+impl<W: Work> State<W> {
+    /// `false`: no work waits.
+    fn hold_next(&mut self) -> bool {
+        let Some(output) = self.work.next() else {
+            return false;
+        };
+        self.unnoted = output.note.or(self.unnoted);
+        self.held = Some(output);
+        true
+    }
+
+    fn release(&mut self) {
+        if let Some(output) = self.held.take() {
+            self.work.hand_on(output);
         }
-    }
-
-    /// Releases the lock first, or the other thread would wake up only to wait for the lock.
-    fn change(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.lock());
-        self.changed.notify_all();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
-    use std::thread;
+    use std::cell::RefCell;
+    use std::collections::VecDeque;
+    use std::panic::{AssertUnwindSafe, catch_unwind};
 
     use dmq_raft::{LogIndex, Term};
 
+    use self::Event::{HandedOn, Noted};
     use super::*;
 
-    fn entry(index: u64) -> EntryId {
-        EntryId::new(Term(1), LogIndex(index))
+    /// The index of an entry that makes the work panic.
+    const DEFECT: u64 = 0;
+
+    #[derive(Debug, PartialEq, Eq)]
+    enum Event {
+        Noted(u64),
+        HandedOn(u64),
+    }
+
+    /// The tests play the deputy inside the write of a note, so they need no thread and no real wait.
+    #[derive(Default)]
+    struct Script {
+        entries: RefCell<VecDeque<u64>>,
+        events: RefCell<Vec<Event>>,
+    }
+
+    impl Script {
+        fn commit(&self, indexes: &[u64]) {
+            self.entries.borrow_mut().extend(indexes);
+        }
+
+        fn note(&self, last: EntryId) {
+            self.events.borrow_mut().push(Noted(last.index.0));
+        }
+    }
+
+    impl Work for &Script {
+        fn next(&mut self) -> Option<ApplierOutput> {
+            let index = self.entries.borrow_mut().pop_front()?;
+            assert_ne!(index, DEFECT);
+            Some(ApplierOutput {
+                note: Some(EntryId::new(Term(1), LogIndex(index))),
+                ..ApplierOutput::default()
+            })
+        }
+
+        fn hand_on(&mut self, output: ApplierOutput) {
+            let index = output.note.unwrap().index.0;
+            self.events.borrow_mut().push(HandedOn(index));
+        }
+    }
+
+    fn too_late() -> Instant {
+        Instant::now() + PATIENCE
     }
 
     #[test]
-    fn a_note_is_written_before_the_answer() {
-        let (keeper, thread) = note_keeper();
-        let (sender, noted) = mpsc::channel();
-        let writer = thread::spawn(move || thread.run(|last| sender.send(last).unwrap()));
-        for index in 1..100 {
-            keeper.keep(entry(index));
-        }
-        drop(keeper);
-        writer.join().unwrap();
-        assert_eq!(noted.iter().last(), Some(entry(99)));
+    fn a_result_waits_for_a_note_that_is_in_time() {
+        let script = Script::default();
+        let work = NotedWork::new(&script);
+        script.commit(&[1, 2]);
+        let start = Instant::now();
+        assert_eq!(work.deputize(too_late()), Some(PATIENCE));
+        let write = |last| {
+            assert_eq!(work.deputize(start), Some(PATIENCE));
+            script.note(last);
+        };
+        work.run(write).unwrap();
+        let expected = [Noted(1), HandedOn(1), Noted(2), HandedOn(2)];
+        assert_eq!(script.events.take(), expected);
     }
 
     #[test]
-    fn an_early_note_is_written_once_and_never_goes_back() {
-        let (keeper, thread) = note_keeper();
-        let (sender, noted) = mpsc::channel();
-        let writer = thread::spawn(move || thread.run(|last| sender.send(last).unwrap()));
-        keeper.early().begin(entry(9));
-        assert_eq!(noted.recv(), Ok(entry(9)));
-        for index in [7, 9, 10] {
-            keeper.keep(entry(index));
-        }
-        drop(keeper);
-        writer.join().unwrap();
-        assert_eq!(noted.iter().collect::<Vec<_>>(), [entry(10)]);
+    fn the_deputy_works_until_the_note_has_caught_up() {
+        let script = Script::default();
+        let work = NotedWork::new(&script);
+        script.commit(&[1, 2, 3]);
+        let late = std::cell::OnceCell::new();
+        let write = |last: EntryId| {
+            // The second write is late from its start.
+            let now = *late.get_or_init(too_late);
+            while work.deputize(now) == Some(Duration::ZERO) {}
+            script.note(last);
+            if last.index.0 == 1 {
+                script.commit(&[4]);
+            }
+        };
+        work.run(write).unwrap();
+        let first = [HandedOn(1), HandedOn(2), HandedOn(3), Noted(1)];
+        let events = script.events.take();
+        assert_eq!(events[..4], first);
+        assert_eq!(events[4..], [HandedOn(4), Noted(3), Noted(4)]);
+
+        script.commit(&[5]);
+        assert_eq!(work.deputize(too_late()), Some(PATIENCE));
+        work.run(|last| script.note(last)).unwrap();
+        assert_eq!(script.events.take(), [Noted(5), HandedOn(5)]);
     }
 
-    /// The disk answers no write at first. The applier goes on, and the newest position is written in the end.
     #[test]
-    fn a_disk_that_does_not_answer_holds_nobody_up() {
-        let (keeper, thread) = note_keeper();
-        let (answer, answers) = mpsc::channel::<()>();
-        let (sender, noted) = mpsc::channel();
-        let writer = thread::spawn(move || {
-            thread.run(|last| {
-                let _ = answers.recv();
-                sender.send(last).unwrap();
-            });
-        });
-        for index in 1..=10_000 {
-            keeper.keep(entry(index));
-        }
-        assert!(noted.try_recv().is_err(), "the disk has not answered");
-        drop(answer);
-        drop(keeper);
-        writer.join().unwrap();
-        assert_eq!(noted.iter().last(), Some(entry(10_000)));
+    fn the_applier_does_the_work_that_the_deputy_has_left() {
+        let script = Script::default();
+        let work = NotedWork::new(&script);
+        script.commit(&[1, 2, 3]);
+        let write = |last: EntryId| {
+            if last.index.0 == 1 {
+                work.deputize(too_late()).unwrap();
+            }
+            script.note(last);
+        };
+        work.run(write).unwrap();
+        let events = script.events.take();
+        assert_eq!(events[..2], [HandedOn(1), HandedOn(2)]);
+        assert_eq!(events[2..], [Noted(1), Noted(2), Noted(3), HandedOn(3)]);
+    }
+
+    #[test]
+    fn a_panic_of_the_deputy_ends_the_applier() {
+        let script = Script::default();
+        let work = NotedWork::new(&script);
+        script.commit(&[1, DEFECT, 3]);
+        let write = |_| {
+            catch_unwind(AssertUnwindSafe(|| work.deputize(too_late()))).unwrap_err();
+        };
+        assert_eq!(work.run(write), None);
+        assert_eq!(work.deputize(too_late()), None);
+        assert_eq!(script.events.take(), [HandedOn(1)]);
     }
 }

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use dmq_log::sim::Survivors;
-use dmq_raft::{EntryId, Role, Term};
-use dmq_replica::{Ack, Status};
+use dmq_raft::Role;
+use dmq_replica::Ack;
 
 use crate::shell::{self, Shell};
 
@@ -161,34 +161,7 @@ fn a_node_never_answers_before_it_is_ready_with_less_than_before_its_restart() {
     );
 }
 
-#[test]
-fn only_the_controllers_own_entries_are_noted_early() {
-    let mut shell = Shell::initialized(3, |_| ());
-    shell.write(0, 1, Ack::Applied);
-    shell.until("all answer reads", |shell| {
-        (0..3).all(|node| shell.status(node).readable)
-    });
-    let own = shell.status(0).applied;
-    let (earlier, later) = (Term(own.term.0 - 1), Term(own.term.0 + 1));
-    assert!(shell.status(0).may_note_early(own));
-    assert!(!shell.status(1).may_note_early(own), "a follower");
-    assert!(
-        !shell
-            .status(0)
-            .may_note_early(EntryId::new(later, own.index))
-    );
-    let behind = Status {
-        applied: EntryId::new(earlier, own.index),
-        ..shell.status(0).clone()
-    };
-    assert!(!behind.may_note_early(own), "older entries come first");
-    let closed = Status {
-        readable: false,
-        ..shell.status(0).clone()
-    };
-    assert!(!closed.may_note_early(own));
-}
-
+/// Earlier versions wrote such notes.
 #[test]
 fn a_note_ahead_of_the_image_is_reached_after_a_restart() {
     let mut shell = Shell::initialized(3, |_| ());
