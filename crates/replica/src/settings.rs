@@ -40,7 +40,7 @@ pub struct Settings {
     pub hand_over_pause_ticks: u64,
     /// Interval of reports between members, in ticks. Default 1 s.
     pub report_ticks: u64,
-    /// A snapshot is taken when the log has grown by this or by the size of the last snapshot, whichever is more, in
+    /// A snapshot is taken when the log has grown by this or by twice the size of the last snapshot, whichever is more, in
     /// bytes. Default 20 MiB.
     pub snapshot_bytes_min: u64,
     /// A snapshot is taken after so many entries, however small they are; with a large state after more. Default

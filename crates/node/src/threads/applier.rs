@@ -83,14 +83,13 @@ pub fn spawn<D: Disk>(
 ) -> Result<Sender<ApplierInput>, Failure> {
     let (sender, inbox) = queue::bounded(0);
     let inbox = Arc::new(inbox);
-    let work = Arc::new(NotedWork::new(Applying {
+    let applying = Applying {
         applier,
         inbox: Arc::clone(&inbox),
         batch: Vec::new(),
         ports,
-    }));
-    let shared = Arc::clone(&work);
-    threads.with_queue("applier-deputy", move |end| run_deputy(&shared, end))?;
+    };
+    let work = NotedWork::start(threads, applying)?;
     let queue = sender.clone();
     let close = move || queue.close();
     threads.start("applier", close, move || run(&work, &inbox, &note))?;
@@ -101,13 +100,6 @@ fn run<D: Disk>(work: &NotedWork<impl Work>, inbox: &Receiver<ApplierInput>, not
     while inbox.wait_until(None) && work.run(|last| note.write(last)).is_some() {}
     // After an orderly stop, the note outlives a loss of power.
     note.sync();
-}
-
-/// Runs until `end` is closed.
-fn run_deputy(work: &NotedWork<impl Work>, end: &Receiver<()>) {
-    while let Some(pause) = work.deputize(Instant::now())
-        && end.wait_until(Some(Instant::now() + pause))
-    {}
 }
 
 struct Applying<D: Disk> {

@@ -1,11 +1,15 @@
 //! The applier's thread writes the commit note before it hands a result on. A disk may block that write for minutes, so a
 //! second thread, the deputy, then applies the entries. No answer waits long for the note.
 
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_raft::EntryId;
 use dmq_replica::ApplierOutput;
+
+use super::Threads;
+use crate::exit::Failure;
+use crate::queue::Receiver;
 
 /// The deputy looks this often, and takes over if the note has taken this long. A write into the page cache takes microseconds.
 const PATIENCE: Duration = Duration::from_millis(20);
@@ -13,7 +17,7 @@ const PATIENCE: Duration = Duration::from_millis(20);
 const DEPUTY_PAUSE: Duration = Duration::from_millis(1);
 
 /// The work that the two threads share.
-pub(super) trait Work {
+pub(super) trait Work: Send + 'static {
     /// Does one piece. `None`: no work waits.
     fn next(&mut self) -> Option<ApplierOutput>;
 
@@ -21,54 +25,73 @@ pub(super) trait Work {
     fn hand_on(&mut self, output: ApplierOutput);
 }
 
-/// Work whose results wait for the commit note. A panic of either thread poisons the lock, which ends both threads.
-pub(super) struct NotedWork<W>(Mutex<State<W>>);
+/// Work whose results wait for the commit note. A panic in the work poisons the lock, which ends both threads.
+pub(super) struct NotedWork<W> {
+    state: Mutex<State<W>>,
+    /// When the current write of a note began. It has a lock of its own, so a busy deputy sees the end of the write at once.
+    write_began: Mutex<Option<Instant>>,
+}
 
 struct State<W> {
     work: W,
     /// The result that waits for its note.
     held: Option<ApplierOutput>,
-    /// The newest entry whose note is not begun.
+    /// The entry for the next note.
     unnoted: Option<EntryId>,
-    /// Since then the applier's thread writes notes.
-    writes_since: Option<Instant>,
 }
 
 impl<W: Work> NotedWork<W> {
-    pub(super) const fn new(work: W) -> Self {
-        Self(Mutex::new(State {
-            work,
-            held: None,
-            unnoted: None,
-            writes_since: None,
-        }))
+    /// Starts the deputy's thread.
+    pub(super) fn start(threads: &mut Threads, work: W) -> Result<Arc<Self>, Failure> {
+        let noted = Arc::new(Self::new(work));
+        let shared = Arc::clone(&noted);
+        threads.with_queue("applier-deputy", move |end| shared.run_deputy(end))?;
+        Ok(noted)
     }
 
     /// For the applier's thread: does all the work that waits. `None`: the deputy has panicked.
     pub(super) fn run(&self, write_note: impl Fn(EntryId)) -> Option<()> {
-        let mut state = self.0.lock().ok()?;
+        let mut state = self.state.lock().ok()?;
         while state.hold_next() {
             while let Some(last) = state.unnoted.take() {
-                state.writes_since.get_or_insert_with(Instant::now);
                 drop(state);
+                *self.write_began() = Some(Instant::now());
                 write_note(last);
-                state = self.0.lock().ok()?;
+                *self.write_began() = None;
+                state = self.state.lock().ok()?;
             }
-            state.writes_since = None;
             state.release();
         }
         Some(())
     }
 
-    /// For the deputy: does one piece if the note is late. Returns the pause before the next call, or `None` if the applier's
-    /// thread has panicked.
-    pub(super) fn deputize(&self, now: Instant) -> Option<Duration> {
-        let mut state = self.0.lock().ok()?;
-        if state
-            .writes_since
-            .is_none_or(|since| now < since + PATIENCE)
-        {
-            return Some(PATIENCE);
+    const fn new(work: W) -> Self {
+        let (held, unnoted) = (None, None);
+        Self {
+            state: Mutex::new(State {
+                work,
+                held,
+                unnoted,
+            }),
+            write_began: Mutex::new(None),
+        }
+    }
+
+    /// Runs until `end` is closed.
+    fn run_deputy(&self, end: &Receiver<()>) {
+        while let Some(pause) = self.deputize(Instant::now())
+            && end.wait_until(Some(Instant::now() + pause))
+        {}
+    }
+
+    /// Does one piece if the note is late. Returns the pause before the next call, or `None` after a panic in the work.
+    fn deputize(&self, now: Instant) -> Option<Duration> {
+        // This lock comes first: the applier's thread must take it after a late write, and then finds what the deputy has left.
+        let mut state = self.state.lock().ok()?;
+        let began = self.write_began().unwrap_or(now);
+        let patience = PATIENCE.saturating_sub(now.saturating_duration_since(began));
+        if !patience.is_zero() {
+            return Some(patience);
         }
         state.release();
         if !state.hold_next() {
@@ -76,6 +99,12 @@ impl<W: Work> NotedWork<W> {
         }
         state.release();
         Some(Duration::ZERO)
+    }
+
+    fn write_began(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.write_began
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -99,9 +128,8 @@ impl<W: Work> State<W> {
 
 #[cfg(test)]
 mod tests {
-    use std::cell::RefCell;
-    use std::collections::VecDeque;
     use std::panic::{AssertUnwindSafe, catch_unwind};
+    use std::sync::mpsc;
 
     use dmq_raft::{LogIndex, Term};
 
@@ -110,6 +138,7 @@ mod tests {
 
     /// The index of an entry that makes the work panic.
     const DEFECT: u64 = 0;
+    const HUNG_AFTER: Duration = Duration::from_mins(5);
 
     #[derive(Debug, PartialEq, Eq)]
     enum Event {
@@ -117,26 +146,14 @@ mod tests {
         HandedOn(u64),
     }
 
-    /// The tests play the deputy inside the write of a note, so they need no thread and no real wait.
-    #[derive(Default)]
-    struct Script {
-        entries: RefCell<VecDeque<u64>>,
-        events: RefCell<Vec<Event>>,
+    struct Entries {
+        committed: mpsc::Receiver<u64>,
+        report: mpsc::Sender<Event>,
     }
 
-    impl Script {
-        fn commit(&self, indexes: &[u64]) {
-            self.entries.borrow_mut().extend(indexes);
-        }
-
-        fn note(&self, last: EntryId) {
-            self.events.borrow_mut().push(Noted(last.index.0));
-        }
-    }
-
-    impl Work for &Script {
+    impl Work for Entries {
         fn next(&mut self) -> Option<ApplierOutput> {
-            let index = self.entries.borrow_mut().pop_front()?;
+            let index = self.committed.try_recv().ok()?;
             assert_ne!(index, DEFECT);
             Some(ApplierOutput {
                 note: Some(EntryId::new(Term(1), LogIndex(index))),
@@ -146,7 +163,43 @@ mod tests {
 
         fn hand_on(&mut self, output: ApplierOutput) {
             let index = output.note.unwrap().index.0;
-            self.events.borrow_mut().push(HandedOn(index));
+            self.report.send(HandedOn(index)).unwrap();
+        }
+    }
+
+    /// The test's side of [`Entries`].
+    struct Script {
+        commit: mpsc::Sender<u64>,
+        report: mpsc::Sender<Event>,
+        events: mpsc::Receiver<Event>,
+    }
+
+    impl Script {
+        fn of(indexes: &[u64]) -> (Self, Entries) {
+            let ((commit, committed), (report, events)) = (mpsc::channel(), mpsc::channel());
+            for index in indexes {
+                commit.send(*index).unwrap();
+            }
+            let entries = Entries {
+                committed,
+                report: report.clone(),
+            };
+            (
+                Self {
+                    commit,
+                    report,
+                    events,
+                },
+                entries,
+            )
+        }
+
+        fn note(&self, last: EntryId) {
+            self.report.send(Noted(last.index.0)).unwrap();
+        }
+
+        fn events(&self) -> Vec<Event> {
+            self.events.try_iter().collect()
         }
     }
 
@@ -156,74 +209,66 @@ mod tests {
 
     #[test]
     fn a_result_waits_for_a_note_that_is_in_time() {
-        let script = Script::default();
-        let work = NotedWork::new(&script);
-        script.commit(&[1, 2]);
-        let start = Instant::now();
+        let (script, entries) = Script::of(&[1, 2]);
+        let work = NotedWork::new(entries);
         assert_eq!(work.deputize(too_late()), Some(PATIENCE));
         let write = |last| {
-            assert_eq!(work.deputize(start), Some(PATIENCE));
+            let began = work.write_began().unwrap();
+            assert_eq!(work.deputize(began + PATIENCE / 2), Some(PATIENCE / 2));
             script.note(last);
         };
         work.run(write).unwrap();
-        let expected = [Noted(1), HandedOn(1), Noted(2), HandedOn(2)];
-        assert_eq!(script.events.take(), expected);
+        assert_eq!(
+            script.events(),
+            [Noted(1), HandedOn(1), Noted(2), HandedOn(2)]
+        );
     }
 
     #[test]
-    fn the_deputy_works_until_the_note_has_caught_up() {
-        let script = Script::default();
-        let work = NotedWork::new(&script);
-        script.commit(&[1, 2, 3]);
-        let late = std::cell::OnceCell::new();
-        let write = |last: EntryId| {
-            // The second write is late from its start.
-            let now = *late.get_or_init(too_late);
-            while work.deputize(now) == Some(Duration::ZERO) {}
-            script.note(last);
-            if last.index.0 == 1 {
-                script.commit(&[4]);
-            }
-        };
-        work.run(write).unwrap();
-        let first = [HandedOn(1), HandedOn(2), HandedOn(3), Noted(1)];
-        let events = script.events.take();
-        assert_eq!(events[..4], first);
-        assert_eq!(events[4..], [HandedOn(4), Noted(3), Noted(4)]);
-
-        script.commit(&[5]);
-        assert_eq!(work.deputize(too_late()), Some(PATIENCE));
-        work.run(|last| script.note(last)).unwrap();
-        assert_eq!(script.events.take(), [Noted(5), HandedOn(5)]);
-    }
-
-    #[test]
-    fn the_applier_does_the_work_that_the_deputy_has_left() {
-        let script = Script::default();
-        let work = NotedWork::new(&script);
-        script.commit(&[1, 2, 3]);
+    fn a_disk_that_does_not_answer_holds_up_no_result() {
+        let (script, entries) = Script::of(&[1]);
+        let mut threads = Threads::new(tokio::sync::mpsc::unbounded_channel().0);
+        let work = NotedWork::start(&mut threads, entries).unwrap();
         let write = |last: EntryId| {
             if last.index.0 == 1 {
-                work.deputize(too_late()).unwrap();
+                for index in 1..=100 {
+                    assert_eq!(script.events.recv_timeout(HUNG_AFTER), Ok(HandedOn(index)));
+                    script.commit.send(index + 1).unwrap();
+                }
             }
             script.note(last);
         };
         work.run(write).unwrap();
-        let events = script.events.take();
+        threads.stop();
+        assert!(script.events().contains(&Noted(101)));
+    }
+
+    #[test]
+    fn results_wait_for_their_notes_again_after_a_late_write() {
+        let (script, entries) = Script::of(&[1, 2, 3]);
+        let work = NotedWork::new(entries);
+        let write = |last: EntryId| {
+            let began = work.write_began().unwrap();
+            work.deputize(if last.index.0 == 1 { too_late() } else { began })
+                .unwrap();
+            script.note(last);
+        };
+        work.run(write).unwrap();
+        let events = script.events();
         assert_eq!(events[..2], [HandedOn(1), HandedOn(2)]);
         assert_eq!(events[2..], [Noted(1), Noted(2), Noted(3), HandedOn(3)]);
+        assert_eq!(work.deputize(too_late()), Some(PATIENCE));
     }
 
     #[test]
     fn a_panic_of_the_deputy_ends_the_applier() {
-        let script = Script::default();
-        let work = NotedWork::new(&script);
-        script.commit(&[1, DEFECT, 3]);
+        let (script, entries) = Script::of(&[1, DEFECT, 3]);
+        let work = NotedWork::new(entries);
         let write = |_| {
             catch_unwind(AssertUnwindSafe(|| work.deputize(too_late()))).unwrap_err();
         };
         assert_eq!(work.run(write), None);
         assert_eq!(work.deputize(too_late()), None);
-        assert_eq!(script.events.take(), [HandedOn(1)]);
+        assert_eq!(script.events(), [HandedOn(1)]);
     }
 }

@@ -161,7 +161,7 @@ fn a_node_never_answers_before_it_is_ready_with_less_than_before_its_restart() {
     );
 }
 
-/// Earlier versions wrote such notes.
+/// Earlier releases wrote such notes.
 #[test]
 fn a_note_ahead_of_the_image_is_reached_after_a_restart() {
     let mut shell = Shell::initialized(3, |_| ());
