@@ -12,7 +12,7 @@ use dmq_machine::workspace::{SERVER_BINARY, build_command, programs_of};
 pub const PROFILE: &str = "production";
 
 /// The features of the server that ships.
-pub(crate) const SERVER_FEATURES: &str = "--features=dmq-node/jemalloc";
+pub const SERVER_FEATURES: &str = "--features=dmq-node/jemalloc";
 
 /// The load generators.
 pub const GENERATORS: &str = "dmq-bench";

@@ -9,7 +9,7 @@ use crate::{charts, process};
 pub(crate) fn fix() -> anyhow::Result<()> {
     if Component::Clippy.is_here() {
         let mut clippy = cargo(&["clippy", "--workspace", "--all-targets"]);
-        clippy.args(["--fix", "--allow-dirty"]);
+        clippy.args([crate::bench::SERVER_FEATURES, "--fix", "--allow-dirty"]);
         process::run(clippy)?;
     }
     if Component::Rustfmt.is_here() {

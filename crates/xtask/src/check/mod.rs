@@ -113,6 +113,7 @@ fn clippy() -> anyhow::Result<Verdict> {
         "clippy",
         "--workspace",
         "--all-targets",
+        crate::bench::SERVER_FEATURES,
         "--profile",
         TEST_PROFILE,
     ]);
