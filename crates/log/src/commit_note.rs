@@ -1,4 +1,4 @@
-//! The commit note: how far a member's image was when it last answered reads. Earlier releases wrote it a little ahead.
+//! The commit note: how far a member's image was when it last answered reads. A note that is a little ahead is valid too.
 //!
 //! ```text
 //! committed:  magic "DMQCOMMT" | directory u128 | term u64 | index u64 | CRC32C of all before u32

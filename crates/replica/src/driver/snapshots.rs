@@ -6,8 +6,8 @@ use dmq_raft::{EntryId, LogIndex};
 use super::resend::Resends;
 use crate::{HeldImage, Reply, Settings};
 
-/// The size of the last snapshot, divided by this, is the number of entries until the next snapshot. Snapshots then cost a
-/// fifth as much as applying.
+/// The size of the last snapshot, divided by this, is the number of entries until the next snapshot. Snapshots then cost less
+/// than a third as much as applying.
 const SNAPSHOT_BYTES_PER_ENTRY: u64 = 50;
 /// The log may grow by this multiple of the last snapshot's size. A snapshot is compressed, and the log is not.
 const LOG_BYTES_PER_SNAPSHOT_BYTE: u64 = 2;

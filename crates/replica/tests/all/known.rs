@@ -161,7 +161,7 @@ fn a_node_never_answers_before_it_is_ready_with_less_than_before_its_restart() {
     );
 }
 
-/// Earlier releases wrote such notes.
+/// The data directory of an older server may have such a note.
 #[test]
 fn a_note_ahead_of_the_image_is_reached_after_a_restart() {
     let mut shell = Shell::initialized(3, |_| ());
