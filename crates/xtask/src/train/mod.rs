@@ -86,6 +86,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_server_that_ships_has_jemalloc() {
+        let command = build_command("host", "profile-use", Path::new("a.profdata"));
+        let mut arguments = command.get_args();
+        assert!(arguments.any(|argument| argument == "--features=dmq-node/jemalloc"));
+    }
+
+    #[test]
     fn a_path_with_a_space_stays_one_flag() {
         let command = build_command("host", "profile-use", Path::new("/my code/a.profdata"));
         let mut variables = command.get_envs();
