@@ -1,6 +1,6 @@
 //! What is measured at a time, and the names of it.
 
-use dmq_xtask::bench::{QuorumOptions, Side, Workload};
+use dmq_xtask::bench::{Side, Workload};
 
 /// One cell of the tables. They are in the order of these fields.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -8,28 +8,6 @@ pub(crate) struct Cell {
     pub(crate) workload: Workload,
     pub(crate) clients: u16,
     pub(crate) side: Side,
-}
-
-/// The cells of one round, in the order of the measurement. The sides take turns.
-pub(crate) fn cells(options: &QuorumOptions) -> Vec<Cell> {
-    let mut cells = Vec::new();
-    for &workload in &options.workloads {
-        for &clients in &options.clients {
-            let sides = options.sides.iter().copied();
-            let sides = sides.filter(|side| differs(workload, *side));
-            cells.extend(sides.map(|side| Cell {
-                workload,
-                clients,
-                side,
-            }));
-        }
-    }
-    cells
-}
-
-/// A read waits for no acknowledgement and asks no database, so it is the same for all sides of ours in plain text.
-fn differs(workload: Workload, side: Side) -> bool {
-    workload != Workload::Read || matches!(side, Side::Etcd | Side::Default | Side::Tls)
 }
 
 /// What the clients of both systems do.

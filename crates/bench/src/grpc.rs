@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{anyhow, ensure};
+use async_trait::async_trait;
 use bytes::Bytes;
 use dmq_xtask::bench::PARTITIONS;
 use http::uri::PathAndQuery;
@@ -142,6 +143,7 @@ impl Putter {
     }
 }
 
+#[async_trait(?Send)]
 impl Client for Putter {
     async fn ask(&mut self) -> anyhow::Result<()> {
         let key = match self.keys {
@@ -167,6 +169,7 @@ impl Getter {
     }
 }
 
+#[async_trait(?Send)]
 impl Client for Getter {
     async fn ask(&mut self) -> anyhow::Result<()> {
         let key = next_key();

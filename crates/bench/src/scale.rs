@@ -14,12 +14,12 @@ use tokio::time::sleep;
 
 use crate::disk;
 use crate::http::once;
-use crate::load::{Duty, Sample, settle};
+use crate::load::{Sample, Turn, settle};
 use crate::ours::{self, NODES, Quorum, number, post};
 use crate::process::say;
 use crate::server::wait_for;
 use crate::table::milliseconds;
-use crate::workload::{Ack, TOPIC, not_projected, update};
+use crate::workload::{Ack, TOPIC, not_projected, updaters};
 
 const BROKERS: u32 = 100;
 /// Time between two snapshots.
@@ -222,32 +222,39 @@ async fn measure_updates(
     options: &ScaleOptions,
 ) -> anyhow::Result<Column> {
     let port = controller_port(quorum).await?;
-    let duty = Duty {
-        clients: options.clients,
-        warm_up: Duration::from_secs(1),
-        measured: Duration::from_secs(options.seconds),
-    };
     let partitions = ours::create_topic(port, TOPIC, PARTITIONS, brokers).await?;
     quorum.at_rest().await?;
     let servers = quorum.processes();
-    let alone = update(
-        port.into(),
-        &partitions,
-        Ack::Projected,
-        duty,
-        servers.clone(),
-    )
-    .await?;
+    let alone = update(port, &partitions, servers.clone(), options).await?;
 
     let partitions = ours::partitions(port, TOPIC, brokers).await?;
     let beside = tokio::select! {
-        sample = update(port.into(), &partitions, Ack::Projected, duty, servers) => sample?,
+        sample = update(port, &partitions, servers, options) => sample?,
         failed = take_snapshots(port) => match failed? {},
     };
     Ok(vec![
         ("updates, p50 and p99", latency(&alone)),
         ("the same during snapshots", latency(&beside)),
     ])
+}
+
+async fn update(
+    port: u16,
+    partitions: &[ours::Partition],
+    servers: Vec<u32>,
+    options: &ScaleOptions,
+) -> anyhow::Result<Sample> {
+    let mut load = updaters(
+        port.into(),
+        partitions,
+        Ack::Projected,
+        options.clients,
+        servers,
+    )
+    .await?;
+    settle().await;
+    load.run(Turn::first(options.seconds)).await?;
+    Ok(load.sample())
 }
 
 fn latency(sample: &Sample) -> String {

@@ -3,11 +3,12 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use anyhow::ensure;
+use async_trait::async_trait;
 use dmq_xtask::bench::PARTITIONS;
 use http::Method;
 
 use crate::http::{Answer, Connection, Endpoint};
-use crate::load::{Client, Duty, Sample, closed_loop, draw};
+use crate::load::{Client, Load, draw};
 use crate::ours::{PREFIX, Partition};
 
 /// The topic whose partitions are changed and read.
@@ -73,6 +74,7 @@ impl Updater {
     }
 }
 
+#[async_trait(?Send)]
 impl Client for Updater {
     async fn ask(&mut self) -> anyhow::Result<()> {
         let at = self.next;
@@ -88,20 +90,20 @@ impl Client for Updater {
     }
 }
 
-/// Changes partitions for a while. Each client has partitions of its own.
-pub(crate) async fn update(
+/// Clients that change partitions. Each client has partitions of its own.
+pub(crate) async fn updaters(
     node: Endpoint<'_>,
     partitions: &[Partition],
     ack: Ack,
-    duty: Duty,
+    clients: u16,
     servers: Vec<u32>,
-) -> anyhow::Result<Sample> {
+) -> anyhow::Result<Load> {
     let share = |client: u16| {
         let mine = partitions.iter().skip(client.into());
-        mine.step_by(duty.clients.into()).cloned().collect()
+        mine.step_by(clients.into()).cloned().collect()
     };
     let open = async |client| Updater::open(node, share(client), ack).await;
-    closed_loop(duty, servers, open).await
+    Load::open(clients, servers, open).await
 }
 
 /// The in-sync replicas are in turn all replicas and only the leader, so that each write changes something.
@@ -139,6 +141,7 @@ impl Creator {
     }
 }
 
+#[async_trait(?Send)]
 impl Client for Creator {
     async fn ask(&mut self) -> anyhow::Result<()> {
         let name = draw();
@@ -162,6 +165,7 @@ impl Reader {
     }
 }
 
+#[async_trait(?Send)]
 impl Client for Reader {
     async fn ask(&mut self) -> anyhow::Result<()> {
         let partition = draw() % u64::from(PARTITIONS);

@@ -1,0 +1,159 @@
+//! The servers and clients of one cell. The nodes are new, so no round pays for the data of another round.
+
+use std::path::Path;
+
+use dmq_xtask::bench::{PARTITIONS, Side, Workload};
+use tempfile::TempDir;
+use tokio_rustls::TlsConnector;
+
+use crate::cell::Cell;
+use crate::etcd::Etcd;
+use crate::grpc::{self, Getter, Keys, Putter};
+use crate::http::Endpoint;
+use crate::load::{Load, Sample, Turn};
+use crate::ours::{self, Quorum};
+use crate::postgres::Postgres;
+use crate::workload::{Ack, Creator, Reader, TOPIC, not_projected, updaters};
+use crate::{disk, tls};
+
+/// A cell that is ready for its turns. The fields are dropped in their order: nodes, database, files.
+pub(crate) struct Running {
+    load: Load,
+    late_answers: u64,
+    nodes: Nodes,
+    _database: Option<Postgres>,
+    _folder: TempDir,
+}
+
+/// The result of a cell in one round.
+pub(crate) struct Measured {
+    pub(crate) sample: Sample,
+    /// Answers that should have waited for the database and did not.
+    pub(crate) late_answers: u64,
+}
+
+enum Nodes {
+    Etcd(Etcd),
+    Ours(Quorum),
+}
+
+impl Running {
+    /// Starts the servers in a new folder below `parent`, and connects the clients.
+    pub(crate) async fn start(cell: Cell, parent: &Path) -> anyhow::Result<Self> {
+        let folder = disk::empty(parent)?;
+        let mut database = None;
+        if cell.side.has_postgres() {
+            database = Some(Postgres::start(folder.path()).await?);
+        }
+        let (nodes, load) = match cell.side {
+            Side::Etcd => start_etcd(cell, folder.path()).await?,
+            _ => start_ours(cell, database.as_ref(), folder.path()).await?,
+        };
+        Ok(Self {
+            load,
+            late_answers: 0,
+            nodes,
+            _database: database,
+            _folder: folder,
+        })
+    }
+
+    pub(crate) async fn run(&mut self, turn: Turn) -> anyhow::Result<()> {
+        let ran = self.load.run(turn).await;
+        // Also after a failure, or the next cell would get the count.
+        self.late_answers += not_projected();
+        ran
+    }
+
+    /// Waits until our databases have everything, so their work does not slow the next side down. etcd must still have a leader.
+    pub(crate) async fn rest(&mut self) -> anyhow::Result<()> {
+        match &mut self.nodes {
+            Nodes::Etcd(etcd) => etcd.leader().await.map(drop),
+            Nodes::Ours(quorum) => quorum.at_rest().await.map(drop),
+        }
+    }
+
+    pub(crate) async fn stop(self) -> anyhow::Result<Measured> {
+        let measured = Measured {
+            sample: self.load.sample(),
+            late_answers: self.late_answers,
+        };
+        drop(self.load);
+        match self.nodes {
+            Nodes::Etcd(etcd) => drop(etcd),
+            Nodes::Ours(quorum) => quorum.stop().await?,
+        }
+        Ok(measured)
+    }
+}
+
+async fn start_etcd(cell: Cell, folder: &Path) -> anyhow::Result<(Nodes, Load)> {
+    let mut etcd = Etcd::start(folder)?;
+    let leader = etcd.leader().await?;
+    let (port, servers) = (etcd.port(leader), etcd.processes());
+    let putter = async |keys| Putter::open(port, keys).await;
+    let load = match cell.workload {
+        Workload::Update => {
+            Load::open(cell.clients, servers, async |_| putter(Keys::Again).await).await
+        }
+        Workload::Create => {
+            Load::open(cell.clients, servers, async |_| putter(Keys::New).await).await
+        }
+        Workload::Read => {
+            grpc::fill(port).await?;
+            Load::open(cell.clients, servers, async |_| Getter::open(port).await).await
+        }
+    }?;
+    Ok((Nodes::Etcd(etcd), load))
+}
+
+async fn start_ours(
+    cell: Cell,
+    database: Option<&Postgres>,
+    folder: &Path,
+) -> anyhow::Result<(Nodes, Load)> {
+    let mut urls = Vec::new();
+    if let Some(database) = database {
+        for node in 1..=ours::NODES {
+            urls.push(database.create_database(&format!("node{node}"))?);
+        }
+    }
+    let tls = (cell.side == Side::Tls).then(|| tls::prepare(folder));
+    let (settings, tls) = tls.transpose()?.unzip();
+    let mut quorum = Quorum::start_with(
+        folder.join("nodes"),
+        urls,
+        ours::ENDLESS_SESSION,
+        &settings.unwrap_or_default(),
+    )?;
+    let mut servers = quorum.processes();
+    servers.extend(database.map(Postgres::process));
+    let load = our_load(cell, &mut quorum, tls.as_ref(), servers).await?;
+    Ok((Nodes::Ours(quorum), load))
+}
+
+async fn our_load(
+    cell: Cell,
+    quorum: &mut Quorum,
+    tls: Option<&TlsConnector>,
+    servers: Vec<u32>,
+) -> anyhow::Result<Load> {
+    let controller = quorum.controller().await?;
+    let port = quorum.rest_port(controller);
+    let brokers = ours::play_brokers(port, ours::BROKERS).await?;
+    let partitions = ours::create_topic(port, TOPIC, PARTITIONS, &brokers).await?;
+    // No answer waits for a database that is behind.
+    quorum.at_rest().await?;
+    let ack = match cell.side {
+        Side::Applied | Side::PostgresApplied => Ack::Applied,
+        _ => Ack::Projected,
+    };
+    let (node, clients) = (Endpoint { port, tls }, cell.clients);
+    match cell.workload {
+        Workload::Update => updaters(node, &partitions, ack, clients, servers).await,
+        Workload::Create => {
+            Load::open(clients, servers, async |_| Creator::open(node, ack).await).await
+        }
+        Workload::Read => Load::open(clients, servers, async |_| Reader::open(node).await).await,
+    }
+}

@@ -1,0 +1,95 @@
+//! Which cells of `bench quorum` run together, and how long their turns are.
+
+use std::time::Duration;
+
+use dmq_xtask::bench::{QuorumOptions, Side, Workload};
+
+use crate::cell::Cell;
+use crate::load::Turn;
+
+/// The warm-up is longer than the pauses between the database transactions of both systems: 200 ms for ours, 100 ms for etcd. So the
+/// measured second has its whole share of these transactions.
+const LATER_TURN: Turn = Turn {
+    warm_up: Duration::from_millis(250),
+    measured: Duration::from_secs(1),
+};
+
+/// The cells of one round, in the order of the measurement. The servers of a group run at the same time.
+pub(crate) fn groups(options: &QuorumOptions) -> Vec<Vec<Cell>> {
+    let mut groups = Vec::new();
+    for &workload in &options.workloads {
+        for &clients in &options.clients {
+            let sides = options.sides.iter().copied();
+            let sides = sides.filter(|side| differs(workload, *side));
+            let cells = sides.map(|side| Cell {
+                workload,
+                clients,
+                side,
+            });
+            if options.in_turns {
+                groups.push(cells.collect());
+            } else {
+                groups.extend(cells.map(|cell| vec![cell]));
+            }
+        }
+    }
+    groups
+}
+
+/// The turns that each cell gets in one round.
+pub(crate) fn turns(options: &QuorumOptions) -> impl Iterator<Item = Turn> {
+    let first = if options.in_turns { 1 } else { options.seconds };
+    let later = (first..options.seconds).map(|_| LATER_TURN);
+    std::iter::once(Turn::first(first)).chain(later)
+}
+
+/// A read waits for no acknowledgement and asks no database, so it is the same for all sides of ours in plain text.
+fn differs(workload: Workload, side: Side) -> bool {
+    workload != Workload::Read || matches!(side, Side::Etcd | Side::Default | Side::Tls)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Words {
+        #[command(flatten)]
+        options: QuorumOptions,
+    }
+
+    fn options(more: &str) -> QuorumOptions {
+        let words = format!(
+            "quorum --seconds 3 --clients 16 --workloads create,read --sides etcd,applied {more}"
+        );
+        Words::parse_from(words.split_whitespace()).options
+    }
+
+    fn sides(options: &QuorumOptions) -> Vec<Vec<Side>> {
+        let sides_of = |group: &Vec<Cell>| group.iter().map(|cell| cell.side).collect();
+        groups(options).iter().map(sides_of).collect()
+    }
+
+    #[test]
+    fn by_default_a_side_runs_alone_and_without_a_break() {
+        let options = options("");
+        assert_eq!(
+            sides(&options),
+            [[Side::Etcd], [Side::Applied], [Side::Etcd]]
+        );
+        assert_eq!(turns(&options).collect::<Vec<_>>(), [Turn::first(3)]);
+    }
+
+    #[test]
+    fn in_turns_the_sides_of_one_load_run_together_for_the_same_measured_time() {
+        let options = options("--in-turns");
+        assert_eq!(
+            sides(&options),
+            [vec![Side::Etcd, Side::Applied], vec![Side::Etcd]]
+        );
+        let measured: Vec<_> = turns(&options).map(|turn| turn.measured).collect();
+        assert_eq!(measured, [Duration::from_secs(1); 3]);
+    }
+}
