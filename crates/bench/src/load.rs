@@ -11,14 +11,12 @@ use tokio::task::JoinSet;
 
 use crate::cpu::{self, CpuTime};
 
-/// The clients of a system, and the sum of their turns.
+/// The clients of a system, and their results so far.
 pub(crate) struct Load {
     clients: Vec<Box<dyn Client>>,
     /// The processes that serve the clients.
     servers: Vec<u32>,
-    latencies: Histogram<u64>,
-    measured: Duration,
-    cpu: CpuTime,
+    totals: Totals,
 }
 
 /// A client.
@@ -28,7 +26,7 @@ pub(crate) trait Client: 'static {
     async fn ask(&mut self) -> anyhow::Result<()>;
 }
 
-/// A time of load without a break.
+/// The clients send requests without a break for both durations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Turn {
     pub(crate) warm_up: Duration,
@@ -59,9 +57,7 @@ impl Load {
         Ok(Self {
             clients,
             servers,
-            latencies: histogram()?,
-            measured: Duration::ZERO,
-            cpu: CpuTime::default(),
+            totals: Totals::new()?,
         })
     }
 
@@ -76,21 +72,19 @@ impl Load {
         for client in self.clients.drain(..) {
             tasks.spawn_local(ask_until(client, begin, end));
         }
+        let mut latencies = histogram()?;
         while let Some(joined) = tasks.join_next().await {
-            let (client, latencies) = joined.context("a client died")??;
+            let (client, of_client) = joined.context("a client died")??;
             self.clients.push(client);
-            self.latencies.add(latencies)?;
+            latencies.add(of_client)?;
         }
         let cpu = cpu.join().map_err(|_| anyhow!("no CPU times"))??;
-        self.cpu.servers += cpu.servers;
-        self.cpu.clients += cpu.clients;
-        self.measured += turn.measured;
-        Ok(())
+        self.totals.add(&latencies, turn.measured, cpu)
     }
 
     /// The result of all turns so far.
     pub(crate) fn sample(&self) -> Sample {
-        sample(&self.latencies, self.measured, self.cpu)
+        self.totals.sample()
     }
 }
 
@@ -141,18 +135,48 @@ async fn ask_until(
     }
 }
 
-fn sample(latencies: &Histogram<u64>, measured: Duration, cpu: CpuTime) -> Sample {
-    let at = |quantile| Duration::from_micros(latencies.value_at_quantile(quantile));
-    let count = u32::try_from(latencies.len()).unwrap_or(u32::MAX);
-    let each = |time: Duration| time.checked_div(count).unwrap_or_default();
-    Sample {
-        per_second: f64::from(count) / measured.as_secs_f64(),
-        p50: at(0.5),
-        p99: at(0.99),
-        cpu: CpuTime {
-            servers: each(cpu.servers),
-            clients: each(cpu.clients),
-        },
+/// The measured parts of all turns.
+struct Totals {
+    latencies: Histogram<u64>,
+    measured: Duration,
+    cpu: CpuTime,
+}
+
+impl Totals {
+    fn new() -> anyhow::Result<Self> {
+        Ok(Self {
+            latencies: histogram()?,
+            measured: Duration::ZERO,
+            cpu: CpuTime::default(),
+        })
+    }
+
+    fn add(
+        &mut self,
+        latencies: &Histogram<u64>,
+        measured: Duration,
+        cpu: CpuTime,
+    ) -> anyhow::Result<()> {
+        self.latencies.add(latencies)?;
+        self.measured += measured;
+        self.cpu.servers += cpu.servers;
+        self.cpu.clients += cpu.clients;
+        Ok(())
+    }
+
+    fn sample(&self) -> Sample {
+        let at = |quantile| Duration::from_micros(self.latencies.value_at_quantile(quantile));
+        let count = u32::try_from(self.latencies.len()).unwrap_or(u32::MAX);
+        let each = |time: Duration| time.checked_div(count).unwrap_or_default();
+        Sample {
+            per_second: f64::from(count) / self.measured.as_secs_f64(),
+            p50: at(0.5),
+            p99: at(0.99),
+            cpu: CpuTime {
+                servers: each(self.cpu.servers),
+                clients: each(self.cpu.clients),
+            },
+        }
     }
 }
 
@@ -164,50 +188,45 @@ fn micros(duration: Duration) -> u64 {
 mod tests {
     use super::*;
 
-    /// The microseconds of an answer in an earlier turn. No answer within the turns of the test can take as long.
-    const HIGH: u64 = 50_000_000;
-
-    /// Never waits, so the clients of a load run one after the other.
-    struct Instantly;
+    struct Idle;
 
     #[async_trait(?Send)]
-    impl Client for Instantly {
+    impl Client for Idle {
         async fn ask(&mut self) -> anyhow::Result<()> {
             Ok(())
         }
     }
 
     #[tokio::test]
-    async fn turns_keep_their_clients_and_add_up() {
+    async fn every_turn_has_all_clients_and_counts() {
         let turn = Turn {
             warm_up: Duration::from_millis(1),
             measured: Duration::from_millis(2),
         };
-        let mut load = Load::open(3, Vec::new(), async |_| Ok(Instantly))
-            .await
-            .unwrap();
-        load.latencies.record(HIGH).unwrap();
-        load.cpu.servers = Duration::from_secs(1);
+        let mut load = Load::open(3, Vec::new(), async |_| Ok(Idle)).await.unwrap();
         let tasks = tokio::task::LocalSet::new();
         for _ in 0..2 {
             tasks.run_until(load.run(turn)).await.unwrap();
         }
         assert_eq!(load.clients.len(), 3);
-        assert_eq!(load.measured, 2 * turn.measured);
-        assert_eq!(load.latencies.count_at(HIGH), 1);
-        assert_eq!(load.cpu.servers, Duration::from_secs(1));
+        assert_eq!(load.totals.measured, 2 * turn.measured);
     }
 
     #[test]
-    fn cpu_time_is_divided_by_the_requests() {
-        let mut latencies = histogram().unwrap();
-        latencies.record_n(2_000, 4_000).unwrap();
+    fn a_sample_has_the_requests_and_cpu_time_of_all_turns() {
         let cpu = CpuTime {
-            servers: Duration::from_secs(2),
-            clients: Duration::from_secs(1),
+            servers: Duration::from_secs(1),
+            clients: Duration::from_millis(500),
         };
-        let sample = sample(&latencies, Duration::from_secs(2), cpu);
+        let mut totals = Totals::new().unwrap();
+        for (micros, count) in [(100, 3_000), (900, 1_000)] {
+            let mut latencies = histogram().unwrap();
+            latencies.record_n(micros, count).unwrap();
+            totals.add(&latencies, Duration::from_secs(1), cpu).unwrap();
+        }
+        let sample = totals.sample();
         assert!((sample.per_second - 2_000.0).abs() < 0.1);
+        assert_eq!([sample.p50, sample.p99].map(micros), [100, 900]);
         assert_eq!(sample.cpu.servers, Duration::from_micros(500));
         assert_eq!(sample.cpu.clients, Duration::from_micros(250));
     }

@@ -69,7 +69,7 @@ async fn caption(options: &QuorumOptions, folder: &Path) -> anyhow::Result<Strin
     }
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let turns = if options.in_turns {
-        ", in turns of 1 s"
+        "; all systems run at the same time, and get the load in turns of 1 s"
     } else {
         ""
     };
@@ -119,10 +119,11 @@ async fn attempt(
         sides.push(Running::start(*cell, folder).await?);
     }
     settle().await;
-    for turn in schedule::turns(options) {
-        for side in &mut sides {
-            side.run(turn).await?;
-            side.rest().await?;
+    for (position, turn) in schedule::turns(options, group.len()) {
+        let (side, name) = (&mut sides[position], system(group[position].side));
+        side.run(turn).await.context(name)?;
+        if options.in_turns {
+            side.rest().await.context(name)?;
         }
     }
     let mut results = Vec::new();

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use anyhow::ensure;
 use dmq_xtask::bench::{PARTITIONS, Side, Workload};
 use tempfile::TempDir;
-use tokio_rustls::TlsConnector;
 
 use crate::cell::Cell;
 use crate::etcd::Etcd;
@@ -16,11 +16,13 @@ use crate::postgres::Postgres;
 use crate::workload::{Ack, Creator, Reader, TOPIC, not_projected, updaters};
 use crate::{disk, tls};
 
-/// A cell that is ready for its turns. The fields are dropped in their order: nodes, database, files.
+/// A cell that is ready for its turns. The fields are dropped in their order: clients, nodes, database, files.
 pub(crate) struct Running {
     load: Load,
     late_answers: u64,
     nodes: Nodes,
+    /// The position of the node that the clients call.
+    leader: usize,
     _database: Option<Postgres>,
     _folder: TempDir,
 }
@@ -45,7 +47,7 @@ impl Running {
         if cell.side.has_postgres() {
             database = Some(Postgres::start(folder.path()).await?);
         }
-        let (nodes, load) = match cell.side {
+        let (nodes, leader, load) = match cell.side {
             Side::Etcd => start_etcd(cell, folder.path()).await?,
             _ => start_ours(cell, database.as_ref(), folder.path()).await?,
         };
@@ -53,6 +55,7 @@ impl Running {
             load,
             late_answers: 0,
             nodes,
+            leader,
             _database: database,
             _folder: folder,
         })
@@ -60,17 +63,24 @@ impl Running {
 
     pub(crate) async fn run(&mut self, turn: Turn) -> anyhow::Result<()> {
         let ran = self.load.run(turn).await;
-        // Also after a failure, or the next cell would get the count.
+        // A failed turn also takes its count, or the next cell would get that count.
         self.late_answers += not_projected();
-        ran
+        ran?;
+        // An election between two turns fails no request, but a follower would forward all later requests.
+        let leader = match &mut self.nodes {
+            Nodes::Etcd(etcd) => etcd.leader().await?,
+            Nodes::Ours(quorum) => quorum.controller().await?,
+        };
+        ensure!(leader == self.leader, "the leader has changed");
+        Ok(())
     }
 
-    /// Waits until our databases have everything, so their work does not slow the next side down. etcd must still have a leader.
+    /// Waits until our databases have everything, so their work does not slow the next side down.
     pub(crate) async fn rest(&mut self) -> anyhow::Result<()> {
-        match &mut self.nodes {
-            Nodes::Etcd(etcd) => etcd.leader().await.map(drop),
-            Nodes::Ours(quorum) => quorum.at_rest().await.map(drop),
+        if let Nodes::Ours(quorum) = &mut self.nodes {
+            quorum.at_rest().await?;
         }
+        Ok(())
     }
 
     pub(crate) async fn stop(self) -> anyhow::Result<Measured> {
@@ -87,7 +97,7 @@ impl Running {
     }
 }
 
-async fn start_etcd(cell: Cell, folder: &Path) -> anyhow::Result<(Nodes, Load)> {
+async fn start_etcd(cell: Cell, folder: &Path) -> anyhow::Result<(Nodes, usize, Load)> {
     let mut etcd = Etcd::start(folder)?;
     let leader = etcd.leader().await?;
     let (port, servers) = (etcd.port(leader), etcd.processes());
@@ -104,14 +114,14 @@ async fn start_etcd(cell: Cell, folder: &Path) -> anyhow::Result<(Nodes, Load)> 
             Load::open(cell.clients, servers, async |_| Getter::open(port).await).await
         }
     }?;
-    Ok((Nodes::Etcd(etcd), load))
+    Ok((Nodes::Etcd(etcd), leader, load))
 }
 
 async fn start_ours(
     cell: Cell,
     database: Option<&Postgres>,
     folder: &Path,
-) -> anyhow::Result<(Nodes, Load)> {
+) -> anyhow::Result<(Nodes, usize, Load)> {
     let mut urls = Vec::new();
     if let Some(database) = database {
         for node in 1..=ours::NODES {
@@ -128,27 +138,30 @@ async fn start_ours(
     )?;
     let mut servers = quorum.processes();
     servers.extend(database.map(Postgres::process));
-    let load = our_load(cell, &mut quorum, tls.as_ref(), servers).await?;
-    Ok((Nodes::Ours(quorum), load))
+    let controller = quorum.controller().await?;
+    let node = Endpoint {
+        port: quorum.rest_port(controller),
+        tls: tls.as_ref(),
+    };
+    let load = our_load(cell, &mut quorum, node, servers).await?;
+    Ok((Nodes::Ours(quorum), controller, load))
 }
 
 async fn our_load(
     cell: Cell,
     quorum: &mut Quorum,
-    tls: Option<&TlsConnector>,
+    node: Endpoint<'_>,
     servers: Vec<u32>,
 ) -> anyhow::Result<Load> {
-    let controller = quorum.controller().await?;
-    let port = quorum.rest_port(controller);
-    let brokers = ours::play_brokers(port, ours::BROKERS).await?;
-    let partitions = ours::create_topic(port, TOPIC, PARTITIONS, &brokers).await?;
+    let brokers = ours::play_brokers(node.port, ours::BROKERS).await?;
+    let partitions = ours::create_topic(node.port, TOPIC, PARTITIONS, &brokers).await?;
     // No answer waits for a database that is behind.
     quorum.at_rest().await?;
     let ack = match cell.side {
         Side::Applied | Side::PostgresApplied => Ack::Applied,
         _ => Ack::Projected,
     };
-    let (node, clients) = (Endpoint { port, tls }, cell.clients);
+    let clients = cell.clients;
     match cell.workload {
         Workload::Update => updaters(node, &partitions, ack, clients, servers).await,
         Workload::Create => {

@@ -16,7 +16,7 @@ const LATER_TURN: Turn = Turn {
 
 /// The cells of one round, in the order of the measurement. The servers of a group run at the same time.
 pub(crate) fn groups(options: &QuorumOptions) -> Vec<Vec<Cell>> {
-    let mut groups = Vec::new();
+    let mut groups: Vec<Vec<Cell>> = Vec::new();
     for &workload in &options.workloads {
         for &clients in &options.clients {
             let sides = options.sides.iter().copied();
@@ -33,14 +33,22 @@ pub(crate) fn groups(options: &QuorumOptions) -> Vec<Vec<Cell>> {
             }
         }
     }
+    groups.retain(|group| !group.is_empty());
     groups
 }
 
-/// The turns that each cell gets in one round.
-pub(crate) fn turns(options: &QuorumOptions) -> impl Iterator<Item = Turn> {
+/// The turns of one round, each with the position of its cell in a group of `cells`. Every second pass is reversed, so a cell
+/// does not always get the leftover work of the same cell.
+pub(crate) fn turns(options: &QuorumOptions, cells: usize) -> Vec<(usize, Turn)> {
     let first = if options.in_turns { 1 } else { options.seconds };
     let later = (first..options.seconds).map(|_| LATER_TURN);
-    std::iter::once(Turn::first(first)).chain(later)
+    let mut order: Vec<usize> = (0..cells).collect();
+    let mut turns = Vec::new();
+    for turn in std::iter::once(Turn::first(first)).chain(later) {
+        turns.extend(order.iter().map(|position| (*position, turn)));
+        order.reverse();
+    }
+    turns
 }
 
 /// A read waits for no acknowledgement and asks no database, so it is the same for all sides of ours in plain text.
@@ -79,7 +87,7 @@ mod tests {
             sides(&options),
             [[Side::Etcd], [Side::Applied], [Side::Etcd]]
         );
-        assert_eq!(turns(&options).collect::<Vec<_>>(), [Turn::first(3)]);
+        assert_eq!(turns(&options, 1), [(0, Turn::first(3))]);
     }
 
     #[test]
@@ -89,7 +97,16 @@ mod tests {
             sides(&options),
             [vec![Side::Etcd, Side::Applied], vec![Side::Etcd]]
         );
-        let measured: Vec<_> = turns(&options).map(|turn| turn.measured).collect();
-        assert_eq!(measured, [Duration::from_secs(1); 3]);
+        let (order, turns): (Vec<_>, Vec<_>) = turns(&options, 2).into_iter().unzip();
+        assert_eq!(order, [0, 1, 1, 0, 0, 1]);
+        assert_eq!(turns[..2], [Turn::first(1); 2]);
+        assert_eq!(turns[2..], [LATER_TURN; 4]);
+    }
+
+    #[test]
+    fn a_load_without_a_side_has_no_group() {
+        let mut options = options("--in-turns");
+        options.sides = vec![Side::Applied];
+        assert_eq!(sides(&options), [[Side::Applied]]);
     }
 }

@@ -55,7 +55,7 @@ pub struct QuorumOptions {
     /// Rounds of every cell; the tables have their medians.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..))]
     pub rounds: u16,
-    /// All sides run at the same time, and get the load in turns of one second. A busy machine then slows all sides alike.
+    /// All sides run at the same time, and get the load in turns of one second. A slow minute of the machine then hits all sides.
     #[arg(long)]
     pub in_turns: bool,
     /// Numbers of clients, with one connection each.
