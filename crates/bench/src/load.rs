@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn every_turn_has_all_clients_and_counts() {
+    async fn a_turn_keeps_the_clients_and_adds_its_measured_time() {
         let turn = Turn {
             warm_up: Duration::from_millis(1),
             measured: Duration::from_millis(2),
