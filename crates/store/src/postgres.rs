@@ -1,7 +1,9 @@
 //! The projection in PostgreSQL: one database (or schema) for each node, one session that writes.
 
+mod columns;
 mod combined;
 mod connect;
+mod copy;
 mod credentials;
 mod error;
 mod lock;
@@ -16,7 +18,6 @@ use sqlx::postgres::PgRow;
 use sqlx::{Connection, PgConnection, Row};
 use uuid::Uuid;
 
-use self::combined::Combined;
 use self::connect::Target;
 pub use self::credentials::Credentials;
 use self::error::{of_commit, unavailable};
@@ -192,13 +193,7 @@ impl Dialect for Target {
         first: LogIndex,
         _is_urgent: bool,
     ) -> Result<(), SqlError> {
-        write::delete_rows(connection, rows, first).await?;
-        let mut statement = Combined::always();
-        write::add_rows(&mut statement, rows, first);
-        if statement.has_rows() {
-            statement.run(connection).await?;
-        }
-        Ok(())
+        Ok(write::write_rows(connection, rows, first).await?)
     }
 
     async fn advance(
@@ -210,13 +205,12 @@ impl Dialect for Target {
         Ok(write::advance(at, expected, claim).run(connection).await?)
     }
 
-    /// The parts of one statement do not see each other. So a batch with deletes needs a transaction.
     async fn commit_at_once(
         connection: &mut PgConnection,
         batch: &Batch,
         claim: &Claim,
     ) -> Option<Result<bool, SqlError>> {
-        if !write::has_no_deletes(&batch.rows, batch.first) {
+        if !write::fit_one_statement(&batch.rows, batch.first) {
             return None;
         }
         let mut statement = write::advance(&batch.at, Some(batch.expected()), claim);

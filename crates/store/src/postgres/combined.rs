@@ -16,6 +16,8 @@ use sqlx::error::BoxDynError;
 use sqlx::postgres::PgArguments;
 use sqlx::{Arguments, AssertSqlSafe, Encode, PgConnection, Postgres, Type};
 
+use super::columns::{Columns, Value};
+
 /// The statement. Its text has only our own names; all values are parameters.
 pub(super) struct Combined {
     /// The parts after `WITH`.
@@ -84,31 +86,24 @@ impl Combined {
     }
 }
 
-impl<R: Copy> Table<'_, R> {
-    /// A column whose type is that of the value.
-    pub(super) fn column<'t, T>(self, name: &'static str, value: impl Fn(R) -> T) -> Self
-    where
-        Vec<T>: Encode<'t, Postgres> + Type<Postgres>,
-    {
+impl<R: Copy> Columns<R> for Table<'_, R> {
+    fn column<'t, T: Value<'t>>(self, name: &'static str, value: impl Fn(R) -> T) -> Self {
         self.converted(name, value, |number| format!("unnest(${number})"))
     }
 
-    /// A time, from milliseconds since 1970.
-    pub(super) fn time(self, name: &'static str, value: impl Fn(R) -> i64) -> Self {
+    fn time(self, name: &'static str, value: impl Fn(R) -> i64) -> Self {
         let convert = |number| format!("to_timestamp(unnest(${number})::float8 / 1000)");
         self.converted(name, value, convert)
     }
 
-    /// A list of brokers. The list travels as text, since the inner arrays of an array must have one length.
-    pub(super) fn brokers<'r>(
-        self,
-        name: &'static str,
-        value: impl Fn(R) -> &'r [BrokerId],
-    ) -> Self {
+    /// The list travels as text, since the inner arrays of an array must have one length.
+    fn brokers<'r>(self, name: &'static str, value: impl Fn(R) -> &'r [BrokerId]) -> Self {
         let convert = |number| format!("unnest(${number})::bigint[]");
         self.converted(name, |row| array_literal(value(row)), convert)
     }
+}
 
+impl<R: Copy> Table<'_, R> {
     /// Inserts rows that cannot exist yet. `ON CONFLICT` would search each index twice.
     pub(super) fn insert(self) {
         self.insert_with("");
@@ -130,15 +125,12 @@ impl<R: Copy> Table<'_, R> {
         });
     }
 
-    fn converted<'t, T>(
+    fn converted<'t, T: Value<'t>>(
         mut self,
         name: &'static str,
         value: impl Fn(R) -> T,
         convert: impl Fn(usize) -> String,
-    ) -> Self
-    where
-        Vec<T>: Encode<'t, Postgres> + Type<Postgres>,
-    {
+    ) -> Self {
         if !self.rows.is_empty() {
             let array: Vec<T> = self.rows.iter().copied().map(value).collect();
             self.columns.push(name);

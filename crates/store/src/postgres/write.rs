@@ -1,4 +1,5 @@
-//! Writes rows: one statement for each table that loses rows, then one statement for all other changes.
+//! Writes rows: one statement for each table that loses rows, then one statement for all other changes. Many new topics and
+//! partitions go by `COPY`.
 
 use std::sync::Arc;
 
@@ -7,8 +8,11 @@ use dmq_metadata::{Broker, LeaderRecovery, LogIndex, Partition, Rack, Topic, Top
 use sqlx::error::BoxDynError;
 use sqlx::postgres::PgArguments;
 use sqlx::{Arguments, Encode, PgConnection, Postgres, Type};
+use uuid::Uuid;
 
+use super::columns::Columns;
 use super::combined::{Combined, Table};
+use super::copy::CopyRows;
 use super::statements::{
     ADVANCE, DELETE_BROKERS, DELETE_CONFIGS, DELETE_GROUPS, DELETE_PARTITIONS, DELETE_PROPERTIES,
     DELETE_TOPICS,
@@ -19,17 +23,41 @@ use crate::sql::{
 use crate::store::Claim;
 use crate::{Checkpoint, RowChanges};
 
-/// Whether [`delete_rows`] has nothing to do.
-pub(super) fn has_no_deletes(rows: &RowChanges, first: LogIndex) -> bool {
+/// From this number of new partitions on, `COPY` saves more time than its own statements take.
+const COPY_PARTITIONS_MIN: usize = 128;
+
+/// Whether [`add_rows`] is enough for the rows. The parts of one statement do not see each other, so deletes do not fit.
+pub(super) fn fit_one_statement(rows: &RowChanges, first: LogIndex) -> bool {
     stale_settings(rows, first).is_empty()
         && rows.deleted_partitions.is_empty()
         && rows.deleted_brokers.is_empty()
         && rows.properties.is_empty()
         && rows.groups.is_empty()
+        && !is_worth_a_copy(rows, first)
+}
+
+/// Writes any rows, within a transaction.
+pub(super) async fn write_rows(
+    connection: &mut PgConnection,
+    rows: &RowChanges,
+    first: LogIndex,
+) -> sqlx::Result<()> {
+    delete_rows(connection, rows, first).await?;
+    let mut statement = Combined::always();
+    if is_worth_a_copy(rows, first) {
+        copy_new_rows(connection, rows, first).await?;
+        add_other_rows(&mut statement, rows, first);
+    } else {
+        add_rows(&mut statement, rows, first);
+    }
+    if statement.has_rows() {
+        statement.run(connection).await?;
+    }
+    Ok(())
 }
 
 /// Deletes topics, partitions and brokers. Also deletes the settings, flags and groups that changed.
-pub(super) async fn delete_rows(
+async fn delete_rows(
     connection: &mut PgConnection,
     rows: &RowChanges,
     first: LogIndex,
@@ -48,18 +76,11 @@ pub(super) async fn delete_rows(
 
 /// Adds all changes that [`delete_rows`] leaves.
 pub(super) fn add_rows(statement: &mut Combined, rows: &RowChanges, first: LogIndex) {
-    let topics = rows.topics.values().map(Arc::as_ref);
-    let (new, old) = topics.partition(|row| is_new(rows, row.id, first));
-    topic_table(statement, old).upsert(1);
-    topic_table(statement, new).insert();
-    let partitions = rows.partitions.values().map(Arc::as_ref);
-    let (new, old) = partitions.partition(|row| is_new(rows, row.topic_id, first));
-    partition_table(statement, old).upsert(2);
-    partition_table(statement, new).insert();
-    broker_table(statement, rows).upsert(1);
-    add_settings(statement, rows);
-    add_groups(statement, rows);
-    add_answers(statement, rows);
+    let (topics, partitions) = topics_and_partitions(rows, |id| is_new(rows, id, first));
+    topic_columns(statement.table("topics", topics)).insert();
+    partition_columns(statement.table("partitions", partitions)).insert();
+    setting_columns(statement.table("topic_configs", settings(rows))).insert();
+    add_other_rows(statement, rows, first);
 }
 
 /// A statement that moves the position. It writes its rows only if the position was at `expected`, and is still ours.
@@ -88,15 +109,58 @@ fn advance_arguments(
     Ok(arguments)
 }
 
-/// The entry `first` or a later one created the topic, so the database has no row of that topic.
-fn is_new(rows: &RowChanges, topic: TopicId, first: LogIndex) -> bool {
-    let topic = rows.topics.get(&topic);
-    topic.is_some_and(|topic| topic.created_index >= first)
+fn is_worth_a_copy(rows: &RowChanges, first: LogIndex) -> bool {
+    let partitions = rows.partitions.values();
+    let mut new = partitions.filter(|row| is_new(rows, row.topic_id, first));
+    new.nth(COPY_PARTITIONS_MIN - 1).is_some()
 }
 
-fn topic_table<'s, 'r>(statement: &'s mut Combined, rows: Vec<&'r Topic>) -> Table<'s, &'r Topic> {
-    statement
-        .table("topics", rows)
+async fn copy_new_rows(
+    connection: &mut PgConnection,
+    rows: &RowChanges,
+    first: LogIndex,
+) -> sqlx::Result<()> {
+    let (topics, partitions) = topics_and_partitions(rows, |id| is_new(rows, id, first));
+    let topics = topic_columns(CopyRows::new("topics", topics));
+    topics.run(connection).await?;
+    let partitions = partition_columns(CopyRows::new("partitions", partitions));
+    partitions.run(connection).await?;
+    let settings = setting_columns(CopyRows::new("topic_configs", settings(rows)));
+    settings.run(connection).await
+}
+
+/// Adds all rows except new topics, their partitions, and the settings of topics.
+fn add_other_rows(statement: &mut Combined, rows: &RowChanges, first: LogIndex) {
+    let (topics, partitions) = topics_and_partitions(rows, |id| !is_new(rows, id, first));
+    topic_columns(statement.table("topics", topics)).upsert(1);
+    partition_columns(statement.table("partitions", partitions)).upsert(2);
+    broker_table(statement, rows).upsert(1);
+    add_properties(statement, rows);
+    add_groups(statement, rows);
+    add_answers(statement, rows);
+}
+
+fn topics_and_partitions(
+    rows: &RowChanges,
+    is_wanted: impl Fn(TopicId) -> bool,
+) -> (Vec<&Topic>, Vec<&Partition>) {
+    let topics = rows.topics.values().map(Arc::as_ref);
+    let partitions = rows.partitions.values().map(Arc::as_ref);
+    (
+        topics.filter(|row| is_wanted(row.id)).collect(),
+        partitions.filter(|row| is_wanted(row.topic_id)).collect(),
+    )
+}
+
+/// The entry `first` or a later one created the topic, so the database has no row of that topic. In a rebuild `first` is 0, and
+/// an earlier piece may have had the topic.
+fn is_new(rows: &RowChanges, topic: TopicId, first: LogIndex) -> bool {
+    let topic = rows.topics.get(&topic);
+    first == LogIndex(0) || topic.is_some_and(|topic| topic.created_index >= first)
+}
+
+fn topic_columns<'r, C: Columns<&'r Topic>>(table: C) -> C {
+    table
         .column("topic_id", |row| row.id.0)
         .column("name", |row| row.name.as_str())
         .column("partition_count", |row| i64::from(row.partition_count))
@@ -107,13 +171,9 @@ fn topic_table<'s, 'r>(statement: &'s mut Combined, rows: Vec<&'r Topic>) -> Tab
         .column("created_index", |row| signed(row.created_index.0))
 }
 
-fn partition_table<'s, 'r>(
-    statement: &'s mut Combined,
-    rows: Vec<&'r Partition>,
-) -> Table<'s, &'r Partition> {
+fn partition_columns<'r, C: Columns<&'r Partition>>(table: C) -> C {
     let recovering = LeaderRecovery::Recovering;
-    statement
-        .table("partitions", rows)
+    table
         .column("topic_id", |row| row.topic_id.0)
         .column("partition_id", |row| i64::from(row.partition_id.0))
         .brokers("replicas", |row| &row.replicas)
@@ -124,6 +184,13 @@ fn partition_table<'s, 'r>(
         .column("recovering", |row| row.recovery == recovering)
         .brokers("original_replicas", |row| move_lists(row)[0])
         .brokers("target_replicas", |row| move_lists(row)[1])
+}
+
+fn setting_columns<'r, C: Columns<(Uuid, &'r str, &'r str)>>(table: C) -> C {
+    table
+        .column("topic_id", |row| row.0)
+        .column("name", |row| row.1)
+        .column("value", |row| row.2)
 }
 
 fn broker_table<'s, 'r>(
@@ -148,14 +215,8 @@ fn broker_table<'s, 'r>(
         })
 }
 
-/// The settings of topics and of the cluster, and the flags.
-fn add_settings(statement: &mut Combined, rows: &RowChanges) {
-    statement
-        .table("topic_configs", settings(rows))
-        .column("topic_id", |row| row.0)
-        .column("name", |row| row.1)
-        .column("value", |row| row.2)
-        .insert();
+/// The settings of the cluster, and the flags.
+fn add_properties(statement: &mut Combined, rows: &RowChanges) {
     statement
         .table("cluster_properties", rows.properties.values().flatten())
         .column("scope", |row| row.scope.to_string())

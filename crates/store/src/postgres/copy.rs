@@ -1,0 +1,122 @@
+//! Inserts many rows into one table with `COPY` in the binary format. PostgreSQL then fills whole pages, and parses no text.
+
+use dmq_metadata::BrokerId;
+use sqlx::encode::IsNull;
+use sqlx::error::BoxDynError;
+use sqlx::postgres::PgArgumentBuffer;
+use sqlx::{Encode, PgConnection, Postgres};
+
+use super::columns::{Columns, Value};
+
+/// The signature of the format, no flags, and no extension.
+const HEADER: &[u8] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";
+/// PostgreSQL counts time from the year 2000.
+const YEAR_2000_MS: i64 = 946_684_800_000;
+
+/// The rows for one table.
+#[must_use]
+pub(super) struct CopyRows<R> {
+    table: &'static str,
+    rows: Vec<R>,
+    names: Vec<&'static str>,
+    columns: Vec<Result<Fields, BoxDynError>>,
+}
+
+impl<R> CopyRows<R> {
+    pub(super) fn new(table: &'static str, rows: Vec<R>) -> Self {
+        Self {
+            table,
+            rows,
+            names: Vec::new(),
+            columns: Vec::new(),
+        }
+    }
+
+    /// Inserts the rows, which cannot exist yet.
+    pub(super) async fn run(self, connection: &mut PgConnection) -> sqlx::Result<()> {
+        if self.rows.is_empty() {
+            return Ok(());
+        }
+        let (table, names) = (self.table, self.names.join(", "));
+        let data = encode(self.rows.len(), self.columns).map_err(sqlx::Error::Encode)?;
+        let statement = format!("COPY {table} ({names}) FROM STDIN (FORMAT binary)");
+        let mut copy = connection.copy_in_raw(&statement).await?;
+        copy.send(data).await?;
+        copy.finish().await.map(drop)
+    }
+}
+
+impl<R: Copy> Columns<R> for CopyRows<R> {
+    fn column<'t, T: Value<'t>>(self, name: &'static str, value: impl Fn(R) -> T) -> Self {
+        self.encoded(name, value)
+    }
+
+    fn time(self, name: &'static str, value: impl Fn(R) -> i64) -> Self {
+        let microseconds = |row| value(row).saturating_sub(YEAR_2000_MS).saturating_mul(1000);
+        self.encoded(name, microseconds)
+    }
+
+    fn brokers<'r>(self, name: &'static str, value: impl Fn(R) -> &'r [BrokerId]) -> Self {
+        let ids = |row| value(row).iter().map(|id| i64::from(id.0));
+        self.encoded(name, |row| ids(row).collect::<Vec<_>>())
+    }
+}
+
+impl<R: Copy> CopyRows<R> {
+    fn encoded<'t, T: Encode<'t, Postgres>>(
+        mut self,
+        name: &'static str,
+        value: impl Fn(R) -> T,
+    ) -> Self {
+        self.names.push(name);
+        self.columns
+            .push(Fields::of(self.rows.iter().copied().map(value)));
+        self
+    }
+}
+
+/// The values of one column.
+struct Fields {
+    bytes: PgArgumentBuffer,
+    /// Where the value of each row is. `None` is NULL.
+    places: Vec<Option<std::ops::Range<usize>>>,
+}
+
+impl Fields {
+    fn of<'t, T: Encode<'t, Postgres>>(
+        values: impl ExactSizeIterator<Item = T>,
+    ) -> Result<Self, BoxDynError> {
+        let mut bytes = PgArgumentBuffer::default();
+        let mut places = Vec::with_capacity(values.len());
+        for value in values {
+            let start = bytes.len();
+            let is_null = value.encode(&mut bytes)?;
+            places.push(matches!(is_null, IsNull::No).then_some(start..bytes.len()));
+        }
+        Ok(Self { bytes, places })
+    }
+
+    /// Appends the length and the bytes of one value. The length of NULL is -1.
+    fn append(&self, row: usize, data: &mut Vec<u8>) -> Result<(), BoxDynError> {
+        let value = self.places[row].clone().map(|place| &self.bytes[place]);
+        let length = value.map_or(Ok(-1), |value| i32::try_from(value.len()))?;
+        data.extend(length.to_be_bytes());
+        data.extend_from_slice(value.unwrap_or_default());
+        Ok(())
+    }
+}
+
+/// Each row begins with its number of values. The number -1 ends the data.
+fn encode(rows: usize, columns: Vec<Result<Fields, BoxDynError>>) -> Result<Vec<u8>, BoxDynError> {
+    let columns = columns.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let count = i16::try_from(columns.len())?;
+    let mut data = HEADER.to_vec();
+    for row in 0..rows {
+        data.extend(count.to_be_bytes());
+        for column in &columns {
+            column.append(row, &mut data)?;
+        }
+    }
+    data.extend((-1_i16).to_be_bytes());
+    Ok(data)
+}

@@ -1,0 +1,120 @@
+//! Many new partitions go by `COPY`. The rows are the same as those of `INSERT`, and the rules of a transaction hold.
+
+use std::sync::Arc;
+
+use dmq_metadata::{
+    BrokerId, Change, Command, CreateTopic, TopicConfigs, TopicId, TopicLayout, TopicName, WallTime,
+};
+use dmq_store::conformance::history::History;
+use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, controller_history};
+use dmq_store::{Batch, StoreError};
+use uuid::Uuid;
+
+use crate::server::{Postgres, backend};
+
+/// Notes for each new partition how it came.
+const NOTE_STATEMENTS: &str = "
+    CREATE TABLE seen (text text);
+    CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
+        AS $$ BEGIN INSERT INTO seen VALUES (left(current_query(), 4)); RETURN NULL; END $$;
+    CREATE TRIGGER note AFTER INSERT ON partitions FOR EACH ROW EXECUTE FUNCTION note()";
+const COPIED: &str = "SELECT count(*) FROM seen WHERE text = 'COPY'";
+
+#[tokio::test]
+async fn a_large_batch_and_a_rebuild_copy_their_partitions() {
+    let Some(database) = backend().await else {
+        return;
+    };
+    let mut history = controller_history();
+    // The last topic lies across two pieces of a rebuild.
+    for (number, time) in [(1, -1), (2, 0), (3, 253_402_300_799_999)] {
+        add_topic(&mut history, number, time);
+    }
+    let partitions = i64::try_from(history.image().counts().partitions).unwrap();
+    let mut store = database.open();
+    bring_to(&mut *store, &history, 0).await.unwrap();
+    database.sql(NOTE_STATEMENTS).await;
+    let last = history.last();
+    store.apply(&history.batch(1, last.0)).await.unwrap();
+    assert_at(&database, &history, last.0).await.unwrap();
+    assert_eq!(database.number(COPIED).await, partitions);
+    let at = history.checkpoint(last);
+    store.rebuild(history.image(), &at).await.unwrap();
+    assert_at(&database, &history, last.0).await.unwrap();
+    assert_eq!(database.number(COPIED).await, 2 * partitions);
+}
+
+#[tokio::test]
+async fn copied_rows_travel_with_changes_of_older_rows() {
+    for seed in 90..94 {
+        let Some(database) = backend().await else {
+            return;
+        };
+        let mut history = History::new(seed, 150);
+        while history.image().brokers().all(|broker| broker.fenced) {
+            history.extend(1);
+        }
+        add_topic(&mut history, 1, 1);
+        history.extend(60);
+        let mut store = database.open();
+        bring_to(&mut *store, &history, 100).await.unwrap();
+        database.sql(NOTE_STATEMENTS).await;
+        let last = history.last().0;
+        store.apply(&history.batch(101, last)).await.unwrap();
+        assert_at(&database, &history, last).await.unwrap();
+        assert!(database.number(COPIED).await >= 800, "seed {seed}");
+    }
+}
+
+#[tokio::test]
+async fn a_refused_row_is_poison() {
+    let add_twin = async |_: &Postgres, batch: &mut Batch| {
+        let mut twin = (**batch.rows.topics.values().next().unwrap()).clone();
+        twin.id = TopicId(Uuid::from_u128(99));
+        batch.rows.push(&Change::PutTopic(Arc::new(twin)));
+    };
+    let error = error_after(add_twin).await;
+    assert!(
+        matches!(error, None | Some(StoreError::Poison(_))),
+        "{error:?}"
+    );
+}
+
+#[tokio::test]
+async fn a_fenced_writer_copies_nothing() {
+    let error = error_after(async |database, _| database.tamper(Tamper::NextOwner).await).await;
+    assert!(
+        matches!(error, None | Some(StoreError::Fenced(_))),
+        "{error:?}"
+    );
+}
+
+/// Applies a large batch, and checks that rows and position stay as they are. `None`: there is no server.
+async fn error_after(spoil: impl AsyncFnOnce(&Postgres, &mut Batch)) -> Option<StoreError> {
+    let (database, mut history) = (backend().await?, controller_history());
+    let before = history.last().0;
+    add_topic(&mut history, 1, 1);
+    let mut store = database.open();
+    bring_to(&mut *store, &history, before).await.unwrap();
+    let mut batch = history.batch(before + 1, before + 1);
+    spoil(&database, &mut batch).await;
+    let error = store.apply(&batch).await.unwrap_err();
+    assert_at(&database, &history, before).await.unwrap();
+    Some(error)
+}
+
+/// A topic with 800 partitions on all brokers, and a setting.
+fn add_topic(history: &mut History, number: u128, created_at: i64) {
+    let brokers = history.image().brokers();
+    let replicas: Vec<BrokerId> = brokers.map(|broker| broker.id).collect();
+    let id = TopicId(Uuid::from_u128(0xc0 << 120 | number));
+    let mut envelope = history.wrap(Command::CreateTopic(CreateTopic {
+        topic_id: id,
+        name: TopicName::parse(&format!("wide-{number}")).unwrap(),
+        layout: TopicLayout::Assigned(vec![replicas; 800]),
+        configs: TopicConfigs::parse([("retention.ms", "1000")]).unwrap(),
+    }));
+    (envelope.wall_clock, envelope.idempotency) = (WallTime(created_at), None);
+    dmq_metadata::preview(history.image(), &envelope).unwrap();
+    history.append(Some(&envelope));
+}
