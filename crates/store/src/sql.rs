@@ -14,6 +14,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use dmq_metadata::{Image, LogIndex};
 
+pub(crate) use self::audit::audit;
 pub(crate) use self::broker_json::{features_text, listeners_text};
 pub(crate) use self::dialect::{Dialect, SqlRow, SqlValue};
 pub(crate) use self::error::SqlError;
@@ -119,7 +120,7 @@ impl<D: Dialect> StateStore for SqlStore<D> {
     }
 
     async fn audit(&mut self) -> Result<Audit, StoreError> {
-        let audited = async { audit::audit::<D>(&mut self.database.reader().await?).await };
+        let audited = async { audit::<D>(&mut self.database.reader().await?).await };
         within::<D, _>(REBUILD_TIMEOUT, StoreError::Unavailable, audited).await
     }
 }

@@ -1,5 +1,6 @@
 //! The embedded database: one SQLite file in the node's directory, one writer.
 
+mod check;
 mod file;
 mod insert;
 mod write;
@@ -45,8 +46,13 @@ const NOTE_MIGRATION: &str = "
     INSERT INTO dmq_migrations (version, description, success, checksum, execution_time)
     VALUES (?1, ?2, TRUE, ?3, ?4)";
 
-/// A projection in a SQLite file: WAL, `synchronous = NORMAL`, `BEGIN IMMEDIATE`. A crash of the machine can take the
-/// last transactions back, never half of one; the log then brings them again.
+/// The schema and our id must be on the disk: a file without our id is never made again. Later syncs would only delay those of
+/// the log, which waits for the same disk.
+const END_OF_SYNCS: &str = "PRAGMA wal_checkpoint(PASSIVE); PRAGMA synchronous = OFF";
+
+/// A projection in a SQLite file: WAL, `synchronous = OFF`, `BEGIN IMMEDIATE`. A crash of the process loses nothing. A crash of
+/// the machine can take the last transactions back, or damage the file. So the first claim checks the whole file, and a damaged
+/// file is made again.
 ///
 /// `<file>.lock` is locked for as long as the store writes, so that a second process is refused. Readers are welcome.
 ///
@@ -109,7 +115,11 @@ impl Dialect for DatabaseFile {
 
     async fn lock(&mut self, _: &Owner, _: u64) -> Result<((), Found), StoreError> {
         self.take_lock()?;
-        Ok(((), self.look().await?))
+        let found = self.look().await?;
+        if matches!(found, Found::Empty | Found::At(_)) {
+            self.check_once(&found).await?;
+        }
+        Ok(((), found))
     }
 
     async fn remove_tables(&mut self, (): &mut ()) -> Result<(), StoreError> {
@@ -173,7 +183,8 @@ impl Dialect for DatabaseFile {
             let note = params![migration.version, description, checksum, took];
             transaction.execute(NOTE_MIGRATION, note)?;
         }
-        Ok(transaction.commit()?)
+        transaction.commit()?;
+        Ok(connection.execute_batch(END_OF_SYNCS)?)
     }
 
     async fn claim(connection: &mut Connection, claim: &Claim) -> Result<(), SqlError> {

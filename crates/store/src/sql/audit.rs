@@ -12,7 +12,7 @@ const ORPHANS: &str = "
     WHERE NOT EXISTS (SELECT 1 FROM topics t WHERE t.topic_id = c.topic_id)";
 
 /// Audits within one transaction, so that rows and position belong together.
-pub(super) async fn audit<D: Dialect>(connection: &mut D::Connection) -> Result<Audit, StoreError> {
+pub(crate) async fn audit<D: Dialect>(connection: &mut D::Connection) -> Result<Audit, StoreError> {
     D::run(connection, D::BEGIN_AUDIT).await?;
     let at = match inspect::<D>(connection).await? {
         Found::At(position) => position.at,

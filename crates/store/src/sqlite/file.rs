@@ -3,23 +3,23 @@
 use std::fs::{File, TryLockError};
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rusqlite::{Connection, OpenFlags};
 use rustix::fs::Dev;
 
+use super::check::check;
 use crate::sql::{SqlError, inspect};
 use crate::{Found, StoreError};
 
 /// How long a statement waits for a person who writes, or for a reader that delays a checkpoint.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// With 4096 pages of 4 KiB in the WAL, a commit copies them into the file. Then the WAL shrinks to 64 MiB. Undo data
-/// stays in memory, since a container may have no temporary folder.
+/// The writer syncs only until its migrations are done. After a large transaction the WAL shrinks to 64 MiB. Undo data stays in
+/// memory, since a container may have no temporary folder.
 const WRITER_SETTINGS: &str = "
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = NORMAL;
     PRAGMA temp_store = MEMORY;
-    PRAGMA wal_autocheckpoint = 4096;
     PRAGMA journal_size_limit = 67108864";
 /// More than there are statements, so that all stay prepared.
 const STATEMENTS_KEPT: usize = 64;
@@ -33,9 +33,9 @@ pub struct DatabaseFile {
     path: PathBuf,
     /// Held from the first claim on. The lock ends with the handle.
     lock: Option<File>,
-    /// Device and inode of the file that the writer opened.
+    /// Device and inode of the file that was checked, or that the writer opened.
     opened: Option<(Dev, u64)>,
-    /// Whether a write found the content broken.
+    /// Whether the check or a write found the content broken.
     pub(super) damaged: bool,
 }
 
@@ -59,6 +59,23 @@ impl DatabaseFile {
             return Ok(Found::Empty);
         }
         inspect::<Self>(&mut self.connect_read_only()?).await
+    }
+
+    /// Checks a file that this store has not written yet. After an error the next look calls a damaged file unreadable.
+    pub(super) async fn check_once(&mut self, found: &Found) -> Result<(), StoreError> {
+        let identity = self.identity();
+        if identity.is_none() || identity == self.opened {
+            return Ok(());
+        }
+        let (began, path) = (Instant::now(), self.path.display());
+        if let Err(finding) = check(&mut self.connect_read_only()?, found).await {
+            self.damaged = true;
+            let text = format!("{path} is damaged, and will be made again: {finding}");
+            return Err(StoreError::Unavailable(text));
+        }
+        tracing::info!(%path, took = ?began.elapsed(), "the database passed its check");
+        self.opened = identity;
+        Ok(())
     }
 
     /// Whether the header bears our mark, even if SQLite cannot read the rest.

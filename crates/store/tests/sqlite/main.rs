@@ -6,6 +6,8 @@
     reason = "a test says what failed"
 )]
 
+mod crash;
+
 use async_trait::async_trait;
 use dmq_store::conformance::history::{History, owner};
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
@@ -363,6 +365,6 @@ async fn every_column_is_in_the_list_that_a_look_compares() {
     let made = "
         SELECT count(*) FROM sqlite_schema t, pragma_table_xinfo(t.name) c
         WHERE t.name <> 'dmq_migrations' AND (t.type = 'table' OR t.type = 'view' AND c.cid = 0)";
-    let listed = include_str!("../migrations/sqlite/columns.txt").lines();
+    let listed = include_str!("../../migrations/sqlite/columns.txt").lines();
     assert_eq!(sqlite.number(made), i64::try_from(listed.count()).unwrap());
 }

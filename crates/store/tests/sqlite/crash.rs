@@ -1,0 +1,165 @@
+//! A crash of the machine. The writer does not sync, so the disk has some pages as they are, and others as they were.
+
+use std::fs;
+
+use dmq_ids::Rng;
+use dmq_metadata::LogIndex;
+use dmq_store::conformance::history::History;
+use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, prepare_with};
+use dmq_store::{Prepared, Refusal, StateStore, StopReason, StoreError};
+
+use crate::Sqlite;
+
+const PAGE: usize = 4096;
+/// The entries at which the files of a test are copied.
+const STAGES: [u64; 4] = [0, 200, 400, 600];
+
+/// The files at one moment.
+struct Files {
+    /// With all rows.
+    database: Vec<u8>,
+    /// As it was before its rows were copied into the database.
+    wal: Vec<u8>,
+}
+
+#[tokio::test]
+async fn every_mix_of_old_and_new_pages_ends_with_the_right_rows() {
+    let history = History::new(70, 620);
+    let stages = stages(&history).await;
+    let (mut kept, mut made_again) = (0, 0);
+    for seed in 0..120 {
+        println!("seed {seed}");
+        let sqlite = Sqlite::new();
+        let left = after_a_crash(&stages, &mut Rng::new(seed));
+        fs::write(sqlite.path(), left.database).unwrap();
+        fs::write(sqlite.path().with_extension("db-wal"), left.wal).unwrap();
+        let mut store = sqlite.open();
+        match prepare_twice(&mut *store, &history).await {
+            Prepared::Resume { .. } => kept += 1,
+            Prepared::Rebuild => made_again += 1,
+            other => panic!("{other:?}"),
+        }
+        bring_to(&mut *store, &history, 620).await.unwrap();
+        assert_at(&sqlite, &history, 620).await.unwrap();
+        assert_eq!(sqlite.number(FAULTS_OF_PAGES), 0);
+    }
+    assert!(kept >= 5 && made_again >= 5, "{kept} and {made_again}");
+}
+
+const FAULTS_OF_PAGES: &str =
+    "SELECT count(*) FROM pragma_integrity_check WHERE integrity_check <> 'ok'";
+
+#[tokio::test]
+async fn rows_of_another_state_are_named_and_made_again() {
+    let (sqlite, history) = edited().await;
+    let mut store = sqlite.open();
+    let error = prepare_with(&mut *store, &history, 0).await.unwrap_err();
+    let finding = "is damaged, and will be made again: the rows are not those of index 100";
+    assert!(error.retryable(), "{error:?}");
+    assert!(error.to_string().contains(finding), "{error}");
+    bring_to(&mut *store, &history, 100).await.unwrap();
+    assert_at(&sqlite, &history, 100).await.unwrap();
+}
+
+/// The hash does not read the index of the names.
+#[tokio::test]
+async fn an_old_index_beside_the_right_rows_is_made_again() {
+    let (sqlite, history) = (Sqlite::new(), History::new(71, 100));
+    bring_to(&mut *sqlite.open(), &history, 0).await.unwrap();
+    let old = fs::read(sqlite.path()).unwrap();
+    bring_to(&mut *sqlite.open(), &history, 100).await.unwrap();
+    let root =
+        "SELECT rootpage - 1 FROM sqlite_schema WHERE type = 'index' AND tbl_name = 'topics'";
+    let start = usize::try_from(sqlite.number(root)).unwrap() * PAGE;
+    let mut bytes = fs::read(sqlite.path()).unwrap();
+    bytes[start..][..PAGE].copy_from_slice(&old[start..][..PAGE]);
+    fs::write(sqlite.path(), bytes).unwrap();
+    let prepared = prepare_twice(&mut *sqlite.open(), &history).await;
+    assert_eq!(prepared, Prepared::Rebuild);
+    assert_eq!(sqlite.number(FAULTS_OF_PAGES), 0);
+}
+
+#[tokio::test]
+async fn a_damaged_file_still_shows_that_the_log_lost_entries() {
+    let (sqlite, _) = edited().await;
+    let prepared = prepare_twice(&mut *sqlite.open(), &History::new(72, 99)).await;
+    let (found, last) = (LogIndex(100), LogIndex(99));
+    assert_eq!(
+        prepared,
+        Prepared::Stop(StopReason::BeyondLog { found, last })
+    );
+}
+
+#[tokio::test]
+async fn a_damaged_file_of_another_cluster_is_refused() {
+    let (sqlite, history) = edited().await;
+    sqlite.tamper(Tamper::OtherCluster).await;
+    let prepared = prepare_twice(&mut *sqlite.open(), &history).await;
+    assert!(
+        matches!(prepared, Prepared::Refused(Refusal::OtherCluster { .. })),
+        "{prepared:?}"
+    );
+}
+
+/// A damaged file without the id would count as the file of another program.
+#[tokio::test]
+async fn a_new_file_has_our_id_before_the_first_row() {
+    let sqlite = Sqlite::new();
+    let mut store = sqlite.open();
+    prepare_with(&mut *store, &History::new(73, 0), 0)
+        .await
+        .unwrap();
+    assert_eq!(fs::read(sqlite.path()).unwrap()[68..72], *b"DMQM");
+}
+
+/// A file at entry 100 with wrong rows in sound pages.
+async fn edited() -> (Sqlite, History) {
+    let (sqlite, history) = (Sqlite::new(), History::new(72, 100));
+    bring_to(&mut *sqlite.open(), &history, 100).await.unwrap();
+    sqlite.tamper(Tamper::EditRow).await;
+    (sqlite, history)
+}
+
+/// The projector tries again after an error.
+async fn prepare_twice(store: &mut dyn StateStore, history: &History) -> Prepared {
+    match prepare_with(store, history, 0).await {
+        Err(StoreError::Unavailable(_)) => prepare_with(store, history, 0).await.unwrap(),
+        prepared => prepared.unwrap(),
+    }
+}
+
+async fn stages(history: &History) -> Vec<Files> {
+    let sqlite = Sqlite::new();
+    let (mut stages, mut next) = (Vec::new(), 1);
+    for last in STAGES {
+        let mut store = sqlite.open();
+        bring_to(&mut *store, history, next - 1).await.unwrap();
+        for first in (next..last).step_by(20) {
+            let batch = history.batch(first, first + 19);
+            store.apply(&batch).await.unwrap();
+        }
+        let wal = fs::read(sqlite.path().with_extension("db-wal")).unwrap();
+        drop(store);
+        let database = fs::read(sqlite.path()).unwrap();
+        stages.push(Files { database, wal });
+        next = last + 1;
+    }
+    stages
+}
+
+/// A database of one stage with some pages of another stage, and the beginning of any WAL. A page that was never written has zeros.
+fn after_a_crash(stages: &[Files], random: &mut Rng) -> Files {
+    let mut below = |end: usize| usize::try_from(random.next_u64() % end as u64).unwrap();
+    let mut database = stages[below(stages.len())].database.clone();
+    let other = &stages[below(stages.len())].database;
+    let pages = database.len() / PAGE;
+    for _ in 0..[0, 1, 2, pages][below(4)] {
+        let start = below(pages) * PAGE;
+        let page = other.get(start..start + PAGE).unwrap_or(&[0; PAGE]);
+        database[start..][..PAGE].copy_from_slice(page);
+    }
+    let wal = &stages[below(stages.len())].wal;
+    let length = [0, below(wal.len())][below(2)];
+    let wal = wal[..length].to_vec();
+    Files { database, wal }
+}
