@@ -18,6 +18,7 @@ mod follow;
 pub mod handle;
 pub mod identity;
 mod idle;
+mod ids;
 pub mod lifecycle;
 pub mod limits;
 pub mod listener;

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use dmq_log::{Disk, SnapshotInfo, SnapshotStore};
-use dmq_metadata::{Envelope, LogIndex, LogTime, RequestId, WallTime};
+use dmq_metadata::{Envelope, LogIndex, LogTime, WallTime};
 use dmq_raft::EntryId;
 use dmq_replica::{
     Ack, CommittedWrite, DriverInput, HashNote, Heartbeat, HeartbeatAnswer, InitializeRequest,
@@ -150,12 +150,12 @@ impl<D: Disk> Member for RunningMember<D> {
             timeout,
         } = request;
         let envelope = Envelope {
-            request_id: RequestId(uuid::Uuid::new_v4()),
+            request_id: crate::ids::new_request_id(),
             principal,
             idempotency,
             log_time: LogTime::default(),
             wall_clock: now(),
-            seed: seed(),
+            seed: rand::random(),
             command,
         };
         let build = |reply| DriverInput::Propose(Proposal { envelope, ack }, reply);
@@ -297,9 +297,4 @@ fn now() -> WallTime {
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();
     WallTime(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
-}
-
-/// Random bits for the choices that a command leaves open.
-fn seed() -> u64 {
-    uuid::Uuid::new_v4().as_u64_pair().1
 }

@@ -5,10 +5,9 @@ use std::time::Instant;
 use axum::response::Response;
 use dmq_api::rest::query::TryWriteQuery;
 use dmq_api::status::Code;
-use dmq_metadata::{Command, DedupKey, Envelope, FeatureLevel, Reply, RequestId, WallTime};
+use dmq_metadata::{Command, DedupKey, Envelope, FeatureLevel, Reply, WallTime};
 use dmq_replica::{CommittedWrite, ReadRequest};
 use serde::Serialize;
-use uuid::Uuid;
 
 use super::convert;
 use super::error::ApiError;
@@ -140,7 +139,7 @@ pub(super) async fn try_out<T: Serialize>(
 ) -> Result<Response, ApiError> {
     let view = handle.read(linearizable(&request)).await?;
     let envelope = Envelope {
-        request_id: RequestId(Uuid::new_v4()),
+        request_id: crate::ids::new_request_id(),
         principal: request.principal,
         idempotency: None,
         log_time: view.image.log_time(),

@@ -139,8 +139,7 @@ fn shown_configs(body: &CreateTopicRequest) -> BTreeMap<String, String> {
 pub(super) fn to_create(body: &CreateTopicRequest) -> Result<CreateTopic, ApiError> {
     let name = required(body.topic_name.as_deref(), "topicName")?;
     let create = CreateTopic {
-        // Ids in the order of time: new rows lie side by side in the database, and a transaction writes few pages.
-        topic_id: TopicId(Uuid::now_v7()),
+        topic_id: crate::ids::new_topic_id(),
         name: TopicName::parse(name)?,
         layout: layout(body)?,
         configs: configs(body)?,

@@ -1,0 +1,52 @@
+//! New ids for requests and topics. The random bits come from a generator of the thread, which the system seeds. The `uuid`
+//! crate would make a system call for each id.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use dmq_metadata::{RequestId, TopicId};
+use uuid::Builder;
+
+/// A UUID of version 4.
+pub(crate) fn new_request_id() -> RequestId {
+    RequestId(Builder::from_random_bytes(rand::random()).into_uuid())
+}
+
+/// Ids are in the order of time. So new rows lie side by side in the database, and a transaction writes few pages.
+pub(crate) fn new_topic_id() -> TopicId {
+    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
+    topic_id_at(since_1970.unwrap_or_default(), rand::random())
+}
+
+/// A UUID of version 7. The 12 bits after the millisecond are its fraction (RFC 9562, section 6.2, method 3).
+fn topic_id_at(since_1970: Duration, mut bytes: [u8; 10]) -> TopicId {
+    let fraction = u64::from(since_1970.subsec_nanos() % 1_000_000) * 4096 / 1_000_000;
+    bytes[..2].copy_from_slice(&fraction.to_be_bytes()[6..]);
+    let milliseconds = u64::try_from(since_1970.as_millis()).unwrap_or(u64::MAX);
+    TopicId(Builder::from_unix_timestamp_millis(milliseconds, &bytes).into_uuid())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn a_later_topic_has_a_higher_id_whatever_the_random_bits_are() {
+        let start = Duration::from_secs(1_800_000_001);
+        for microseconds in 0..3_000 {
+            let at = start + Duration::from_micros(microseconds);
+            let next = at + Duration::from_micros(1);
+            assert!(topic_id_at(at, [0xff; 10]) < topic_id_at(next, [0; 10]));
+        }
+        let id = topic_id_at(start, [0xff; 10]).0;
+        assert_eq!(id.get_version_num(), 7);
+        assert_eq!(id.get_timestamp().unwrap().to_unix(), (1_800_000_001, 0));
+    }
+
+    #[test]
+    fn no_id_comes_twice() {
+        let ids = (0..1_000).flat_map(|_| [new_request_id().0, new_topic_id().0]);
+        assert_eq!(ids.collect::<BTreeSet<_>>().len(), 2_000);
+    }
+}
