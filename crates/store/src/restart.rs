@@ -219,7 +219,7 @@ impl fmt::Display for WipeReason {
         f.write_str(match self {
             Self::OtherDirectory => "written by this node under an earlier data directory",
             Self::LowerIncarnation => "written by this node in an earlier incarnation",
-            Self::UnknownSchema => "its tables are not those of this version",
+            Self::UnknownSchema => "it is damaged, or its tables are not those of this version",
         })
     }
 }

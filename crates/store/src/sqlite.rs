@@ -46,13 +46,13 @@ const NOTE_MIGRATION: &str = "
     INSERT INTO dmq_migrations (version, description, success, checksum, execution_time)
     VALUES (?1, ?2, TRUE, ?3, ?4)";
 
-/// The schema and our id must be on the disk: a file without our id is never made again. Later syncs would only delay those of
-/// the log, which waits for the same disk.
+/// The schema and our id must be on the disk, because a file without our id is never removed. Later syncs would only delay the
+/// syncs of the log.
 const END_OF_SYNCS: &str = "PRAGMA wal_checkpoint(PASSIVE); PRAGMA synchronous = OFF";
 
 /// A projection in a SQLite file: WAL, `synchronous = OFF`, `BEGIN IMMEDIATE`. A crash of the process loses nothing. A crash of
 /// the machine can take the last transactions back, or damage the file. So the first claim checks the whole file, and a damaged
-/// file is made again.
+/// file is rebuilt.
 ///
 /// `<file>.lock` is locked for as long as the store writes, so that a second process is refused. Readers are welcome.
 ///
@@ -101,7 +101,7 @@ impl Dialect for DatabaseFile {
         match self.inspect().await {
             Ok(Found::Empty | Found::At(_)) if self.damaged => Ok(Found::UNREADABLE),
             // Our own file can be made again if it is broken. Any other file stays as it is.
-            Err(SqlError::Corrupt(_)) if self.has_our_header() => Ok(Found::UNREADABLE),
+            Err(SqlError::Corrupt(_)) if self.has_our_header() => Ok(self.salvage().await),
             Err(SqlError::Corrupt(error)) => {
                 Ok(Found::Foreign(format!("{}: {error}", self.describe())))
             }
@@ -258,5 +258,25 @@ impl From<Error> for SqlError {
             Some(ErrorCode::DatabaseCorrupt | ErrorCode::NotADatabase) => Self::Corrupt(text),
             _ => Self::Unavailable(text),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_writer_syncs_until_its_migrations_are_done() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut file = DatabaseFile::new(directory.path().join("metadata.db"));
+        let mut writer = file.connect_writer().unwrap();
+        let syncs = |writer: &Connection| -> bool {
+            let setting = writer.query_row("PRAGMA synchronous", [], |row| row.get(0));
+            setting.unwrap()
+        };
+        assert!(syncs(&writer));
+        let none = Migrator::with_migrations(Vec::new());
+        DatabaseFile::migrate(&mut writer, &none).await.unwrap();
+        assert!(!syncs(&writer));
     }
 }

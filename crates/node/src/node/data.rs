@@ -164,5 +164,5 @@ fn not_opened(error: StartError) -> Failure {
 
 /// Differs at every start: elections must not be timed alike on all nodes.
 fn random() -> u64 {
-    uuid::Uuid::new_v4().as_u64_pair().1
+    rand::random()
 }

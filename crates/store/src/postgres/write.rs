@@ -152,8 +152,8 @@ fn topics_and_partitions(
     )
 }
 
-/// The entry `first` or a later one created the topic, so the database has no row of that topic. In a rebuild `first` is 0, and
-/// an earlier piece may have had the topic.
+/// The entry `first` or a later one created the topic, so the database has no row of that topic. `first` is 0 in a rebuild,
+/// which has deleted all rows.
 fn is_new(rows: &RowChanges, topic: TopicId, first: LogIndex) -> bool {
     let topic = rows.topics.get(&topic);
     first == LogIndex(0) || topic.is_some_and(|topic| topic.created_index >= first)

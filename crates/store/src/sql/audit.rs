@@ -44,6 +44,8 @@ async fn hash_rows<D: Dialect>(
         log_time: at.log_time,
     };
     let mut hash = row_hash(Row::Settings(&settings), level);
+    // Level 0 has no rows, and gives every row the hash 0. A stray row must change the sum.
+    let level = level.max(FeatureLevel(1));
     hash += sum::<D>(connection, "topics", D::TOPICS, |row| {
         Ok(row_hash(Row::Topic(&topic(row)?), level))
     })
@@ -66,7 +68,8 @@ async fn hash_rows<D: Dialect>(
         |row| Ok(row_hash(Row::Dedup(&dedup(row)?), level)),
     )
     .await?;
-    if is_whole {
+    let tables = D::tables(connection).await?;
+    if tables.iter().any(|(name, _)| name == "consumer_groups") {
         hash += hash_later_tables::<D>(connection, level).await?;
     }
     Ok(hash)

@@ -14,8 +14,8 @@ use crate::{Found, StoreError};
 
 /// How long a statement waits for a person who writes, or for a reader that delays a checkpoint.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
-/// The writer syncs only until its migrations are done. After a large transaction the WAL shrinks to 64 MiB. Undo data stays in
-/// memory, since a container may have no temporary folder.
+/// The writer syncs only until its migrations are done. SQLite's default of a checkpoint after 1000 pages keeps each pause short.
+/// After a large transaction the WAL shrinks to 64 MiB. Undo data stays in memory, since a container may have no temporary folder.
 const WRITER_SETTINGS: &str = "
     PRAGMA journal_mode = WAL;
     PRAGMA synchronous = NORMAL;
@@ -33,8 +33,8 @@ pub struct DatabaseFile {
     path: PathBuf,
     /// Held from the first claim on. The lock ends with the handle.
     lock: Option<File>,
-    /// Device and inode of the file that was checked, or that the writer opened.
-    opened: Option<(Dev, u64)>,
+    /// Device and inode of the file that this store trusts: the store checked or made it.
+    trusted: Option<(Dev, u64)>,
     /// Whether the check or a write found the content broken.
     pub(super) damaged: bool,
 }
@@ -44,7 +44,7 @@ impl DatabaseFile {
         Self {
             path,
             lock: None,
-            opened: None,
+            trusted: None,
             damaged: false,
         }
     }
@@ -61,21 +61,40 @@ impl DatabaseFile {
         inspect::<Self>(&mut self.connect_read_only()?).await
     }
 
-    /// Checks a file that this store has not written yet. After an error the next look calls a damaged file unreadable.
+    /// Reads the position of a damaged file, because the position guards against a lost log. The claim then finds the damage.
+    ///
+    /// After a crash the header may count more pages than the file has. SQLite reads such a file only with `writable_schema`.
+    pub(super) async fn salvage(&self) -> Found {
+        let read = async {
+            let mut connection = self.connect_read_only()?;
+            connection.execute_batch("PRAGMA writable_schema = ON")?;
+            inspect::<Self>(&mut connection).await
+        };
+        match read.await {
+            Ok(found @ Found::At(_)) if self.needs_check() => found,
+            _ => Found::UNREADABLE,
+        }
+    }
+
+    /// Checks a file that is new to this store. A damaged file counts as unreadable from then on.
     pub(super) async fn check_once(&mut self, found: &Found) -> Result<(), StoreError> {
-        let identity = self.identity();
-        if identity.is_none() || identity == self.opened {
+        if !self.needs_check() {
             return Ok(());
         }
         let (began, path) = (Instant::now(), self.path.display());
         if let Err(finding) = check(&mut self.connect_read_only()?, found).await {
             self.damaged = true;
-            let text = format!("{path} is damaged, and will be made again: {finding}");
+            tracing::warn!(%path, finding, "the database failed its check");
+            let text = format!("{path} is damaged, and will be rebuilt: {finding}");
             return Err(StoreError::Unavailable(text));
         }
         tracing::info!(%path, took = ?began.elapsed(), "the database passed its check");
-        self.opened = identity;
+        self.trusted = self.identity();
         Ok(())
+    }
+
+    fn needs_check(&self) -> bool {
+        !self.damaged && self.path.exists() && self.was_replaced()
     }
 
     /// Whether the header bears our mark, even if SQLite cannot read the rest.
@@ -117,7 +136,7 @@ impl DatabaseFile {
         let connection = self.connect(create)?;
         connection.execute_batch(WRITER_SETTINGS)?;
         connection.set_prepared_statement_cache_capacity(STATEMENTS_KEPT);
-        self.opened = self.identity();
+        self.trusted = self.identity();
         self.damaged = false;
         Ok(connection)
     }
@@ -126,9 +145,9 @@ impl DatabaseFile {
         self.connect(OpenFlags::SQLITE_OPEN_READ_ONLY)
     }
 
-    /// Whether the path no longer names the file that the writer opened. Then its writes are lost.
+    /// Whether the path no longer names the file that this store trusts. Then its writes are lost.
     pub(super) fn was_replaced(&self) -> bool {
-        self.opened != self.identity()
+        self.trusted != self.identity()
     }
 
     /// Removes the database, even while it is read. The lock stays.

@@ -55,7 +55,6 @@ async fn copied_rows_travel_with_changes_of_older_rows() {
             history.extend(1);
         }
         add_topic(&mut history, 1, 1);
-        history.extend(60);
         let mut store = database.open();
         bring_to(&mut *store, &history, 100).await.unwrap();
         database.sql(NOTE_STATEMENTS).await;

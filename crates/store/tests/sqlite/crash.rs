@@ -6,7 +6,7 @@ use dmq_ids::Rng;
 use dmq_metadata::LogIndex;
 use dmq_store::conformance::history::History;
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, prepare_with};
-use dmq_store::{Prepared, Refusal, StateStore, StopReason, StoreError};
+use dmq_store::{Found, Prepared, Refusal, StateStore, StopReason, StoreError};
 
 use crate::Sqlite;
 
@@ -34,6 +34,8 @@ async fn every_mix_of_old_and_new_pages_ends_with_the_right_rows() {
         fs::write(sqlite.path(), left.database).unwrap();
         fs::write(sqlite.path().with_extension("db-wal"), left.wal).unwrap();
         let mut store = sqlite.open();
+        let found = store.position().await.unwrap();
+        assert!(matches!(found, Found::At(_)), "{found:?}");
         match prepare_twice(&mut *store, &history).await {
             Prepared::Resume { .. } => kept += 1,
             Prepared::Rebuild => made_again += 1,
@@ -54,11 +56,23 @@ async fn rows_of_another_state_are_named_and_made_again() {
     let (sqlite, history) = edited().await;
     let mut store = sqlite.open();
     let error = prepare_with(&mut *store, &history, 0).await.unwrap_err();
-    let finding = "is damaged, and will be made again: the rows are not those of index 100";
+    let finding = "is damaged, and will be rebuilt: the rows are not those of index 100";
     assert!(error.retryable(), "{error:?}");
     assert!(error.to_string().contains(finding), "{error}");
     bring_to(&mut *store, &history, 100).await.unwrap();
     assert_at(&sqlite, &history, 100).await.unwrap();
+}
+
+/// Below feature level 4 the image has no such rows.
+#[tokio::test]
+async fn an_old_row_in_a_table_of_a_later_level_is_found() {
+    let (sqlite, history) = (Sqlite::new(), History::new(74, 0));
+    bring_to(&mut *sqlite.open(), &history, 0).await.unwrap();
+    sqlite.sql(
+        "INSERT INTO cluster_properties VALUES ('brokers/default', 'min.insync.replicas', '2')",
+    );
+    let prepared = prepare_with(&mut *sqlite.open(), &history, 0).await;
+    assert!(prepared.unwrap_err().to_string().contains("is damaged"));
 }
 
 /// The hash does not read the index of the names.
@@ -82,6 +96,7 @@ async fn an_old_index_beside_the_right_rows_is_made_again() {
 #[tokio::test]
 async fn a_damaged_file_still_shows_that_the_log_lost_entries() {
     let (sqlite, _) = edited().await;
+    cut_last_page(&sqlite);
     let prepared = prepare_twice(&mut *sqlite.open(), &History::new(72, 99)).await;
     let (found, last) = (LogIndex(100), LogIndex(99));
     assert_eq!(
@@ -94,6 +109,7 @@ async fn a_damaged_file_still_shows_that_the_log_lost_entries() {
 async fn a_damaged_file_of_another_cluster_is_refused() {
     let (sqlite, history) = edited().await;
     sqlite.tamper(Tamper::OtherCluster).await;
+    cut_last_page(&sqlite);
     let prepared = prepare_twice(&mut *sqlite.open(), &history).await;
     assert!(
         matches!(prepared, Prepared::Refused(Refusal::OtherCluster { .. })),
@@ -118,6 +134,13 @@ async fn edited() -> (Sqlite, History) {
     bring_to(&mut *sqlite.open(), &history, 100).await.unwrap();
     sqlite.tamper(Tamper::EditRow).await;
     (sqlite, history)
+}
+
+/// The header reached the disk, and the growth of the file did not.
+fn cut_last_page(sqlite: &Sqlite) {
+    sqlite.sql("CREATE TABLE last_page (x)");
+    let bytes = fs::read(sqlite.path()).unwrap();
+    fs::write(sqlite.path(), &bytes[..bytes.len() - PAGE]).unwrap();
 }
 
 /// The projector tries again after an error.
