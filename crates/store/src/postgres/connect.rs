@@ -64,14 +64,11 @@ impl Target {
     pub(super) fn parse(url: &str, credentials: Credentials) -> Result<Self, StoreError> {
         credentials.check(url)?;
         let (url_plain, schema) = take_schema(url)?;
-        let options: PgConnectOptions = url_plain.parse().map_err(|error| {
+        let options = options_of(&url_plain).map_err(|error| {
             StoreError::Invalid(format!("store.url is '{}': {error}", redact(url)))
         })?;
-        // The brackets of an IPv6 address belong to the URL.
-        let host = options.get_host().trim_matches(['[', ']']).to_owned();
         // A connection pooler refuses a session that begins with parameters that it does not know.
         let options = options
-            .host(&host)
             .extra_float_digits(None)
             .application_name("dmq-metadata")
             .disable_statement_logging();
@@ -121,7 +118,9 @@ impl Target {
         &self,
         options: PgConnectOptions,
     ) -> Result<Result<PgConnection, Trouble>, StoreError> {
-        let options = self.credentials.apply(options).await?;
+        // Setting the mode makes sqlx read the certificates again. They may have been renewed.
+        let mode = options.get_ssl_mode();
+        let options = self.credentials.apply(options.ssl_mode(mode)).await?;
         let opened = async {
             let mut connection = options.connect().await?;
             let prologue = sqlx::raw_sql(AssertSqlSafe(self.prologue.as_str()));
@@ -232,6 +231,15 @@ fn take_schema(url: &str) -> Result<(String, Option<String>), StoreError> {
     ))
 }
 
+/// `hostaddr` replaces the host, also in the check of the certificate. Without a host, sqlx would prefer a local socket to `hostaddr`.
+fn options_of(url: &str) -> sqlx::Result<PgConnectOptions> {
+    // This refuses a `hostaddr` that is no IP address.
+    url.parse::<PgConnectOptions>()?;
+    url.replace("?hostaddr=", "?host=")
+        .replace("&hostaddr=", "&host=")
+        .parse()
+}
+
 /// Whether the name never needs quotes.
 fn is_identifier(name: &str) -> bool {
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
@@ -252,6 +260,18 @@ mod tests {
             take_schema("postgres:///d?host=/run&schema=node_1&sslmode=disable").unwrap();
         assert_eq!(url, "postgres:///d?host=/run&sslmode=disable");
         assert_eq!(schema.as_deref(), Some("node_1"));
+    }
+
+    #[test]
+    fn hostaddr_replaces_the_host() {
+        for url in [
+            "postgres:///d?hostaddr=127.0.0.2",
+            "postgres://name/d?sslmode=verify-full&hostaddr=127.0.0.2",
+        ] {
+            let target = Target::parse(url, Credentials::default()).unwrap();
+            assert_eq!(target.options.get_host(), "127.0.0.2", "{url}");
+        }
+        Target::parse("postgres:///d?hostaddr=name", Credentials::default()).unwrap_err();
     }
 
     #[test]

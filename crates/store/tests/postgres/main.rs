@@ -6,4 +6,6 @@ mod copy;
 mod faults;
 mod one_statement;
 mod server;
+#[cfg(target_os = "linux")]
+mod socket;
 mod tls;

@@ -148,3 +148,14 @@ async fn a_password_is_read_from_its_file_for_every_connection() {
     std::fs::write(there.password_file(), PASSWORD).unwrap();
     assert!(matches!(store.claim(&me()).await, Ok(Found::Empty)));
 }
+
+#[tokio::test]
+async fn an_authority_is_read_from_its_file_for_every_connection() {
+    let Some(there) = elsewhere().await else {
+        return;
+    };
+    let mut store = there.store("localhost", &verify("verify-full", &there.other_ca));
+    assert!(store.claim(&me()).await.is_err());
+    std::fs::copy(&there.ca, &there.other_ca).unwrap();
+    assert!(matches!(store.claim(&me()).await, Ok(Found::Empty)));
+}

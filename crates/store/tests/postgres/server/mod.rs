@@ -67,13 +67,18 @@ pub(crate) async fn own_server() -> Option<PostgresServer> {
     match PostgresServer::start().await {
         Ok(server) => Some(server),
         Err(error @ LocalPostgresError::NotInstalled) => {
-            let in_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
-            assert!(!in_ci, "CI=true, and {error}");
-            say_once(&format!("left out: what needs PostgreSQL ({error})\n"));
+            leave_out(&format!("what needs PostgreSQL ({error})"));
             None
         }
         Err(error) => panic!("{error}"),
     }
+}
+
+/// Says what this machine cannot test. CI must test everything.
+pub(crate) fn leave_out(what: &str) {
+    let in_ci = std::env::var_os("CI").is_some_and(|value| value == "true");
+    assert!(!in_ci, "CI=true, and left out: {what}");
+    say_once(&format!("left out: {what}\n"));
 }
 
 /// Written past the test runner, which shows what `println!` says of failed tests only.

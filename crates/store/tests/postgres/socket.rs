@@ -1,0 +1,45 @@
+//! The TCP connection to the server sends small messages at once. Otherwise the end of each `COPY` waits 40 ms for an ACK.
+
+use std::net::TcpStream;
+
+use dmq_store::conformance::{bring_to, controller_history};
+use dmq_store::{Credentials, PostgresStore};
+use rustix::io::Errno;
+use rustix::process::{PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_open};
+
+use crate::server::{leave_out, own_server};
+
+#[tokio::test]
+async fn the_connection_of_the_store_has_no_delay() {
+    let Some(server) = own_server().await else {
+        return;
+    };
+    let mut store = PostgresStore::new(&server.tcp_url("dmq"), Credentials::default()).unwrap();
+    bring_to(&mut store, &controller_history(), 0)
+        .await
+        .unwrap();
+    let sockets = match own_sockets_to(server.port()) {
+        Ok(sockets) => sockets,
+        Err(error) => return leave_out(&format!("the test of TCP_NODELAY (pidfd_getfd: {error})")),
+    };
+    assert!(!sockets.is_empty());
+    assert!(sockets.iter().all(|socket| socket.nodelay().unwrap()));
+}
+
+/// Copies of the sockets of this process. A container may forbid the copying.
+fn own_sockets_to(port: u16) -> Result<Vec<TcpStream>, Errno> {
+    let process = pidfd_open(getpid(), PidfdFlags::empty())?;
+    let mut sockets = Vec::new();
+    for entry in std::fs::read_dir("/proc/self/fd").unwrap() {
+        let name = entry.unwrap().file_name();
+        let number = name.to_str().unwrap().parse().unwrap();
+        match pidfd_getfd(&process, number, PidfdGetfdFlags::empty()) {
+            Ok(copy) => sockets.push(TcpStream::from(copy)),
+            // Another test has closed the file.
+            Err(Errno::BADF) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    sockets.retain(|socket| socket.peer_addr().is_ok_and(|peer| peer.port() == port));
+    Ok(sockets)
+}
