@@ -44,6 +44,15 @@ pub(crate) struct Quorum {
     store_urls: Vec<String>,
 }
 
+/// The work that the databases have not done entry by entry.
+#[derive(Default)]
+pub(crate) struct Backlog {
+    /// Entries that the slowest database lacks.
+    pub(crate) entries: u64,
+    /// Copies of the whole image, because a database was too far behind.
+    pub(crate) rebuilds: u64,
+}
+
 impl Quorum {
     /// Starts three empty nodes below `folder`. `store_urls` has one database per node, or is empty for the
     /// default, `SQLite`. A broker that is silent for `session` is fenced.
@@ -125,6 +134,19 @@ impl Quorum {
         })
         .await?;
         number(&self.state(controller).await?, "term")
+    }
+
+    /// How far the slowest database is behind. A run that leaves work undone looks faster than it is.
+    pub(crate) async fn backlog(&self) -> anyhow::Result<Backlog> {
+        let mut backlog = Backlog::default();
+        for port in self.rest_ports {
+            let entries = metric(port, "dmq_projection_lag").await?;
+            let rebuilds = metric(port, "dmq_projection_rebuilds_total").await?;
+            backlog.entries = backlog.entries.max(entries);
+            // The first rebuild fills the empty database.
+            backlog.rebuilds += rebuilds.saturating_sub(1);
+        }
+        Ok(backlog)
     }
 
     async fn state(&self, node: usize) -> anyhow::Result<Value> {
@@ -307,6 +329,18 @@ pub(crate) async fn post(port: u16, path: &str, body: &Value) -> anyhow::Result<
         String::from_utf8_lossy(&answer.body)
     );
     answer.json()
+}
+
+/// The value of a metric without labels.
+pub(crate) async fn metric(port: u16, name: &str) -> anyhow::Result<u64> {
+    let metrics = once(port, Method::GET, "/metrics", "").await?.body;
+    let metrics = String::from_utf8_lossy(&metrics);
+    let value = metrics
+        .lines()
+        .find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    Ok(value
+        .with_context(|| format!("no metric {name}"))?
+        .parse()?)
 }
 
 pub(crate) fn number(of: &Value, field: &str) -> anyhow::Result<u64> {

@@ -8,6 +8,7 @@ use dmq_xtask::bench::{QuorumOptions, Side, Workload};
 use crate::cell::{Cell, request, system, title};
 use crate::etcd::Etcd;
 use crate::load::{Sample, settle};
+use crate::ours::Backlog;
 use crate::postgres::Postgres;
 use crate::process::say;
 use crate::running::{Measured, Running};
@@ -23,9 +24,8 @@ pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
             let results = measure(&group, &options, folder.path()).await?;
             for (cell, measured) in group.into_iter().zip(results) {
                 say(&progress(round, cell, &measured.sample));
-                match measured.late_answers {
-                    0 => {}
-                    late => say(&format!("  {late} answers did not wait for the database")),
+                for remark in remarks(&measured) {
+                    say(&format!("  {remark}"));
                 }
                 rounds.add(cell, measured.sample);
             }
@@ -40,6 +40,21 @@ pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
         Some(folder) => draw(&options.workloads, &medians, folder),
         None => Ok(()),
     }
+}
+
+/// How well the databases kept up with a round.
+fn remarks(measured: &Measured) -> Vec<String> {
+    let mut remarks = Vec::new();
+    if measured.late_answers > 0 {
+        let late = measured.late_answers;
+        remarks.push(format!("{late} answers did not wait for the database"));
+    }
+    if let Some(Backlog { entries, rebuilds }) = measured.backlog {
+        remarks.push(format!(
+            "the slowest database lacks {entries} entries at the end; rebuilds: {rebuilds}"
+        ));
+    }
+    remarks
 }
 
 fn progress(round: u16, cell: Cell, sample: &Sample) -> String {

@@ -11,7 +11,7 @@ use crate::etcd::Etcd;
 use crate::grpc::{self, Getter, Keys, Putter};
 use crate::http::Endpoint;
 use crate::load::{Load, Sample, Turn};
-use crate::ours::{self, Quorum};
+use crate::ours::{self, Backlog, Quorum};
 use crate::postgres::Postgres;
 use crate::workload::{Ack, Creator, Reader, TOPIC, not_projected, updaters};
 use crate::{disk, tls};
@@ -20,6 +20,7 @@ use crate::{disk, tls};
 pub(crate) struct Running {
     load: Load,
     late_answers: u64,
+    backlog: Option<Backlog>,
     nodes: Nodes,
     /// The position of the node that the clients call.
     leader: usize,
@@ -32,6 +33,8 @@ pub(crate) struct Measured {
     pub(crate) sample: Sample,
     /// Answers that should have waited for the database and did not.
     pub(crate) late_answers: u64,
+    /// At the end of the last turn. `None` for etcd.
+    pub(crate) backlog: Option<Backlog>,
 }
 
 enum Nodes {
@@ -54,6 +57,7 @@ impl Running {
         Ok(Self {
             load,
             late_answers: 0,
+            backlog: None,
             nodes,
             leader,
             _database: database,
@@ -66,6 +70,9 @@ impl Running {
         // A failed turn also takes its count, or the next cell would get that count.
         self.late_answers += not_projected();
         ran?;
+        if let Nodes::Ours(quorum) = &self.nodes {
+            self.backlog = Some(quorum.backlog().await?);
+        }
         // An election between two turns fails no request, but a follower would forward all later requests.
         let leader = match &mut self.nodes {
             Nodes::Etcd(etcd) => etcd.leader().await?,
@@ -87,6 +94,7 @@ impl Running {
         let measured = Measured {
             sample: self.load.sample(),
             late_answers: self.late_answers,
+            backlog: self.backlog,
         };
         drop(self.load);
         match self.nodes {

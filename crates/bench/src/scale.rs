@@ -6,14 +6,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use dmq_xtask::bench::{PARTITIONS, ScaleOptions};
-use http::Method;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::disk;
-use crate::http::once;
 use crate::load::{Sample, Turn, settle};
 use crate::ours::{self, NODES, Quorum, number, post};
 use crate::process::say;
@@ -151,17 +149,8 @@ async fn fence(quorum: &mut Quorum, (id, epoch): (u64, u64)) -> anyhow::Result<(
     })
     .await?;
     let took = started.elapsed();
-    let metrics = once(port, Method::GET, "/metrics", "").await?.body;
-    let metrics = String::from_utf8_lossy(&metrics);
-    let moved = metrics
-        .lines()
-        .find_map(|line| line.strip_prefix("dmq_controller_imbalanced_partitions "));
-    Ok((
-        took,
-        moved
-            .context("no metric of imbalanced partitions")?
-            .parse()?,
-    ))
+    let moved = ours::metric(port, "dmq_controller_imbalanced_partitions").await?;
+    Ok((took, moved))
 }
 
 async fn create(port: u16, topics: u32, options: &ScaleOptions) -> anyhow::Result<()> {
