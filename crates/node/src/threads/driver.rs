@@ -120,7 +120,7 @@ impl Turns<DriverInput> for Turning {
         }
         self.handle(&mut batch);
         self.batch = batch;
-        inbox.sleep_through(self.is_busy().then_some(is_command));
+        inbox.sleep_through((self.waiting_groups() > 0).then_some(is_command));
         let (waited, worked) = (began.duration_since(self.turned), began.elapsed());
         self.ports.shell.metrics.raft.observe_turn(waited, worked);
         self.turned = began + worked;
@@ -130,9 +130,8 @@ impl Turns<DriverInput> for Turning {
         (!self.exiting).then_some(self.clock.next)
     }
 
-    /// Whether this node leads, and enough groups wait for their commit.
     fn is_busy(&self) -> bool {
-        self.commit_times.waiting() >= GROUPS_MAX && self.leads()
+        self.waiting_groups() >= GROUPS_MAX
     }
 }
 
@@ -140,17 +139,26 @@ impl Turning {
     /// What arrived comes before the ticks: it happened earlier.
     fn handle(&mut self, batch: &mut Vec<DriverInput>) {
         let ticks = self.clock.elapsed();
-        self.next_group.gather(batch, self.is_busy());
+        self.next_group.gather(batch, self.waiting_groups());
         self.next_apply.observe(batch, ticks);
         let ticking = (0..ticks).map(|_| DriverInput::Tick);
         let output = self.driver.turn(&mut batch.drain(..).chain(ticking));
         self.carry_out(output, ticks);
-        let commands = self.next_group.due(self.is_busy(), ticks);
+        let commands = self.next_group.due(self.waiting_groups(), ticks);
         if !commands.is_empty() {
             let output = self.driver.turn(&mut commands.into_iter());
             self.carry_out(output, 0);
         }
         self.ports.beat.touch();
+    }
+
+    /// The controller's groups that wait for their commit. A follower has none.
+    fn waiting_groups(&self) -> usize {
+        if self.leads() {
+            self.commit_times.waiting()
+        } else {
+            0
+        }
     }
 
     fn leads(&self) -> bool {

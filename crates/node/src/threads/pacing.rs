@@ -5,8 +5,10 @@ use dmq_replica::{ApplierInput, DriverInput};
 
 use super::TURN_INPUTS_MAX;
 
-/// Groups that wait for their commit before commands gather. With a second group, disk and processor work at the same time.
+/// Most groups that wait for their commit. With a second group, disk and processor work at the same time.
 pub(super) const GROUPS_MAX: usize = 2;
+/// A smaller second group costs more in syncs than it gains in time.
+const SECOND_GROUP_COMMANDS_MIN: usize = 16;
 /// After a read that waits for the image, a follower applies at once for this number of ticks.
 const READ_TICKS: u32 = 100;
 
@@ -15,17 +17,22 @@ const READ_TICKS: u32 = 100;
 pub(super) struct NextGroup(Vec<DriverInput>);
 
 impl NextGroup {
-    /// Takes the commands out of the inputs if the controller is busy, or if earlier commands wait here.
-    pub(super) fn gather(&mut self, inputs: &mut Vec<DriverInput>, is_busy: bool) {
-        if is_busy || !self.0.is_empty() {
+    /// Takes the commands out of the inputs if `groups` wait for their commit, or if earlier commands wait here.
+    pub(super) fn gather(&mut self, inputs: &mut Vec<DriverInput>, groups: usize) {
+        if groups > 0 || !self.0.is_empty() {
             self.0
                 .extend(inputs.extract_if(.., |input| is_command(input)));
         }
     }
 
     /// The commands that go to the driver now.
-    pub(super) fn due(&mut self, is_busy: bool, ticks: u32) -> Vec<DriverInput> {
-        if is_busy && ticks == 0 && self.0.len() < TURN_INPUTS_MAX {
+    pub(super) fn due(&mut self, groups: usize, ticks: u32) -> Vec<DriverInput> {
+        let commands_min = match groups {
+            0 => 0,
+            1..GROUPS_MAX => SECOND_GROUP_COMMANDS_MIN,
+            GROUPS_MAX.. => TURN_INPUTS_MAX,
+        };
+        if ticks == 0 && self.0.len() < commands_min {
             return Vec::new();
         }
         std::mem::take(&mut self.0)
@@ -103,25 +110,37 @@ mod tests {
     fn commands_wait_only_for_a_busy_controller_and_keep_their_order() {
         let mut group = NextGroup::default();
         let mut inputs = vec![command(1), DriverInput::Stop];
-        group.gather(&mut inputs, false);
+        group.gather(&mut inputs, 0);
         assert_eq!(inputs.len(), 2);
-        group.gather(&mut inputs, true);
+        group.gather(&mut inputs, GROUPS_MAX);
         assert!(matches!(inputs[..], [DriverInput::Stop]));
-        assert!(group.due(true, 0).is_empty());
-        group.gather(&mut vec![command(2)], false);
-        assert_eq!(seeds(&group.due(false, 0)), [1, 2]);
+        assert!(group.due(GROUPS_MAX, 0).is_empty());
+        group.gather(&mut vec![command(2)], 0);
+        assert_eq!(seeds(&group.due(0, 0)), [1, 2]);
     }
 
     #[test]
     fn a_tick_or_a_full_turn_ends_the_wait() {
         let mut group = NextGroup::default();
-        group.gather(&mut vec![command(1)], true);
-        assert_eq!(seeds(&group.due(true, 1)), [1]);
+        group.gather(&mut vec![command(1)], GROUPS_MAX);
+        assert_eq!(seeds(&group.due(GROUPS_MAX, 1)), [1]);
         group.gather(
             &mut (0..TURN_INPUTS_MAX).map(|_| command(2)).collect(),
-            true,
+            GROUPS_MAX,
         );
-        assert_eq!(group.due(true, 0).len(), TURN_INPUTS_MAX);
+        assert_eq!(group.due(GROUPS_MAX, 0).len(), TURN_INPUTS_MAX);
+    }
+
+    #[test]
+    fn a_second_group_needs_enough_commands() {
+        let mut group = NextGroup::default();
+        for _ in 1..SECOND_GROUP_COMMANDS_MIN {
+            group.gather(&mut vec![command(1)], 1);
+            assert!(group.due(1, 0).is_empty());
+        }
+        group.gather(&mut vec![command(1)], 1);
+        assert!(group.due(GROUPS_MAX, 0).is_empty());
+        assert_eq!(group.due(1, 0).len(), SECOND_GROUP_COMMANDS_MIN);
     }
 
     #[test]
