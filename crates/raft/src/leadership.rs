@@ -59,10 +59,11 @@ impl Leadership {
         in_transfer.min()
     }
 
-    /// Counts a tick of silence for every peer.
+    /// Begins a tick for every peer, and counts that tick as silent.
     pub(crate) fn tick(&mut self) {
         for progress in self.peers.values_mut() {
             progress.silent_ticks += 1;
+            progress.sent_in_tick = false;
         }
     }
 

@@ -45,6 +45,7 @@ mod replicator;
 mod restored;
 mod role;
 mod snapshot;
+mod spare;
 mod status;
 mod timer;
 mod transfer;
