@@ -1,6 +1,7 @@
 //! Connections to PostgreSQL: options, schema, database.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use sqlx::postgres::PgConnectOptions;
@@ -72,7 +73,7 @@ impl Target {
             .extra_float_digits(None)
             .application_name("dmq-metadata")
             .disable_statement_logging();
-        let options = match &credentials.user {
+        let options = match credentials.user_for(url) {
             Some(user) => options.username(user),
             None => options,
         };
@@ -235,9 +236,15 @@ fn take_schema(url: &str) -> Result<(String, Option<String>), StoreError> {
 fn options_of(url: &str) -> sqlx::Result<PgConnectOptions> {
     // This refuses a `hostaddr` that is no IP address.
     url.parse::<PgConnectOptions>()?;
-    url.replace("?hostaddr=", "?host=")
-        .replace("&hostaddr=", "&host=")
-        .parse()
+    let as_host = url
+        .replace("?hostaddr=", "?host=")
+        .replace("&hostaddr=", "&host=");
+    let options: PgConnectOptions = as_host.parse()?;
+    Ok(match options.get_host().parse::<IpAddr>() {
+        // `PGHOSTADDR` would win over a host.
+        Ok(address) if as_host != url => options.hostaddr(address),
+        _ => options,
+    })
 }
 
 /// Whether the name never needs quotes.
@@ -263,6 +270,17 @@ mod tests {
     }
 
     #[test]
+    fn the_default_user_is_that_of_the_releases() {
+        let user_of = |url| {
+            let target = Target::parse(url, Credentials::default()).unwrap();
+            target.options.get_username().to_owned()
+        };
+        let default = std::env::var("PGUSER").unwrap_or_else(|_| "anonymous".to_owned());
+        assert_eq!(user_of("postgres://host/d"), default);
+        assert_eq!(user_of("postgres://dmq@host/d"), "dmq");
+    }
+
+    #[test]
     fn hostaddr_replaces_the_host() {
         for url in [
             "postgres:///d?hostaddr=127.0.0.2",
@@ -270,6 +288,8 @@ mod tests {
         ] {
             let target = Target::parse(url, Credentials::default()).unwrap();
             assert_eq!(target.options.get_host(), "127.0.0.2", "{url}");
+            let all = target.options.to_url_lossy();
+            assert!(all.as_str().contains("hostaddr=127.0.0.2"), "{all}");
         }
         Target::parse("postgres:///d?hostaddr=name", Credentials::default()).unwrap_err();
     }

@@ -36,6 +36,12 @@ impl Credentials {
         Ok(())
     }
 
+    /// The role, unless the URL or `PGUSER` names one. The releases use `anonymous` by default, but sqlx would use the user of the process.
+    pub(super) fn user_for(&self, url: &str) -> Option<&str> {
+        let is_named = names_a_user(url) || std::env::var_os("PGUSER").is_some();
+        self.user.as_deref().or((!is_named).then_some("anonymous"))
+    }
+
     /// The options with the password as it is now.
     pub(super) async fn apply(
         &self,
