@@ -1,6 +1,6 @@
 //! The controller is killed, and stopped, under load: nothing acknowledged is lost, nothing is done twice, nobody waits.
 
-use dmq_rig::harness::{Load, Quorum, QuorumOptions, check_exactly_once, wait_until};
+use dmq_rig::harness::{Load, Quorum, QuorumOptions, check_exactly_once, play_brokers, wait_until};
 
 /// Played brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {
@@ -117,4 +117,14 @@ async fn a_transfer_moves_the_controller_to_the_named_node() -> anyhow::Result<(
         Ok((quorum.controller().await? == target).then_some(()))
     })
     .await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn played_brokers_find_the_controller_from_a_follower() -> anyhow::Result<()> {
+    let mut quorum = Quorum::start(&options(3)).await?;
+    let controller = quorum.controller().await?;
+    let follower = quorum.rest(quorum.others(controller)[0])?;
+    assert_eq!(play_brokers(&follower).await?.len(), 3);
+    Ok(())
 }

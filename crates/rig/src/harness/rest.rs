@@ -61,6 +61,11 @@ impl Rest {
         Self { http, base }
     }
 
+    /// The same client for the node at another address.
+    pub(super) fn to(&self, base: &str) -> Self {
+        Self::with(self.http.clone(), base.to_owned())
+    }
+
     /// `GET` of a path below `/api/v1/metadata`.
     pub async fn get(&self, path: &str) -> anyhow::Result<Answer> {
         self.call(Method::GET, path, None).await

@@ -28,7 +28,11 @@ pub async fn play_brokers(controller: &Rest) -> anyhow::Result<Vec<(u32, u64)>> 
     let mut epochs = Vec::new();
     for id in [101, 102, 103] {
         let body = json!({ "id": id, "host": "127.0.0.1", "port": 9092 });
-        let ask = async || controller.post("/brokers", &body).await.map(Some);
+        let ask = async || {
+            post_to_controller(controller, "/brokers", &body)
+                .await
+                .map(Some)
+        };
         // A controller that was elected a moment ago sets the feature level first.
         let is_early = |answer: &Answer| answer.status == 503 && answer.may_repeat();
         let what = "a played broker is registered";
@@ -52,7 +56,7 @@ pub async fn unfence(nodes: &[Rest], id: u32, epoch: u64) -> anyhow::Result<()> 
     let verdict = wait_until(&format!("broker {id} is unfenced"), async || {
         said.clear();
         for node in nodes {
-            match node.post(&path, &beat).await {
+            match post_to_controller(node, &path, &beat).await {
                 Ok(answer) if answer.may_repeat() || answer.json["isFenced"] == json!(true) => {
                     said.push(answer.text);
                 }
@@ -65,6 +69,15 @@ pub async fn unfence(nodes: &[Rest], id: u32, epoch: u64) -> anyhow::Result<()> 
     .await;
     let answer = verdict.with_context(|| format!("the last answers:\n{}", said.join("\n")))?;
     answer.success()?.body::<HeartbeatResponse>().map(drop)
+}
+
+/// A slow disk can move the controller at any time. A broker then follows the refusal.
+async fn post_to_controller(node: &Rest, path: &str, body: &Value) -> anyhow::Result<Answer> {
+    let answer = node.post(path, body).await?;
+    match answer.json["leaderUrl"].as_str() {
+        Some(url) if answer.code() == "NOT_CONTROLLER" => node.to(url).post(path, body).await,
+        _ => Ok(answer),
+    }
 }
 
 /// Running clients.
