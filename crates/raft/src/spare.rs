@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use crate::progress::{Progress, ProgressState};
 use crate::{Effects, LogIndex, MemberId, Raft};
 
-/// A spare voter gets its entries before the tick if this many wait. So the voter never looks as if it lags.
+/// A spare voter gets its entries before the tick if this many wait. That is far below the lag that counts as a failure.
 const WAITING_ENTRIES_MAX: u64 = 128;
 
 impl Raft {

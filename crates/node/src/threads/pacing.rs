@@ -1,5 +1,5 @@
 //! Under load, the driver lets small pieces of work gather. Each group of entries costs every node a sync and several changes
-//! of threads, however few entries the group has. Nothing waits longer than a tick, and a single client never waits.
+//! of threads, however few entries the group has. Nothing waits longer than a tick, and a command waits only behind other entries.
 
 use dmq_replica::{ApplierInput, DriverInput};
 
@@ -7,7 +7,8 @@ use super::TURN_INPUTS_MAX;
 
 /// Most groups that wait for their commit. With a second group, disk and processor work at the same time.
 pub(super) const GROUPS_MAX: usize = 2;
-/// A smaller second group costs more in syncs than it gains in time.
+/// A smaller second group costs more in syncs than it gains in time. The commands do not wake the driver: the second group
+/// starts with the next input of the log, a peer or the clock.
 const SECOND_GROUP_COMMANDS_MIN: usize = 16;
 /// After a read that waits for the image, a follower applies at once for this number of ticks.
 const READ_TICKS: u32 = 100;
