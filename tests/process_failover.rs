@@ -1,6 +1,6 @@
 //! The controller is killed, and stopped, under load: nothing acknowledged is lost, nothing is done twice, nobody waits.
 
-use dmq_rig::harness::{Load, Quorum, QuorumOptions, check_exactly_once, play_brokers, wait_until};
+use dmq_rig::harness::{Load, Quorum, QuorumOptions, check_exactly_once, wait_until};
 
 /// Played brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {
@@ -121,10 +121,13 @@ async fn a_transfer_moves_the_controller_to_the_named_node() -> anyhow::Result<(
 
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
-async fn played_brokers_find_the_controller_from_a_follower() -> anyhow::Result<()> {
+async fn a_load_starts_although_the_controller_is_another_node() -> anyhow::Result<()> {
     let mut quorum = Quorum::start(&options(3)).await?;
     let controller = quorum.controller().await?;
     let follower = quorum.rest(quorum.others(controller)[0])?;
-    assert_eq!(play_brokers(&follower).await?.len(), 3);
-    Ok(())
+    let load = Load::start(&follower, &quorum.rest_ports(), 2).await?;
+    load.progress(10).await?;
+    let history = load.finish().await?;
+    quorum.applied(history.last_index()).await?;
+    check_exactly_once(&follower, &history).await
 }

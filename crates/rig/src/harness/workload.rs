@@ -28,15 +28,7 @@ pub async fn play_brokers(controller: &Rest) -> anyhow::Result<Vec<(u32, u64)>> 
     let mut epochs = Vec::new();
     for id in [101, 102, 103] {
         let body = json!({ "id": id, "host": "127.0.0.1", "port": 9092 });
-        let ask = async || {
-            post_to_controller(controller, "/brokers", &body)
-                .await
-                .map(Some)
-        };
-        // A controller that was elected a moment ago sets the feature level first.
-        let is_early = |answer: &Answer| answer.status == 503 && answer.may_repeat();
-        let what = "a played broker is registered";
-        let answer = decided(what, ask, |answer| !is_early(answer)).await?;
+        let answer = post_until_decided(controller, "/brokers", &body).await?;
         let epoch = answer.success()?.body::<BrokerResponse>()?.broker_epoch;
         unfence(std::slice::from_ref(controller), id, epoch).await?;
         epochs.push((id, epoch));
@@ -69,6 +61,14 @@ pub async fn unfence(nodes: &[Rest], id: u32, epoch: u64) -> anyhow::Result<()> 
     .await;
     let answer = verdict.with_context(|| format!("the last answers:\n{}", said.join("\n")))?;
     answer.success()?.body::<HeartbeatResponse>().map(drop)
+}
+
+/// Repeats a request while the quorum has no controller that is ready. A new controller sets the feature level first.
+async fn post_until_decided(node: &Rest, path: &str, body: &Value) -> anyhow::Result<Answer> {
+    let ask = async || post_to_controller(node, path, body).await.map(Some);
+    let is_early = |answer: &Answer| answer.status == 503 && answer.may_repeat();
+    let what = format!("POST {path} is decided");
+    decided(&what, ask, |answer| !is_early(answer)).await
 }
 
 /// A slow disk can move the controller at any time. A broker then follows the refusal.
@@ -104,7 +104,8 @@ impl Load {
         let brokers = play_brokers(controller).await?;
         let body =
             json!({ "topicName": CHAIN_TOPIC, "numPartitions": clients, "replicationFactor": 3 });
-        controller.post("/topics", &body).await?.success()?;
+        let created = post_until_decided(controller, "/topics", &body).await?;
+        created.success()?;
         let topic = controller
             .get(&format!("/topics/{CHAIN_TOPIC}?consistency=linearizable"))
             .await?
