@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
 
-use super::Options;
 use super::table::{Need, Suite};
+use super::{Options, memory};
 use crate::cluster::{self, Provider, Running};
 use crate::{apt, chaos, image, process, release, s3, workspace};
 
@@ -106,6 +106,7 @@ fn meet(need: Need) -> anyhow::Result<Environment> {
             apt::postgres().context("no PostgreSQL")?,
         ),
         Need::Server => path("DMQ_METADATA_BIN", workspace::build_server()?),
+        Need::Memory => memory::folder().map_or_else(Vec::new, |folder| path("TMPDIR", folder)),
         Need::FirstServer => path("DMQ_FIRST_RELEASE_BIN", release::first_server()?),
         Need::S3 => path("DMQ_TEST_S3_BIN", s3::server()?),
         Need::Chaos => chaos::means()?,

@@ -4,6 +4,7 @@ mod build;
 mod counts;
 mod lanes;
 mod means;
+mod memory;
 mod report;
 mod run;
 mod table;

@@ -13,6 +13,8 @@ pub(super) enum Need {
     Postgres,
     /// Our own server and `dmqctl`, built.
     Server,
+    /// Temporary files in memory, if the machine has room. The tests count on one controller, and a stalled disk moves the controller.
+    Memory,
     /// The server of the first release, built from its own sources.
     FirstServer,
     /// An S3 server.
@@ -190,7 +192,7 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "api",
         about: "REST of real nodes: shapes, refusals, bad input, the OpenAPI document",
-        needs: &[Need::Server],
+        needs: &[Need::Server, Need::Memory],
         share: seconds(90),
         short: Some(seconds(90)),
         threads: Some(2),
@@ -199,7 +201,13 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "process",
         about: "real nodes that are killed, paused, cut off and restarted",
-        needs: &[Need::Server, Need::Postgres, Need::Openssl, Need::Curl],
+        needs: &[
+            Need::Server,
+            Need::Memory,
+            Need::Postgres,
+            Need::Openssl,
+            Need::Curl,
+        ],
         share: seconds(300),
         short: Some(seconds(300)),
         // They mostly wait for elections and time-outs.
@@ -220,7 +228,7 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "ctl",
         about: "dmqctl against real nodes, in a pipe and on a terminal",
-        needs: &[Need::Server],
+        needs: &[Need::Server, Need::Memory],
         share: seconds(60),
         short: Some(seconds(60)),
         threads: Some(2),
@@ -255,7 +263,7 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "page",
         about: "the page in a real browser, compared with REST",
-        needs: &[Need::Server, Need::Browser],
+        needs: &[Need::Server, Need::Memory, Need::Browser],
         share: seconds(120),
         shows: true,
         threads: Some(1),
@@ -264,7 +272,7 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "monitoring",
         about: "alerts and dashboard in a real Prometheus that scrapes a quorum",
-        needs: &[Need::Server, Need::Prometheus],
+        needs: &[Need::Server, Need::Memory, Need::Prometheus],
         share: seconds(60),
         ..PLAIN
     },
@@ -288,7 +296,7 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "upgrade",
         about: "the first release and this build as one quorum: nodes exchanged one by one, and back",
-        needs: &[Need::Server, Need::FirstServer],
+        needs: &[Need::Server, Need::Memory, Need::FirstServer],
         share: seconds(120),
         threads: Some(1),
         ..PLAIN
