@@ -127,11 +127,12 @@ impl<D: Disk> SpareMaker<D> {
         self.pool().ready.len()
     }
 
-    /// Makes sure that so many spares are ready; the way out when the background did not keep up.
+    /// Makes sure that so many spares are ready; the way out when the background did not keep up. Each write calls this
+    /// function, so the function may wait only for a spare that is missing.
     pub(crate) fn ensure(&self, count: usize) -> Result<(), SpareError> {
         loop {
             let mut pool = self.pool();
-            while pool.preparing {
+            while pool.preparing && pool.ready.len() < count {
                 let waited = self.shared.prepared.wait(pool);
                 pool = waited.unwrap_or_else(PoisonError::into_inner);
             }
@@ -242,4 +243,29 @@ fn is_usable<D: Disk>(disk: &D, path: &Path, segment_bytes: u64) -> io::Result<b
         return Ok(false);
     }
     Ok(disk.open(path, Access::Read)?.len()? == segment_bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+    use std::time::Duration;
+
+    use super::*;
+    use crate::disk::FileDisk;
+
+    const HUNG_AFTER: Duration = Duration::from_mins(1);
+
+    /// Each write of the log calls `ensure`, and most writes need no spare.
+    #[test]
+    fn a_write_that_has_its_spares_does_not_wait_for_the_next_spare() {
+        for count in [0, 1] {
+            let dir = tempfile::tempdir().unwrap();
+            let spares = SpareMaker::open(&FileDisk, dir.path(), 4096, 2).unwrap();
+            spares.ensure(count).unwrap();
+            spares.pool().preparing = true;
+            let (done, result) = mpsc::channel();
+            std::thread::spawn(move || done.send(spares.ensure(count)));
+            assert_eq!(result.recv_timeout(HUNG_AFTER), Ok(Ok(())), "{count}");
+        }
+    }
 }
