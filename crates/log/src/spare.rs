@@ -107,19 +107,15 @@ impl<D: Disk> SpareMaker<D> {
     /// Prepares one spare if there is none; `true` if it did. Takes as long as writing one segment, so it is
     /// called from another thread, or when the log is idle.
     pub fn prepare(&self) -> Result<bool, SpareError> {
-        {
-            let mut pool = self.pool();
-            if pool.preparing || !pool.ready.is_empty() {
-                return Ok(false);
-            }
-            pool.preparing = true;
+        let has_room = self.has_room();
+        let pool = self.pool();
+        if pool.preparing || !pool.ready.is_empty() {
+            return Ok(false);
         }
-        let made = self.make();
-        let mut pool = self.pool();
-        pool.preparing = false;
-        self.shared.prepared.notify_all();
-        pool.ready.push(made?);
-        Ok(true)
+        if !has_room {
+            return Err(self.no_space());
+        }
+        self.add(pool).map(|()| true)
     }
 
     /// Number of spares that are ready.
@@ -127,8 +123,7 @@ impl<D: Disk> SpareMaker<D> {
         self.pool().ready.len()
     }
 
-    /// Makes sure that so many spares are ready; the way out when the background did not keep up. Each write calls this
-    /// function, so the function may wait only for a spare that is missing.
+    /// Makes sure that `count` spares are ready. Each write calls this function, so it waits only for a missing spare.
     pub(crate) fn ensure(&self, count: usize) -> Result<(), SpareError> {
         loop {
             let mut pool = self.pool();
@@ -139,9 +134,7 @@ impl<D: Disk> SpareMaker<D> {
             if pool.ready.len() >= count {
                 return Ok(());
             }
-            drop(pool);
-            let made = self.make()?;
-            self.pool().ready.push(made);
+            self.add(pool)?;
         }
     }
 
@@ -172,6 +165,25 @@ impl<D: Disk> SpareMaker<D> {
         Ok(())
     }
 
+    /// The log writes during a fill. On a copy-on-write file system, these writes fail if the fill takes the last space.
+    fn has_room(&self) -> bool {
+        let shared = &self.shared;
+        let free = shared.disk.available_bytes(&shared.dir);
+        free.unwrap_or(u64::MAX) >= shared.segment_bytes
+    }
+
+    /// Only one thread fills a spare at a time. The pool is unlocked during the fill.
+    fn add(&self, mut pool: MutexGuard<'_, Pool>) -> Result<(), SpareError> {
+        pool.preparing = true;
+        drop(pool);
+        let made = self.make();
+        let mut pool = self.pool();
+        pool.preparing = false;
+        self.shared.prepared.notify_all();
+        pool.ready.push(made?);
+        Ok(())
+    }
+
     fn make(&self) -> Result<PathBuf, SpareError> {
         let Shared {
             disk,
@@ -191,7 +203,7 @@ impl<D: Disk> SpareMaker<D> {
             Ok(()) => Ok(path),
             Err(error) => {
                 // Best effort: what is left is removed by the next open.
-                let _ = disk.remove(&temporary);
+                let _ = disk.remove(&temporary).or_else(|_| disk.remove(&path));
                 Err(self.failed(&temporary, &error))
             }
         }
@@ -199,15 +211,16 @@ impl<D: Disk> SpareMaker<D> {
 
     fn failed(&self, path: &Path, error: &io::Error) -> SpareError {
         if is_no_space(error) {
-            let Shared {
-                dir, segment_bytes, ..
-            } = &*self.shared;
-            return SpareError::NoSpace {
-                dir: dir.clone(),
-                wanted_bytes: *segment_bytes,
-            };
+            return self.no_space();
         }
         SpareError::Io(IoFailure::new("prepare", path, error))
+    }
+
+    fn no_space(&self) -> SpareError {
+        SpareError::NoSpace {
+            dir: self.shared.dir.clone(),
+            wanted_bytes: self.shared.segment_bytes,
+        }
     }
 
     fn pool(&self) -> MutexGuard<'_, Pool> {
@@ -267,5 +280,17 @@ mod tests {
             std::thread::spawn(move || done.send(spares.ensure(count)));
             assert_eq!(result.recv_timeout(HUNG_AFTER), Ok(Ok(())), "{count}");
         }
+    }
+
+    #[test]
+    fn a_write_that_lacks_a_spare_takes_the_spare_of_the_background() {
+        let dir = tempfile::tempdir().unwrap();
+        let spares = SpareMaker::open(&FileDisk, dir.path(), 1 << 20, 2).unwrap();
+        spares.pool().preparing = true;
+        std::thread::scope(|scope| {
+            scope.spawn(|| spares.ensure(1).unwrap());
+            spares.add(spares.pool()).unwrap();
+        });
+        assert_eq!(FileDisk.list(dir.path()).unwrap().len(), 1);
     }
 }

@@ -279,3 +279,23 @@ fn a_rotten_entry_is_not_served() {
         1
     );
 }
+
+/// The node tries again every second, so each file that stays would cost another segment of space.
+#[test]
+fn a_spare_that_fails_after_its_rename_leaves_no_file() {
+    let (disk, log, _) = begun();
+    let before = disk.files();
+    disk.inject(fault(Operation::SyncDir, "", FaultKind::Io));
+    assert!(log.spares().prepare().is_err());
+    assert_eq!(disk.files(), before);
+}
+
+#[test]
+fn a_spare_that_cannot_fit_leaves_the_last_space_to_the_log() {
+    let (disk, log, _) = begun();
+    disk.set_capacity(SEGMENT_BYTES * 2 - 1);
+    let before = disk.stats().changes;
+    let refused = log.spares().prepare().map_err(LogError::from);
+    assert!(matches!(refused, Err(LogError::NoSpace { .. })));
+    assert_eq!(disk.stats().changes, before);
+}
