@@ -1,5 +1,4 @@
-//! A static server runs on machines that name libraries in `/etc/nsswitch.conf`. Such a library can crash a static program, as those
-//! of systemd do.
+//! A static server runs on machines that name libraries in `/etc/nsswitch.conf`. Such a library can crash a static program.
 
 use std::fs;
 use std::net::TcpListener;
@@ -16,7 +15,7 @@ const IMAGE: &str = concat!("ghcr.io/dmq-io/dmq-metadata:", env!("CARGO_PKG_VERS
 /// Crashes the program that loads this library.
 const LIBRARY: &str = "__attribute__((constructor)) static void crash(void) { __builtin_trap(); }";
 
-/// The client of PostgreSQL looks up the user of the process, the home folder of that user, and the host.
+/// The PostgreSQL client looks up the user of the process, the home folder of that user, and the host.
 #[tokio::test]
 #[ignore = "needs container images: cargo xtask test image"]
 async fn the_server_reaches_postgres_without_the_libraries_of_the_machine() -> anyhow::Result<()> {
@@ -47,7 +46,7 @@ fn machine_with_a_crashing_library() -> anyhow::Result<tempfile::TempDir> {
     fs::write(etc.join("hosts"), "127.0.0.1 database\n")?;
     let sources = "passwd: crash files\nhosts: crash files\n";
     fs::write(etc.join("nsswitch.conf"), sources)?;
-    // A container runtime brings this device. The server reads only a few bytes.
+    // A container runtime provides this device. The server reads only a few bytes.
     fs::create_dir_all(root.path().join("dev"))?;
     fs::write(root.path().join("dev/urandom"), [7; 64])?;
     fs::write(root.path().join("crash.c"), LIBRARY)?;

@@ -10,6 +10,8 @@
 //!
 //! [`backup`] is apart from all that: it has passes of its own.
 
+#![forbid(unsafe_code)]
+
 pub mod access;
 pub mod act;
 pub mod args;

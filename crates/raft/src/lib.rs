@@ -23,6 +23,8 @@
 //! assert_eq!(raft.commit(), raft.last().index);
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod config;
 mod configuration;
 mod effects;

@@ -13,6 +13,8 @@
 //!                  '---Send/Fill/SendSnapshot--> peers    ProjectorFeed --Projection--> Driver
 //! ```
 
+#![forbid(unsafe_code)]
+
 mod answer;
 mod applier;
 mod backup;
