@@ -297,6 +297,16 @@ async fn a_peer_is_gone_when_its_port_is_closed_and_not_when_a_stream_ends() {
     assert!(report(&inbox).await);
 }
 
+#[tokio::test]
+async fn each_refused_connection_repeats_that_the_peer_is_gone() {
+    let mut callee = Callee::new().await;
+    let (link, inbox) = link(callee.address);
+    connected(&link).await;
+    callee.server.shutdown().await;
+    while !report(&inbox).await {}
+    assert!(report(&inbox).await);
+}
+
 /// A node whose port takes gRPC alone: one of the first release, or one behind a proxy that refuses all else. The latter
 /// says that it takes framed streams.
 #[derive(Clone)]

@@ -305,8 +305,9 @@ impl Link {
             // The new address says nothing about the process at the old one.
             *lost = (!matches!(error, LinkError::Moved)).then_some(member);
         } else if matches!(error, LinkError::Closed(_))
-            && let Some(member) = lost.take()
+            && let Some(member) = *lost
         {
+            // A late message of the dead peer cancels the report, so each refusal repeats the report.
             driver.push_always(DriverInput::Gone(member));
         }
     }
