@@ -19,8 +19,8 @@ where
     let quorum = runtime("quorum")?;
     let clients = runtime("clients")?;
     let result = quorum.block_on(main(clients.handle().clone()));
-    clients.shutdown_background();
-    quorum.shutdown_background();
+    // The process ends next. A shutdown of a runtime would panic each thread that still waits for a timer.
+    std::mem::forget((clients, quorum));
     result
 }
 
@@ -42,8 +42,23 @@ fn runtime(name: &str) -> Result<Runtime, Failure> {
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Barrier};
+    use std::time::Duration;
 
     use super::*;
+
+    /// `--bootstrap` waits for the database on such a thread, and a signal can end `main` meanwhile.
+    #[test]
+    fn a_thread_that_outlives_main_can_wait_for_a_timer() {
+        let mut handles = Vec::new();
+        run(|clients| async {
+            handles.extend([clients, Handle::current()]);
+            Ok(())
+        })
+        .unwrap();
+        for handle in handles {
+            handle.block_on(async { tokio::time::sleep(Duration::from_millis(200)).await });
+        }
+    }
 
     #[test]
     fn clients_that_hold_all_their_workers_do_not_hold_the_others() {
