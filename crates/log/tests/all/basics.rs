@@ -235,6 +235,18 @@ fn purged_segments_are_used_again() {
     );
 }
 
+/// The kernel keeps a larger write as one piece of the page cache. Each later append would walk that whole piece.
+#[test]
+fn a_spare_is_filled_in_writes_of_4_kib() {
+    let disk = formatted(SEGMENT_BYTES);
+    let (log, _) = open_sim(&disk);
+    let before = disk.stats();
+    assert_eq!(log.spares().prepare(), Ok(true));
+    let after = disk.stats();
+    assert_eq!(after.written_bytes - before.written_bytes, SEGMENT_BYTES);
+    assert_eq!(after.writes - before.writes, SEGMENT_BYTES / 4096);
+}
+
 #[test]
 fn a_spare_is_prepared_once_and_then_taken() {
     let disk = formatted(SEGMENT_BYTES);

@@ -26,6 +26,19 @@ fn the_lowest_voter_initialises_and_the_same_body_again_is_fine() {
 }
 
 #[test]
+fn an_idle_member_publishes_its_status_once_in_ten_ticks() {
+    let mut shell = Shell::initialized(3, |_| ());
+    (0..100).for_each(|_| shell.tick());
+    for node in &mut shell.nodes {
+        node.statuses_published = 0;
+    }
+    (0..100).for_each(|_| shell.tick());
+    for node in &shell.nodes {
+        assert_eq!(node.statuses_published, 10);
+    }
+}
+
+#[test]
 fn a_wrong_initialise_changes_nothing() {
     let mut shell = Shell::new(3, |_| ());
     let request = shell.initialize_request();

@@ -274,6 +274,7 @@ impl Shell {
         let Some(member) = &mut this.member else {
             return;
         };
+        this.statuses_published += u32::from(output.status);
         this.log.extend(output.log);
         this.feed.extend(output.durable.map(FeedInput::Durable));
         for input in output.applier {

@@ -23,6 +23,8 @@ pub struct Node {
     pub log_held: bool,
     /// How often the driver asked to send a snapshot.
     pub snapshots_offered: u32,
+    /// How often the driver asked to publish its status.
+    pub statuses_published: u32,
     /// The applier's thread does not run.
     pub applier_held: bool,
 }
@@ -63,6 +65,7 @@ impl Node {
             exit: None,
             log_held: false,
             snapshots_offered: 0,
+            statuses_published: 0,
             applier_held: false,
         }
     }
