@@ -84,7 +84,7 @@ async fn measure(folder: PathBuf, topics: u32, options: &ScaleOptions) -> anyhow
     let snapshot = post(port, "/quorum/snapshots", &json!({})).await?;
     column.push(("a snapshot", time(started.elapsed())));
     column.push((
-        "its size",
+        "size of the snapshot",
         format!("{} KiB", number(&snapshot, "sizeBytes")? >> 10),
     ));
     let follower = (quorum.controller().await? + 1) % NODES;
@@ -103,7 +103,7 @@ async fn measure(folder: PathBuf, topics: u32, options: &ScaleOptions) -> anyhow
     column.extend(measure_updates(&mut quorum, &brokers, options).await?);
     let (took, led) = fence(&mut quorum, brokers[0]).await?;
     column.push(("a broker is fenced", time(took)));
-    column.push(("its leaderships", led.to_string()));
+    column.push(("partitions that the fenced broker led", led.to_string()));
     quorum.stop().await?;
     Ok(column)
 }
