@@ -33,6 +33,8 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// Time between two transactions while nobody waits for them: five a second keep the rows of a follower
 /// fresh, and a page that many entries touch is written once.
 const PACE_UNWATCHED: Duration = Duration::from_millis(200);
+/// Rows of a batch for PostgreSQL, where each statement costs a round trip and a plan. SQLite gains nothing by larger batches.
+const SERVER_BATCH_ROWS: usize = 8 * BATCH_ROWS;
 /// A database that has had nothing to do for so long is looked at: it may be gone, or emptied.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -97,10 +99,18 @@ async fn watch(following: impl Future<Output = String>, feed: &FeedOutlet) {
     feed.with(|feed| feed.handle(FeedInput::Start(FeedStart::Stop(reason))));
 }
 
+fn batch_rows(store: &dyn StateStore) -> usize {
+    if store.is_server() {
+        SERVER_BATCH_ROWS
+    } else {
+        BATCH_ROWS
+    }
+}
+
 /// A full batch means that more is waiting: then there is nothing to gain by waiting too.
-fn pace_after(work: &FeedWork) -> Duration {
+fn pace_after(work: &FeedWork, rows_max: usize) -> Duration {
     match work {
-        FeedWork::Apply(batch) if rows(batch) < BATCH_ROWS => PACE_UNWATCHED,
+        FeedWork::Apply(batch) if rows(batch) < rows_max => PACE_UNWATCHED,
         FeedWork::Apply(_) | FeedWork::Rebuild(_) => Duration::ZERO,
     }
 }
@@ -191,14 +201,15 @@ impl<D: Disk> Projector<'_, D> {
 
     /// Does what the feed wants done, until an error.
     async fn write(&mut self, store: &mut dyn StateStore) -> StoreError {
+        let rows_max = batch_rows(store);
         loop {
-            let Some(work) = self.next_work().await else {
+            let Some(work) = self.next_work(rows_max).await else {
                 if let Err(error) = store.check().await {
                     return error;
                 }
                 continue;
             };
-            self.next_work_at = Instant::now() + pace_after(&work);
+            self.next_work_at = Instant::now() + pace_after(&work, rows_max);
             if let Err(error) = self.carry_out(&work, store).await {
                 return error;
             }
@@ -209,7 +220,7 @@ impl<D: Disk> Projector<'_, D> {
     }
 
     /// The next piece of work. `None`: there was none for so long that the database is to be looked at.
-    async fn next_work(&mut self) -> Option<FeedWork> {
+    async fn next_work(&mut self, rows_max: usize) -> Option<FeedWork> {
         loop {
             let behind = self.feed.with(|feed| feed.is_behind());
             if behind {
@@ -219,7 +230,7 @@ impl<D: Disk> Projector<'_, D> {
                     // Not before: the index falls when entries are cut, and others may have taken their place since.
                     let durable = *durable.borrow_and_update();
                     feed.handle(FeedInput::Durable(durable));
-                    feed.next_work()
+                    feed.next_work(rows_max)
                 });
                 if work.is_some() {
                     return work;

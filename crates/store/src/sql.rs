@@ -74,6 +74,10 @@ impl<D: Dialect> StateStore for SqlStore<D> {
         self.database.describe()
     }
 
+    fn is_server(&self) -> bool {
+        D::IS_SERVER
+    }
+
     async fn position(&mut self) -> Result<Found, StoreError> {
         self.session = None;
         within::<D, _>(CLAIM_TIMEOUT, StoreError::Unavailable, self.database.look()).await

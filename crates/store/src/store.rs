@@ -19,6 +19,11 @@ pub trait StateStore: Send {
     /// Names the database for logs: kind and place, without the password.
     fn describe(&self) -> String;
 
+    /// Whether the database is a process of its own.
+    fn is_server(&self) -> bool {
+        false
+    }
+
     /// Connects if need be, and reads what the database holds. Writes nothing, so that a foreign database stays as it is.
     ///
     /// # Errors

@@ -199,3 +199,12 @@ async fn the_ordinary_end_is_not_reported() {
     world.driver.drain_until(&mut told, Some(Instant::now()));
     assert!(told.is_empty(), "{told:?}");
 }
+
+#[test]
+fn postgresql_gets_larger_batches_than_sqlite() {
+    let directory = tempfile::tempdir().unwrap();
+    let credentials = dmq_store::Credentials::default();
+    let rows = |url| batch_rows(&*dmq_store::open_as(url, directory.path(), &credentials).unwrap());
+    assert_eq!(rows("sqlite:"), 1_024);
+    assert_eq!(rows("postgres://dmq@127.0.0.1/dmq"), 8_192);
+}

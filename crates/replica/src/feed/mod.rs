@@ -13,7 +13,7 @@ use crate::{
     ChangeSet, FeedInput, FeedStart, ProjectionHealth, ProjectionReport, StoreResult, View,
 };
 
-/// A batch takes further entries until it has so many rows. One entry may have more.
+/// The usual `rows_max` of [`ProjectorFeed::next_work`].
 pub const BATCH_ROWS: usize = 1_024;
 /// Bytes of queued change sets above which the image is copied instead.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
@@ -100,7 +100,8 @@ impl ProjectorFeed {
     }
 
     /// The next piece of work, if there is one. There is no other before [`FeedInput::Stored`].
-    pub fn next_work(&mut self) -> Option<FeedWork> {
+    /// A batch takes further entries until the batch has `rows_max` rows. One entry may have more.
+    pub fn next_work(&mut self, rows_max: usize) -> Option<FeedWork> {
         if self.in_flight.is_some() {
             return None;
         }
@@ -108,7 +109,7 @@ impl ProjectorFeed {
             self.state = State::Copying(Box::new(self.view.clone()));
         }
         match &self.state {
-            State::Following => self.next_batch().map(FeedWork::Apply),
+            State::Following => self.next_batch(rows_max).map(FeedWork::Apply),
             State::Copying(view) if view.last.index <= self.durable => {
                 self.in_flight = Some(view.last.index);
                 Some(FeedWork::Rebuild(View::clone(view)))
@@ -235,7 +236,7 @@ impl ProjectorFeed {
     }
 
     /// A batch of durable entries. The sets stay here until the store has them.
-    fn next_batch(&mut self) -> Option<FeedBatch> {
+    fn next_batch(&mut self, rows_max: usize) -> Option<FeedBatch> {
         let mut rows = 0;
         let durable = self.durable;
         let count = self
@@ -243,7 +244,7 @@ impl ProjectorFeed {
             .iter()
             .take_while(|set| {
                 let is_durable = set.id.index <= durable;
-                let fits = rows < BATCH_ROWS && is_durable;
+                let fits = rows < rows_max && is_durable;
                 rows += set.changes.rows.len();
                 fits
             })

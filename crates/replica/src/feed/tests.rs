@@ -1,6 +1,8 @@
 //! The projector feed against a store that behaves, fails, falls behind or vanishes.
 
-use dmq_metadata::{Changes, ClusterId, FeatureLevel, Image, LogIndex, LogTime, StateHash};
+use dmq_metadata::{
+    BrokerId, Change, Changes, ClusterId, FeatureLevel, Image, LogIndex, LogTime, StateHash,
+};
 use dmq_raft::{Configuration, EntryId, Term};
 
 use super::*;
@@ -59,7 +61,7 @@ fn done(feed: &mut ProjectorFeed) {
 
 /// The next work as text: `first..=last` of a batch, or `copy index`.
 fn work(feed: &mut ProjectorFeed) -> String {
-    match feed.next_work() {
+    match feed.next_work(BATCH_ROWS) {
         None => "nothing".into(),
         Some(FeedWork::Rebuild(view)) => format!("copy {}", view.last.index),
         Some(FeedWork::Apply(batch)) => {
@@ -88,6 +90,25 @@ fn batches_follow_each_other_and_never_pass_the_durable_index() {
     assert_eq!(report.index, LogIndex(5));
     assert_eq!(report.health, ProjectionHealth::Healthy);
     assert_eq!(feed.report(), None);
+}
+
+#[test]
+fn a_batch_ends_with_the_entry_that_reaches_the_limit_of_rows() {
+    for (rows_max, entries) in [(1, 1), (4, 2), (5, 3), (100, 5)] {
+        let mut feed = ProjectorFeed::new(view(0));
+        resume(&mut feed, 0);
+        let mut sets: Vec<_> = (1..=5).map(set).collect();
+        for set in &mut sets {
+            set.changes.rows = vec![Change::DeleteBroker(BrokerId(1)); 2];
+        }
+        let view = view(5);
+        feed.handle(FeedInput::Changes { sets, view });
+        durable(&mut feed, 5);
+        let Some(FeedWork::Apply(batch)) = feed.next_work(rows_max) else {
+            panic!("no batch for {rows_max} rows");
+        };
+        assert_eq!(batch.sets.len(), entries, "{rows_max} rows");
+    }
 }
 
 #[test]

@@ -6,7 +6,8 @@ use std::task::{Context, Poll, Waker};
 
 use dmq_metadata::LogIndex;
 use dmq_replica::{
-    DriverInput, FeedBatch, FeedInput, FeedStart, FeedWork, ProjectionHealth, StoreResult, View,
+    BATCH_ROWS, DriverInput, FeedBatch, FeedInput, FeedStart, FeedWork, ProjectionHealth,
+    StoreResult, View,
 };
 use dmq_store::{
     Batch, Checkpoint, Found, LogView, MemoryStore, Prepared, RowChanges, StateStore, StoreError,
@@ -32,7 +33,7 @@ impl World {
             matches!(&report, Some(report) if matches!(report.health, ProjectionHealth::Down(_)));
         process.store_open &= !closed;
         if process.store_work.is_none() {
-            process.store_work = process.feed.next_work();
+            process.store_work = process.feed.next_work(BATCH_ROWS);
         }
         let busy = process.store_work.is_some();
         if let Some(report) = report {
