@@ -72,15 +72,7 @@ pub fn spawn<D: Disk>(context: ProjectorContext<D>, feed: FeedOutlet) -> JoinHan
 }
 
 async fn run<D: Disk>(context: ProjectorContext<D>, feed: &FeedOutlet) {
-    let projector = Projector {
-        durable: context.durable.clone(),
-        context,
-        feed,
-        next_work_at: Instant::now(),
-        worked_at: Instant::now(),
-        check: Box::pin(sleep(CHECK_INTERVAL)),
-    };
-    watch(projector.follow(), feed).await;
+    watch(Projector::new(context, feed).follow(), feed).await;
 }
 
 /// Runs `following` until the applier has ended. If it ends before, by a panic too, the driver hears why: a projection that
@@ -136,7 +128,18 @@ struct Projector<'f, D: Disk> {
     check: Pin<Box<Sleep>>,
 }
 
-impl<D: Disk> Projector<'_, D> {
+impl<'f, D: Disk> Projector<'f, D> {
+    fn new(context: ProjectorContext<D>, feed: &'f FeedOutlet) -> Self {
+        Self {
+            durable: context.durable.clone(),
+            context,
+            feed,
+            next_work_at: Instant::now(),
+            worked_at: Instant::now(),
+            check: Box::pin(sleep(CHECK_INTERVAL)),
+        }
+    }
+
     /// Opens the database, writes to it, and opens it again when it was lost. Returns why it cannot go on. One store serves
     /// all the time: it remembers its highest owner epoch, which keeps a writer that was fenced off from claiming the
     /// database back.

@@ -5,11 +5,14 @@ use std::time::Instant;
 
 use dmq_log::sim::SimDisk;
 use dmq_log::{DataDir, FormatOptions, Identity, Log, LogOptions};
-use dmq_metadata::{Changes, ClusterId, DirectoryId, Image, Incarnation, LogTime, NodeId};
+use dmq_metadata::{
+    BrokerId, Change, Changes, ClusterId, DirectoryId, Image, Incarnation, LogTime, NodeId,
+};
 use dmq_raft::{Configuration, EntryId, Term};
 use dmq_replica::{
     ChangeSet, DriverInput, ProjectionHealth, ProjectionReport, ProjectorFeed, View,
 };
+use dmq_store::{Audit, Batch, Checkpoint, Found};
 use tempfile::TempDir;
 
 use super::*;
@@ -66,12 +69,19 @@ impl World {
 
     /// Applies the next entry.
     fn apply(&mut self) -> LogIndex {
+        self.apply_rows(0)
+    }
+
+    fn apply_rows(&mut self, rows: usize) -> LogIndex {
         let index = self.image.index().next();
         dmq_metadata::advance(&mut self.image, index).unwrap();
         let view = view(&self.image);
         let set = ChangeSet {
             id: view.last,
-            changes: Changes::default(),
+            changes: Changes {
+                rows: vec![Change::DeleteBroker(BrokerId(1)); rows],
+                ..Changes::default()
+            },
             configuration: view.configuration.clone(),
             state_hash: self.image.state_hash(),
             feature_level: self.image.feature_level(),
@@ -200,11 +210,73 @@ async fn the_ordinary_end_is_not_reported() {
     assert!(told.is_empty(), "{told:?}");
 }
 
-#[test]
-fn postgresql_gets_larger_batches_than_sqlite() {
-    let directory = tempfile::tempdir().unwrap();
-    let credentials = dmq_store::Credentials::default();
-    let rows = |url| batch_rows(&*dmq_store::open_as(url, directory.path(), &credentials).unwrap());
-    assert_eq!(rows("sqlite:"), 1_024);
-    assert_eq!(rows("postgres://dmq@127.0.0.1/dmq"), 8_192);
+#[tokio::test]
+async fn postgresql_gets_larger_batches_and_only_a_full_batch_skips_the_pause() {
+    let postgres = "postgres://dmq@127.0.0.1/dmq";
+    assert_eq!(first_batch("sqlite:", 10, Duration::ZERO).await, 1);
+    assert_eq!(first_batch(postgres, 10, Duration::ZERO).await, 8);
+    assert_eq!(first_batch(postgres, 2, PACE_UNWATCHED).await, 2);
+}
+
+/// Queues entries of 1,024 rows. Checks the pause after the first batch, and returns the entries of that batch.
+async fn first_batch(url: &str, entries: usize, pause: Duration) -> u64 {
+    let (mut world, context, feed) = World::new();
+    let real = dmq_store::open_as(url, &context.directory, &context.credentials).unwrap();
+    let mut store = Refusing {
+        is_server: real.is_server(),
+        entries: 0,
+    };
+    let mut projector = Projector::new(context, &feed);
+    projector.tell(FeedInput::Start(FeedStart::Resume { at: LogIndex(1) }));
+    for _ in 0..entries {
+        let index = world.apply_rows(1_024);
+        world.durable.send_replace(index);
+    }
+    let began = Instant::now();
+    projector.write(&mut store).await;
+    let paused_at = (projector.next_work_at - pause).into_std();
+    assert!((began..=Instant::now()).contains(&paused_at));
+    store.entries
+}
+
+/// Counts the entries of a batch, and refuses the batch. The refusal ends [`Projector::write`].
+struct Refusing {
+    is_server: bool,
+    entries: u64,
+}
+
+#[async_trait::async_trait]
+impl StateStore for Refusing {
+    fn describe(&self) -> String {
+        "refusing".to_owned()
+    }
+
+    fn is_server(&self) -> bool {
+        self.is_server
+    }
+
+    async fn apply(&mut self, batch: &Batch) -> Result<(), StoreError> {
+        self.entries = batch.at.index.0 - batch.expected().0;
+        Err(StoreError::Unavailable("refused".to_owned()))
+    }
+
+    async fn position(&mut self) -> Result<Found, StoreError> {
+        unreachable!()
+    }
+
+    async fn claim(&mut self, _: &Owner) -> Result<Found, StoreError> {
+        unreachable!()
+    }
+
+    async fn wipe(&mut self, _: &Owner) -> Result<(), StoreError> {
+        unreachable!()
+    }
+
+    async fn rebuild(&mut self, _: &Image, _: &Checkpoint) -> Result<(), StoreError> {
+        unreachable!()
+    }
+
+    async fn audit(&mut self) -> Result<Audit, StoreError> {
+        unreachable!()
+    }
 }

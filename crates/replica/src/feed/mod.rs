@@ -13,7 +13,7 @@ use crate::{
     ChangeSet, FeedInput, FeedStart, ProjectionHealth, ProjectionReport, StoreResult, View,
 };
 
-/// The usual `rows_max` of [`ProjectorFeed::next_work`].
+/// The rows of a batch for SQLite; see [`ProjectorFeed::next_work`].
 pub const BATCH_ROWS: usize = 1_024;
 /// Bytes of queued change sets above which the image is copied instead.
 pub const QUEUE_BYTES_MAX: usize = 64 << 20;
