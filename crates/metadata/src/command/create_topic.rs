@@ -107,7 +107,8 @@ impl CreateTopic {
             partition_count: topic.partition_count,
             replication_factor: topic.replication_factor,
         });
-        let mut changes = vec![Change::PutTopic(Arc::new(topic))];
+        let mut changes = Vec::with_capacity(1 + replicas.len());
+        changes.push(Change::PutTopic(Arc::new(topic)));
         for (partition_id, replicas) in (0..).map(PartitionId).zip(replicas) {
             let row = new_partition(context.image, self.topic_id, partition_id, replicas)?;
             changes.push(Change::PutPartition(Arc::new(row)));
@@ -118,11 +119,11 @@ impl CreateTopic {
     /// No other topic may have the id or the name, or a name that gives the same metric names.
     fn check_free(&self, image: &Image) -> Result<(), Rejection> {
         let exists = RejectionCode::TopicAlreadyExists;
-        if let Some(topic) = image.topic_by_name(&self.name) {
-            let rule = format!("the topic exists, with id {}", topic.id);
-            return Err(Rejection::new(exists, "topicName", &self.name, &rule));
-        }
         if let Some(topic) = image.colliding_topic(&self.name) {
+            if topic.name == self.name {
+                let rule = format!("the topic exists, with id {}", topic.id);
+                return Err(Rejection::new(exists, "topicName", &self.name, &rule));
+            }
             let other = &topic.name;
             let rule = format!("it collides with topic '{other}': '.' and '_' count as the same");
             let code = RejectionCode::InvalidTopic;
