@@ -45,8 +45,9 @@ pub(super) async fn write_rows(
     delete_rows(connection, rows, first).await?;
     let mut statement = Combined::always();
     if is_worth_a_copy(rows, first) {
-        copy_new_rows(connection, rows, first).await?;
-        add_other_rows(&mut statement, rows, first);
+        let (new, stored) = new_and_stored(rows, first);
+        copy_new_rows(connection, rows, new).await?;
+        add_other_rows(&mut statement, rows, stored);
     } else {
         add_rows(&mut statement, rows, first);
     }
@@ -76,11 +77,11 @@ async fn delete_rows(
 
 /// Adds all changes that [`delete_rows`] leaves.
 pub(super) fn add_rows(statement: &mut Combined, rows: &RowChanges, first: LogIndex) {
-    let (topics, partitions) = topics_and_partitions(rows, |id| is_new(rows, id, first));
-    topic_columns(statement.table("topics", topics)).insert();
-    partition_columns(statement.table("partitions", partitions)).insert();
+    let (new, stored) = new_and_stored(rows, first);
+    topic_columns(statement.table("topics", new.topics)).insert();
+    partition_columns(statement.table("partitions", new.partitions)).insert();
     setting_columns(statement.table("topic_configs", settings(rows))).insert();
-    add_other_rows(statement, rows, first);
+    add_other_rows(statement, rows, stored);
 }
 
 /// A statement that moves the position. It writes its rows only if the position was at `expected`, and is still ours.
@@ -118,9 +119,8 @@ fn is_worth_a_copy(rows: &RowChanges, first: LogIndex) -> bool {
 async fn copy_new_rows(
     connection: &mut PgConnection,
     rows: &RowChanges,
-    first: LogIndex,
+    TopicRows { topics, partitions }: TopicRows<'_>,
 ) -> sqlx::Result<()> {
-    let (topics, partitions) = topics_and_partitions(rows, |id| is_new(rows, id, first));
     let topics = topic_columns(CopyRows::new("topics", topics));
     topics.run(connection).await?;
     let partitions = partition_columns(CopyRows::new("partitions", partitions));
@@ -130,26 +130,33 @@ async fn copy_new_rows(
 }
 
 /// Adds all rows except new topics, their partitions, and the settings of topics.
-fn add_other_rows(statement: &mut Combined, rows: &RowChanges, first: LogIndex) {
-    let (topics, partitions) = topics_and_partitions(rows, |id| !is_new(rows, id, first));
-    topic_columns(statement.table("topics", topics)).upsert(1);
-    partition_columns(statement.table("partitions", partitions)).upsert(2);
+fn add_other_rows(statement: &mut Combined, rows: &RowChanges, stored: TopicRows<'_>) {
+    topic_columns(statement.table("topics", stored.topics)).upsert(1);
+    partition_columns(statement.table("partitions", stored.partitions)).upsert(2);
     broker_table(statement, rows).upsert(1);
     add_properties(statement, rows);
     add_groups(statement, rows);
     add_answers(statement, rows);
 }
 
-fn topics_and_partitions(
-    rows: &RowChanges,
-    is_wanted: impl Fn(TopicId) -> bool,
-) -> (Vec<&Topic>, Vec<&Partition>) {
+/// Some topics and partitions of a batch.
+struct TopicRows<'r> {
+    topics: Vec<&'r Topic>,
+    partitions: Vec<&'r Partition>,
+}
+
+/// The rows of new topics, and the rows of topics that the database has.
+fn new_and_stored(rows: &RowChanges, first: LogIndex) -> (TopicRows<'_>, TopicRows<'_>) {
     let topics = rows.topics.values().map(Arc::as_ref);
+    let (new_topics, topics) = topics.partition(|row| row.created_index >= first);
     let partitions = rows.partitions.values().map(Arc::as_ref);
-    (
-        topics.filter(|row| is_wanted(row.id)).collect(),
-        partitions.filter(|row| is_wanted(row.topic_id)).collect(),
-    )
+    let (new_partitions, partitions) =
+        partitions.partition(|row| is_new(rows, row.topic_id, first));
+    let new = TopicRows {
+        topics: new_topics,
+        partitions: new_partitions,
+    };
+    (new, TopicRows { topics, partitions })
 }
 
 /// The entry `first` or a later one created the topic, so the database has no row of that topic. `first` is 0 in a rebuild,
