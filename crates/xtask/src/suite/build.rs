@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::process::Command;
 
 use super::table::{Suite, suite_of};
 use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
@@ -41,7 +42,7 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
+    let mut command = build_command(suites.iter().any(|suite| suite.name == "cost"));
     command.args(targets);
     let mut programs = Vec::new();
     for artifact in artifacts(command, "the tests")? {
@@ -62,4 +63,30 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
     // Programs start in the same order in every run.
     programs.sort_by(|a, b| a.target.cmp(&b.target));
     Ok(programs)
+}
+
+/// An incremental build inlines less, so its instruction counts would differ from those of CI.
+fn build_command(counts_instructions: bool) -> Command {
+    let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
+    if counts_instructions {
+        command.env("CARGO_INCREMENTAL", "0");
+    }
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn instructions_are_counted_in_a_build_that_is_not_incremental() {
+        let is_set = |counts_instructions| {
+            let command = build_command(counts_instructions);
+            let mut variables = command.get_envs();
+            variables
+                .any(|(name, value)| name == "CARGO_INCREMENTAL" && value == Some("0".as_ref()))
+        };
+        assert!(is_set(true));
+        assert!(!is_set(false));
+    }
 }
