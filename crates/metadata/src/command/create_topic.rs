@@ -416,6 +416,7 @@ mod tests {
     fn names_that_differ_in_dot_and_underscore_only_collide() {
         let mut cluster = Cluster::with_brokers(1);
         cluster.expect(create("a.b", 1, 1));
+        cluster.expect_refusal(create("a.b", 1, 1), TopicAlreadyExists, "topicName");
         cluster.expect_refusal(create("a_b", 1, 1), InvalidTopic, "topicName");
         cluster.expect(create("a-b", 1, 1));
         cluster.expect(delete("a.b"));
