@@ -148,7 +148,7 @@ struct TopicRows<'r> {
 /// The rows of new topics, and the rows of topics that the database has.
 fn new_and_stored(rows: &RowChanges, first: LogIndex) -> (TopicRows<'_>, TopicRows<'_>) {
     let topics = rows.topics.values().map(Arc::as_ref);
-    let (new_topics, topics) = topics.partition(|row| row.created_index >= first);
+    let (new_topics, topics) = topics.partition(|row| is_new_topic(row, first));
     let partitions = rows.partitions.values().map(Arc::as_ref);
     let (new_partitions, partitions) =
         partitions.partition(|row| is_new(rows, row.topic_id, first));
@@ -159,11 +159,15 @@ fn new_and_stored(rows: &RowChanges, first: LogIndex) -> (TopicRows<'_>, TopicRo
     (new, TopicRows { topics, partitions })
 }
 
-/// The entry `first` or a later one created the topic, so the database has no row of that topic. `first` is 0 in a rebuild,
-/// which has deleted all rows.
+/// Whether the database has no row of the topic. `first` is 0 in a rebuild, which has deleted all rows.
 fn is_new(rows: &RowChanges, topic: TopicId, first: LogIndex) -> bool {
     let topic = rows.topics.get(&topic);
-    first == LogIndex(0) || topic.is_some_and(|topic| topic.created_index >= first)
+    first == LogIndex(0) || topic.is_some_and(|topic| is_new_topic(topic, first))
+}
+
+/// The entry `first` or a later one created the topic.
+fn is_new_topic(topic: &Topic, first: LogIndex) -> bool {
+    topic.created_index >= first
 }
 
 fn topic_columns<'r, C: Columns<&'r Topic>>(table: C) -> C {
