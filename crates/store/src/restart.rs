@@ -239,7 +239,7 @@ impl fmt::Display for Refusal {
                     "the database belongs to node {found}, this is node {ours}"
                 )
             }
-            Self::Foreign { found } => write!(f, "the database is in use by others: {found}"),
+            Self::Foreign { found } => write!(f, "the database is not marked as ours: {found}"),
         }
     }
 }
@@ -453,7 +453,7 @@ mod tests {
         let text = refusal.to_string();
         assert_eq!(
             text,
-            "the database is in use by others: table topics exists"
+            "the database is not marked as ours: table topics exists"
         );
     }
 

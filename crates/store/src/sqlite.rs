@@ -102,9 +102,10 @@ impl Dialect for DatabaseFile {
             Ok(Found::Empty | Found::At(_)) if self.damaged => Ok(Found::UNREADABLE),
             // Our own file can be made again if it is broken. Any other file stays as it is.
             Err(SqlError::Corrupt(_)) if self.has_our_header() => Ok(self.salvage().await),
-            Err(SqlError::Corrupt(error)) => {
-                Ok(Found::Foreign(format!("{}: {error}", self.describe())))
-            }
+            Err(SqlError::Corrupt(error)) => Ok(Found::Foreign(format!(
+                "{}: {error}. If the file is this node's damaged copy, remove the file and restart the node",
+                self.describe()
+            ))),
             found => Ok(found?),
         }
     }

@@ -171,6 +171,26 @@ async fn a_file_that_is_no_database_is_refused_and_untouched() {
 }
 
 #[tokio::test]
+async fn the_refusal_of_a_damaged_header_names_the_file_and_the_remedy() {
+    let sqlite = Sqlite::new();
+    let history = History::new(56, 300);
+    bring_to(&mut *sqlite.open(), &history, 200).await.unwrap();
+    let mut bytes = std::fs::read(sqlite.path()).unwrap();
+    bytes[..100].fill(0);
+    std::fs::write(sqlite.path(), bytes).unwrap();
+    let prepared = prepare_with(&mut *sqlite.open(), &history, 0).await;
+    let Ok(Prepared::Refused(refusal)) = prepared else {
+        panic!("{prepared:?}");
+    };
+    let text = refusal.to_string();
+    assert!(text.contains(sqlite.path().to_str().unwrap()), "{text}");
+    assert!(text.contains("remove the file and restart"), "{text}");
+    std::fs::remove_file(sqlite.path()).unwrap();
+    bring_to(&mut *sqlite.open(), &history, 200).await.unwrap();
+    assert_at(&sqlite, &history, 200).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_broken_file_of_ours_is_made_again() {
     let sqlite = Sqlite::new();
     let history = History::new(56, 300);
