@@ -42,7 +42,7 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut command = build_command(suites.iter().any(|suite| suite.name == "cost"));
+    let mut command = build_command(suites);
     command.args(targets);
     let mut programs = Vec::new();
     for artifact in artifacts(command, "the tests")? {
@@ -66,9 +66,9 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
 }
 
 /// An incremental build inlines less, so its instruction counts would differ from those of CI.
-fn build_command(counts_instructions: bool) -> Command {
+fn build_command(suites: &[&Suite]) -> Command {
     let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
-    if counts_instructions {
+    if suites.iter().any(|suite| suite.name == "cost") {
         command.env("CARGO_INCREMENTAL", "0");
     }
     command
@@ -77,16 +77,17 @@ fn build_command(counts_instructions: bool) -> Command {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::suite::table::SUITES;
 
     #[test]
     fn instructions_are_counted_in_a_build_that_is_not_incremental() {
-        let is_set = |counts_instructions| {
-            let command = build_command(counts_instructions);
+        let is_set = |suite: &&Suite| {
+            let command = build_command(&[suite]);
             let mut variables = command.get_envs();
             variables
                 .any(|(name, value)| name == "CARGO_INCREMENTAL" && value == Some("0".as_ref()))
         };
-        assert!(is_set(true));
-        assert!(!is_set(false));
+        let names = SUITES.iter().filter(is_set).map(|suite| suite.name);
+        assert_eq!(names.collect::<Vec<_>>(), ["cost"]);
     }
 }
