@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use dmq_rig::harness::{Quorum, free_port, server_binary};
+use dmq_harness::local::{Quorum, free_port, server_binary};
 
 /// A configuration that is right, as a start for ones that are not.
 fn good(folder: &Path) -> anyhow::Result<String> {

@@ -1,6 +1,6 @@
 //! Bad input on a real node: it never changes state, never panics, and gets a 4xx that names field, value and rule.
 
-use dmq_rig::harness::{Answer, Quorum, QuorumOptions, Rest, play_brokers};
+use dmq_harness::local::{Answer, Quorum, QuorumOptions, Rest, play_brokers};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -454,7 +454,7 @@ async fn admin_routes_want_the_token_that_is_set() -> anyhow::Result<()> {
     }
     // The file is read again when it changes, and routes for everybody need no token.
     std::fs::write(&file, "another one\n")?;
-    dmq_rig::harness::wait_until("the new token is known", async || {
+    dmq_harness::local::wait_until("the new token is known", async || {
         Ok((snapshot("Bearer another one").await?.status == 200).then_some(()))
     })
     .await?;

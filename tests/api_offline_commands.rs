@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
-use dmq_rig::harness::{Quorum, QuorumOptions, play_brokers, server_binary, wait_until};
+use dmq_harness::local::{Quorum, QuorumOptions, play_brokers, server_binary, wait_until};
 use serde_json::json;
 
 /// Runs the server's binary; returns its exit code and what it printed.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
-use dmq_rig::harness::server_binary;
+use dmq_harness::local::server_binary;
 use dmq_testkit::checkout;
 
 const DATA_DIRECTORY: i32 = 3;

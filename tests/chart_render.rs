@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster};
-use dmq_rig::kube::chart;
+use dmq_harness::kube::chart;
 use dmq_testkit::checkout;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

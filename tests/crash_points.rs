@@ -12,7 +12,7 @@ use std::process::{Command, Output};
 use std::time::Instant;
 
 use anyhow::{Context as _, bail, ensure};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     CrashPoint, Load, OnError, Passage, Quorum, QuorumOptions, check_exactly_once,
     chosen_crash_points, play_brokers, server_binary, wait_until,
 };

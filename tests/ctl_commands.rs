@@ -2,15 +2,15 @@
 
 use std::fs;
 
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Process, Quorum, QuorumOptions, READER_TOKEN, free_port, reader_account, wait_until,
 };
-use dmq_rig::terminal::Shell;
+use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
 /// A quorum, and a shell that knows only its last node.
 async fn shop(nodes: u32) -> anyhow::Result<(Quorum, Shell)> {
-    let mut quorum = Quorum::of_shop(QuorumOptions {
+    let mut quorum = Quorum::with_sample_data(QuorumOptions {
         nodes,
         ..QuorumOptions::default()
     })
@@ -349,7 +349,7 @@ async fn only_a_terminal_gets_progress() -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn a_watch_leaves_a_node_that_is_cut_off() -> anyhow::Result<()> {
-    let mut quorum = Quorum::of_shop(QuorumOptions::default().with_links()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::default().with_links()).await?;
     let shell = Shell::new(&url(&mut quorum, 3)?)?;
     let mut command = shell.command("exec dmqctl watch");
     let watch = Process::start(&mut command, shell.folder().join("watch"))?;

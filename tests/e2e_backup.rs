@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until};
 use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

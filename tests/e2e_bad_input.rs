@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use dmq_rig::kube::{
+use dmq_harness::kube::{
     Load, Namespace, Operator, Quorum, apply_refused, get, kubectl, kubectl_refused, signal, until,
 };
 use serde_json::Value;

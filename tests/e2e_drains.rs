@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::time::{Instant, SystemTime};
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, get, kubectl, signal, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, kubectl, signal, until};
 use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

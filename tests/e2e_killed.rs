@@ -6,7 +6,7 @@
     reason = "a test; its figures are printed"
 )]
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, get, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, until};
 use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

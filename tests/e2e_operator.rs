@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use dmq_rig::kube::{Namespace, Operator, Quorum, apply, chart, get, helm, kubectl, until};
+use dmq_harness::kube::{Namespace, Operator, Quorum, apply, chart, get, helm, kubectl, until};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use k8s_openapi::jiff::Timestamp;
 use serde_json::Value;

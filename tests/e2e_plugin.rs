@@ -5,8 +5,8 @@
     reason = "a test; the screen is printed"
 )]
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, until};
-use dmq_rig::terminal::{Shell, keep_picture, svg};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, until};
+use dmq_harness::terminal::{Shell, keep_picture, svg};
 use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

@@ -1,6 +1,6 @@
 //! The NetworkPolicies of a quorum, enforced: members and the named clients get in, and a stranger does not.
 
-use dmq_rig::kube::{Namespace, Operator, Quorum, apply, get, kubectl, until};
+use dmq_harness::kube::{Namespace, Operator, Quorum, apply, get, kubectl, until};
 use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

@@ -7,7 +7,7 @@
 
 use std::time::Instant;
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, until};
 
 const SIDECAR: &str =
     "  store: {postgres: {sidecar: {image: 'docker.io/library/postgres:15', storage: {size: 1Gi}}}}

@@ -8,7 +8,7 @@
 
 use std::time::Instant;
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
 use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

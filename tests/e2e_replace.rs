@@ -7,7 +7,7 @@
 
 use std::time::{Instant, SystemTime};
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
 use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}

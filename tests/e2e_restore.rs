@@ -7,7 +7,7 @@
 
 use std::time::Instant;
 
-use dmq_rig::kube::{
+use dmq_harness::kube::{
     Load, Namespace, Operator, Quorum, allow_s3, apply, get, kubectl, start_s3, until,
 };
 use serde_json::Value;

@@ -7,7 +7,7 @@
 
 use std::time::{Instant, SystemTime};
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, get, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, kubectl, until};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}

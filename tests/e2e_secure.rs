@@ -11,8 +11,8 @@ use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
 use dmq_api::client::{http_builder, trusting};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until};
 use dmq_operator::certificates::{authority_of, bundle, issue, new_authority, text};
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until};
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use reqwest::Method;

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use dmq_rig::kube::{
+use dmq_harness::kube::{
     Columns, Load, Namespace, Operator, Quorum, evict, get, kubectl, signal, until,
 };
 

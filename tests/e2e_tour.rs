@@ -4,7 +4,7 @@
 use std::process::Command;
 
 use anyhow::{Context as _, bail};
-use dmq_rig::kube::{Operator, kubectl, until};
+use dmq_harness::kube::{Operator, kubectl, until};
 use dmq_testkit::checkout;
 
 /// The lines of the block with this mark.

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant, SystemTime};
 
-use dmq_rig::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, until};
 use serde_json::{Value, json};
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use dmq_rig::image::{Archive, Docker, path_of};
+use dmq_harness::image::{Archive, Docker, path_of};
 use dmq_testkit::checkout;
 use serde_json::{Value, json};
 

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{bail, ensure};
-use dmq_rig::harness::{free_port, wait_until};
-use dmq_rig::image::Archive;
+use dmq_harness::image::Archive;
+use dmq_harness::local::{free_port, wait_until};
 
 const IMAGE: &str = concat!("ghcr.io/dmq-io/dmq-metadata:", env!("CARGO_PKG_VERSION"));
 

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 
 use anyhow::ensure;
-use dmq_rig::harness::wait_until;
-use dmq_rig::image::Archive;
+use dmq_harness::image::Archive;
+use dmq_harness::local::wait_until;
 use tempfile::TempDir;
 
 const REFERENCE: &str = "docker.io/library/postgres:15";

@@ -4,8 +4,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use dmq_rig::harness::wait_until;
-use dmq_rig::image::Archive;
+use dmq_harness::image::Archive;
+use dmq_harness::local::wait_until;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PAUSE: &str = "registry.k8s.io/pause:3.10";

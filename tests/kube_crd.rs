@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, bail};
 use dmq_crd::definition::{backup_definition, definition};
 use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster, DmqMetadataClusterSpec, names};
-use dmq_rig::kube::{Namespace, apply, apply_refused, kubectl, kubectl_refused, until};
+use dmq_harness::kube::{Namespace, apply, apply_refused, kubectl, kubectl_refused, until};
 use dmq_testkit::checkout;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{ApiResource, DynamicObject, Patch, PatchParams, PostParams};

@@ -5,7 +5,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use dmq_rig::kube::{Namespace, get, kubectl, until};
+use dmq_harness::kube::{Namespace, get, kubectl, until};
 use dmq_testkit::checkout;
 
 const DEFINITIONS: [&str; 2] = ["dmqmetadatabackups", "dmqmetadataclusters"];

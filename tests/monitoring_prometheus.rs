@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::local::{Process, Quorum, QuorumOptions, Rest, free_port, wait_until};
+use dmq_harness::terminal::Shell;
 use dmq_operator::certificates::{issue, new_authority};
-use dmq_rig::harness::{Process, Quorum, QuorumOptions, Rest, free_port, wait_until};
-use dmq_rig::terminal::Shell;
 use dmq_testkit::checkout;
 use k8s_openapi::jiff::Timestamp;
 use reqwest::{Method, Url};
@@ -60,7 +60,7 @@ fn every_alert_has_a_case_and_a_section_of_the_manual() -> anyhow::Result<()> {
 #[ignore = "needs a server and Prometheus: cargo xtask test monitoring"]
 async fn dashboard_and_alerts_find_what_a_quorum_exports() -> anyhow::Result<()> {
     let shell = Shell::new("")?;
-    let mut quorum = Quorum::of_shop(with_certificate(&shell)?).await?;
+    let mut quorum = Quorum::with_sample_data(with_certificate(&shell)?).await?;
     let (_process, port) = prometheus(&shell, &quorum.rest_ports())?;
     let dashboard: Value = serde_json::from_str(&read("manifests/monitoring/dashboard.json"))?;
     let targets = dashboard["panels"]

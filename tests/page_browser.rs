@@ -7,9 +7,9 @@
 
 use std::time::Instant;
 
-use dmq_rig::browser::{Browser, ENTER, ESCAPE, TAB};
-use dmq_rig::harness::{Quorum, QuorumOptions, READER_TOKEN, Rest, reader_account, wait_until};
-use dmq_rig::terminal::keep_picture;
+use dmq_harness::browser::{Browser, ENTER, ESCAPE, TAB};
+use dmq_harness::local::{Quorum, QuorumOptions, READER_TOKEN, Rest, reader_account, wait_until};
+use dmq_harness::terminal::keep_picture;
 use serde_json::{Value, json};
 
 const MARKUP: &str = r#"<img src=x onerror="document.title='run'">&amp;</td>"#;
@@ -75,7 +75,7 @@ fn sorted(mut texts: Vec<String>) -> Vec<String> {
 #[ignore = "needs a server and Chromium: cargo xtask test page"]
 async fn the_page_follows_the_quorum_through_the_loss_of_the_controller() -> anyhow::Result<()> {
     let browser = Browser::start().await?;
-    let mut quorum = Quorum::of_shop(QuorumOptions::default()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::default()).await?;
     let controller = quorum.controller().await?;
     let others = quorum.others(controller);
     let rest = quorum.rest(others[0])?;
@@ -127,7 +127,7 @@ async fn the_page_follows_the_quorum_through_the_loss_of_the_controller() -> any
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test page"]
 async fn ten_thousand_topics_on_a_phone_by_keyboard() -> anyhow::Result<()> {
-    let mut quorum = Quorum::of_shop(single()).await?;
+    let mut quorum = Quorum::with_sample_data(single()).await?;
     quorum
         .post(
             "/brokers",
@@ -216,7 +216,10 @@ async fn fill(rest: &Rest) -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test page"]
 async fn the_page_asks_for_a_token_and_can_be_switched_off() -> anyhow::Result<()> {
-    let (browser, mut quorum) = (Browser::start().await?, Quorum::of_shop(single()).await?);
+    let (browser, mut quorum) = (
+        Browser::start().await?,
+        Quorum::with_sample_data(single()).await?,
+    );
     let accounts = reader_account(&quorum.folder())?;
     let node = quorum.node(1)?;
     let mut open_with = async |key: &str, value: &str| {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Answer, Quorum, QuorumOptions, Rest, page_blocks, play_brokers, server_binary, wait_until,
 };
 use reqwest::Method;

@@ -1,6 +1,6 @@
 //! A node that was away longer than the log is kept catches up by snapshot, while the others serve.
 
-use dmq_rig::harness::{Load, Quorum, check_exactly_once, wait_until};
+use dmq_harness::local::{Load, Quorum, check_exactly_once, wait_until};
 
 async fn start() -> anyhow::Result<(Quorum, Load)> {
     let mut quorum = Quorum::prepare_purging().await?;

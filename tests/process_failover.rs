@@ -1,6 +1,6 @@
 //! The controller is killed, and stopped, under load: nothing acknowledged is lost, nothing is done twice, nobody waits.
 
-use dmq_rig::harness::{Load, Quorum, QuorumOptions, check_exactly_once, wait_until};
+use dmq_harness::local::{Load, Quorum, QuorumOptions, check_exactly_once, wait_until};
 
 /// Played brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {

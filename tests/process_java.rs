@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use dmq_api::rest::{MEDIA_TYPE, PREFIX};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Quorum, QuorumOptions, READER_TOKEN, free_port, reader_account, wait_until,
 };
-use dmq_rig::terminal::Shell;
+use dmq_harness::terminal::Shell;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -333,7 +333,7 @@ async fn the_java_routes_are_off_by_default() -> anyhow::Result<()> {
         nodes: 1,
         ..QuorumOptions::default()
     };
-    let mut quorum = Quorum::of_shop(options).await?;
+    let mut quorum = Quorum::with_sample_data(options).await?;
     let client = Caller::client(&url(&mut quorum, 1)?);
     has_status(&client.login("root", "root-word").await?, 404);
     has_status(&client.post_nothing(REFRESH).await?, 404);

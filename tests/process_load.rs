@@ -5,8 +5,8 @@ use std::io::Write;
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{Quorum, wait_until};
-use dmq_rig::load::{self, Meter, Options};
+use dmq_harness::load::{self, Meter, Options};
+use dmq_harness::local::{Quorum, wait_until};
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, oneshot};

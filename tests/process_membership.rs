@@ -2,7 +2,7 @@
 //! replaced, and whoever was removed disturbs nobody.
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Answer, Load, Quorum, QuorumOptions, check_exactly_once, play_brokers, wait_until,
 };
 use reqwest::Method;

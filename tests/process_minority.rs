@@ -1,6 +1,6 @@
 //! A minority refuses what needs a majority, says so at once, and still answers local reads.
 
-use dmq_rig::harness::{Answer, Quorum, QuorumOptions, play_brokers, wait_until};
+use dmq_harness::local::{Answer, Quorum, QuorumOptions, play_brokers, wait_until};
 use serde_json::{Value, json};
 
 fn options() -> QuorumOptions {

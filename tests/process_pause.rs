@@ -2,7 +2,7 @@
 //! commits nothing.
 
 use anyhow::Context as _;
-use dmq_rig::harness::{Quorum, QuorumOptions, Rest, play_brokers, wait_until};
+use dmq_harness::local::{Quorum, QuorumOptions, Rest, play_brokers, wait_until};
 use serde_json::{Value, json};
 
 fn options() -> QuorumOptions {

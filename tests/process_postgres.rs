@@ -1,7 +1,9 @@
 //! The database is killed, restarted, emptied and exchanged, or outlives the log: the quorum goes on, and the projection follows or
 //! refuses.
 
-use dmq_rig::harness::{Postgres, Quorum, QuorumOptions, Rest, decided, play_brokers, wait_until};
+use dmq_harness::local::{
+    Postgres, Quorum, QuorumOptions, Rest, decided, play_brokers, wait_until,
+};
 use serde_json::{Value, json};
 
 /// A quorum with a database per node, `node1` to `node3`, on one server.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Load, Quorum, QuorumOptions, Rest, check_exactly_once, check_exactly_once_before_recovery,
     play_brokers, server_binary, wait_until,
 };

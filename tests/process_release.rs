@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Answer, Postgres, Quorum, QuorumOptions, Rest, check_rows, play_brokers, wait_until,
 };
 use dmq_testkit::checkout;

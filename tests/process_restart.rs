@@ -1,6 +1,6 @@
 //! All nodes are killed and come back: the same state on all of them, and everything that was acknowledged.
 
-use dmq_rig::harness::{Load, Quorum, QuorumOptions, check_exactly_once};
+use dmq_harness::local::{Load, Quorum, QuorumOptions, check_exactly_once};
 
 /// Kills all three under load in the given order, with so many acknowledged writes between two kills, and starts them
 /// again in the opposite order.

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Load, Quorum, QuorumOptions, check_exactly_once, free_port, page_blocks, server_binary,
     wait_until,
 };

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{Answer, Quorum, QuorumOptions, Rest, play_brokers, wait_until};
+use dmq_harness::local::{Answer, Quorum, QuorumOptions, Rest, play_brokers, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 

@@ -5,12 +5,12 @@ use std::process::Command;
 
 use anyhow::Context as _;
 use dmq_api::client::{Client, SnapshotDownload};
+use dmq_harness::local::{
+    Process, Quorum, QuorumOptions, free_port, play_brokers, server_binary, wait_until,
+};
 use dmq_operator::backup::copy::copy;
 use dmq_operator::backup::store::Place;
 use dmq_operator::error::Error;
-use dmq_rig::harness::{
-    Process, Quorum, QuorumOptions, free_port, play_brokers, server_binary, wait_until,
-};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use dmq_rig::harness::{Process, Rest, free_ports_in_a_row, server_binary, wait_until};
+use dmq_harness::local::{Process, Rest, free_ports_in_a_row, server_binary, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 

@@ -9,7 +9,7 @@ use std::io::Write as _;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, bail};
-use dmq_rig::harness::{
+use dmq_harness::local::{
     Process, Rest, free_ports_in_a_row, page_blocks, server_binary, wait_until,
 };
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{Load, Quorum, check_exactly_once, wait_until};
+use dmq_harness::local::{Load, Quorum, check_exactly_once, wait_until};
 use serde_json::json;
 
 /// Which program a node runs.

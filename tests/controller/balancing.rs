@@ -1,6 +1,6 @@
 //! The controller returns partitions to their preferred leaders, unless it is told not to.
 
-use dmq_rig::harness::{Quorum, wait_until};
+use dmq_harness::local::{Quorum, wait_until};
 use reqwest::Method;
 use serde_json::json;
 
@@ -39,8 +39,8 @@ async fn leader_returns(quorum: &mut Quorum) -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn the_preferred_leader_returns_only_while_balancing_is_on() -> anyhow::Result<()> {
-    let mut off = Quorum::of_shop(one_node()).await?;
-    let mut on = Quorum::of_shop(one_node()).await?;
+    let mut off = Quorum::with_sample_data(one_node()).await?;
+    let mut on = Quorum::with_sample_data(one_node()).await?;
     set_balancing(&mut off, false).await?;
     move_leader(&mut off).await?;
     set_balancing(&mut on, true).await?;

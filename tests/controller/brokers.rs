@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use dmq_api::rest::batch::BatchResponse;
 use dmq_api::rest::brokers::HeartbeatResponse;
 use dmq_api::rest::topics::PartitionResponse;
-use dmq_rig::harness::{Answer, PATIENCE, Quorum, QuorumOptions, Rest, check_rows, wait_until};
+use dmq_harness::local::{Answer, PATIENCE, Quorum, QuorumOptions, Rest, check_rows, wait_until};
 use dmq_testkit::dice::Dice;
 use reqwest::Method;
 use serde_json::{Value, json};

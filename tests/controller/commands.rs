@@ -1,7 +1,7 @@
 //! `dmqctl features` and the changes of members by `dmqctl quorum`.
 
-use dmq_rig::harness::{Quorum, QuorumOptions, wait_until};
-use dmq_rig::terminal::Shell;
+use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
+use dmq_harness::terminal::Shell;
 use reqwest::Method;
 use serde_json::{Value, json};
 

@@ -1,6 +1,6 @@
 //! What the controller writes by itself: the registrations of the members, and empty entries.
 
-use dmq_rig::harness::{Quorum, check_rows, wait_until};
+use dmq_harness::local::{Quorum, check_rows, wait_until};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -62,8 +62,8 @@ async fn a_member_that_is_down_is_known_after_a_restart_of_all_others() -> anyho
 async fn an_idle_quorum_writes_empty_entries_only_if_it_is_told_to() -> anyhow::Result<()> {
     let options = one_node().with("dmq.kraft.raft.max-idle-interval-ms", "100");
     let (mut on, mut off) = (
-        Quorum::of_shop(options).await?,
-        Quorum::of_shop(one_node()).await?,
+        Quorum::with_sample_data(options).await?,
+        Quorum::with_sample_data(one_node()).await?,
     );
     let nothing = json!({"flags": {}});
     let start = write(&mut on, Method::PUT, "/features", &nothing)

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::changes::{ChangeEvent, ChangedRow, EventKind};
 use dmq_api::rest::topics::{PartitionResponse, TopicList, TopicResponse};
-use dmq_rig::harness::Rest;
+use dmq_harness::local::Rest;
 
 /// The state at one index. Every event is checked against the rules.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ mod stream;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use dmq_api::rest::PREFIX;
-use dmq_rig::harness::{Answer, Quorum, QuorumOptions, decided};
+use dmq_harness::local::{Answer, Quorum, QuorumOptions, decided};
 use reqwest::Method;
 use serde_json::Value;
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
-use dmq_rig::harness::{PATIENCE, Quorum, Rest};
+use dmq_harness::local::{PATIENCE, Quorum, Rest};
 use dmq_testkit::dice::Dice;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -182,7 +182,7 @@ async fn restock(rest: &Rest) -> anyhow::Result<Vec<u64>> {
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn generated_requests_get_only_described_answers() -> anyhow::Result<()> {
     // The address book has only this node, so no change of members can name another machine.
-    let mut quorum = Quorum::of_shop(one_node()).await?;
+    let mut quorum = Quorum::with_sample_data(one_node()).await?;
     let (rest, base) = (quorum.rest(1)?, url(&mut quorum, 1)?);
     // The node closes a connection whose body it did not read, so none is used twice.
     let http = dmq_api::client::http_builder().pool_max_idle_per_host(0);

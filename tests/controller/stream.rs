@@ -3,7 +3,7 @@
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::PREFIX;
 use dmq_api::rest::changes::{ChangeEvent, EventKind};
-use dmq_rig::harness::{PATIENCE, Quorum, QuorumOptions};
+use dmq_harness::local::{PATIENCE, Quorum, QuorumOptions};
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -89,7 +89,7 @@ async fn change(quorum: &mut Quorum, indexes: &mut Vec<u64>) -> anyhow::Result<u
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn a_reader_resumes_on_another_node_without_a_gap() -> anyhow::Result<()> {
-    let mut quorum = Quorum::of_shop(QuorumOptions::default()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::default()).await?;
     let first = quorum.controller().await?;
     let mut mirror = Mirror::of_snapshot(&quorum.rest(first)?).await?;
     let (from, mut written) = (mirror.index + 1, Vec::new());
@@ -142,7 +142,8 @@ async fn last_event(reader: &mut Reader, mirror: &mut Mirror) -> anyhow::Result<
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn a_reader_that_does_not_read_is_cut_off_and_holds_nobody_up() -> anyhow::Result<()> {
-    let mut quorum = Quorum::of_shop(one_node().with("server.kept-changes", "2000")).await?;
+    let mut quorum =
+        Quorum::with_sample_data(one_node().with("server.kept-changes", "2000")).await?;
     let rest = quorum.rest(1)?;
     let mut behind = Mirror::of_snapshot(&rest).await?;
     let mut current = Mirror::of_snapshot(&rest).await?;
@@ -212,7 +213,7 @@ mod crowd {
         let mut usual = getrlimit(Resource::Nofile);
         usual.current = Some(1024);
         setrlimit(Resource::Nofile, usual)?;
-        let started = Quorum::of_shop(one_node()).await;
+        let started = Quorum::with_sample_data(one_node()).await;
         dmq_node::limits::raise_open_files();
         let files = dmq_node::limits::open_files();
         ensure!(files >= 14_000, "the system allows only {files} open files");

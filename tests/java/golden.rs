@@ -1,6 +1,6 @@
 //! The whole bodies of answers and pushes. [`NUMBER`] stands for a value that differs between runs.
 
-use dmq_rig::harness::Answer;
+use dmq_harness::local::Answer;
 use serde_json::{Value, json};
 
 use super::broker::Broker;

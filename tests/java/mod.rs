@@ -5,7 +5,7 @@ pub(crate) mod golden;
 pub(crate) mod token;
 pub(crate) mod wire;
 
-use dmq_rig::harness::{Quorum, QuorumOptions};
+use dmq_harness::local::{Quorum, QuorumOptions};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::PREFIX;
-use dmq_rig::harness::{Answer, PATIENCE};
+use dmq_harness::local::{Answer, PATIENCE};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;

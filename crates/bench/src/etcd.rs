@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
-use dmq_machine::cluster;
+use dmq_testenv::cluster;
 use serde_json::Value;
 
 use crate::grpc::{Leader, leader};

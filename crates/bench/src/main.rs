@@ -30,7 +30,7 @@ mod workload;
 use std::process::ExitCode;
 
 use clap::Parser;
-use dmq_machine::{apt, process, workspace};
+use dmq_testenv::{apt, process, workspace};
 use dmq_xtask::bench::{Command, Options};
 
 /// Measures a quorum on this machine.

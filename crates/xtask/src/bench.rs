@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use dmq_machine::process;
-use dmq_machine::workspace::{SERVER_BINARY, build_command, programs_of};
+use dmq_testenv::process;
+use dmq_testenv::workspace::{SERVER_BINARY, build_command, programs_of};
 
 /// Both are built as for production: a load generator without optimisation would measure itself.
 pub const PROFILE: &str = "production";

@@ -1,4 +1,4 @@
-//! `chaos`: real nodes in namespaces of their own, under faults. `dmq-chaos` of the rig does the work and explains its
+//! `chaos`: real nodes in namespaces of their own, under faults. `dmq-chaos` of the harness does the work and explains its
 //! arguments; this file builds and installs what it needs.
 
 use std::ffi::OsString;
@@ -12,7 +12,7 @@ use crate::apt;
 use crate::process;
 use crate::workspace::{SERVER_BINARY, TEST_PROFILE, build};
 
-/// The program of the rig.
+/// The program of the harness.
 const BINARY: &str = "dmq-chaos";
 
 /// Programs that it calls, and the Debian packages that have them.
@@ -53,10 +53,10 @@ pub(crate) struct Options {
 
 /// Builds what is needed and runs it.
 pub(crate) fn chaos(options: &Options) -> anyhow::Result<()> {
-    let means = means()?;
-    let (_, program) = &means[0];
+    let prerequisites = prerequisites()?;
+    let (_, program) = &prerequisites[0];
     let mut command = Command::new(program);
-    command.args(options.arguments()).envs(means);
+    command.args(options.arguments()).envs(prerequisites);
     process::run(command)
 }
 
@@ -79,7 +79,7 @@ impl Options {
 }
 
 /// The environment of the program, and of a test that starts it. The program comes first.
-pub(crate) fn means() -> anyhow::Result<Vec<(&'static str, OsString)>> {
+pub(crate) fn prerequisites() -> anyhow::Result<Vec<(&'static str, OsString)>> {
     ensure!(
         cfg!(target_os = "linux") && rustix::process::geteuid().is_root(),
         "namespaces, nftables and mounts need Linux and root"

@@ -19,7 +19,7 @@ mod suite;
 mod train;
 mod workers;
 
-use dmq_machine::{apt, cluster, conda, image, process, release, s3, workspace};
+use dmq_testenv::{apt, cluster, conda, image, process, release, s3, workspace};
 use dmq_xtask::bench;
 
 fn main() -> std::process::ExitCode {

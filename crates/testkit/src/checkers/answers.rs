@@ -8,7 +8,7 @@ use dmq_metadata::{Image, Outcome as Decided, Reply};
 use serde_json::Value;
 use uuid::Uuid;
 
-use super::shown;
+use super::expected_responses;
 use crate::checkers::operation::{Call, Operation, Outcome};
 
 /// Index at which each topic was created, by id.
@@ -55,7 +55,7 @@ fn difference_in_body(call: &Call, body: &str, reply: &Reply, created: &Created)
             && (shown_index.is_none() || shown_index == created_then);
         return (!right).then(|| format!("should be {reply:?}, created at {created_then:?}"));
     }
-    let expected = shown::reply(reply);
+    let expected = expected_responses::reply(reply);
     (body != expected).then(|| format!("should be {expected}"))
 }
 
@@ -63,13 +63,15 @@ fn difference_in_body(call: &Call, body: &str, reply: &Reply, created: &Created)
 pub(super) fn view(image: &Image, call: &Call) -> Result<Value, Arc<str>> {
     let json = |value: serde_json::Result<Value>| Ok(value.unwrap_or_default());
     match call {
-        Call::GetTopic(topic, _) => match shown::topic(image, topic) {
+        Call::GetTopic(topic, _) => match expected_responses::topic(image, topic) {
             Some(topic) => json(serde_json::to_value(topic)),
             None => Err("UNKNOWN_TOPIC_OR_PARTITION".into()),
         },
-        Call::ListTopics(prefix, _) => json(serde_json::to_value(shown::list(image, prefix))),
+        Call::ListTopics(prefix, _) => json(serde_json::to_value(expected_responses::list(
+            image, prefix,
+        ))),
         Call::GetBroker(id, _) => match image.broker(dmq_metadata::BrokerId(*id)) {
-            Some(broker) => json(serde_json::to_value(shown::broker(broker))),
+            Some(broker) => json(serde_json::to_value(expected_responses::broker(broker))),
             None => Err("BROKER_ID_NOT_REGISTERED".into()),
         },
         _ => Err("".into()),

@@ -6,12 +6,12 @@
 
 mod answers;
 pub mod blackbox;
+pub mod expected_responses;
 mod history;
 mod judge;
 mod log;
 pub mod operation;
 mod realtime;
-pub mod shown;
 pub mod wgl;
 pub mod witness;
 

@@ -10,7 +10,7 @@ use dmq_metadata::{
 };
 use dmq_raft::{Entry, EntryKind, Term};
 use dmq_testkit::checkers::operation::{Call, Moment, Operation, Outcome, REPLICAS};
-use dmq_testkit::checkers::{CommittedLog, shown};
+use dmq_testkit::checkers::{CommittedLog, expected_responses};
 use serde_json::{Value, to_string};
 use uuid::Uuid;
 
@@ -115,14 +115,16 @@ impl Service {
         let (code, body) = match call {
             Call::GetTopic(topic, _) => (
                 "UNKNOWN_TOPIC_OR_PARTITION",
-                shown::topic(image, topic).map(|topic| text!(&topic)),
+                expected_responses::topic(image, topic).map(|topic| text!(&topic)),
             ),
-            Call::ListTopics(prefix, _) => ("", Some(text!(&shown::list(image, prefix)))),
+            Call::ListTopics(prefix, _) => {
+                ("", Some(text!(&expected_responses::list(image, prefix))))
+            }
             Call::GetBroker(id, _) => {
                 let broker = image.broker(BrokerId(*id));
                 (
                     "BROKER_ID_NOT_REGISTERED",
-                    broker.map(|row| text!(&shown::broker(row))),
+                    broker.map(|row| text!(&expected_responses::broker(row))),
                 )
             }
             _ => panic!("{call:?} is no read"),
@@ -151,7 +153,7 @@ impl Service {
     fn body(&self, reply: &Reply) -> String {
         match reply {
             Reply::TopicCreated(TopicCreated { topic_id, name, .. }) => {
-                let shown = shown::topic(self.image(), name.as_str());
+                let shown = expected_responses::topic(self.image(), name.as_str());
                 // A repeated creation of a topic that is gone names what it was.
                 let shown = shown.filter(|topic| topic.topic_id == topic_id.0);
                 shown.map_or_else(
@@ -159,7 +161,7 @@ impl Service {
                     |topic| text!(&topic),
                 )
             }
-            other => match shown::reply(other) {
+            other => match expected_responses::reply(other) {
                 Value::Null => String::new(),
                 body => body.to_string(),
             },

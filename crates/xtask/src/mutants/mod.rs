@@ -1,4 +1,4 @@
-//! `mutants`: proof that the tests find bugs. `crates/testkit/seeds` has bugs as changes of the sources. All of them are put into a
+//! `mutants`: proof that the tests find bugs. `crates/testkit/mutants` has bugs as changes of the sources. All of them are put into a
 //! copy of the sources, which is compiled once, and the variable `DMQ_MUTANT` chooses the one that a process has.
 //!
 //! | file | has |

@@ -13,7 +13,7 @@ const HEAD: &str = "\
 # Seeded bugs, and the tests that find them
 
 A test suite is worth trusting when it finds bugs. Each row below is a bug that a person might write, as a change of the sources in
-[`crates/testkit/seeds`](../crates/testkit/seeds/README.md). `cargo xtask mutants` makes all changes in a copy of the sources, compiles it once, and
+[`crates/testkit/mutants`](../crates/testkit/mutants/README.md). `cargo xtask mutants` makes all changes in a copy of the sources, compiles it once, and
 runs the tests with one bug at a time. It fails if the test that is known to find a bug misses it, or fails without it. When a bug is missed,
 the other tests are tried, and the result names one that finds it.
 

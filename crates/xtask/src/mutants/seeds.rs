@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use crate::workspace::texts;
 
 /// One file for each crate, and a README that explains their format.
-const SEEDS: &str = "crates/testkit/seeds";
+const SEEDS: &str = "crates/testkit/mutants";
 
 /// The changed sources ask it whether they have a mutant. Each changed crate gets it at the end of its `lib.rs`.
 const ANSWER: &str = r#"

@@ -3,10 +3,10 @@
 use std::thread;
 use std::time::Instant;
 
-use dmq_machine::progress::Steps;
+use dmq_testenv::progress::Steps;
 
 use super::build::TestProgram;
-use super::means::Means;
+use super::prerequisites::Prerequisites;
 use super::report::Outcome;
 use super::table::{Lane, Suite};
 use super::{Options, run};
@@ -52,15 +52,15 @@ impl<'a> Lanes<'a> {
     fn compute(&self) -> anyhow::Result<Vec<Outcome>> {
         process::yield_to_others(19)?;
         workers::share(&COMPUTING, &self.of(Lane::Computing), |(), suite| {
-            self.run_one(suite, &mut Means::new(self.options))
+            self.run_one(suite, &mut Prerequisites::new(self.options))
         })
     }
 
     fn run_nodes(&self) -> anyhow::Result<Vec<Outcome>> {
-        let mut means = Means::new(self.options);
+        let mut prerequisites = Prerequisites::new(self.options);
         let suites = self.of(Lane::Nodes).into_iter();
         suites
-            .map(|suite| self.run_one(suite, &mut means))
+            .map(|suite| self.run_one(suite, &mut prerequisites))
             .collect()
     }
 
@@ -69,11 +69,11 @@ impl<'a> Lanes<'a> {
         suites.filter(|suite| suite.lane() == lane).collect()
     }
 
-    fn run_one(&self, suite: &Suite, means: &mut Means) -> anyhow::Result<Outcome> {
+    fn run_one(&self, suite: &Suite, prerequisites: &mut Prerequisites) -> anyhow::Result<Outcome> {
         self.steps.begin(&format!("suite {}", suite.name));
         say(&format!("\n== {}: {}", suite.name, suite.about));
         let began = Instant::now();
-        let outcome = match means.provide(suite) {
+        let outcome = match prerequisites.provide(suite) {
             Ok(environments) => {
                 let has_screen = suite.lane() != Lane::Computing || self.suites.len() == 1;
                 let shown = if has_screen && environments.len() == 1 {

@@ -3,8 +3,8 @@
 mod build;
 mod counts;
 mod lanes;
-mod means;
 mod memory;
+mod prerequisites;
 mod report;
 mod run;
 mod table;

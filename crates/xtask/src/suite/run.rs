@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::build::TestProgram;
 use super::counts::Counts;
-use super::means::Environment;
+use super::prerequisites::Environment;
 use super::report::Outcome;
 use super::table::Suite;
 use super::{Options, search_time};

@@ -9,7 +9,7 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::harness::wait_until;
+use crate::local::wait_until;
 
 /// A daemon that does not end on request after this time is killed.
 const STOP_LIMIT: Duration = Duration::from_secs(30);

@@ -9,7 +9,7 @@ use dmq_api::client::http_builder;
 use rustix::process::{Pid, Signal, geteuid, kill_process_group};
 use serde_json::{Value, json};
 
-use crate::harness::{PATIENCE, Process, free_port, wait_until};
+use crate::local::{PATIENCE, Process, free_port, wait_until};
 
 /// The key Tab, for [`Browser::press`].
 pub const TAB: char = '\u{e004}';

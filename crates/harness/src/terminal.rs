@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::harness::server_binary;
+use crate::local::server_binary;
 
 /// A shell in a folder of its own, without the user's contexts and tokens.
 pub struct Shell {

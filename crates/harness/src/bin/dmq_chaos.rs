@@ -4,7 +4,7 @@
 use std::process::ExitCode;
 
 use clap::Parser;
-use dmq_rig::chaos::{self, Options};
+use dmq_harness::chaos::{self, Options};
 
 /// Real nodes under faults.
 #[derive(Debug, Parser)]

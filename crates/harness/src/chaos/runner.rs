@@ -14,7 +14,7 @@ use super::options::Options;
 use super::plan::{Step, Victim};
 use super::report::{Report, Row, say};
 use super::stage::Stage;
-use crate::harness::{PATIENCE, wait_until};
+use crate::local::{PATIENCE, wait_until};
 
 /// Before each fault so much time passes without one.
 const CALM: Duration = Duration::from_secs(2);
@@ -149,7 +149,7 @@ impl Act<'_> {
     /// Fails if a node ended by itself.
     fn check(&mut self) -> anyhow::Result<()> {
         let nodes = self.stage.quorum.nodes();
-        nodes.iter_mut().try_for_each(crate::harness::Node::check)
+        nodes.iter_mut().try_for_each(crate::local::Node::check)
     }
 
     /// Waits until all nodes follow one controller and have what it had when the fault ended, their databases too.

@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 
 use super::{Fault, Stage};
-use crate::harness::wait_until;
+use crate::local::wait_until;
 
 /// The other nodes apply this number of entries before the empty node joins.
 const ENTRIES: u64 = 100;

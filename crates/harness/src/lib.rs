@@ -3,8 +3,8 @@
 
 pub mod browser;
 pub mod chaos;
-pub mod harness;
 pub mod image;
 pub mod kube;
 pub mod load;
+pub mod local;
 pub mod terminal;

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::meter::Meter;
 use super::topics::Topics;
 use super::{ClientOptions, NodeAddress};
-use crate::harness::{Answer, Rest, was_sent};
+use crate::local::{Answer, Rest, was_sent};
 
 /// A connection that is not there by then will not come: nodes answer in microseconds.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(200);

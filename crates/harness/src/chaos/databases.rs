@@ -8,7 +8,7 @@ use anyhow::Context as _;
 
 use super::options::StoreKind;
 use super::plan::Choice;
-use crate::harness::{Postgres, Quorum};
+use crate::local::{Postgres, Quorum};
 
 /// Name of the one database of every server.
 const DATABASE: &str = "projection";

@@ -17,7 +17,7 @@ pub(super) type Environment = Vec<(&'static str, OsString)>;
 const LOCAL_CLUSTERS: u8 = 2;
 
 /// What has been provided so far. The clusters end with this value.
-pub(super) struct Means {
+pub(super) struct Prerequisites {
     provider: Provider,
     clusters_wanted: u8,
     /// The variables of each need that was met.
@@ -26,7 +26,7 @@ pub(super) struct Means {
     clusters: Vec<Result<Running, String>>,
 }
 
-impl Means {
+impl Prerequisites {
     pub(super) fn new(options: &Options) -> Self {
         let provider = Provider::or_default(options.provider);
         let usual = match provider {
@@ -84,7 +84,7 @@ impl Means {
     }
 }
 
-impl Drop for Means {
+impl Drop for Prerequisites {
     fn drop(&mut self) {
         for (number, cluster) in (0..).zip(&self.clusters) {
             if cluster.is_ok()
@@ -109,7 +109,7 @@ fn meet(need: Need) -> anyhow::Result<Environment> {
         Need::Memory => memory::folder().map_or_else(Vec::new, |folder| path("TMPDIR", folder)),
         Need::FirstServer => path("DMQ_FIRST_RELEASE_BIN", release::first_server()?),
         Need::S3 => path("DMQ_TEST_S3_BIN", s3::server()?),
-        Need::Chaos => chaos::means()?,
+        Need::Chaos => chaos::prerequisites()?,
         Need::Curl => install(&[("curl", "curl")])?,
         Need::Openssl => install(&[("openssl", "openssl")])?,
         Need::Browser => install(&[

@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 
 use dmq_testkit::dice::Dice;
 
-use crate::harness::Process;
+use crate::local::Process;
 
 /// A packet arrives this much later: 75 ms, 50 ms more or less.
 const DELAY_MS_MIN: u64 = 25;

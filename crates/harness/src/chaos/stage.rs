@@ -12,7 +12,7 @@ use super::network::Network;
 use super::plan::Choice;
 use super::rules::address;
 use super::volume::Volume;
-use crate::harness::{ADMIN_TOKEN, Place, Quorum, QuorumOptions, decided};
+use crate::local::{ADMIN_TOKEN, Place, Quorum, QuorumOptions, decided};
 
 /// Small, so that segments are switched and purged all the time, and a full disk is noticed soon.
 const SEGMENT_BYTES: u64 = 2 << 20;

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use rustix::process::Signal;
 
 use super::{Fault, Stage};
-use crate::harness::Process;
+use crate::local::Process;
 
 #[derive(Default)]
 pub(super) struct SlowDisk {

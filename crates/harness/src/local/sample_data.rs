@@ -12,7 +12,7 @@ pub const READER_TOKEN: &str = "r3ader-token";
 
 impl Quorum {
     /// Brokers 101 to 103, and the topics `audit`, `orders` and `sessions`.
-    pub async fn of_shop(options: QuorumOptions) -> anyhow::Result<Self> {
+    pub async fn with_sample_data(options: QuorumOptions) -> anyhow::Result<Self> {
         let mut quorum = Self::start(&options.with("broker.session-timeout-ms", "3600000")).await?;
         let controller = quorum.controller().await?;
         play_brokers(&quorum.rest(controller)?).await?;

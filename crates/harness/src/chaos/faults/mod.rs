@@ -149,7 +149,7 @@ mod tests {
             std::fs::write(PAGE, [before, BEGIN, &expected, END, after].concat()).unwrap();
             return;
         }
-        let command = "DMQ_WRITE=1 cargo test -p dmq-rig the_documentation_lists_every_fault";
+        let command = "DMQ_WRITE=1 cargo test -p dmq-harness the_documentation_lists_every_fault";
         assert!(table == expected, "{PAGE} is old: {command}");
     }
 

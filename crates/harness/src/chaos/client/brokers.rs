@@ -6,7 +6,7 @@ use dmq_api::rest::brokers::BrokerResponse;
 use dmq_testkit::checkers::operation::{Call, Outcome, REPLICAS};
 
 use super::attempt::Scene;
-use crate::harness::{Rest, unfence, wait_until};
+use crate::local::{Rest, unfence, wait_until};
 
 /// Stands for the brokers in the history.
 const CLIENT: u32 = u32::MAX;
