@@ -1,7 +1,7 @@
 # The images of DMQ Metadata: static programs on an empty root, run by a user without rights.
 #
-#   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.1.0 .
-#   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.1.0 .
+#   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.2.0 .
+#   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.2.0 .
 #
 # With programs that are built already (static, in one folder, named as below) no compiler image is pulled:
 #
@@ -39,7 +39,7 @@ COPY dmq* /programs/
 FROM ${BINARIES} AS programs
 
 FROM scratch AS dmq-metadata
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 LABEL org.opencontainers.image.title="A node of the DMQ metadata quorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
@@ -49,7 +49,7 @@ USER 65532:65532
 ENTRYPOINT ["/dmq-metadata"]
 
 FROM scratch AS dmq-operator
-ARG VERSION=0.1.0
+ARG VERSION=0.2.0
 LABEL org.opencontainers.image.title="The Kubernetes operator of DMQ Metadata" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"

@@ -167,7 +167,7 @@ fn another_size_is_refused_and_can_be_taken_back(quorum: &Quorum) -> anyhow::Res
 /// The first follower fails, the roll stops before the second, the old quorum serves; the right image heals it. Should another pod start
 /// again meanwhile, it finds its old configuration.
 fn a_wrong_image_stops_at_the_first_pod(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
-    for tag in ["0.1.2-broken", "0.1.9-nowhere"] {
+    for tag in ["0.2.2-broken", "0.2.9-nowhere"] {
         let (before, leader) = (quorum.pod_uids()?, quorum.leader()?);
         let new = "config: {log.level: debug}";
         quorum.reapply(&format!("{SPEC}\n  image: {{tag: {tag}}}\n  {new}"))?;
@@ -212,14 +212,14 @@ fn an_edit_while_rolling_wins(quorum: &Quorum, load: &Load) -> anyhow::Result<()
             .then_some(()))
     })?;
     quorum.reapply(&format!(
-        "{SPEC}\n  image: {{tag: 0.1.1}}\n  config: {{log.level: info}}"
+        "{SPEC}\n  image: {{tag: 0.2.1}}\n  config: {{log.level: info}}"
     ))?;
     quorum.wait_settled()?;
     for (name, pod) in quorum.pods()? {
         let image = pod["spec"]["containers"][0]["image"]
             .as_str()
             .unwrap_or_default();
-        assert!(image.ends_with(":0.1.1"), "{name} runs {image}");
+        assert!(image.ends_with(":0.2.1"), "{name} runs {image}");
     }
     load.wait_more(50)?;
     Ok(())

@@ -167,7 +167,7 @@ fn the_controllers_pod_is_deleted(quorum: &Quorum, load: &Load) -> anyhow::Resul
 
 fn a_new_image_is_rolled_out(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
     rolled(quorum, load, "new image", || {
-        quorum.reapply(&format!("{SPEC}\n  image: {{tag: 0.1.1}}"))?;
+        quorum.reapply(&format!("{SPEC}\n  image: {{tag: 0.2.1}}"))?;
         Ok(())
     })?;
     let image = |pod: &serde_json::Value| pod["spec"]["containers"][0]["image"].clone();
@@ -177,7 +177,7 @@ fn a_new_image_is_rolled_out(quorum: &Quorum, load: &Load) -> anyhow::Result<()>
         .map(|pod| image(pod).to_string())
         .collect();
     assert_eq!(images.len(), 1, "{images:?}");
-    assert!(images.first().unwrap().contains(":0.1.1"), "{images:?}");
+    assert!(images.first().unwrap().contains(":0.2.1"), "{images:?}");
     Ok(())
 }
 
@@ -189,7 +189,7 @@ fn a_new_configuration_is_rolled_out_while_the_operator_dies(
     rolled(quorum, load, "new configuration, operator killed", || {
         let before = quorum.pod_uids()?;
         quorum.reapply(&format!(
-            "{SPEC}\n  image: {{tag: 0.1.1}}\n  config: {{broker.session-timeout-ms: '12000'}}"
+            "{SPEC}\n  image: {{tag: 0.2.1}}\n  config: {{broker.session-timeout-ms: '12000'}}"
         ))?;
         until("the first pod was replaced", || {
             let now = quorum.pod_uids()?;

@@ -3,8 +3,8 @@ apiVersion: v2
 name: dmq-operator-crds
 description: The kind DmqMetadataCluster, which the DMQ operator runs
 type: application
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.2.0
+appVersion: 0.2.0
 kubeVersion: ">=1.29.0-0"
 keywords: [dmq, metadata, crd]
 sources: ["https://github.com/dmq-io/dmq-metadata"]

@@ -15,7 +15,7 @@ spec:
   clusterId: production
 
   # Pin the release, so that an upgrade of the operator does not roll the nodes by itself. Upgrade by raising it.
-  version: 0.1.0
+  version: 0.2.0
 
   storage:
     # A fast disk matters more than a large one: each commit waits for one fsync.

@@ -9,10 +9,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -40,10 +40,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -61,10 +61,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   # Whether the class that a claim waits for exists.
   - apiGroups: [storage.k8s.io]
@@ -92,10 +92,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -115,10 +115,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   # The objects themselves: read, and their status written. The spec belongs to the user.
   - apiGroups: [dmq.io]
@@ -194,10 +194,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -217,10 +217,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -240,10 +240,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -263,10 +263,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
     release: prometheus
   annotations:
     prometheus.io/scrape: "true"
@@ -293,10 +293,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   replicas: 3
   selector:
@@ -429,10 +429,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 ---
 # Source: dmq-operator/templates/podmonitor.yaml
 apiVersion: monitoring.coreos.com/v1
@@ -444,10 +444,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
     release: prometheus
 spec:
   selector:
@@ -471,10 +471,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: test
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded

@@ -9,10 +9,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   podSelector:
     matchLabels:
@@ -36,10 +36,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   maxUnavailable: 1
   selector:
@@ -58,10 +58,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 ---
 # Source: dmq-operator/templates/rbac.yaml
 apiVersion: rbac.authorization.k8s.io/v1
@@ -72,10 +72,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   # Whether the class that a claim waits for exists.
   - apiGroups: [storage.k8s.io]
@@ -104,10 +104,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -125,10 +125,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -148,10 +148,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -171,10 +171,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   # The objects themselves: read, and their status written. The spec belongs to the user.
   - apiGroups: [dmq.io]
@@ -249,10 +249,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   # The objects themselves: read, and their status written. The spec belongs to the user.
   - apiGroups: [dmq.io]
@@ -328,10 +328,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -351,10 +351,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -374,10 +374,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -397,10 +397,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -420,10 +420,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   type: ClusterIP
   selector:
@@ -447,10 +447,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 spec:
   replicas: 2
   selector:
@@ -484,7 +484,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "ghcr.io/dmq-io/dmq-operator:0.1.0"
+          image: "ghcr.io/dmq-io/dmq-operator:0.2.0"
           imagePullPolicy: IfNotPresent
           args:
             - --image-repository=ghcr.io/dmq-io/dmq-metadata
@@ -501,7 +501,7 @@ spec:
           env:
             # An operator of an earlier release does not know it, and would refuse a flag.
             - name: DMQ_OPERATOR_IMAGE
-              value: "ghcr.io/dmq-io/dmq-operator:0.1.0"
+              value: "ghcr.io/dmq-io/dmq-operator:0.2.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -573,10 +573,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
 ---
 # Source: dmq-operator/templates/tests/check.yaml
 # `helm test`: the kind is served, and a pod of the operator holds the Lease.
@@ -589,10 +589,10 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: test
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.2.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: dmq
-    helm.sh/chart: dmq-operator-0.1.0
+    helm.sh/chart: dmq-operator-0.2.0
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -608,7 +608,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: check
-      image: "ghcr.io/dmq-io/dmq-operator:0.1.0"
+      image: "ghcr.io/dmq-io/dmq-operator:0.2.0"
       imagePullPolicy: IfNotPresent
       args:
         - check

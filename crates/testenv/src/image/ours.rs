@@ -39,14 +39,14 @@ const RECIPES: [Recipe; 8] = [
     // For rollouts: the same program under another digest.
     Recipe {
         repository: "ghcr.io/dmq-io/dmq-metadata",
-        tag: Some("0.1.1"),
+        tag: Some("0.2.1"),
         program: "dmq-metadata",
         title: "A node of the DMQ metadata quorum",
     },
     // For rollouts that fail: `dmq-pause` ends with exit code 1 when it gets arguments, as a node always does.
     Recipe {
         repository: "ghcr.io/dmq-io/dmq-metadata",
-        tag: Some("0.1.2-broken"),
+        tag: Some("0.2.2-broken"),
         program: "dmq-pause",
         title: "A node of the DMQ metadata quorum",
     },
