@@ -1,35 +1,94 @@
-//! The first release and this build as one quorum: nodes are exchanged one by one and back, and each version leads the other.
+//! An earlier release and this build as one quorum: a rolling upgrade and back, in which each
+//! version leads the other. Every scenario runs once for each release.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::local::{Load, Quorum, check_exactly_once, wait_until};
 use serde_json::json;
 
-/// Which program a node runs.
-#[derive(Clone, Copy, Debug)]
-enum Version {
-    First,
-    Ours,
-}
+/// Declares the tests of one release, whose server the environment variable names.
+macro_rules! tests_of {
+    ($release:ident, $variable:literal) => {
+        mod $release {
+            #[tokio::test]
+            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+            async fn rolling_upgrade_and_rollback_lose_no_write() -> anyhow::Result<()> {
+                super::upgrade_and_roll_back(&super::server($variable)?).await
+            }
 
-fn program(version: Version) -> anyhow::Result<Option<PathBuf>> {
-    match version {
-        Version::Ours => Ok(None),
-        Version::First => {
-            let path = std::env::var_os("DMQ_FIRST_RELEASE_BIN").map(PathBuf::from);
-            path.context("`cargo xtask test upgrade` builds the first release")
-                .map(Some)
+            #[tokio::test]
+            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+            async fn each_version_wins_elections_among_the_other() -> anyhow::Result<()> {
+                super::elect_each_version(&super::server($variable)?).await
+            }
+
+            #[tokio::test]
+            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+            async fn each_version_takes_the_snapshots_of_the_other() -> anyhow::Result<()> {
+                super::exchange_snapshots(&super::server($variable)?).await
+            }
         }
-    }
+    };
 }
 
-/// Three nodes of the first release under load.
-async fn start() -> anyhow::Result<(Quorum, Load)> {
+tests_of!(release_1, "DMQ_RELEASE_1_BIN");
+tests_of!(release_2, "DMQ_RELEASE_2_BIN");
+
+async fn upgrade_and_roll_back(old: &Path) -> anyhow::Result<()> {
+    let (mut quorum, load) = start(old).await?;
+    for server in [None, Some(old)] {
+        // The controller comes last, and the first restarted node leads the others once.
+        let controller = quorum.controller().await?;
+        let [first, second] = quorum.others(controller)[..] else {
+            anyhow::bail!("not three nodes");
+        };
+        restart(&mut quorum, first, server, &load).await?;
+        transfer_leadership(&mut quorum, first, &load).await?;
+        transfer_leadership(&mut quorum, controller, &load).await?;
+        restart(&mut quorum, second, server, &load).await?;
+        restart(&mut quorum, controller, server, &load).await?;
+    }
+    finish(quorum, load).await
+}
+
+async fn elect_each_version(old: &Path) -> anyhow::Result<()> {
+    let (mut quorum, load) = start(old).await?;
+    // Node 1 has the odd version both times, because the lowest id campaigns first.
+    restart(&mut quorum, 1, None, &load).await?;
+    elect(&mut quorum, 1, &load).await?;
+    for (id, server) in [(2, None), (3, None), (1, Some(old))] {
+        restart(&mut quorum, id, server, &load).await?;
+    }
+    elect(&mut quorum, 1, &load).await?;
+    finish(quorum, load).await
+}
+
+async fn exchange_snapshots(old: &Path) -> anyhow::Result<()> {
+    let (mut quorum, load) = start(old).await?;
+    let controller = quorum.controller().await?;
+    let upgraded = quorum.others(controller)[0];
+    let had = quorum.outdate(upgraded).await?;
+    quorum.node(upgraded)?.set_program(None);
+    quorum.catch_up_by_snapshot(upgraded, had).await?;
+
+    transfer_leadership(&mut quorum, upgraded, &load).await?;
+    let not_upgraded = quorum.others(upgraded)[0];
+    let had = quorum.outdate(not_upgraded).await?;
+    quorum.catch_up_by_snapshot(not_upgraded, had).await?;
+    finish(quorum, load).await
+}
+
+fn server(variable: &str) -> anyhow::Result<PathBuf> {
+    let path = std::env::var_os(variable).map(PathBuf::from);
+    path.with_context(|| format!("{variable} is not set: run `cargo xtask test upgrade`"))
+}
+
+/// Starts three nodes of the old release, under load.
+async fn start(old: &Path) -> anyhow::Result<(Quorum, Load)> {
     let mut quorum = Quorum::prepare_purging().await?;
-    let first = program(Version::First)?;
     for node in quorum.nodes() {
-        node.set_program(first.as_deref());
+        node.set_program(Some(old));
     }
     quorum.start_all()?;
     let controller = quorum.controller().await?;
@@ -39,11 +98,11 @@ async fn start() -> anyhow::Result<(Quorum, Load)> {
     Ok((quorum, load))
 }
 
-/// Stops a node in order and starts the other program on its data, as a rollout does.
-async fn exchange(
+/// Shuts a node down gracefully and starts `server` on its data. `None` is this build.
+async fn restart(
     quorum: &mut Quorum,
     id: u32,
-    version: Version,
+    server: Option<&Path>,
     load: &Load,
 ) -> anyhow::Result<()> {
     let node = quorum.node(id)?;
@@ -53,7 +112,7 @@ async fn exchange(
         "node {id}: {status}: {}",
         node.log_tail(20)
     );
-    node.set_program(program(version)?.as_deref());
+    node.set_program(server);
     node.start()?;
     node.wait_until_ready().await?;
     load.progress(20).await
@@ -76,9 +135,9 @@ async fn elect(quorum: &mut Quorum, id: u32, load: &Load) -> anyhow::Result<()> 
     load.progress(20).await
 }
 
-/// Hands the office to a node.
-async fn hand_over(quorum: &mut Quorum, id: u32, load: &Load) -> anyhow::Result<()> {
-    wait_until(&format!("node {id} is given the office"), async || {
+/// Transfers leadership to a node.
+async fn transfer_leadership(quorum: &mut Quorum, id: u32, load: &Load) -> anyhow::Result<()> {
+    wait_until(&format!("node {id} is the controller"), async || {
         let controller = quorum.controller().await?;
         if controller == id {
             return Ok(Some(()));
@@ -105,50 +164,4 @@ async fn finish(mut quorum: Quorum, load: Load) -> anyhow::Result<()> {
     quorum.same_state_everywhere().await?;
     let controller = quorum.controller().await?;
     check_exactly_once(&quorum.rest(controller)?, &history).await
-}
-
-#[tokio::test]
-#[ignore = "needs real nodes of the first release: cargo xtask test upgrade"]
-async fn nodes_are_exchanged_one_by_one_and_one_goes_back() -> anyhow::Result<()> {
-    let (mut quorum, load) = start().await?;
-    // The controller comes last.
-    let controller = quorum.controller().await?;
-    let [first, second] = quorum.others(controller)[..] else {
-        anyhow::bail!("not three nodes");
-    };
-    for id in [first, second, controller] {
-        exchange(&mut quorum, id, Version::Ours, &load).await?;
-    }
-    exchange(&mut quorum, first, Version::First, &load).await?;
-    hand_over(&mut quorum, first, &load).await?;
-    hand_over(&mut quorum, second, &load).await?;
-    finish(quorum, load).await
-}
-
-#[tokio::test]
-#[ignore = "needs real nodes of the first release: cargo xtask test upgrade"]
-async fn each_version_wins_elections_among_the_other() -> anyhow::Result<()> {
-    let (mut quorum, load) = start().await?;
-    exchange(&mut quorum, 1, Version::Ours, &load).await?;
-    elect(&mut quorum, 1, &load).await?;
-    exchange(&mut quorum, 2, Version::Ours, &load).await?;
-    elect(&mut quorum, 3, &load).await?;
-    finish(quorum, load).await
-}
-
-#[tokio::test]
-#[ignore = "needs real nodes of the first release: cargo xtask test upgrade"]
-async fn each_version_takes_the_snapshots_of_the_other() -> anyhow::Result<()> {
-    let (mut quorum, load) = start().await?;
-    let controller = quorum.controller().await?;
-    let away = quorum.others(controller)[0];
-    let had = quorum.outdate(away).await?;
-    quorum.node(away)?.set_program(None);
-    quorum.catch_up_by_snapshot(away, had).await?;
-
-    hand_over(&mut quorum, away, &load).await?;
-    let old = quorum.others(away)[0];
-    let had = quorum.outdate(old).await?;
-    quorum.catch_up_by_snapshot(old, had).await?;
-    finish(quorum, load).await
 }

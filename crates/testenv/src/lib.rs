@@ -8,7 +8,7 @@
 //!   `cluster.sh` says what is set up in them and what runs there. Everything of a cluster lies in one folder, and every process
 //!   of it has that folder in its environment: so `down` finds all of it, also after a crash. Where Docker is at hand, `kind`
 //!   makes the same cluster.
-//! - [`release`] compiles the server of the first release, and [`s3`] a server for backups.
+//! - [`release`] builds the servers of earlier releases, and [`s3`] a server for backups.
 //! - [`apt`], [`conda`], [`process`] and [`workspace`] are what these two and the commands of `cargo xtask` share.
 #![allow(
     clippy::print_stderr,

@@ -1,31 +1,101 @@
-//! The server of the first release, for tests of upgrades. It is compiled from sources that the tests keep, since a checkout may
-//! have no history, and once for all checkouts of a machine.
+//! The servers of earlier releases, for upgrade tests. Each is built from the git history, once
+//! per machine.
 
-use std::path::PathBuf;
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+
+use anyhow::Context as _;
 
 use crate::process;
 use crate::workspace::{SERVER_BINARY, cache, cargo, root};
 
-/// `tests/golden/release-1/sources.sh` makes them.
-const SOURCES: &str = "tests/golden/release-1/sources.tar.gz";
+/// A released commit. `tests/golden` has data that it wrote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Release {
+    commit: &'static str,
+    /// The environment variable in which tests find its server.
+    pub variable: &'static str,
+}
 
-/// Builds the server if it is missing, and returns its path.
-pub fn first_server() -> anyhow::Result<PathBuf> {
-    let folder = cache()?.join("release-1");
-    std::fs::create_dir_all(&folder)?;
-    // The sources are not unpacked again while another run compiles them.
-    let turn = std::fs::File::open(&folder)?;
-    turn.lock()?;
-    let mut tar = Command::new("tar");
-    // The files keep their times, so that `cargo` compiles them only once.
-    tar.arg("-xzf").arg(root().join(SOURCES));
-    tar.arg("-C").arg(&folder);
-    process::run(tar)?;
-    let target = folder.join("target");
-    // With this feature a test may ask for small log segments.
-    let mut build = cargo(&["build", "--locked", "--features=crash-points"]);
-    build.current_dir(&folder).env("CARGO_TARGET_DIR", &target);
+impl Release {
+    /// Feature level 1, SQL schema 1.
+    pub const FIRST: Self = Self {
+        commit: "da8d0f1bc5be0fac5c4ca42c0386872d6f0a7fa0",
+        variable: "DMQ_RELEASE_1_BIN",
+    };
+
+    /// Feature levels 2 to 5, SQL schema 2, backups.
+    pub const NEWEST: Self = Self {
+        commit: "9d81c967e34a49cb6d46eaebc9fe3b4543dcb7bf",
+        variable: "DMQ_RELEASE_2_BIN",
+    };
+
+    /// Returns the path of the release's server, and builds it if the cache lacks it.
+    pub fn server(self) -> anyhow::Result<PathBuf> {
+        let directory = cache()?.join("releases").join(self.short_commit());
+        fs::create_dir_all(&directory)?;
+        // Another run may be building the same release.
+        let lock = fs::File::open(&directory)?;
+        lock.lock()?;
+        let server = directory.join(SERVER_BINARY);
+        if !server.is_file() {
+            let sources = directory.join("sources");
+            self.extract(&root(), &sources)?;
+            fs::rename(build(&sources)?, &server)?;
+            fs::remove_dir_all(&sources)?;
+        }
+        Ok(server)
+    }
+
+    fn short_commit(self) -> &'static str {
+        &self.commit[..7]
+    }
+
+    fn extract(self, checkout: &Path, sources: &Path) -> anyhow::Result<()> {
+        let archive = tempfile::NamedTempFile::new()?;
+        let mut git = Command::new("git");
+        git.args(["archive", self.commit, "--output"]);
+        git.arg(archive.path()).current_dir(checkout);
+        process::output(git).with_context(|| {
+            format!(
+                "release {} is built from the git history, which this checkout lacks; \
+                 run `git fetch --unshallow`, or use a full clone",
+                self.short_commit()
+            )
+        })?;
+        Ok(tar::Archive::new(archive).unpack(sources)?)
+    }
+}
+
+/// Builds without optimisation, because upgrade tests mostly wait for disks and elections. The
+/// feature `crash-points` lets a test ask for small log segments.
+fn build(sources: &Path) -> anyhow::Result<PathBuf> {
+    let target = sources.join("target");
+    let mut build = cargo(&["build", "--locked", "--features=dmq-log/crash-points"]);
+    build.args([
+        "--config=profile.dev.opt-level=0",
+        "--config=profile.dev.package.'*'.opt-level=0",
+        "--config=profile.dev.debug=false",
+        "--config=profile.dev.incremental=false",
+    ]);
+    build.current_dir(sources).env("CARGO_TARGET_DIR", &target);
     process::run(build)?;
     Ok(target.join("debug").join(SERVER_BINARY))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn checkout_without_history_is_reported_with_the_fix() {
+        let checkout = tempfile::tempdir().unwrap();
+        let sources = checkout.path().join("sources");
+        let error = Release::NEWEST.extract(checkout.path(), &sources);
+        let message = error.unwrap_err().to_string();
+        assert!(message.contains("9d81c96"), "{message}");
+        assert!(message.contains("git fetch --unshallow"), "{message}");
+        assert!(!sources.exists());
+    }
 }

@@ -5,14 +5,14 @@ use std::fs;
 use std::process::Command;
 
 use crate::process::{output, run};
-use crate::release;
+use crate::release::Release;
 
 /// A file of an image: its path without the first slash, and its contents.
 pub(super) type File = (String, Vec<u8>);
 
 /// The program without its symbols, and the libraries that it loads.
 pub(super) fn files() -> anyhow::Result<(Vec<u8>, Vec<File>)> {
-    let server = release::first_server()?;
+    let server = Release::FIRST.server()?;
     let folder = tempfile::tempdir()?;
     let small = folder.path().join("server");
     let mut strip = Command::new("strip");

@@ -29,7 +29,8 @@ const RECIPES: [Recipe; 8] = [
         program: "dmq-metadata",
         title: "A node of the DMQ metadata quorum",
     },
-    // For upgrades. The first release calls itself 0.1.0 like this build, so the tag has a lower number.
+    // For upgrades. It reports 0.1.0 like its successor. The lower tag tells the operator that it
+    // has no TLS.
     Recipe {
         repository: "ghcr.io/dmq-io/dmq-metadata",
         tag: Some("0.0.9"),

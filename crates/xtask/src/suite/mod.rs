@@ -15,8 +15,9 @@ use anyhow::bail;
 use clap::Args;
 
 use crate::cluster::{self, Provider};
+use crate::release::Release;
 use crate::workspace::in_ci;
-use crate::{process, release, s3};
+use crate::{process, s3};
 use lanes::Lanes;
 use report::Outcome;
 use table::{Need, Suite};
@@ -77,8 +78,8 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
     if is_wanted(Need::Kubernetes) {
         cluster::prepare(options.provider);
     }
-    if is_wanted(Need::FirstServer) {
-        let _ = release::first_server();
+    if is_wanted(Need::Release(Release::NEWEST)) {
+        let _ = Release::NEWEST.server();
     }
     if is_wanted(Need::S3) {
         let _ = s3::server();

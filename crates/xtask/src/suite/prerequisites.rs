@@ -8,7 +8,7 @@ use anyhow::{Context as _, anyhow, ensure};
 use super::table::{Need, Suite};
 use super::{Options, memory};
 use crate::cluster::{self, Provider, Running};
-use crate::{apt, chaos, image, process, release, s3, workspace};
+use crate::{apt, chaos, image, process, s3, workspace};
 
 /// Variables for the suite's tests.
 pub(super) type Environment = Vec<(&'static str, OsString)>;
@@ -107,7 +107,7 @@ fn meet(need: Need) -> anyhow::Result<Environment> {
         ),
         Need::Server => path("DMQ_METADATA_BIN", workspace::build_server()?),
         Need::Memory => memory::folder().map_or_else(Vec::new, |folder| path("TMPDIR", folder)),
-        Need::FirstServer => path("DMQ_FIRST_RELEASE_BIN", release::first_server()?),
+        Need::Release(release) => path(release.variable, release.server()?),
         Need::S3 => path("DMQ_TEST_S3_BIN", s3::server()?),
         Need::Chaos => chaos::prerequisites()?,
         Need::Curl => install(&[("curl", "curl")])?,

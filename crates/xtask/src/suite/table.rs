@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::bail;
 
 use super::Options;
+use crate::release::Release;
 
 /// What must be on the machine before a suite can run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,8 +16,8 @@ pub(super) enum Need {
     Server,
     /// Temporary files in memory, if the machine has room. The tests count on one controller, and a stalled disk moves the controller.
     Memory,
-    /// The server of the first release, built from its own sources.
-    FirstServer,
+    /// The server of an earlier release, built from the git history.
+    Release(Release),
     /// An S3 server.
     S3,
     /// Network namespaces, and programs that break what is in them.
@@ -295,8 +296,13 @@ pub(super) const SUITES: [Suite; 24] = [
     },
     Suite {
         name: "upgrade",
-        about: "the first release and this build as one quorum: nodes exchanged one by one, and back",
-        needs: &[Need::Server, Need::Memory, Need::FirstServer],
+        about: "each release and this build as one quorum: a rolling upgrade, and back",
+        needs: &[
+            Need::Server,
+            Need::Memory,
+            Need::Release(Release::NEWEST),
+            Need::Release(Release::FIRST),
+        ],
         share: seconds(120),
         threads: Some(1),
         ..PLAIN

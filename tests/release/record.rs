@@ -1,0 +1,207 @@
+//! Records the golden files of a release. `DMQ_METADATA_BIN` must name that release's server.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::Context as _;
+use dmq_harness::local::{Postgres, Quorum, Rest, play_brokers, server_binary, wait_until};
+use reqwest::Method;
+use serde_json::json;
+
+use super::{NODES, Release, keyed, options, projected, run};
+
+pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
+    let has_level_5 = release >= Release(2);
+    let mut quorum = Quorum::start(&options(1, server.create_database("written")?)).await?;
+    let brokers = play_brokers(&quorum.rest(1)?).await?;
+    for id in [2, 3] {
+        quorum.add(id).await?;
+        quorum.observe(id).await?;
+    }
+    quorum.vote(&NODES).await?.success()?;
+    write_topics(&controller(&mut quorum).await?).await?;
+    if has_level_5 {
+        write_level_5(&mut quorum, "in-snapshot", 105).await?;
+    }
+    for id in NODES {
+        let rest = quorum.rest(id)?;
+        rest.post("/quorum/snapshots", &json!({}))
+            .await?
+            .success()?;
+    }
+    if has_level_5 {
+        write_level_5(&mut quorum, "in-log", 106).await?;
+    }
+    let rest = controller(&mut quorum).await?;
+    write_changes(&rest, &brokers).await?;
+
+    fs::create_dir_all(release.golden(""))?;
+    let text = serde_json::to_string_pretty(&release.responses(&rest).await?)? + "\n";
+    fs::write(release.golden("answers.json"), text)?;
+    projected(&mut quorum, keyed(&rest).await?.index()?).await?;
+    save_files(release, &mut quorum, server).await?;
+    if has_level_5 {
+        save_backup(release, &mut quorum).await?;
+    }
+    Ok(())
+}
+
+async fn save_files(
+    release: Release,
+    quorum: &mut Quorum,
+    server: &Postgres,
+) -> anyhow::Result<()> {
+    for id in NODES {
+        quorum.node(id)?.stop().await?;
+    }
+    fs::write(release.golden("postgres.sql"), server.dump("written")?)?;
+    // Most of a log segment is zeros, which a sparse copy leaves out.
+    let copy = quorum.folder().join("copy");
+    fs::create_dir(&copy)?;
+    let mut cp = Command::new("cp");
+    cp.args(["-r", "--sparse=always"]);
+    run(cp.arg(quorum.folder().join("data")).arg(&copy))?;
+    release.tar("-Sczf", &copy)
+}
+
+/// A backup takes a snapshot. It comes last, so that the saved logs have entries to replay.
+async fn save_backup(release: Release, quorum: &mut Quorum) -> anyhow::Result<()> {
+    quorum.start_all()?;
+    let controller = quorum.leading().await?;
+    let port = quorum.node(controller)?.rest_port;
+    let file = quorum.folder().join("quorum.backup");
+    let mut backup = Command::new(server_binary()?);
+    backup.args(["backup", &format!("--url=http://127.0.0.1:{port}")]);
+    run(backup.arg(&file))?;
+    fs::copy(file, release.golden("quorum.backup"))?;
+    Ok(())
+}
+
+async fn controller(quorum: &mut Quorum) -> anyhow::Result<Rest> {
+    let id = quorum.leading().await?;
+    quorum.rest(id)
+}
+
+/// Restarts all nodes with the Java routes on or off. Only those routes create consumer groups.
+async fn restart_with_java(quorum: &mut Quorum, enabled: bool) -> anyhow::Result<Rest> {
+    let directory = quorum.folder();
+    let (services, users) = (
+        directory.join("services.json"),
+        directory.join("users.yaml"),
+    );
+    let content = json!({
+        "services": { "metadata-services": [], "storage-services": [] },
+        "jwt": { "secret": "s".repeat(64), "algorithm": "HS256", "access-token-expiry-seconds": 900 },
+    });
+    fs::write(&services, content.to_string())?;
+    fs::write(
+        &users,
+        "users: [{username: u, password: p, roles: [ADMIN]}]",
+    )?;
+    for node in quorum.nodes() {
+        node.stop().await?;
+        node.set("compat.dmq-java", &enabled.to_string());
+        node.set("compat.services-file", &services.to_string_lossy());
+        node.set("compat.users-file", &users.to_string_lossy());
+    }
+    quorum.start_all()?;
+    controller(quorum).await
+}
+
+/// Writes what feature levels 2 to 5 added, on a topic, a user and a broker of its own.
+async fn write_level_5(quorum: &mut Quorum, name: &str, broker: u32) -> anyhow::Result<()> {
+    let rest = controller(quorum).await?;
+    let create = json!({ "createTopic": { "topicName": name, "assignments": [[101, 102]] } });
+    let transaction = json!({ "then": [create] });
+    rest.post("/txn", &transaction).await?.success()?;
+    let path = format!("/topics/{name}/partitions");
+    rest.post(&path, &json!({ "count": 2 })).await?.success()?;
+    let target = json!({ "topicName": name, "partitionId": 0, "replicas": [102, 103] });
+    let targets = json!({ "partitions": [target] });
+    rest.put("/reassignments", &targets).await?.success()?;
+
+    let listener =
+        json!({ "name": "INTERNAL", "host": "inner", "port": 9093, "securityProtocol": "SSL" });
+    let registration = json!({ "id": broker, "host": name, "port": 9092, "listeners": [listener],
+                               "features": { "flags": ["tiered"] } });
+    let registered = rest.post("/brokers", &registration).await?.success()?;
+    let owner = json!({ "brokerId": broker, "brokerEpoch": registered.number("brokerEpoch")? });
+    rest.post("/producer-ids", &owner).await?.success()?;
+
+    for (resource, key, value) in [
+        (format!("topics/{name}"), "segment.ms", "600000"),
+        (format!("brokers/{broker}"), "ssl.key.password", "a-test"),
+        (format!("users/{name}"), "controller_mutation_rate", "100"),
+        ("brokers/default".to_owned(), "log.retention.ms", "3600000"),
+    ] {
+        let (path, edits) = (
+            format!("/configs/{resource}"),
+            json!({ "set": { key: value } }),
+        );
+        rest.patch(&path, &edits).await?.success()?;
+    }
+    create_group(&restart_with_java(quorum, true).await?, name).await?;
+    restart_with_java(quorum, false).await.map(drop)
+}
+
+async fn create_group(rest: &Rest, topic: &str) -> anyhow::Result<()> {
+    let login = Some(json!({ "username": "u", "password": "p" }).to_string());
+    let login = rest.send(Method::POST, "/api/v1/auth/login", login, &[]);
+    let login = login.await?.success()?.json;
+    let bearer = format!("Bearer {}", login["token"].as_str().context("token")?);
+    let path = "/api/v1/metadata/consumer-groups/find-or-create";
+    let group = Some(json!({ "topic": topic, "appId": "billing" }).to_string());
+    let headers = [("authorization", bearer.as_str())];
+    let created = rest.send(Method::POST, path, group, &headers).await?;
+    created.success().map(drop)
+}
+
+/// What the snapshots hold.
+async fn write_topics(rest: &Rest) -> anyhow::Result<()> {
+    let topics = [
+        json!({ "topicName": "orders", "numPartitions": 3, "replicationFactor": 3,
+                "configs": { "retention.ms": "60000", "cleanup.policy": "compact" } }),
+        json!({ "topicName": "unclean", "assignments": [[103, 101]],
+                "configs": { "unclean.leader.election.enable": "true" } }),
+        json!({ "topicName": "offline", "assignments": [[103], [101]] }),
+        json!({ "topicName": "..-A_z.9", "numPartitions": 1, "replicationFactor": 1 }),
+        json!({ "topicName": "x".repeat(249), "numPartitions": 1, "replicationFactor": 2 }),
+        json!({ "topicName": "gone", "numPartitions": 1, "replicationFactor": 1 }),
+    ];
+    for topic in topics {
+        rest.post("/topics", &topic).await?.success()?;
+    }
+    rest.delete("/topics/gone").await?.success()?;
+    let fenced = json!({ "id": 104, "host": "broker-104.example", "port": 9093, "rack": "zone-a",
+                         "incarnationId": "6f1c5c0e-52a4-4a0e-9f0e-3c8f8e0c7d11" });
+    rest.post("/brokers", &fenced).await?.success().map(drop)
+}
+
+/// What only the logs hold: fewer in-sync replicas, a broker that is fenced again, elections, a key.
+async fn write_changes(rest: &Rest, brokers: &[(u32, u64)]) -> anyhow::Result<()> {
+    let (id, epoch) = brokers[2];
+    let path = "/topics/unclean/partitions/0";
+    let row = rest.get(path).await?.success()?.json;
+    let alone = json!({ "brokerId": id, "brokerEpoch": epoch, "leaderEpoch": row["leaderEpoch"],
+                        "partitionEpoch": row["partitionEpoch"], "isr": [id] });
+    rest.patch(path, &alone).await?.success()?;
+    let fence = json!({ "brokerEpoch": epoch, "wantFence": true });
+    wait_until("the broker is fenced", async || {
+        let beat = rest
+            .post(&format!("/brokers/{id}/heartbeat"), &fence)
+            .await?;
+        Ok((beat.success()?.json["isFenced"] == json!(true)).then_some(()))
+    })
+    .await?;
+    let row = rest
+        .get("/topics/orders/partitions/1")
+        .await?
+        .success()?
+        .json;
+    let isr = row["isr"].as_array().context("isr")?;
+    let follower = isr.iter().find(|broker| **broker != row["leaderId"]);
+    let elected = json!({ "brokerId": follower });
+    let path = "/topics/orders/partitions/1/leader";
+    rest.post(path, &elected).await?.success()?;
+    keyed(rest).await.map(drop)
+}
