@@ -1,13 +1,22 @@
 //! The Dockerfile and `cargo xtask images` make the same thing: static programs, one user without rights, nothing else.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
+use std::process::Command;
 
+use anyhow::ensure;
 use dmq_harness::image::{Archive, Docker, path_of};
 use dmq_testkit::checkout;
 use serde_json::{Value, json};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const NAMES: [&str; 2] = ["dmq-metadata", "dmq-operator"];
+
+/// Stands in for the compiler, whose image needs a registry. It accepts only the alias that the
+/// long form of this suite runs for real.
+const CARGO: &str = r#"#include <string.h>
+int main(int argc, char **argv) { return argc != 2 || strcmp(argv[1], "build-static"); }"#;
 
 fn reference(name: &str) -> String {
     format!("ghcr.io/dmq-io/{name}:{VERSION}")
@@ -28,49 +37,70 @@ fn essence(run: &Value) -> Value {
     Value::Object(keys.map(of).into_iter().collect())
 }
 
-/// Builds the runtime stage `name` from programs that are there already, and reads what came out.
-fn build(docker: &Docker, name: &str, programs: &Path) -> anyhow::Result<Archive> {
-    let dockerfile = checkout().join("Dockerfile");
-    let tag = format!("built/{name}:test");
-    let (dockerfile, context) = (
-        dockerfile.display().to_string(),
-        programs.display().to_string(),
+fn run(command: &mut Command) -> anyhow::Result<()> {
+    let output = command.output()?;
+    ensure!(output.status.success(), "{command:?}: {output:?}");
+    Ok(())
+}
+
+/// Imports `rust:stub-bookworm`, which has [`CARGO`] and the binaries that cargo would build.
+fn import_compiler_image(docker: &Docker, scratch: &Path) -> anyhow::Result<()> {
+    let root = scratch.join("root");
+    let built = root.join("source/target/host/release");
+    fs::create_dir_all(&built)?;
+    fs::create_dir(root.join("bin"))?;
+    for name in NAMES {
+        for (file, binary) in Archive::of(&reference(name))?.contents()? {
+            fs::write(built.join(&file), binary.contents.unwrap_or_default())?;
+            fs::set_permissions(built.join(&file), fs::Permissions::from_mode(0o755))?;
+        }
+    }
+    fs::write(scratch.join("cargo.c"), CARGO)?;
+    let cc = ["-static", "-o", "root/bin/cargo", "cargo.c"];
+    run(Command::new("cc").args(cc).current_dir(scratch))?;
+    let tar = ["-cf", "root.tar", "-C", "root", "."];
+    run(Command::new("tar").args(tar).current_dir(scratch))?;
+    let archive = scratch.join("root.tar").display().to_string();
+    docker
+        .run(&["import", &archive, "rust:stub-bookworm"])
+        .map(drop)
+}
+
+/// Builds the target `name` of the Dockerfile in this checkout, and reads the image.
+fn build(docker: &Docker, name: &str, scratch: &Path) -> anyhow::Result<Archive> {
+    let (tag, context) = (
+        format!("built/{name}:test"),
+        checkout().display().to_string(),
     );
-    docker.run(&[
-        "build",
-        "--file",
-        &dockerfile,
-        "--build-arg",
-        "BINARIES=local",
+    let options = [
+        "--network=none",
+        "--build-arg=RUST=stub",
         "--target",
         name,
         "--tag",
         &tag,
-        &context,
-    ])?;
-    let saved = programs.join(format!("{name}.tar"));
+    ];
+    docker.run(&[&["build"], &options[..], &[&context]].concat())?;
+    let saved = scratch.join(format!("{name}.tar"));
     docker.run(&["save", "--output", &saved.display().to_string(), &tag])?;
     Archive::read(&saved)
 }
 
 #[tokio::test]
 #[ignore = "needs container images: cargo xtask test image"]
-async fn the_dockerfile_and_the_archives_are_the_same_images() -> anyhow::Result<()> {
-    let docker = Docker::start().await?;
-    let programs = tempfile::tempdir()?;
-    for name in NAMES {
-        for (file, program) in Archive::of(&reference(name))?.contents()? {
-            let path = programs.path().join(file);
-            std::fs::write(&path, program.contents.unwrap_or_default())?;
-            let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
-            std::fs::set_permissions(&path, executable)?;
+async fn dockerfile_builds_the_tested_images_with_and_without_buildkit() -> anyhow::Result<()> {
+    let mut docker = Docker::start().await?;
+    let scratch = tempfile::tempdir()?;
+    import_compiler_image(&docker, scratch.path())?;
+    for buildkit in [true, false] {
+        docker.buildkit = buildkit;
+        for name in NAMES {
+            let built = build(&docker, name, scratch.path())?;
+            let tested = Archive::of(&reference(name))?;
+            let case = format!("{name}, BuildKit: {buildkit}");
+            assert_eq!(built.contents()?, tested.contents()?, "{case}");
+            assert_eq!(essence(&built.run()?), essence(&tested.run()?), "{case}");
         }
-    }
-    for name in NAMES {
-        let built = build(&docker, name, programs.path())?;
-        let kept = Archive::of(&reference(name))?;
-        assert_eq!(built.contents()?, kept.contents()?, "{name}");
-        assert_eq!(essence(&built.run()?), essence(&kept.run()?), "{name}");
     }
     Ok(())
 }

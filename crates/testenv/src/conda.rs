@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::process;
 
 /// Installs the packages into a new folder. The programs are in its `bin`.
-pub fn install(prefix: &Path, packages: &[&str]) -> anyhow::Result<()> {
+pub(crate) fn install(prefix: &Path, packages: &[&str]) -> anyhow::Result<()> {
     // A killed installation leaves a folder that `micromamba` refuses.
     let _ = std::fs::remove_dir_all(prefix);
     let mut command = Command::new("micromamba");

@@ -9,7 +9,7 @@
 //!   of it has that folder in its environment: so `down` finds all of it, also after a crash. Where Docker is at hand, `kind`
 //!   makes the same cluster.
 //! - [`release`] builds the servers of earlier releases, and [`s3`] a server for backups.
-//! - [`apt`], [`conda`], [`process`] and [`workspace`] are what these two and the commands of `cargo xtask` share.
+//! - [`apt`], [`process`] and [`workspace`] are what these two and the commands of `cargo xtask` share.
 #![allow(
     clippy::print_stderr,
     reason = "its users are command line tools, which speak through their standard streams"
@@ -17,7 +17,7 @@
 
 pub mod apt;
 pub mod cluster;
-pub mod conda;
+mod conda;
 pub mod image;
 pub mod process;
 pub mod progress;

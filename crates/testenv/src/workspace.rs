@@ -1,5 +1,6 @@
 //! Where the checkout is, which packages it has, and how `cargo` is called in it.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -92,6 +93,20 @@ pub fn build_command(profile: &str, programs: &[&str]) -> Command {
 /// Builds the server and `dmqctl` in the tests' profile, and returns the path of the server.
 pub fn build_server() -> anyhow::Result<PathBuf> {
     Ok(build(TEST_PROFILE, &[SERVER_BINARY, "dmqctl"])?.join(SERVER_BINARY))
+}
+
+/// Builds binaries as the Dockerfile does, and returns the path of each by name. `arguments` may
+/// select some of them.
+pub fn build_static(arguments: &[&str]) -> anyhow::Result<BTreeMap<String, PathBuf>> {
+    let mut command = cargo(&["build-static"]);
+    // These variables would replace the alias's flag for static linking.
+    command
+        .args(arguments)
+        .env_remove("RUSTFLAGS")
+        .env_remove("CARGO_ENCODED_RUSTFLAGS");
+    let built = artifacts(command, "the release binaries")?.into_iter();
+    let binaries = built.filter_map(|it| Some((it.target.name, it.executable?.into())));
+    Ok(binaries.collect())
 }
 
 /// Keeps the build of the images away from the tests' programs while the returned file is open. That build deletes them and links

@@ -3,9 +3,7 @@
 use clap::{Parser, Subcommand};
 
 use crate::generated::{MESSAGES, OPENAPI, crds};
-use crate::{
-    bench, chaos, charts, check, ci, cluster, fix, fuzz, image, mutants, replay, suite, train,
-};
+use crate::{bench, chaos, charts, check, ci, cluster, fix, fuzz, image, mutants, replay, suite};
 
 /// Development commands of DMQ Metadata.
 #[derive(Debug, Parser)]
@@ -69,8 +67,6 @@ enum Command {
     Images,
     /// Measures a quorum on this machine.
     Bench(bench::Options),
-    /// Builds the server that ships: the compiler optimises it for what a quorum does under load.
-    Train,
 }
 
 /// Parses the command line and does what it says.
@@ -92,7 +88,6 @@ pub(crate) fn run() -> anyhow::Result<()> {
         Command::Cluster(command) => cluster::run(command),
         Command::Images => image::list(),
         Command::Bench(options) => bench::run(&options),
-        Command::Train => train::run(),
     }
 }
 

@@ -3,19 +3,16 @@
 use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 
+use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 
-use dmq_testenv::process;
-use dmq_testenv::workspace::{SERVER_BINARY, build_command, programs_of};
-
-/// Both are built as for production: a load generator without optimisation would measure itself.
-pub const PROFILE: &str = "production";
+use dmq_testenv::workspace::{SERVER_BINARY, build_static};
 
 /// The features of the server that ships.
 pub const SERVER_FEATURES: &str = "--features=dmq-node/jemalloc";
 
 /// The load generators.
-pub const GENERATORS: &str = "dmq-bench";
+const GENERATORS: &str = "dmq-bench";
 
 /// Partitions that are updated and read, and keys of etcd. Each client updates partitions of its own.
 pub const PARTITIONS: u16 = 1_000;
@@ -23,7 +20,7 @@ pub const PARTITIONS: u16 = 1_000;
 /// What to measure, and which server to run.
 #[derive(Debug, Args)]
 pub struct Options {
-    /// Measure this program, such as the result of `cargo xtask train`. The default is a build of this checkout without training.
+    /// Measure this server binary. The default is the one that the image would contain.
     #[arg(long, global = true, value_name = "PROGRAM", value_parser = existing_file)]
     pub server: Option<PathBuf>,
     /// The measurement.
@@ -180,20 +177,26 @@ pub struct ScaleOptions {
     pub dir: Option<PathBuf>,
 }
 
-/// Builds the load generators, and the server unless `--server` names one. This process becomes the load generators, which parse the same words.
+/// Builds the load generators, and the server unless `--server` names one. This process then
+/// becomes the load generators, which parse the same arguments.
 pub fn run(options: &Options) -> anyhow::Result<()> {
-    let programs: &[&str] = match options.server {
-        Some(_) => &[GENERATORS],
-        None => &[SERVER_BINARY, GENERATORS],
-    };
-    let mut build = build_command(PROFILE, programs);
-    build.args(options.server.is_none().then_some(SERVER_FEATURES));
-    process::run(build)?;
-    let error = std::process::Command::new(programs_of(PROFILE)?.join(GENERATORS))
-        // Without the program and `bench`.
-        .args(std::env::args_os().skip(2))
-        .exec();
-    Err(error.into())
+    // Unoptimised load generators would measure themselves.
+    let generators = build(GENERATORS, &["--package", GENERATORS])?;
+    let mut command = std::process::Command::new(generators);
+    // Without the binary's name and `bench`.
+    command.args(std::env::args_os().skip(2));
+    if options.server.is_none() {
+        // A build of its own, so that it gets no features from the load generators.
+        command.arg("--server").arg(build(SERVER_BINARY, &[])?);
+    }
+    Err(command.exec().into())
+}
+
+fn build(binary: &str, arguments: &[&str]) -> anyhow::Result<PathBuf> {
+    let mut built = build_static(&[arguments, &["--bin", binary]].concat())?;
+    built
+        .remove(binary)
+        .with_context(|| format!("cargo did not build {binary}"))
 }
 
 /// The path is made absolute, because the system would search `PATH` for a bare name.

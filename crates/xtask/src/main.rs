@@ -16,10 +16,9 @@ mod generated;
 mod mutants;
 mod replay;
 mod suite;
-mod train;
 mod workers;
 
-use dmq_testenv::{apt, cluster, conda, image, process, release, s3, workspace};
+use dmq_testenv::{apt, cluster, image, process, release, s3, workspace};
 use dmq_xtask::bench;
 
 fn main() -> std::process::ExitCode {

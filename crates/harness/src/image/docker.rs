@@ -24,6 +24,8 @@ pub struct Docker {
     client: PathBuf,
     daemon: Child,
     folder: TempDir,
+    /// Whether `docker build` uses `BuildKit` or the legacy builder.
+    pub buildkit: bool,
 }
 
 impl Docker {
@@ -54,6 +56,7 @@ impl Docker {
             client,
             daemon,
             folder,
+            buildkit: true,
         };
         wait_until("the Docker daemon answers", async || docker.answers()).await?;
         Ok(docker)
@@ -78,8 +81,7 @@ impl Docker {
             // Neither somebody's credentials nor their contexts.
             .env("DOCKER_CONFIG", self.folder.path())
             .env_remove("DOCKER_CONTEXT")
-            // The builder that leaves stages alone which nothing needs.
-            .env("DOCKER_BUILDKIT", "1")
+            .env("DOCKER_BUILDKIT", if self.buildkit { "1" } else { "0" })
             .env("BUILDKIT_PROGRESS", "plain")
             .stdin(Stdio::null())
             .output()
