@@ -3,8 +3,6 @@
 //! Reading order: [`peer`] (what members say to each other), [`rest`] (JSON shapes), [`status`] (the one table of
 //! errors), [`problem`] (how an error looks on the wire), [`client`] (the typed REST client).
 
-#![forbid(unsafe_code)]
-
 pub mod accounts;
 pub mod client;
 pub mod peer;

@@ -7,8 +7,6 @@
 //! The crate has only types, no client and no runtime. The documentation of fields becomes `kubectl explain`. The rules that the
 //! API server checks (CEL) are next to their fields.
 
-#![forbid(unsafe_code)]
-
 mod auth;
 pub mod backup;
 mod bootstrap;

@@ -1,7 +1,5 @@
 //! The words that all crates share: members of the quorum, positions in the log, and one generator of random numbers.
 
-#![forbid(unsafe_code)]
-
 mod member;
 mod position;
 mod rng;

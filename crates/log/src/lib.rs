@@ -15,8 +15,6 @@
 //! - A failed write or sync is final. A disk without space for a new segment is not a failure.
 //! - No name and no byte is trusted that an earlier process may have left unsynced.
 
-#![forbid(unsafe_code)]
-
 mod backup_note;
 mod codec;
 mod commit_note;

@@ -8,8 +8,6 @@
 //! The same image and the same entry give the same outcome on every node, in every version, with every database: there is
 //! no clock, no randomness, no floating point number and no hash map here.
 
-#![forbid(unsafe_code)]
-
 mod apply;
 pub mod balance;
 mod broker;

@@ -5,8 +5,6 @@
 //! [`peers`] (the network between members), [`projector`] (the database), [`member`] (what stands behind
 //! [`handle::Handle`]), [`rest`] (HTTP), [`tls`], [`lifecycle`] (birth, readiness, the way out), [`dev`].
 
-#![forbid(unsafe_code)]
-
 pub mod auth;
 mod balancer;
 pub mod changes;

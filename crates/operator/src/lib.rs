@@ -10,8 +10,6 @@
 //!
 //! [`backup`] is apart from all that: it has passes of its own.
 
-#![forbid(unsafe_code)]
-
 pub mod access;
 pub mod act;
 pub mod args;

@@ -3,8 +3,6 @@
 //! Reading order: [`observed`] (what is known), [`plan`] (the next steps), [`desired`] (the children as they should be), [`report`]
 //! (status and Events). [`schedule`] has the times of cron lines.
 
-#![forbid(unsafe_code)]
-
 pub mod desired;
 pub mod observed;
 pub mod plan;

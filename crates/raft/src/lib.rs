@@ -23,8 +23,6 @@
 //! assert_eq!(raft.commit(), raft.last().index);
 //! ```
 
-#![forbid(unsafe_code)]
-
 mod config;
 mod configuration;
 mod effects;

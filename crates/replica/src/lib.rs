@@ -13,8 +13,6 @@
 //!                  '---Send/Fill/SendSnapshot--> peers    ProjectorFeed --Projection--> Driver
 //! ```
 
-#![forbid(unsafe_code)]
-
 mod answer;
 mod applier;
 mod backup;

@@ -2,8 +2,6 @@
 //!
 //! Reading order: [`table`] has one row for each setting, [`quorum`] the limits, [`log_filter`] the one value with a syntax.
 
-#![forbid(unsafe_code)]
-
 pub mod log_filter;
 pub mod quorum;
 mod setting;

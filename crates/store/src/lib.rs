@@ -7,8 +7,6 @@
 //!
 //! Invariant: rows and position change in one transaction, and only while this writer owns the database.
 
-#![forbid(unsafe_code)]
-
 pub mod changes;
 #[cfg(feature = "conformance")]
 pub mod conformance;
