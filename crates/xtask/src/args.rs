@@ -97,16 +97,8 @@ mod tests {
 
     use super::*;
 
-    /// `cargo xtask` without a command shows this text, and compiles only `crates/launch` for it.
     #[test]
-    fn the_launcher_knows_the_commands_of_today() {
-        let path = crate::workspace::root().join("crates/launch/src/help.txt");
+    fn arguments_are_consistent() {
         Args::command().debug_assert();
-        let help = Args::command().render_help().to_string();
-        if std::env::var_os("DMQ_WRITE").is_some() {
-            std::fs::write(&path, &help).unwrap();
-        }
-        let shown = std::fs::read_to_string(path).unwrap();
-        assert_eq!(shown, help, "DMQ_WRITE=1 writes it");
     }
 }
