@@ -43,7 +43,7 @@ pub(super) fn with_topics(topics: u32, partitions: u32) -> Image {
 }
 
 /// Creates the topic with this number.
-pub(super) fn create(topic: u32, partitions: u32) -> Command {
+fn create(topic: u32, partitions: u32) -> Command {
     Command::CreateTopic(CreateTopic {
         name: TopicName::parse(&format!("topic-{topic}")).unwrap(),
         topic_id: TopicId(Uuid::from_u128(100 + u128::from(topic))),
@@ -56,7 +56,7 @@ pub(super) fn create(topic: u32, partitions: u32) -> Command {
 }
 
 /// The command as it enters the log.
-pub(super) fn envelope(command: Command) -> Envelope {
+fn envelope(command: Command) -> Envelope {
     Envelope {
         request_id: RequestId(Uuid::nil()),
         principal: Principal::anonymous(),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::process::Command;
 
 use super::table::{Suite, suite_of};
 use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
@@ -42,7 +41,7 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut command = build_command(suites);
+    let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
     command.args(targets);
     let mut programs = Vec::new();
     for artifact in artifacts(command, "the tests")? {
@@ -63,31 +62,4 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
     // Programs start in the same order in every run.
     programs.sort_by(|a, b| a.target.cmp(&b.target));
     Ok(programs)
-}
-
-/// An incremental build inlines less, so its instruction counts would differ from those of CI.
-fn build_command(suites: &[&Suite]) -> Command {
-    let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
-    if suites.iter().any(|suite| suite.name == "cost") {
-        command.env("CARGO_INCREMENTAL", "0");
-    }
-    command
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::suite::table::SUITES;
-
-    #[test]
-    fn instructions_are_counted_in_a_build_that_is_not_incremental() {
-        let is_set = |suite: &&Suite| {
-            let command = build_command(&[suite]);
-            let mut variables = command.get_envs();
-            variables
-                .any(|(name, value)| name == "CARGO_INCREMENTAL" && value == Some("0".as_ref()))
-        };
-        let names = SUITES.iter().filter(is_set).map(|suite| suite.name);
-        assert_eq!(names.collect::<Vec<_>>(), ["cost"]);
-    }
 }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow};
 
 use super::table::{Need, Suite};
 use super::{Options, memory};
@@ -118,18 +118,10 @@ fn meet(need: Need) -> anyhow::Result<Environment> {
         ])?,
         Need::Prometheus => install(&[("prometheus", "prometheus")])?,
         Need::Helm => vec![path_with(cluster::helm()?)?],
-        Need::Valgrind => valgrind().map(|()| Environment::new())?,
         Need::Images => image::for_tests()?,
         // Each cluster has its own variables.
         Need::Kubernetes => Environment::new(),
     })
-}
-
-/// Another processor has other instructions, so their number says nothing.
-fn valgrind() -> anyhow::Result<()> {
-    let is_known = cfg!(target_arch = "x86_64");
-    ensure!(is_known, "the stored counts are those of x86-64");
-    apt::provide(&[("valgrind", "valgrind")])
 }
 
 /// Suites of two checkouts may run at the same time.

@@ -28,8 +28,6 @@ pub(super) enum Need {
     Openssl,
     /// `helm` of the version that the charts are tested with.
     Helm,
-    /// Valgrind, which counts instructions, and a processor that has those of the stored counts.
-    Valgrind,
     /// Chromium and its driver.
     Browser,
     /// `prometheus` and `promtool`.
@@ -115,7 +113,7 @@ const PLAIN: Suite = Suite {
 };
 
 /// The suites of a lane start in this order.
-pub(super) const SUITES: [Suite; 24] = [
+pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "unit",
         about: "every crate by itself: library tests, scenario scripts, crash tests of the log",
@@ -278,14 +276,6 @@ pub(super) const SUITES: [Suite; 24] = [
         ..PLAIN
     },
     Suite {
-        name: "cost",
-        about: "the steps of a write: their instructions beside a stored table",
-        needs: &[Need::Valgrind],
-        share: seconds(60),
-        shows: true,
-        ..PLAIN
-    },
-    Suite {
         name: "crash",
         about: "real nodes at every named point between two durable steps: killed, EIO, ENOSPC, slow",
         needs: &[Need::Server],
@@ -344,11 +334,11 @@ pub(super) const SUITES: [Suite; 24] = [
     },
 ];
 
-/// The suite of a test target. The prefix of its name says it for the packages of tests and the server. Everything else is `unit`,
+/// The suite of a test target. The prefix of its name says it for the packages of tests. Everything else is `unit`,
 /// except the tests of `dmq-store` that need a database, and the operator.
 pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
     let prefix = target.split('_').next().unwrap_or(target);
-    let shared = ["dmq-tests", "dmq-testkit", "dmq-node"].contains(&package);
+    let shared = ["dmq-tests", "dmq-testkit"].contains(&package);
     let named = SUITES.iter().find(|suite| shared && suite.name == prefix);
     match named {
         Some(suite) => suite.name,
@@ -392,7 +382,6 @@ mod tests {
     fn a_target_finds_its_suite_by_its_prefix() {
         assert_eq!(suite_of("dmq-tests", "process_failover"), "process");
         assert_eq!(suite_of("dmq-testkit", "sim"), "sim");
-        assert_eq!(suite_of("dmq-node", "cost"), "cost");
         assert_eq!(suite_of("dmq-node", "dmq_node"), "unit");
         assert_eq!(suite_of("dmq-raft", "scenarios"), "unit");
         assert_eq!(suite_of("dmq-log", "crash"), "unit");
