@@ -18,6 +18,8 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
         with:
           persist-credentials: false
+          # Upgrade tests build earlier releases from the history.
+          fetch-depth: 0
       - name: Lint and the suites that a user can run
         run: bash .ci/run --without chaos --without image --without kube --without e2e
   image:
@@ -29,7 +31,7 @@ jobs:
           persist-credentials: false
       # Its tests start a Docker daemon for themselves, which takes root. The toolchain is the user's.
       - name: The images, as root
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test image
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --short image
   chaos:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -39,4 +41,4 @@ jobs:
           persist-credentials: false
       # Namespaces, nftables and mounts of its own take root. The toolchain is the user's.
       - name: Real nodes under faults, as root
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test chaos
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --short chaos

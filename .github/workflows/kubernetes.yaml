@@ -39,4 +39,4 @@ jobs:
       - name: Versions
         run: kind version && docker version && kubectl version --client && helm version
       - name: The suites on three nodes
-        run: cargo xtask test chart kube e2e --provider kind
+        run: cargo xtask test --short chart kube e2e --provider kind

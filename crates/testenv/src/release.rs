@@ -48,6 +48,14 @@ impl Release {
         Ok(server)
     }
 
+    /// Whether this checkout has the release's commit. A shallow clone or a source archive does not.
+    pub fn is_in_history(self) -> bool {
+        let mut git = Command::new("git");
+        git.args(["cat-file", "-e", self.commit])
+            .current_dir(root());
+        process::output(git).is_ok()
+    }
+
     fn short_commit(self) -> &'static str {
         &self.commit[..7]
     }

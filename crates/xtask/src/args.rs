@@ -22,9 +22,9 @@ enum Command {
     },
     /// Writes what `lint` complains about, where a program can: format, clippy's suggestions, generated files.
     Fix,
-    /// Tests whether the product works, in minutes. `--all` runs every suite, names run some.
+    /// Runs the quick suites. Names run those suites in their long form, and `--all` runs every suite.
     Test(suite::Options),
-    /// Tests everything that must hold before a change lands: `test`, then `lint` and all other suites.
+    /// Runs the gate: `test`, then `lint` and the short form of every other suite.
     Ci(suite::Options),
     /// Prints the `OpenAPI` document of the server, or writes it to manifests/openapi.json.
     Openapi {
@@ -64,7 +64,7 @@ enum Command {
     #[command(subcommand)]
     Cluster(cluster::Command),
     /// Builds the container images that changed, and prints where their archives are.
-    Images,
+    Images(image::Contents),
     /// Measures a quorum on this machine.
     Bench(bench::Options),
 }
@@ -86,7 +86,7 @@ pub(crate) fn run() -> anyhow::Result<()> {
         Command::Fuzz(options) => fuzz::run(&options),
         Command::Mutants(options) => mutants::mutants(&options),
         Command::Cluster(command) => cluster::run(command),
-        Command::Images => image::list(),
+        Command::Images(contents) => image::list(contents),
         Command::Bench(options) => bench::run(&options),
     }
 }

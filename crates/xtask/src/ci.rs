@@ -1,22 +1,23 @@
-//! `ci`: everything that must hold before a change lands.
+//! `ci`: the gate, which every change must pass before it lands.
 
 use std::time::Instant;
 
+use anyhow::ensure;
+
 use crate::suite::{self, Options};
 
-/// Runs what `cargo xtask test` runs, then all other suites, also after a failure.
+/// Runs what `cargo xtask test` runs, then the short form of every other suite, even after a failure.
 pub(crate) fn ci(options: &Options) -> anyhow::Result<()> {
+    ensure!(
+        options.suites.is_empty() && !options.all,
+        "`ci` always runs every suite; use `--without NAME`, or `cargo xtask test NAME`"
+    );
     let began = Instant::now();
+    let rest = options.rest_of_gate();
     std::thread::scope(|scope| {
-        scope.spawn(|| suite::prepare(options));
+        scope.spawn(|| suite::prepare(&rest));
         let mut outcomes = suite::run(options)?;
-        if options.suites.is_empty() && !options.all {
-            let rest = Options {
-                rest: true,
-                ..options.clone()
-            };
-            outcomes.extend(suite::run(&rest)?);
-        }
+        outcomes.extend(suite::run(&rest)?);
         suite::conclude(&outcomes, began)
     })
 }

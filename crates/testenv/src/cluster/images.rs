@@ -8,15 +8,15 @@ use serde_json::{Map, Value};
 
 use super::folder::Cluster;
 use super::processes::holder;
-use crate::image::{self, Archive};
+use crate::image::{self, Archive, Contents};
 use crate::process::output;
 
 /// All images of this checkout, built if they are out of date; or, if `kept`, as an earlier build left them.
-pub(super) fn archives(kept: bool) -> anyhow::Result<Vec<Archive>> {
+pub(super) fn archives(kept: bool, contents: Contents) -> anyhow::Result<Vec<Archive>> {
     if kept {
         image::kept()
     } else {
-        image::all().context("the images cannot be built")
+        image::all(contents).context("the images cannot be built")
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running
         apt::find("kind").is_some(),
         "no `kind` on PATH: https://kind.sigs.k8s.io, or `--provider local`"
     );
-    let archives = images::archives(options.kept_images)?;
+    let archives = images::archives(options.kept_images, options.images)?;
     let file = configuration(options.nodes);
     let wanted = file["nodes"].as_array().map_or(0, Vec::len);
     let found = process::output(kind(cluster, &["get", "nodes"]))?;

@@ -39,7 +39,7 @@ pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running
     steps.begin("getting the programs of Kubernetes");
     let bin = binaries::provide_all()?;
     steps.begin("building the images");
-    let archives = images::archives(options.kept_images)?;
+    let archives = images::archives(options.kept_images, options.images)?;
     steps.begin("starting the nodes");
     let _turn = take_turn()?;
     let mut owner = None;

@@ -19,6 +19,7 @@ use clap::{Args, Subcommand, ValueEnum};
 pub(crate) use binaries::go;
 
 use crate::apt;
+use crate::image::Contents;
 use crate::process::say;
 use folder::Cluster;
 
@@ -63,6 +64,9 @@ pub struct Options {
     /// Load the images as an earlier build left them, without building.
     #[arg(long)]
     pub kept_images: bool,
+    /// What goes into the images.
+    #[command(flatten)]
+    pub images: Contents,
     /// The cluster ends with this process, instead of with `down`.
     #[arg(skip)]
     pub owned: bool,

@@ -1,7 +1,7 @@
 //! Builds the programs of the images: static, so that an image needs nothing else.
 //!
-//! Rust decides at the link whether a program is static. So the images share all compiled crates with the tests, and only the
-//! programs are linked again. The Dockerfile does it the plain way.
+//! Rust decides at link time whether a binary is static. So test images share all compiled crates
+//! with the tests, and only the binaries are linked again.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,13 +10,25 @@ use std::path::Path;
 
 use anyhow::Context as _;
 
-use crate::workspace::{TEST_PROFILE, artifacts, build_command, hold_programs, write_wrapper};
+use crate::workspace::{
+    TEST_PROFILE, artifacts, build_command, build_static, hold_programs, write_wrapper,
+};
 
 /// Cargo calls this instead of the compiler.
 const WRAPPER: &str = include_str!("rustc-static.sh");
 
 /// How often to build again because another build replaced a program before it was read.
 const ATTEMPTS: usize = 3;
+
+/// Builds the binaries that ship, as the Dockerfile does, and returns their contents by name.
+pub(super) fn build_release() -> anyhow::Result<BTreeMap<String, Vec<u8>>> {
+    let read = |(name, path)| {
+        let binary = fs::read(path)?;
+        anyhow::ensure!(is_static(&binary), "{name} is not linked statically");
+        Ok((name, binary))
+    };
+    build_static(&[])?.into_iter().map(read).collect()
+}
 
 /// Builds the programs `names` in the tests' profile, and returns their contents by name.
 pub(super) fn build(names: &[&str]) -> anyhow::Result<BTreeMap<String, Vec<u8>>> {

@@ -11,6 +11,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
+use clap::Args;
 use serde_json::{Map, Value};
 
 use crate::apt;
@@ -27,13 +28,24 @@ pub struct Archive {
     pub path: PathBuf,
 }
 
+/// What goes into the images. The default is the quickest to build.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub struct Contents {
+    /// Use the optimised binaries that ship, instead of those of the test build.
+    #[arg(long)]
+    pub release: bool,
+    /// Add an image of the first release, for upgrade tests.
+    #[arg(long)]
+    pub with_first_release: bool,
+}
+
 /// Builds every image that the tests need, and writes those whose contents changed. They come in the order of their names.
-pub fn all() -> anyhow::Result<Vec<Archive>> {
+pub fn all(contents: Contents) -> anyhow::Result<Vec<Archive>> {
     let store = Store::open()?;
     let mut archives = std::thread::scope(|scope| {
         // PostgreSQL waits for downloads while our programs wait for the compiler.
         let postgres = scope.spawn(|| postgres::archive(&store));
-        let mut archives = ours::archives(&store)?;
+        let mut archives = ours::archives(&store, contents)?;
         let postgres = postgres.join();
         archives.push(postgres.map_err(|_| anyhow!("the image of PostgreSQL panicked"))??);
         anyhow::Ok(archives)
@@ -53,8 +65,8 @@ pub(crate) fn kept() -> anyhow::Result<Vec<Archive>> {
 }
 
 /// Builds all images and prints where they are.
-pub fn list() -> anyhow::Result<()> {
-    for Archive { reference, path } in all()? {
+pub fn list(contents: Contents) -> anyhow::Result<()> {
+    for Archive { reference, path } in all(contents)? {
         let size = path.metadata()?.len() / 1024;
         say(&format!(
             "{reference:<45} {size:>6} KiB  {}",
@@ -68,14 +80,14 @@ pub fn list() -> anyhow::Result<()> {
 ///
 /// - `DMQ_TEST_IMAGES`: a JSON object, reference to path of the archive
 /// - `DMQ_TEST_DOCKER`, `DMQ_TEST_DOCKERD`: Docker's client and daemon
-pub fn for_tests() -> anyhow::Result<Vec<(&'static str, OsString)>> {
+pub fn for_tests(contents: Contents) -> anyhow::Result<Vec<(&'static str, OsString)>> {
     ensure!(
         rustix::process::geteuid().is_root(),
         "only root may start a Docker daemon and change its root directory"
     );
     apt::provide(&[("dockerd", "docker.io"), ("docker", "docker.io")])?;
     let mut images = Map::new();
-    for Archive { reference, path } in all()? {
+    for Archive { reference, path } in all(contents)? {
         images.insert(reference, Value::from(path.to_string_lossy()));
     }
     Ok(vec![

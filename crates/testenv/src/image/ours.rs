@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use super::store::Store;
-use super::{Archive, binaries, first, oci};
+use super::{Archive, Contents, binaries, first, oci};
 use crate::s3;
 use crate::workspace::metadata;
 
@@ -104,13 +104,21 @@ impl Recipe {
 }
 
 /// Builds the programs and packs each image that changed.
-pub(super) fn archives(store: &Store) -> anyhow::Result<Vec<Archive>> {
+pub(super) fn archives(store: &Store, contents: Contents) -> anyhow::Result<Vec<Archive>> {
     let version = version()?;
-    let mut programs =
-        binaries::build(&["dmq-load", "dmq-metadata", "dmq-operator", "dmq-pause", CTL])?;
+    let mut programs = binaries::build(&["dmq-load", "dmq-pause"])?;
+    programs.extend(if contents.release {
+        binaries::build_release()?
+    } else {
+        binaries::build(&["dmq-metadata", "dmq-operator", CTL])?
+    });
     programs.insert(S3.to_owned(), fs::read(s3::server()?)?);
-    let (first, libraries) = first::files()?;
-    programs.insert(FIRST.to_owned(), first);
+    let mut libraries = Vec::new();
+    if contents.with_first_release {
+        let server;
+        (server, libraries) = first::files()?;
+        programs.insert(FIRST.to_owned(), server);
+    }
     let archive = |recipe: &Recipe| {
         let tag = recipe.tag.unwrap_or(&version);
         let reference = format!("{}:{tag}", recipe.repository);
@@ -129,7 +137,8 @@ pub(super) fn archives(store: &Store) -> anyhow::Result<Vec<Archive>> {
         let image = oci::archive(&reference, &recipe.run(tag), &layer)?;
         store.write(&reference, &oci::hash(&image), &image)
     };
-    RECIPES.iter().map(archive).collect()
+    let is_wanted = |recipe: &&Recipe| recipe.program != FIRST || contents.with_first_release;
+    RECIPES.iter().filter(is_wanted).map(archive).collect()
 }
 
 fn version() -> anyhow::Result<String> {

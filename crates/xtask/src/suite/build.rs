@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use super::table::{Suite, suite_of};
+use super::Options;
+use super::definition::Suite;
+use super::table::suite_of;
 use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
 
 /// One executable of the test runner.
@@ -17,12 +19,12 @@ pub(super) struct TestProgram {
 }
 
 /// Builds what the suites need. `--workspace` gives all of them the same dependencies, whichever suites are built.
-pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestProgram>> {
+pub(super) fn build(suites: &[&Suite], options: &Options) -> anyhow::Result<Vec<TestProgram>> {
     let metadata = metadata()?;
     let wanted = |package: &str, target: &str| {
         let name = suite_of(package, target);
-        let mut names = suites.iter().map(|suite| suite.name);
-        names.find(|wanted| *wanted == name)
+        let is_wanted = |suite: &&Suite| suite.name == name && suite.form(options).includes(target);
+        suites.iter().any(is_wanted).then_some(name)
     };
     let mut targets = BTreeSet::new();
     for package in metadata.workspace_packages() {

@@ -6,9 +6,9 @@ use std::time::Instant;
 use dmq_testenv::progress::Steps;
 
 use super::build::TestProgram;
+use super::definition::{Lane, Suite};
 use super::prerequisites::Prerequisites;
 use super::report::Outcome;
-use super::table::{Lane, Suite};
 use super::{Options, run};
 use crate::process::{self, Shown, say};
 use crate::workers;
@@ -52,12 +52,12 @@ impl<'a> Lanes<'a> {
     fn compute(&self) -> anyhow::Result<Vec<Outcome>> {
         process::yield_to_others(19)?;
         workers::share(&COMPUTING, &self.of(Lane::Computing), |(), suite| {
-            self.run_one(suite, &mut Prerequisites::new(self.options))
+            self.run_one(suite, &mut Prerequisites::new(self.suites, self.options))
         })
     }
 
     fn run_nodes(&self) -> anyhow::Result<Vec<Outcome>> {
-        let mut prerequisites = Prerequisites::new(self.options);
+        let mut prerequisites = Prerequisites::new(self.suites, self.options);
         let suites = self.of(Lane::Nodes).into_iter();
         suites
             .map(|suite| self.run_one(suite, &mut prerequisites))
@@ -69,7 +69,11 @@ impl<'a> Lanes<'a> {
         suites.filter(|suite| suite.lane() == lane).collect()
     }
 
-    fn run_one(&self, suite: &Suite, prerequisites: &mut Prerequisites) -> anyhow::Result<Outcome> {
+    fn run_one(
+        &self,
+        suite: &Suite,
+        prerequisites: &mut Prerequisites<'_>,
+    ) -> anyhow::Result<Outcome> {
         self.steps.begin(&format!("suite {}", suite.name));
         say(&format!("\n== {}: {}", suite.name, suite.about));
         let began = Instant::now();

@@ -2,6 +2,7 @@
 
 mod build;
 mod counts;
+mod definition;
 mod lanes;
 mod memory;
 mod prerequisites;
@@ -18,9 +19,9 @@ use crate::cluster::{self, Provider};
 use crate::release::Release;
 use crate::workspace::in_ci;
 use crate::{process, s3};
+use definition::{Need, Suite};
 use lanes::Lanes;
 use report::Outcome;
-use table::{Need, Suite};
 
 /// The suite that compiles the tests a second time.
 const MUTANTS: &str = "mutants";
@@ -28,14 +29,14 @@ const MUTANTS: &str = "mutants";
 /// Which suites, how long, and which seed.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
-    /// Suites to run. Without a name, the short run: whether the product works, in minutes.
+    /// Suites to run, in their long form. Without a name, the short form of the quick suites.
     pub(crate) suites: Vec<String>,
-    /// Every suite, with long searches; some need root or a Kubernetes.
+    /// Run every suite; some need root or Kubernetes.
     #[arg(long, conflicts_with = "suites")]
     pub(crate) all: bool,
-    /// What `--all` runs beyond the short run.
-    #[arg(long, conflicts_with_all = ["suites", "all"])]
-    pub(crate) rest: bool,
+    /// Run the short forms, as the gate does.
+    #[arg(long)]
+    pub(crate) short: bool,
     /// A suite to leave out, because another machine runs it.
     #[arg(long)]
     pub(crate) without: Vec<String>,
@@ -54,9 +55,25 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    /// Whether this is the short run.
+    /// Whether this is a plain `cargo xtask test`.
+    fn is_quick(&self) -> bool {
+        self.suites.is_empty() && !self.all
+    }
+
     fn is_short(&self) -> bool {
-        self.suites.is_empty() && !self.all && !self.rest
+        self.short || self.is_quick()
+    }
+
+    /// The short form of every suite that a plain `cargo xtask test` does not run.
+    pub(crate) fn rest_of_gate(&self) -> Self {
+        let quick = table::SUITES.iter().filter(|suite| suite.quick);
+        let quick = quick.map(|suite| suite.name.to_owned());
+        Self {
+            all: true,
+            short: true,
+            without: quick.chain(self.without.iter().cloned()).collect(),
+            ..self.clone()
+        }
     }
 }
 
@@ -68,12 +85,8 @@ pub(crate) fn test(options: &Options) -> anyhow::Result<()> {
 
 /// Builds what takes long and only the last suites need, at a low priority. Those suites report what goes wrong.
 pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
-    let all = Options {
-        all: options.suites.is_empty(),
-        ..options.clone()
-    };
-    let suites = table::chosen(&all)?;
-    let is_wanted = |need| suites.iter().any(|suite| suite.wants(need));
+    let suites = table::chosen(options)?;
+    let is_wanted = |need| suites.iter().any(|suite| suite.wants(need, options));
     process::yield_to_others(10)?;
     if is_wanted(Need::Kubernetes) {
         cluster::prepare(options.provider);
@@ -91,7 +104,7 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
 pub(crate) fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
     let suites = table::chosen(options)?;
     let began = Instant::now();
-    let tests = build::build(&suites)?;
+    let tests = build::build(&suites, options)?;
     let mut outcomes = vec![Outcome::step("build", began.elapsed())];
     outcomes.extend(Lanes::new(&suites, &tests, options).run()?);
     Ok(outcomes)
@@ -116,6 +129,5 @@ fn search_time(suite: &Suite, options: &Options) -> Duration {
     let minutes = options
         .minutes
         .map(|minutes| Duration::from_secs(60 * minutes));
-    let share = suite.short.filter(|_| options.is_short());
-    minutes.or(share).unwrap_or(suite.share)
+    minutes.unwrap_or(suite.form(options).time)
 }

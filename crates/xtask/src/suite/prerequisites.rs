@@ -5,19 +5,26 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow};
 
-use super::table::{Need, Suite};
+use super::definition::{Need, Suite};
 use super::{Options, memory};
 use crate::cluster::{self, Provider, Running};
+use crate::release::Release;
 use crate::{apt, chaos, image, process, s3, workspace};
 
 /// Variables for the suite's tests.
 pub(super) type Environment = Vec<(&'static str, OsString)>;
 
+/// Selects the crash points. A user's own selection wins.
+const CRASH_POINTS: &str = "DMQ_CRASH_POINTS";
+
 /// Clusters of processes that share the tests. Two keep two cores busy.
 const LOCAL_CLUSTERS: u8 = 2;
 
 /// What has been provided so far. The clusters end with this value.
-pub(super) struct Prerequisites {
+pub(super) struct Prerequisites<'a> {
+    options: &'a Options,
+    /// The same for all suites of a run, since they share the clusters.
+    images: image::Contents,
     provider: Provider,
     clusters_wanted: u8,
     /// The variables of each need that was met.
@@ -26,14 +33,22 @@ pub(super) struct Prerequisites {
     clusters: Vec<Result<Running, String>>,
 }
 
-impl Prerequisites {
-    pub(super) fn new(options: &Options) -> Self {
+impl<'a> Prerequisites<'a> {
+    pub(super) fn new(suites: &[&Suite], options: &'a Options) -> Self {
+        let is_wanted = |need| suites.iter().any(|suite| suite.wants(need, options));
         let provider = Provider::or_default(options.provider);
         let usual = match provider {
             Provider::Local => LOCAL_CLUSTERS,
             Provider::Kind => 1,
         };
         Self {
+            options,
+            images: image::Contents {
+                release: is_wanted(Need::ReleaseBuild),
+                // Without the git history, only the suites that need this release are skipped.
+                with_first_release: is_wanted(Need::Release(Release::FIRST))
+                    && Release::FIRST.is_in_history(),
+            },
             provider,
             clusters_wanted: options.clusters.unwrap_or(usual),
             met: Vec::new(),
@@ -44,14 +59,14 @@ impl Prerequisites {
     /// An environment for each program of the suite that may run at a time, or why the suite cannot run.
     pub(super) fn provide(&mut self, suite: &Suite) -> anyhow::Result<Vec<Environment>> {
         let mut common = Environment::new();
-        for need in suite.needs {
-            if self.met.iter().all(|(met, _)| met != need) {
-                self.met.push((*need, meet(*need)?));
+        for need in suite.needs(self.options) {
+            if self.met.iter().all(|(met, _)| *met != need) {
+                self.met.push((need, meet(need, self.images)?));
             }
-            let met = self.met.iter().filter(|(met, _)| met == need);
+            let met = self.met.iter().filter(|(met, _)| *met == need);
             common.extend(met.flat_map(|(_, variables)| variables.clone()));
         }
-        if !suite.wants(Need::Kubernetes) {
+        if !suite.wants(Need::Kubernetes, self.options) {
             return Ok(vec![common; suite.programs]);
         }
         let numbers = 0..self.clusters_wanted;
@@ -67,6 +82,7 @@ impl Prerequisites {
                 provider: Some(self.provider),
                 name: cluster_name(number),
                 kept_images: false,
+                images: self.images,
                 owned: true,
             });
             let started = started.map_err(|error| format!("{error:#}"));
@@ -84,7 +100,7 @@ impl Prerequisites {
     }
 }
 
-impl Drop for Prerequisites {
+impl Drop for Prerequisites<'_> {
     fn drop(&mut self) {
         for (number, cluster) in (0..).zip(&self.clusters) {
             if cluster.is_ok()
@@ -97,7 +113,7 @@ impl Drop for Prerequisites {
 }
 
 /// Installs or builds what is needed, and returns the variables that say where it is.
-fn meet(need: Need) -> anyhow::Result<Environment> {
+fn meet(need: Need, images: image::Contents) -> anyhow::Result<Environment> {
     let path = |name, path: PathBuf| vec![(name, path.into())];
     let install = |programs| apt::provide(programs).map(|()| Environment::new());
     Ok(match need {
@@ -118,9 +134,13 @@ fn meet(need: Need) -> anyhow::Result<Environment> {
         ])?,
         Need::Prometheus => install(&[("prometheus", "prometheus")])?,
         Need::Helm => vec![path_with(cluster::helm()?)?],
-        Need::Images => image::for_tests()?,
-        // Each cluster has its own variables.
-        Need::Kubernetes => Environment::new(),
+        Need::Images => image::for_tests(images)?,
+        Need::AllCrashPoints => {
+            let points = std::env::var_os(CRASH_POINTS).unwrap_or_else(|| "all".into());
+            vec![(CRASH_POINTS, points)]
+        }
+        // Each cluster has its own variables, and the images get the build.
+        Need::Kubernetes | Need::ReleaseBuild => Environment::new(),
     })
 }
 

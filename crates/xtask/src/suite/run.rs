@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use super::build::TestProgram;
 use super::counts::Counts;
+use super::definition::Suite;
 use super::prerequisites::Environment;
 use super::report::Outcome;
-use super::table::Suite;
 use super::{Options, search_time};
 use crate::process::{self, End, Shown};
 use crate::workers;
@@ -43,6 +43,7 @@ pub(super) fn run(
             None if suite.name == DOC => ("doc tests".to_owned(), doc_tests()),
             None => (suite.name.to_owned(), own_command(suite.name)?),
         };
+        command.args(suite.form(options).arguments);
         command.envs(environment.iter().map(|(key, value)| (key, value)));
         execute(&name, command, deadline, shown)
     })?;
@@ -50,6 +51,9 @@ pub(super) fn run(
     for (counts, trouble) in results {
         total += counts;
         troubles.extend(trouble);
+    }
+    if total.ran() == 0 && troubles.is_empty() && !suite.form(options).arguments.is_empty() {
+        troubles.push("the arguments of its short form select no test".to_owned());
     }
     Ok(Outcome::ran(suite.name, total, troubles))
 }

@@ -1,109 +1,18 @@
-//! The one table of suites: what each is about, what it needs, how long it takes in CI, and which test targets are its own.
-
-use std::time::Duration;
+//! The table of suites: what each covers, what it needs, and its short and long forms.
 
 use anyhow::bail;
 
 use super::Options;
+use super::definition::{Form, Need, Suite};
 use crate::release::Release;
-
-/// What must be on the machine before a suite can run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Need {
-    /// PostgreSQL's server programs.
-    Postgres,
-    /// Our own server and `dmqctl`, built.
-    Server,
-    /// Temporary files in memory, if the machine has room. The tests count on one controller, and a stalled disk moves the controller.
-    Memory,
-    /// The server of an earlier release, built from the git history.
-    Release(Release),
-    /// An S3 server.
-    S3,
-    /// Network namespaces, and programs that break what is in them.
-    Chaos,
-    /// `curl`, for the lines of the README.
-    Curl,
-    /// `openssl`, for the lines of the page on security.
-    Openssl,
-    /// `helm` of the version that the charts are tested with.
-    Helm,
-    /// Chromium and its driver.
-    Browser,
-    /// `prometheus` and `promtool`.
-    Prometheus,
-    /// Our images as archives, and what builds and runs them.
-    Images,
-    /// A cluster of three nodes with our images, `kubectl` and `helm`. One program at a time has it.
-    Kubernetes,
-}
-
-/// Both lanes run at the same time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Lane {
-    /// Suites that only compute. They have the lowest priority.
-    Computing,
-    /// Suites with real processes or pods, one suite at a time.
-    Nodes,
-}
-
-/// One row of the table.
-#[derive(Debug)]
-pub(super) struct Suite {
-    pub(super) name: &'static str,
-    pub(super) about: &'static str,
-    pub(super) needs: &'static [Need],
-    /// Its planned time in CI. A search takes this long, and gets at least this much CPU time. Any suite may take longer, until `hung_after`.
-    pub(super) share: Duration,
-    /// Its planned time in the short run, which has neither names nor `--all`. `None`: the suite is not part of it.
-    /// A long search begins with the seeds of the short one.
-    pub(super) short: Option<Duration>,
-    /// Whether it draws seeds until its time is over. `--minutes` and `--seed` are for these suites.
-    pub(super) searches: bool,
-    /// Whether its tests print figures that are worth reading when they pass.
-    pub(super) shows: bool,
-    /// How many tests of one executable run at the same time. `None`: the test runner decides.
-    pub(super) threads: Option<usize>,
-    /// How many executables run at the same time. On Kubernetes the number of clusters decides.
-    pub(super) programs: usize,
-    /// These executables start first, so that none of them runs alone at the end.
-    pub(super) longest: &'static [&'static str],
-}
-
-impl Suite {
-    pub(super) fn lane(&self) -> Lane {
-        if self.needs.is_empty() {
-            Lane::Computing
-        } else {
-            Lane::Nodes
-        }
-    }
-
-    pub(super) fn wants(&self, need: Need) -> bool {
-        self.needs.contains(&need)
-    }
-
-    /// How long after its start a suite counts as hung.
-    pub(super) fn hung_after(&self, search: Duration) -> Duration {
-        let own = search.max(self.share) * 4 + Duration::from_mins(3);
-        match self.lane() {
-            // The other lane may take the whole processor for this time.
-            Lane::Computing => own + Duration::from_mins(40),
-            Lane::Nodes => own,
-        }
-    }
-}
-
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
 
 /// A suite that only computes and prints nothing worth reading.
 const PLAIN: Suite = Suite {
     name: "",
     about: "",
     needs: &[],
-    share: Duration::ZERO,
+    quick: false,
+    long: Form::whole(0),
     short: None,
     searches: false,
     shows: false,
@@ -112,28 +21,30 @@ const PLAIN: Suite = Suite {
     longest: &[],
 };
 
+/// The long forms test the binaries that ship, and upgrades from the first release.
+const RELEASE_IMAGES: &[Need] = &[Need::Release(Release::FIRST), Need::ReleaseBuild];
+
 /// The suites of a lane start in this order.
 pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "unit",
         about: "every crate by itself: library tests, scenario scripts, crash tests of the log",
-        share: seconds(120),
-        short: Some(seconds(120)),
+        quick: true,
+        long: Form::whole(120),
         ..PLAIN
     },
     Suite {
         name: "doc",
         about: "the examples in the documentation",
-        share: seconds(60),
-        short: Some(seconds(60)),
+        quick: true,
+        long: Form::whole(60),
         ..PLAIN
     },
     Suite {
         name: "operator",
         about: "the operator by itself: its rules, and walks of its planner through everything that may happen",
-        share: seconds(60),
-        // The same walks as in CI: they are sure to meet everything that they have to.
-        short: Some(seconds(60)),
+        quick: true,
+        long: Form::whole(60),
         searches: true,
         ..PLAIN
     },
@@ -141,8 +52,9 @@ pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "fuzz",
         about: "every decoder: the corpus replayed, then inputs made of it",
-        share: seconds(180),
-        short: Some(seconds(20)),
+        quick: true,
+        long: Form::whole(180),
+        short: Some(Form::whole(20)),
         searches: true,
         shows: true,
         // Memory is counted for the whole process.
@@ -152,8 +64,9 @@ pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "walker",
         about: "random walks through the consensus core with the safety invariants",
-        share: seconds(120),
-        short: Some(seconds(10)),
+        quick: true,
+        long: Form::whole(120),
+        short: Some(Form::whole(10)),
         searches: true,
         shows: true,
         ..PLAIN
@@ -161,8 +74,9 @@ pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "sim",
         about: "whole nodes on a simulated disk and network: crashes, lost data, partitions",
-        share: seconds(240),
-        short: Some(seconds(20)),
+        quick: true,
+        long: Form::whole(240),
+        short: Some(Form::whole(20)),
         searches: true,
         shows: true,
         ..PLAIN
@@ -170,13 +84,18 @@ pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "lint",
         about: "format, clippy, layers, house rules, generated files",
-        share: seconds(300),
+        long: Form::whole(300),
         ..PLAIN
     },
     Suite {
         name: "mutants",
-        about: "seeded bugs, one at a time: the tests that search for bugs must find every one",
-        share: seconds(600),
+        about: "mutation testing: the tests must catch every mutant",
+        long: Form::whole(600),
+        // The mutants of the log and of Raft's scenarios, for which only two small crates are compiled again.
+        short: Some(Form {
+            arguments: &["--found-by=log/all", "--found-by=raft/scenarios"],
+            ..Form::whole(120)
+        }),
         shows: true,
         ..PLAIN
     },
@@ -184,16 +103,16 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "store",
         about: "the projection on SQLite and on a real PostgreSQL server",
         needs: &[Need::Postgres],
-        share: seconds(90),
-        short: Some(seconds(90)),
+        quick: true,
+        long: Form::whole(90),
         ..PLAIN
     },
     Suite {
         name: "api",
         about: "REST of real nodes: shapes, refusals, bad input, the OpenAPI document",
         needs: &[Need::Server, Need::Memory],
-        share: seconds(90),
-        short: Some(seconds(90)),
+        quick: true,
+        long: Form::whole(90),
         threads: Some(2),
         ..PLAIN
     },
@@ -207,8 +126,8 @@ pub(super) const SUITES: [Suite; 23] = [
             Need::Openssl,
             Need::Curl,
         ],
-        share: seconds(300),
-        short: Some(seconds(300)),
+        quick: true,
+        long: Form::whole(300),
         // They mostly wait for elections and time-outs.
         threads: Some(2),
         programs: 2,
@@ -219,8 +138,8 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "tour",
         about: "every line of the README's tour, typed as a user would",
         needs: &[Need::Server, Need::Curl],
-        share: seconds(60),
-        short: Some(seconds(60)),
+        quick: true,
+        long: Form::whole(60),
         threads: Some(1),
         ..PLAIN
     },
@@ -228,8 +147,8 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "ctl",
         about: "dmqctl against real nodes, in a pipe and on a terminal",
         needs: &[Need::Server, Need::Memory],
-        share: seconds(60),
-        short: Some(seconds(60)),
+        quick: true,
+        long: Form::whole(60),
         threads: Some(2),
         ..PLAIN
     },
@@ -237,15 +156,15 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "chart",
         about: "what the Helm charts render, and that Helm itself finds no fault",
         needs: &[Need::Helm],
-        share: seconds(60),
-        short: Some(seconds(60)),
+        quick: true,
+        long: Form::whole(60),
         ..PLAIN
     },
     Suite {
         name: "s3",
         about: "backups of a real node in a real S3 server",
         needs: &[Need::Server, Need::S3],
-        share: seconds(60),
+        long: Form::whole(60),
         ..PLAIN
     },
     // The clients need a free core. So this suite ends before the other lane begins to compile.
@@ -253,7 +172,11 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "chaos",
         about: "real nodes in namespaces of their own under every fault, with clients whose histories are checked",
         needs: &[Need::Chaos],
-        share: seconds(300),
+        long: Form::whole(300),
+        short: Some(Form {
+            arguments: &["three_nodes_with_sqlite"],
+            ..Form::whole(150)
+        }),
         searches: true,
         shows: true,
         threads: Some(1),
@@ -263,7 +186,7 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "page",
         about: "the page in a real browser, compared with REST",
         needs: &[Need::Server, Need::Memory, Need::Browser],
-        share: seconds(120),
+        long: Form::whole(120),
         shows: true,
         threads: Some(1),
         ..PLAIN
@@ -272,14 +195,18 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "monitoring",
         about: "alerts and dashboard in a real Prometheus that scrapes a quorum",
         needs: &[Need::Server, Need::Memory, Need::Prometheus],
-        share: seconds(60),
+        long: Form::whole(60),
         ..PLAIN
     },
     Suite {
         name: "crash",
         about: "real nodes at every named point between two durable steps: killed, EIO, ENOSPC, slow",
         needs: &[Need::Server],
-        share: seconds(150),
+        long: Form {
+            needs: &[Need::AllCrashPoints],
+            ..Form::whole(600)
+        },
+        short: Some(Form::whole(150)),
         shows: true,
         threads: Some(1),
         ..PLAIN
@@ -287,13 +214,15 @@ pub(super) const SUITES: [Suite; 23] = [
     Suite {
         name: "upgrade",
         about: "each release and this build as one quorum: a rolling upgrade, and back",
-        needs: &[
-            Need::Server,
-            Need::Memory,
-            Need::Release(Release::NEWEST),
-            Need::Release(Release::FIRST),
-        ],
-        share: seconds(120),
+        needs: &[Need::Server, Need::Memory, Need::Release(Release::NEWEST)],
+        long: Form {
+            needs: &[Need::Release(Release::FIRST)],
+            ..Form::whole(240)
+        },
+        short: Some(Form {
+            arguments: &["release_2::"],
+            ..Form::whole(120)
+        }),
         threads: Some(1),
         ..PLAIN
     },
@@ -301,7 +230,14 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "image",
         about: "the images: what is in them, the Dockerfile, PostgreSQL as the sidecar runs it",
         needs: &[Need::Images],
-        share: seconds(90),
+        long: Form {
+            needs: RELEASE_IMAGES,
+            ..Form::whole(90)
+        },
+        short: Some(Form {
+            arguments: &["--skip=the_first_release"],
+            ..Form::whole(90)
+        }),
         threads: Some(1),
         ..PLAIN
     },
@@ -309,7 +245,7 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "kube",
         about: "a real API server: the resource definition, its rules and columns, who owns which field, who leads",
         needs: &[Need::Kubernetes],
-        share: seconds(180),
+        long: Form::whole(180),
         shows: true,
         // The definition is one for the whole cluster.
         threads: Some(1),
@@ -319,7 +255,14 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "e2e",
         about: "quorums on a real Kubernetes of three nodes: install, elections, rollouts, drains, bad input",
         needs: &[Need::Kubernetes, Need::Server],
-        share: seconds(1200),
+        long: Form {
+            needs: RELEASE_IMAGES,
+            ..Form::whole(1200)
+        },
+        short: Some(Form {
+            targets: &["e2e_story", "e2e_tour", "e2e_replace"],
+            ..Form::whole(300)
+        }),
         shows: true,
         threads: Some(1),
         longest: &[
@@ -357,16 +300,8 @@ pub(super) fn chosen(options: &Options) -> anyhow::Result<Vec<&'static Suite>> {
     }
     let has = |list: &[String], suite: &Suite| list.iter().any(|name| name == suite.name);
     let wanted = |suite: &&Suite| {
-        let chosen = if options.is_short() {
-            suite.short.is_some()
-        } else if options.rest {
-            // Searches run again if they then take longer.
-            suite
-                .short
-                .is_none_or(|short| suite.searches && short < suite.share)
-        } else {
-            options.all || has(&options.suites, suite)
-        };
+        let chosen =
+            options.all || has(&options.suites, suite) || options.is_quick() && suite.quick;
         chosen && !has(&options.without, suite)
     };
     Ok(SUITES.iter().filter(wanted).collect())
@@ -419,22 +354,38 @@ mod tests {
     }
 
     #[test]
-    fn the_short_run_and_the_rest_are_everything() {
-        let all = Options {
-            all: true,
-            ..Options::default()
-        };
-        let rest = Options {
-            rest: true,
-            ..options("", "e2e")
-        };
-        let (short, rest) = (chosen_names(&options("", "")), chosen_names(&rest));
-        assert!(short.contains(&"process") && !short.contains(&"e2e"));
-        assert!(rest.contains(&"kube") && !rest.contains(&"e2e"));
-        assert!(rest.contains(&"sim") && !rest.contains(&"operator"));
-        let both: BTreeSet<&str> = short.into_iter().chain(rest).chain(["e2e"]).collect();
-        assert_eq!(both, BTreeSet::from_iter(chosen_names(&all)));
-        assert_eq!(both.len(), SUITES.len());
+    fn gate_runs_the_short_form_of_every_suite_once() {
+        let quick = options("", "e2e");
+        let rest = quick.rest_of_gate();
+        assert!(quick.is_short() && rest.is_short());
+        let (quick, rest) = (chosen_names(&quick), chosen_names(&rest));
+        assert!(quick.contains(&"process") && rest.contains(&"kube"));
+        let mut ran = [quick, rest, vec!["e2e"]].concat();
+        let mut all = SUITES.map(|suite| suite.name);
+        ran.sort_unstable();
+        all.sort_unstable();
+        assert_eq!(ran, all);
+    }
+
+    #[test]
+    fn long_forms_leave_no_test_out() {
+        for suite in &SUITES {
+            let long = suite.form(&options(suite.name, ""));
+            assert!(
+                long.targets.is_empty() && long.arguments.is_empty(),
+                "{}",
+                suite.name
+            );
+        }
+    }
+
+    #[test]
+    fn short_forms_name_existing_targets() {
+        let short_forms = SUITES.iter().filter_map(|suite| suite.short.as_ref());
+        for target in short_forms.flat_map(|form| form.targets) {
+            let file = crate::workspace::root().join(format!("tests/{target}.rs"));
+            assert!(file.is_file(), "{target}");
+        }
     }
 
     #[test]
@@ -451,22 +402,24 @@ mod tests {
     #[test]
     fn every_suite_runs_on_github() {
         let folder = crate::workspace::root().join(".github/workflows");
-        let (mut ran, mut left_out) = (BTreeSet::new(), BTreeSet::new());
-        for file in ["ci.yaml", "kubernetes.yaml"] {
-            let text = std::fs::read_to_string(folder.join(file)).unwrap();
-            for line in text.lines().filter(|line| line.contains("run: ")) {
-                if let Some((_, suites)) = line.split_once("cargo xtask test ") {
-                    ran.extend(names(suites));
+        for files in [&["ci.yaml", "kubernetes.yaml"][..], &["nightly.yaml"]] {
+            let (mut ran, mut left_out) = (BTreeSet::new(), BTreeSet::new());
+            for file in files {
+                let text = std::fs::read_to_string(folder.join(file)).unwrap();
+                for line in text.lines().filter(|line| line.contains("run: ")) {
+                    let words = names(line);
+                    let pairs = words.windows(2).filter(|pair| pair[0] == "--without");
+                    left_out.extend(pairs.map(|pair| pair[1].clone()));
+                    if line.contains("cargo xtask test ") && !line.contains("--without") {
+                        ran.extend(words);
+                    }
                 }
-                let words = names(line);
-                let pairs = words.windows(2).filter(|pair| pair[0] == "--without");
-                left_out.extend(pairs.map(|pair| pair[1].clone()));
             }
+            assert!(left_out.contains("e2e"), "{files:?}: {left_out:?}");
+            assert!(left_out.is_subset(&ran), "{files:?}: {left_out:?} {ran:?}");
+            let left_out = Vec::from_iter(left_out).join(" ");
+            chosen(&options("", &left_out)).unwrap();
         }
-        assert!(left_out.contains("e2e"), "{left_out:?}");
-        assert!(left_out.is_subset(&ran), "{left_out:?} {ran:?}");
-        let left_out = Vec::from_iter(left_out).join(" ");
-        chosen(&options("", &left_out)).unwrap();
     }
 
     /// `cargo test --workspace` has no server and no Kubernetes. It ignores the tests that need them, and says why.

@@ -1,0 +1,42 @@
+# The long form of every suite, as `cargo xtask test --all` runs them, split by what each job needs.
+# The full history is for the upgrade tests, which build earlier releases.
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+env:
+  CARGO_INCREMENTAL: "0"
+jobs:
+  unprivileged:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - name: Suites that need neither root nor Kubernetes
+        run: cargo xtask test --all --without chaos --without image --without kube --without e2e
+  root:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - name: Images and faults, as root
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test chaos image
+  kind:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - name: The binaries that ship, on Kubernetes
+        run: cargo xtask test kube e2e --provider kind
