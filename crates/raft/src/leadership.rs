@@ -59,11 +59,10 @@ impl Leadership {
         in_transfer.min()
     }
 
-    /// Begins a tick for every peer, and counts that tick as silent.
+    /// Counts a tick of silence for every peer.
     pub(crate) fn tick(&mut self) {
         for progress in self.peers.values_mut() {
             progress.silent_ticks += 1;
-            progress.sent_in_tick = false;
         }
     }
 

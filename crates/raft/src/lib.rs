@@ -45,7 +45,6 @@ mod replicator;
 mod restored;
 mod role;
 mod snapshot;
-mod spare;
 mod status;
 mod timer;
 mod transfer;

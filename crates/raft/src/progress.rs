@@ -29,8 +29,6 @@ pub(crate) struct Progress {
     pub(crate) commit_sent: LogIndex,
     /// Whether an append was acknowledged since the last heartbeat.
     pub(crate) answered: bool,
-    /// Whether entries were sent since the last tick.
-    pub(crate) sent_in_tick: bool,
     /// Set once the peer is no member any more. It is followed until it knows that.
     pub(crate) removal: Option<Removal>,
     inflight: VecDeque<Sent>,
@@ -96,7 +94,6 @@ impl Progress {
             round: 0,
             commit_sent: LogIndex(0),
             answered: false,
-            sent_in_tick: false,
             removal: None,
             inflight: VecDeque::new(),
             inflight_bytes: 0,
@@ -162,7 +159,6 @@ impl Progress {
         self.inflight.push_back(Sent { seq, bytes });
         self.inflight_bytes += bytes;
         self.next = end.next();
-        self.sent_in_tick = true;
     }
 
     /// The peer has the entries up to `matched`. The leader's log begins after `start`.

@@ -91,7 +91,7 @@ impl Raft {
             Input::Campaign => self.campaign_now(fx),
             Input::Persisted(io) => self.on_persisted(io, fx),
             Input::Applied(index) => self.log.applied_to(index),
-            Input::SnapshotTaken { last } => self.on_snapshot_taken(last, fx),
+            Input::SnapshotTaken { last } => self.log.snapshot_taken(last),
             Input::Purged { start } => self.log.purge(start),
             Input::SnapshotFailed { to } => self.on_snapshot_failed(to),
             Input::Unreachable { peer } => self.on_unreachable(peer),
@@ -210,7 +210,6 @@ impl Raft {
             self.repeat_to_all(fx);
             self.continue_transfer(fx);
         } else {
-            self.replicate_to_all(fx);
             self.tell_commit(fx);
         }
     }

@@ -28,11 +28,7 @@ impl Raft {
     pub(crate) fn on_read_index(&mut self, member: MemberId, seq: u64, fx: &mut Effects) {
         let asker = Asker::Peer { member, seq };
         match self.refusing() {
-            None => {
-                // The read needs the committed entries, which a spare voter lacks.
-                self.replicate_to(member, fx);
-                self.lead_read(asker, fx);
-            }
+            None => self.lead_read(asker, fx),
             Some(refusal) => self.answer_read(asker, Err(refusal), fx),
         }
     }

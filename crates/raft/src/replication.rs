@@ -25,9 +25,7 @@ impl Raft {
             term,
             indexes: first..=last,
         });
-        for peer in self.peers() {
-            self.replicate_unless_spare(peer, fx);
-        }
+        self.replicate_to_all(fx);
     }
 
     fn refusal_of(&self, payloads: &[Bytes]) -> Option<Refusal> {
@@ -55,19 +53,6 @@ impl Raft {
             log: &self.log,
         };
         Some((lead, replicator))
-    }
-
-    fn peers(&self) -> Vec<MemberId> {
-        let lead = self.role.leadership();
-        lead.map_or_else(Vec::new, |lead| lead.peers.keys().copied().collect())
-    }
-
-    pub(crate) fn replicate_to(&mut self, peer: MemberId, fx: &mut Effects) {
-        if let Some((lead, replicator)) = self.leading()
-            && let Some(progress) = lead.peers.get_mut(&peer)
-        {
-            replicator.replicate(peer, progress, fx);
-        }
     }
 
     pub(crate) fn replicate_to_all(&mut self, fx: &mut Effects) {
@@ -120,7 +105,11 @@ impl Raft {
     /// A peer has more of the log than before: commits what this decides, and sends the peer what comes next.
     pub(crate) fn acknowledged(&mut self, peer: MemberId, fx: &mut Effects) {
         self.advance_commit(fx);
-        self.replicate_unless_spare(peer, fx);
+        if let Some((lead, replicator)) = self.leading()
+            && let Some(progress) = lead.peers.get_mut(&peer)
+        {
+            replicator.replicate(peer, progress, fx);
+        }
         self.feed_learners(fx);
         // Before the transfer goes on: the target must have what this appends, too.
         self.settle_membership(fx);

@@ -5,12 +5,6 @@ use crate::progress::ProgressState;
 use crate::{Configuration, Effects, EntryId, LogIndex, MemberId, MessageBody, Raft};
 
 impl Raft {
-    /// Spare voters get their entries now. After a purge they would need the snapshot.
-    pub(crate) fn on_snapshot_taken(&mut self, last: EntryId, fx: &mut Effects) {
-        self.log.snapshot_taken(last);
-        self.replicate_to_all(fx);
-    }
-
     /// The file of the leader's snapshot is durable here (DESIGN 6.3, steps 2 and 3).
     pub(crate) fn on_install_snapshot(
         &mut self,

@@ -23,7 +23,6 @@ impl Raft {
                     elapsed_ticks: 0,
                 });
                 fx.admin = Some(AdminOutcome::TransferStarted(target.node));
-                self.replicate_to(target, fx);
                 self.continue_transfer(fx);
             }
         }
