@@ -88,11 +88,6 @@ pub struct HelloReply {
     /// The port that the callee's REST interface listens on; 0: not told.
     #[prost(uint32, tag = "8")]
     pub rest_port: u32,
-    /// The callee also takes the streams of `Control` and `Append` over plain TCP: one connection for each, to the same
-    /// port. The caller first sends the 8 bytes `dmqpeer1`. Then each side sends messages, the caller `PeerFrame`, the
-    /// callee `StreamReply`. Before each message comes its length: 4 bytes, big endian.
-    #[prost(bool, tag = "9")]
-    pub framed_streams: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PinRequest {
@@ -116,14 +111,9 @@ pub struct PeerFrame {
     #[prost(message, repeated, tag = "3")]
     pub rows: ::prost::alloc::vec::Vec<ReportRow>,
 }
-/// On a framed stream the first reply answers the first frame. Another reply comes only before the callee closes the
-/// stream. With gRPC, the status says the same.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct StreamReply {
-    /// Why the callee closes the stream; empty: the callee has accepted the caller.
-    #[prost(string, tag = "1")]
-    pub refused: ::prost::alloc::string::String,
-}
+/// Never sent: a stream ends with its gRPC status.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct StreamReply {}
 /// One member as it reports itself.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReportRow {
@@ -554,8 +544,7 @@ pub mod raft_client {
             self.inner.unary(req, path, codec).await
         }
         /// Votes, heartbeats, read index, transfer and hash notes, apart from entries so that they never wait
-        /// behind them. One way: each side opens its own stream; the replies only tell that it lives. A callee
-        /// that sets `HelloReply.framed_streams` takes this stream and `Append` without gRPC.
+        /// behind them. One way: each side opens its own stream; the replies only tell that it lives.
         pub async fn control(
             &mut self,
             request: impl tonic::IntoStreamingRequest<Message = super::PeerFrame>,
@@ -658,8 +647,7 @@ pub mod raft_server {
             + std::marker::Send
             + 'static;
         /// Votes, heartbeats, read index, transfer and hash notes, apart from entries so that they never wait
-        /// behind them. One way: each side opens its own stream; the replies only tell that it lives. A callee
-        /// that sets `HelloReply.framed_streams` takes this stream and `Append` without gRPC.
+        /// behind them. One way: each side opens its own stream; the replies only tell that it lives.
         async fn control(
             &self,
             request: tonic::Request<tonic::Streaming<super::PeerFrame>>,

@@ -1,11 +1,8 @@
-//! The members' own network: two streams of messages to every peer, and the service that takes theirs.
+//! The members' own network: two gRPC streams of messages to every peer, and the service that takes theirs.
 //!
 //! Outgoing: [`Outbox`] is where the driver leaves messages; one task per peer keeps two streams open,
 //! control messages apart from appends, so that a vote never waits behind entries. Incoming:
 //! [`RaftService`] checks who speaks to whom before the core sees anything (DESIGN 6.1).
-//!
-//! Calls and snapshots go by gRPC, messages as frames on plain TCP. Both share one port. The first release knows gRPC
-//! alone, so its nodes send and get messages by that.
 //!
 //! With [`PeerTls`], every connection shows who is at its other end before anything is said on it.
 
@@ -14,9 +11,6 @@ mod convert;
 #[cfg(test)]
 mod convert_test;
 mod frame;
-mod framed;
-#[cfg(test)]
-mod framed_test;
 mod handshake;
 mod inbound;
 mod journal;
@@ -34,6 +28,8 @@ mod server;
 mod snapshot_receive;
 pub mod snapshot_send;
 mod socket;
+#[cfg(test)]
+mod transport_test;
 
 use std::time::Duration;
 
@@ -70,6 +66,5 @@ pub const RECONNECT_PAUSE: Duration = Duration::from_millis(5);
 /// Longest pause. A refused connection costs next to nothing, a name that is looked up in vain costs a name server
 /// some questions; a peer that comes back is found within this, and at once when it calls.
 pub const RECONNECT_PAUSE_MAX: Duration = Duration::from_millis(250);
-/// Streams that one peer connection may hold open: two message streams, a snapshot and calls, times plenty. Also
-/// the framed streams of all peers together, which are two from each.
+/// Streams that one peer connection may hold open: two message streams, a snapshot and calls, times plenty.
 pub const STREAMS_MAX: u32 = 256;

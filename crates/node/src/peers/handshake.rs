@@ -126,7 +126,6 @@ impl Addressee {
             initialized,
             pinned_digest: pinned.map(|digest| digest.to_vec().into()),
             rest_port: self.rest_port.into(),
-            framed_streams: true,
         }
     }
 

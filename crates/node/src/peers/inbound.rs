@@ -1,6 +1,5 @@
 //! The peer service: checks who calls, then hands what it says to the driver.
 
-use std::convert::Infallible;
 use std::pin::Pin;
 use std::sync::Arc;
 
@@ -9,17 +8,14 @@ use dmq_log::FileDisk;
 use dmq_raft::{MemberId, NodeId};
 use dmq_replica::DriverInput;
 use futures::Stream;
-use tokio::io::{AsyncReadExt, AsyncWriteExt, sink};
-use tokio::time::timeout;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::convert::message_from_proto;
 use super::frame::inputs_of;
-use super::framed::{FrameReader, prepare, put};
 use super::handshake::{Addressee, Refusal, check_address, check_hello};
 use super::snapshot_receive::{self, Receiving};
-use super::socket::{OtherEnd, Socket};
-use super::{ConvertError, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX, PeerBook, PeerInfo};
+use super::socket::OtherEnd;
+use super::{ConvertError, PeerBook, PeerInfo};
 use crate::queue::Sender;
 use crate::threads::{PEER_QUEUE_MAX, ask};
 
@@ -41,7 +37,7 @@ pub struct Inbound {
     pub heard: Box<dyn Fn(NodeId) + Send + Sync>,
 }
 
-/// The service, by gRPC and by framed streams; clones share the node.
+/// The gRPC service. Clones share the node.
 #[derive(Clone)]
 pub struct RaftService(Arc<Inbound>);
 
@@ -50,28 +46,6 @@ impl RaftService {
     pub fn new(mut inbound: Inbound) -> Self {
         inbound.driver = inbound.driver.with_own_room(PEER_QUEUE_MAX);
         Self(Arc::new(inbound))
-    }
-
-    /// Takes a framed stream until it ends, and tells the caller why it did.
-    pub(super) async fn receive_framed(self, mut socket: Socket) {
-        let end = if socket.end().is_stranger {
-            refused(Refusal::PlainText)
-        } else {
-            let Err(end) = self.0.receive_framed(&mut socket).await;
-            end
-        };
-        let refused = end.message().to_owned();
-        let telling = async {
-            answer(&mut socket, proto::StreamReply { refused }).await?;
-            if socket.end().is_stranger {
-                // What it says is not read, and an end with something unread would take the answer with it.
-                socket.shutdown().await?;
-                tokio::io::copy(&mut socket.take(MESSAGE_BYTES_MAX as u64), &mut sink()).await?;
-            }
-            std::io::Result::Ok(())
-        };
-        // The caller may be gone, or read nothing.
-        drop(timeout(KEEPALIVE_TIMEOUT, telling).await);
     }
 }
 
@@ -203,70 +177,30 @@ impl Inbound {
             .await?
             .ok_or_else(|| Status::cancelled("empty stream"))?;
         let from = self.check(first.address.as_ref(), end)?;
-        self.deliver(from, &mut self.inputs(from, first)?);
+        self.deliver(from, first)?;
         let replies = futures::stream::once(async move {
             while let Some(frame) = frames.message().await? {
-                self.deliver(from, &mut self.inputs(from, frame)?);
+                self.deliver(from, frame)?;
             }
             Err(Status::cancelled("the stream ended"))
         });
         Ok(Response::new(Box::pin(replies)))
     }
 
-    /// As [`Inbound::receive`]; what one read brings enters the driver's queue at once.
-    async fn receive_framed(&self, socket: &mut Socket) -> Result<Infallible, Status> {
-        prepare(socket.tcp())?;
-        let mut frames = FrameReader::default();
-        let first = timeout(KEEPALIVE_TIMEOUT, frames.first(socket))
-            .await
-            .map_err(|_| Status::deadline_exceeded("the first frame did not come in time"))??;
-        let from = self.check(first.address.as_ref(), socket.end())?;
-        let mut inputs = self.inputs(from, first)?;
-        answer(socket, proto::StreamReply::default()).await?;
-        loop {
-            let taken = self.take(from, &mut frames, &mut inputs);
-            self.deliver(from, &mut inputs);
-            taken?;
-            frames.read(socket).await?;
-        }
-    }
-
-    /// Adds what all the frames say that were read as a whole.
-    fn take(
-        &self,
-        from: MemberId,
-        frames: &mut FrameReader,
-        inputs: &mut Vec<DriverInput>,
-    ) -> Result<(), Status> {
-        while let Some(frame) = frames.next()? {
-            inputs.extend(self.inputs(from, frame)?);
-        }
-        Ok(())
-    }
-
-    fn inputs(&self, from: MemberId, frame: proto::PeerFrame) -> Result<Vec<DriverInput>, Status> {
-        inputs_of(from, self.own.identity.member, frame).map_err(malformed)
-    }
-
-    /// Hands over what a peer said. A driver that cannot follow loses messages, as a network would.
-    fn deliver(&self, from: MemberId, inputs: &mut Vec<DriverInput>) {
-        self.driver.push_all(inputs);
+    /// Queues the messages of a frame for the driver. If the queue is full they are dropped, as a
+    /// network would drop them.
+    fn deliver(&self, from: MemberId, frame: proto::PeerFrame) -> Result<(), Status> {
+        let mut inputs = inputs_of(from, self.own.identity.member, frame).map_err(malformed)?;
+        self.driver.push_all(&mut inputs);
         if !inputs.is_empty() {
             tracing::debug!(
                 peer = from.node.0,
                 lost = inputs.len(),
                 "the driver's queue is full: messages dropped"
             );
-            inputs.clear();
         }
+        Ok(())
     }
-}
-
-async fn answer(socket: &mut Socket, reply: proto::StreamReply) -> std::io::Result<()> {
-    let mut bytes = Vec::new();
-    put(&reply, &mut bytes);
-    socket.write_all(&bytes).await?;
-    socket.flush().await
 }
 
 /// A caller speaks only for the nodes that its certificate names.
@@ -385,8 +319,7 @@ pub(super) mod tests {
             messages: vec![message_to_proto(heartbeat.clone())],
             ..Default::default()
         };
-        let mut said = service.0.inputs(member(2), frame).unwrap();
-        service.0.deliver(member(2), &mut said);
+        service.0.deliver(member(2), frame).unwrap();
         let mut taken = Vec::new();
         inbox.drain_until(&mut taken, None);
         assert!(matches!(

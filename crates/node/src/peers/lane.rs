@@ -47,7 +47,7 @@ impl Frames {
     }
 
     /// The next frame: what waits on the lane, up to [`FRAME_BYTES`].
-    pub(super) async fn next(&mut self) -> Option<proto::PeerFrame> {
+    async fn next(&mut self) -> Option<proto::PeerFrame> {
         let mut frame = proto::PeerFrame::default();
         while frame.messages.is_empty() && frame.rows.is_empty() {
             if self.waiting.is_empty() {

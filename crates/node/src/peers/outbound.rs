@@ -15,7 +15,6 @@ use tokio::task::JoinSet;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
-use super::framed::FramedStream;
 use super::handshake::check_hello_reply;
 use super::journal::{Journal, LinkError};
 use super::lane::Frames;
@@ -77,6 +76,9 @@ impl PeerLink {
 impl Drop for PeerLink {
     fn drop(&mut self) {
         self.task.abort();
+        // The gRPC client polls the request streams on tasks of its own. They would keep the
+        // connections open.
+        self.outbox.close();
     }
 }
 
@@ -106,8 +108,6 @@ struct Reached {
     client: RaftClient<Channel>,
     way: Way,
     info: PeerInfo,
-    /// It takes framed streams.
-    framed: bool,
 }
 
 struct Link {
@@ -191,26 +191,20 @@ impl Link {
                     tls: self.context.tls.clone(),
                 };
                 let mut client = dial(&way).await?;
-                let (info, framed) = self.hello(&mut client).await?;
-                Ok(Reached {
-                    client,
-                    way,
-                    info,
-                    framed,
-                })
+                let info = self.hello(&mut client).await?;
+                Ok(Reached { client, way, info })
             })
         };
         let fallback = fallback(authority, source).map(hello);
         first_of(hello(authority.to_owned()), fallback).await
     }
 
-    /// Asks the peer for its identity, and whether it takes framed streams.
-    async fn hello(&self, client: &mut RaftClient<Channel>) -> Result<(PeerInfo, bool), LinkError> {
+    /// Asks the peer for its identity.
+    async fn hello(&self, client: &mut RaftClient<Channel>) -> Result<PeerInfo, LinkError> {
         let reply = within(client.hello(self.context.own.hello(self.node)))
             .await?
             .into_inner();
-        let info = check_hello_reply(&self.context.own, self.node, &reply)?;
-        Ok((info, reply.framed_streams))
+        Ok(check_hello_reply(&self.context.own, self.node, &reply)?)
     }
 
     /// Opens the two message streams. Each has a task, which ends with the stream and tells why it did.
@@ -229,30 +223,11 @@ impl Link {
         };
         let control_lane = self.frames(member, Lane::Control, session);
         let append_lane = self.frames(member, Lane::Append, session);
-        let mut streams = JoinSet::new();
-        if peer.framed {
-            let open = || FramedStream::open(&peer.way, &first);
-            match tokio::try_join!(open(), open()) {
-                Ok((control, append)) => {
-                    streams.spawn(control.carry(control_lane));
-                    streams.spawn(append.carry(append_lane));
-                    return Ok(streams);
-                }
-                // A proxy on the way, such as that of a service mesh, may let only HTTP/2 through to this port.
-                Err(LinkError::Broken(reason)) => {
-                    tracing::debug!(
-                        peer = self.node.0,
-                        reason,
-                        "no framed streams: messages go by gRPC"
-                    );
-                }
-                Err(error) => return Err(error),
-            }
-        }
         let (control, append) = tokio::try_join!(
             within(peer.client.control(control_lane.after(first.clone()))),
             within(data.append(append_lane.after(first))),
         )?;
+        let mut streams = JoinSet::new();
         streams.spawn(broken(control.into_inner()));
         streams.spawn(broken(append.into_inner()));
         Ok(streams)
@@ -313,7 +288,7 @@ impl Link {
     }
 }
 
-/// Why a stream of gRPC ended, as soon as it has.
+/// Why a stream ended, as soon as it has.
 async fn broken(mut replies: Streaming<proto::StreamReply>) -> LinkError {
     match replies.message().await {
         Ok(_) => LinkError::Broken("closed by the peer".to_owned()),

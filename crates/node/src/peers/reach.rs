@@ -16,7 +16,7 @@ use tonic::transport::{Channel, Endpoint};
 use tower::{ServiceExt, service_fn};
 
 use super::journal::LinkError;
-use super::secure::{PeerTls, Protocol};
+use super::secure::PeerTls;
 use super::socket::Socket;
 use super::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX};
 
@@ -43,7 +43,7 @@ pub(super) async fn dial(way: &Way) -> Result<RaftClient<Channel>, LinkError> {
     let way = way.clone();
     let connector = service_fn(move |_: Uri| {
         let way = way.clone();
-        async move { connect(&way, Protocol::Http2).await.map(TokioIo::new) }
+        async move { connect(&way).await.map(TokioIo::new) }
     });
     let channel = endpoint
         .connect_with_connector(connector)
@@ -54,10 +54,10 @@ pub(super) async fn dial(way: &Way) -> Result<RaftClient<Channel>, LinkError> {
         .max_encoding_message_size(MESSAGE_BYTES_MAX))
 }
 
-/// Connects without gRPC, by the same rules.
-pub(super) async fn connect(way: &Way, protocol: Protocol) -> Result<Socket, LinkError> {
+/// Opens a TLS connection, or a plain one if both sides allow that.
+async fn connect(way: &Way) -> Result<Socket, LinkError> {
     let socket = connect_tcp(&way.at).await?;
-    match way.tls.call(socket, way.node, protocol).await? {
+    match way.tls.call(socket, way.node).await? {
         Some(socket) => Ok(socket),
         None => connect_tcp(&way.at).await.map(Socket::plain),
     }

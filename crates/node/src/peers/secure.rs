@@ -9,7 +9,6 @@ use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::framed::PREAMBLE;
 use super::journal::LinkError;
 use super::socket::Socket;
 use super::{CONNECT_TIMEOUT, Refusal};
@@ -23,22 +22,6 @@ const HTTP2: &[u8] = b"h2";
 /// How this node speaks to its peers. Clones share it.
 #[derive(Clone, Default)]
 pub struct PeerTls(pub(crate) Option<Arc<PortTls>>);
-
-/// What is spoken on a connection.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Protocol {
-    Http2,
-    Framed,
-}
-
-impl Protocol {
-    fn name(self) -> &'static [u8] {
-        match self {
-            Self::Http2 => HTTP2,
-            Self::Framed => &PREAMBLE,
-        }
-    }
-}
 
 impl PeerTls {
     /// Reads the files; `None`: plain text.
@@ -72,19 +55,15 @@ impl PeerTls {
     }
 
     /// The handshake with a caller that began one.
-    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<(Socket, Protocol)> {
+    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<Socket> {
         let active = self.0.as_ref().ok_or(io::ErrorKind::Unsupported)?;
         let acceptor = TlsAcceptor::from(active.accepts());
         let stream = acceptor.accept(socket).await?;
         let session = stream.get_ref().1;
-        let protocol = match session.alpn_protocol() {
-            Some(name) if name == PREAMBLE => Protocol::Framed,
-            _ => Protocol::Http2,
-        };
         let leaf = session.peer_certificates().and_then(<[_]>::first);
         let leaf = leaf.ok_or(io::ErrorKind::InvalidData)?;
         let nodes = nodes_named(&active.own.cluster, leaf).map_err(io::Error::other)?;
-        Ok((Socket::tls(stream.into(), nodes), protocol))
+        Ok(Socket::tls(stream.into(), nodes))
     }
 
     /// Makes a new connection to `node` safe. `None`: the peer speaks plain text only, which is allowed.
@@ -95,7 +74,6 @@ impl PeerTls {
         &self,
         socket: TcpStream,
         node: NodeId,
-        protocol: Protocol,
     ) -> Result<Option<Socket>, LinkError> {
         let Some(active) = &self.0 else {
             return Ok(Some(Socket::plain(socket)));
@@ -103,7 +81,7 @@ impl PeerTls {
         let mut calls = active
             .calls()
             .ok_or_else(|| LinkError::Tls("no authority is trusted".to_owned()))?;
-        calls.alpn_protocols = vec![protocol.name().to_vec()];
+        calls.alpn_protocols = vec![HTTP2.to_vec()];
         // Certificates name nodes, not hosts, so this is not looked at.
         let name =
             ServerName::try_from("dmq").map_err(|error| LinkError::Tls(error.to_string()))?;
@@ -149,7 +127,7 @@ fn keys(files: &TlsFiles, own: &NodeIdentity, material: &Material) -> Result<Key
     let members = files.members(material)?;
     Ok(Keys {
         fault: members.check(&material.chain).err(),
-        accepts: files.accepts(material, members.callers(), &[&PREAMBLE, HTTP2])?,
+        accepts: files.accepts(material, members.callers(), &[HTTP2])?,
         calls: Some(files.calls(members, Some(material))?),
     })
 }

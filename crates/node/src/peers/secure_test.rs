@@ -1,21 +1,19 @@
 //! Nodes with certificates: who is taken for whom, and who is turned away before the core hears a word.
 
 use std::fs;
-use std::future::pending;
 use std::time::Duration;
 
+use dmq_api::peer as proto;
 use dmq_raft::NodeId;
 use rcgen::{KeyPair, date_time_ymd};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::runtime::Handle;
 
-use super::framed::FramedStream;
-use super::framed_test::{Callee, by_grpc, first, frame, heartbeat};
+use super::PeerTls;
 use super::inbound::tests::addressee;
 use super::journal::LinkError;
 use super::reach::{Way, dial};
-use super::{PeerTls, serve};
+use super::transport_test::{Callee, first, frame, heartbeat, open_stream};
 use crate::tls::files_test::{Files, authority, certificate};
 
 impl Files {
@@ -33,11 +31,6 @@ impl Files {
     }
 }
 
-async fn callee(tls: PeerTls) -> Callee {
-    let here = Handle::current();
-    Callee::start(|listener, service| serve(listener.into(), service, tls, here, pending())).await
-}
-
 fn way(callee: &Callee, tls: &PeerTls) -> Way {
     Way {
         node: NodeId(1),
@@ -46,32 +39,21 @@ fn way(callee: &Callee, tls: &PeerTls) -> Way {
     }
 }
 
-/// Calls as node 2 by both ways, which must agree; returns why not.
+/// Opens a stream as node 2 and sends one heartbeat.
 async fn call(callee: &Callee, tls: &PeerTls) -> Result<(), LinkError> {
-    let way = way(callee, tls);
-    let framed = FramedStream::open(&way, &first()).await.map(drop);
-    let grpc = async {
-        let mut client = dial(&way).await?;
-        let frames = vec![first(), frame(heartbeat(1))];
-        // An accepted stream has no answer until it ends.
-        let mut replies = by_grpc(&mut client, frames).await?;
-        match tokio::time::timeout(Duration::from_millis(200), replies.message()).await {
-            Ok(Err(status)) if status.code() != tonic::Code::Cancelled => {
-                Err(LinkError::Refused(status.message().to_owned()))
-            }
-            _ => Ok(()),
-        }
+    let mut client = dial(&way(callee, tls)).await?;
+    let first = proto::PeerFrame {
+        address: first().address,
+        ..frame(heartbeat(1))
     };
-    let grpc = grpc.await;
-    assert_eq!(framed.is_ok(), grpc.is_ok(), "{framed:?} {grpc:?}");
-    framed
+    open_stream(&mut client, first).await
 }
 
 #[tokio::test]
-async fn members_with_certificates_speak_by_both_ways() {
+async fn members_with_certificates_exchange_messages() {
     let ours = authority("ours");
     let (one, two) = (Files::of(1, &ours), Files::of(2, &ours));
-    let callee = callee(one.required(1)).await;
+    let callee = Callee::start(one.required(1));
     call(&callee, &two.required(2)).await.unwrap();
     assert_eq!(callee.heard(1).await, [heartbeat(1)]);
 }
@@ -85,7 +67,7 @@ async fn whoever_has_no_certificate_of_a_member_is_not_heard() {
     let mut early = certificate(&[good]);
     early.not_before = date_time_ymd(3000, 1, 1);
     let one = Files::of(1, &ours);
-    let callee = callee(one.required(1)).await;
+    let callee = Callee::start(one.required(1));
     for (files, named) in [
         (Files::new(&expired, &ours, &[&ours]), "an expired one"),
         (
@@ -116,7 +98,7 @@ async fn nobody_is_taken_for_the_node_that_is_called() {
             "that of node 3, not of node 1",
         ),
     ] {
-        let refused = call(&callee(tls).await, &two)
+        let refused = call(&Callee::start(tls), &two)
             .await
             .unwrap_err()
             .to_string();
@@ -128,7 +110,7 @@ async fn nobody_is_taken_for_the_node_that_is_called() {
 #[tokio::test]
 async fn nobody_speaks_for_another_node() {
     let ours = authority("ours");
-    let callee = callee(Files::of(1, &ours).required(1)).await;
+    let callee = Callee::start(Files::of(1, &ours).required(1));
     let refused = call(&callee, &Files::of(3, &ours).required(3))
         .await
         .unwrap_err();
@@ -159,7 +141,7 @@ async fn a_quorum_can_change_from_plain_text_to_tls_and_back() {
         ),
         (plain, two.required(2), Some("speaks plain text")),
     ] {
-        let callee = callee(called).await;
+        let callee = Callee::start(called);
         let result = call(&callee, &caller)
             .await
             .map_err(|error| error.to_string());
@@ -175,7 +157,7 @@ async fn a_quorum_can_change_from_plain_text_to_tls_and_back() {
 #[tokio::test]
 async fn permissive_is_not_lenient() {
     let (ours, theirs) = (authority("ours"), authority("theirs"));
-    let callee = callee(Files::of(1, &theirs).permissive(1)).await;
+    let callee = Callee::start(Files::of(1, &theirs).permissive(1));
     let refused = call(&callee, &Files::of(2, &ours).permissive(2)).await;
     assert!(matches!(refused, Err(LinkError::Tls(_))), "{refused:?}");
 }
@@ -185,7 +167,7 @@ async fn changed_files_count_for_new_connections_and_open_ones_stay() {
     let (old, new) = (authority("old"), authority("new"));
     let (one, two) = (Files::of(1, &old), Files::of(2, &old));
     let tls = one.required(1);
-    let callee = callee(tls.clone()).await;
+    let callee = Callee::start(tls.clone());
     let following = tokio::spawn(tls.follow());
     let caller = two.required(2);
     let mut open = dial(&way(&callee, &caller)).await.unwrap();
@@ -206,10 +188,7 @@ async fn changed_files_count_for_new_connections_and_open_ones_stay() {
 
 async fn wait_for_refusal(callee: &Callee, caller: &PeerTls) {
     for _ in 0..400 {
-        if FramedStream::open(&way(callee, caller), &first())
-            .await
-            .is_err()
-        {
+        if call(callee, caller).await.is_err() {
             return;
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -282,7 +261,7 @@ fn files_are_read_as_people_save_them_and_others_are_named() {
 #[tokio::test]
 async fn other_programs_are_turned_away() {
     let ours = authority("ours");
-    let callee = callee(Files::of(1, &ours).required(1)).await;
+    let callee = Callee::start(Files::of(1, &ours).required(1));
     for said in [
         &b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"[..],
         b"\x16\x03\x01\x00\x05hello",
@@ -300,9 +279,9 @@ async fn other_programs_are_turned_away() {
 #[tokio::test]
 async fn strangers_take_no_place_of_a_member() {
     let ours = authority("ours");
-    let callee = callee(Files::of(1, &ours).required(1)).await;
+    let callee = Callee::start(Files::of(1, &ours).required(1));
     let mut strangers = Vec::new();
-    for words in [&b"PRI * HTTP/2"[..], b"dmqpeer1", b"\x16\x03\x01", b""] {
+    for words in [&b"PRI * HTTP/2"[..], b"GET / HT", b"\x16\x03\x01", b""] {
         for _ in 0..300 {
             let mut stranger = TcpStream::connect(callee.address).await.unwrap();
             drop(stranger.write_all(words).await);
@@ -317,7 +296,7 @@ async fn strangers_take_no_place_of_a_member() {
 
 #[tokio::test]
 async fn connections_for_grpc_have_a_limit() {
-    let callee = callee(PeerTls::default()).await;
+    let callee = Callee::start(PeerTls::default());
     let mut open = Vec::new();
     for count in 0..=super::server::GRPC_MAX {
         let mut caller = TcpStream::connect(callee.address).await.unwrap();

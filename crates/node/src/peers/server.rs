@@ -1,4 +1,4 @@
-//! The listening side: one port for framed streams and for the gRPC server, with their limits.
+//! The listening side: the gRPC server, and the limits on its connections.
 
 use std::collections::VecDeque;
 use std::io;
@@ -21,8 +21,7 @@ use crate::complaints::Complaints;
 use crate::listener::Listener;
 use crate::tls::HANDSHAKE;
 
-use super::framed::PREAMBLE;
-use super::secure::{PeerTls, Protocol};
+use super::secure::PeerTls;
 use super::socket::{OtherEnd, Socket};
 use super::{
     KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX, RaftService, Refusal, STREAMS_MAX,
@@ -54,12 +53,10 @@ pub async fn serve(
 ) -> Result<(), tonic::transport::Error> {
     let callers = Callers {
         listener,
-        service: service.clone(),
         tls,
         handshakes,
         silent: JoinSet::new(),
         order: VecDeque::new(),
-        streams: JoinSet::new(),
         strangers: Arc::new(Semaphore::new(STRANGERS_MAX)),
         grpc: Arc::new(Semaphore::new(GRPC_MAX)),
         complaints: Complaints::new("the port for peers"),
@@ -87,17 +84,14 @@ fn no_strangers(request: Request<()>) -> Result<Request<()>, Status> {
     }
 }
 
-/// The connections that peers open. Dropping this ends the framed streams.
+/// The connections that peers open.
 struct Callers {
     listener: Listener,
-    service: RaftService,
     tls: PeerTls,
     handshakes: runtime::Handle,
     /// Connections on which nothing was said yet, and the order in which they came.
-    silent: JoinSet<(IpAddr, io::Result<Caller>)>,
+    silent: JoinSet<(IpAddr, io::Result<Socket>)>,
     order: VecDeque<AbortHandle>,
-    /// Framed streams.
-    streams: JoinSet<()>,
     /// Places for those who are only told that they need a certificate.
     strangers: Arc<Semaphore>,
     /// Places for gRPC connections.
@@ -105,15 +99,8 @@ struct Callers {
     complaints: Complaints,
 }
 
-/// A connection whose protocol is known.
-#[derive(Debug)]
-pub(super) struct Caller {
-    pub(super) socket: Socket,
-    pub(super) protocol: Protocol,
-}
-
 impl Callers {
-    /// The next connection for the gRPC server. Framed streams are served meanwhile.
+    /// The next connection for the gRPC server.
     async fn next(mut self) -> Option<(io::Result<Socket>, Self)> {
         loop {
             tokio::select! {
@@ -126,14 +113,13 @@ impl Callers {
                     }
                 },
                 Some(heard) = self.silent.join_next() => match heard {
-                    Ok((peer, Ok(caller))) => if let Some(socket) = self.admit(peer, caller) {
+                    Ok((peer, Ok(socket))) => if let Some(socket) = self.admit(peer, socket) {
                         return Some((Ok(socket), self));
                     },
                     Ok((peer, Err(error))) => self.complaints.tell(peer, &error),
                     // It gave way to another one.
                     Err(_) => {}
                 },
-                Some(_) = self.streams.join_next() => {}
             }
         }
     }
@@ -154,32 +140,21 @@ impl Callers {
         self.order.push_back(waiting);
     }
 
-    /// Serves a framed stream, or returns the connection for gRPC. Without a place, it is closed.
-    fn admit(&mut self, peer: IpAddr, caller: Caller) -> Option<Socket> {
-        let Caller {
-            mut socket,
-            protocol,
-        } = caller;
-        if socket.end().is_stranger {
+    /// Counts the connection against its limit. `None`: the limit is reached, so it is closed.
+    fn admit(&mut self, peer: IpAddr, socket: Socket) -> Option<Socket> {
+        let places = if socket.end().is_stranger {
             let reason = "it speaks plain text, and `tls.peers.mode` is required";
             self.complaints.tell(peer, &io::Error::other(reason));
-            let place = Arc::clone(&self.strangers).try_acquire_owned().ok()?;
-            socket = socket.with_place(place);
-        } else if protocol == Protocol::Http2 {
-            socket = socket.with_place(Arc::clone(&self.grpc).try_acquire_owned().ok()?);
-        } else if self.streams.len() >= STREAMS_MAX as usize {
-            return None;
-        }
-        if protocol == Protocol::Http2 {
-            return Some(socket);
-        }
-        self.streams
-            .spawn(self.service.clone().receive_framed(socket));
-        None
+            &self.strangers
+        } else {
+            &self.grpc
+        };
+        let place = Arc::clone(places).try_acquire_owned().ok()?;
+        Some(socket.with_place(place))
     }
 }
 
-/// Tells the protocol by the first byte, or by the handshake that begins with it.
+/// Tells TLS from plain text by the first byte, and completes the TLS handshake.
 ///
 /// # Errors
 /// When the caller has hung up, said nothing for as long as `patience`, or showed no certificate that is taken.
@@ -188,7 +163,7 @@ pub(super) async fn identify(
     patience: Duration,
     tls: PeerTls,
     handshakes: runtime::Handle,
-) -> io::Result<Caller> {
+) -> io::Result<Socket> {
     // Without it, HTTP/2 is slow but works.
     drop(socket.set_nodelay(true));
     let heard = async {
@@ -196,28 +171,19 @@ pub(super) async fn identify(
         if socket.peek(&mut first).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let protocol = match first[0] {
+        match first[0] {
             HANDSHAKE if tls.is_possible() => {
                 // A set ends its task when it is dropped.
                 let mut set = JoinSet::new();
                 set.spawn_on(async move { tls.accept(socket).await }, &handshakes);
-                let accepted = set.join_next().await.ok_or(io::ErrorKind::Interrupted)?;
-                let (socket, protocol) = accepted??;
-                return Ok(Caller { socket, protocol });
+                set.join_next().await.ok_or(io::ErrorKind::Interrupted)??
             }
-            HANDSHAKE => {
-                return Err(io::Error::other(
-                    "it speaks TLS, and `tls.peers.mode` is disabled",
-                ));
-            }
-            first if first == PREAMBLE[0] => Protocol::Framed,
-            _ => Protocol::Http2,
-        };
-        let mut socket = Socket::plain(socket);
-        if tls.is_required() {
-            socket = socket.of_stranger();
+            HANDSHAKE => Err(io::Error::other(
+                "it speaks TLS, and `tls.peers.mode` is disabled",
+            )),
+            _ if tls.is_required() => Ok(Socket::plain(socket).of_stranger()),
+            _ => Ok(Socket::plain(socket)),
         }
-        Ok(Caller { socket, protocol })
     };
     timeout(patience, heard).await?
 }

@@ -82,14 +82,6 @@ impl Socket {
         self
     }
 
-    /// The connection under it, for its options.
-    pub(super) fn tcp(&self) -> &TcpStream {
-        match &self.wire {
-            Wire::Plain(socket) => socket,
-            Wire::Tls(stream) => stream.get_ref().0,
-        }
-    }
-
     /// What it tells of the other end.
     pub(super) fn end(&self) -> &OtherEnd {
         &self.end
