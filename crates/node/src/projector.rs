@@ -272,8 +272,7 @@ impl<'f, D: Disk> Projector<'f, D> {
         let snapshot = *self.context.snapshot_index.borrow();
         match work {
             FeedWork::Apply(batch) => {
-                let is_urgent = self.context.demand.is_urgent();
-                let Some(rows) = batches::batch_of(batch, snapshot, is_urgent) else {
+                let Some(rows) = batches::batch_of(batch, snapshot) else {
                     return Ok(());
                 };
                 let began = Instant::now();

@@ -79,7 +79,6 @@ fn updates(random: &mut u32, rows: u32, index: u64) -> Batch {
         first: index,
         at,
         rows: changes,
-        is_urgent: true,
     }
 }
 

@@ -191,7 +191,6 @@ impl Dialect for Target {
         connection: &mut PgConnection,
         rows: &RowChanges,
         first: LogIndex,
-        _is_urgent: bool,
     ) -> Result<(), SqlError> {
         Ok(write::write_rows(connection, rows, first).await?)
     }

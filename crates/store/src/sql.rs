@@ -279,7 +279,7 @@ async fn commit_batch<D: Dialect>(
         return committed;
     }
     D::run(connection, D::BEGIN).await?;
-    D::write_rows(connection, &batch.rows, batch.first, batch.is_urgent).await?;
+    D::write_rows(connection, &batch.rows, batch.first).await?;
     advance_and_commit::<D>(connection, &batch.at, Some(batch.expected()), claim).await
 }
 
@@ -293,7 +293,7 @@ async fn commit_image<D: Dialect>(
     D::run(connection, D::BEGIN).await?;
     delete_rows::<D>(connection).await?;
     for chunk in chunks::of(image) {
-        D::write_rows(connection, &chunk, LogIndex(0), true).await?;
+        D::write_rows(connection, &chunk, LogIndex(0)).await?;
     }
     advance_and_commit::<D>(connection, at, None, claim).await
 }

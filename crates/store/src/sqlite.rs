@@ -196,10 +196,9 @@ impl Dialect for DatabaseFile {
         connection: &mut Connection,
         rows: &RowChanges,
         first: LogIndex,
-        is_urgent: bool,
     ) -> Result<(), SqlError> {
         write::delete_rows(connection, rows, first)?;
-        Ok(write::put_rows(connection, rows, is_urgent)?)
+        Ok(write::put_rows(connection, rows)?)
     }
 
     async fn advance(

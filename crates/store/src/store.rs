@@ -134,8 +134,6 @@ pub struct Batch {
     pub at: Checkpoint,
     /// The last write of every row that the entries touched.
     pub rows: RowChanges,
-    /// Whether a request waits for the batch. If none waits, SQLite lets other threads run first.
-    pub is_urgent: bool,
 }
 
 /// What a database says about itself.

@@ -8,7 +8,7 @@ use dmq_replica::{FeedBatch, View};
 use dmq_store::{Batch, Checkpoint, RowChanges, StoredConfiguration};
 
 /// A batch of the feed for the store; `None` if it is empty.
-pub(super) fn batch_of(batch: &FeedBatch, snapshot: LogIndex, is_urgent: bool) -> Option<Batch> {
+pub(super) fn batch_of(batch: &FeedBatch, snapshot: LogIndex) -> Option<Batch> {
     let last = batch.last()?;
     let at = Checkpoint {
         log_time: last.log_time,
@@ -23,7 +23,6 @@ pub(super) fn batch_of(batch: &FeedBatch, snapshot: LogIndex, is_urgent: bool) -
         first: batch.expected.next(),
         at,
         rows,
-        is_urgent,
     })
 }
 

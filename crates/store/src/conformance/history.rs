@@ -129,7 +129,6 @@ impl History {
             first: LogIndex(first),
             at: self.checkpoint(LogIndex(last)),
             rows: RowChanges::coalesce(entries.iter().map(|(changes, _)| changes)),
-            is_urgent: false,
         }
     }
 

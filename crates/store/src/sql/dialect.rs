@@ -92,7 +92,6 @@ pub trait Dialect: fmt::Debug + Send + Sync + Sized + 'static {
         connection: &mut Self::Connection,
         rows: &RowChanges,
         first: LogIndex,
-        is_urgent: bool,
     ) -> Result<(), SqlError>;
 
     /// Moves the position from `expected`; `None` stands for any. `false`: it was elsewhere, or is not ours any more.

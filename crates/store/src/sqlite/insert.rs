@@ -1,57 +1,34 @@
 //! Inserts many rows with few statements. That takes half the time of one statement for each row.
 
-use std::time::{Duration, Instant};
-
 use rusqlite::{Connection, Error, Result, Statement, ToSql};
 
 /// The numbers of rows that a statement may have. They are few, so that all statements stay prepared.
 const ROWS_OF_STATEMENTS: [usize; 3] = [32, 4, 1];
-/// A longer wait for the processor means that the processor is busy. Giving way again would only starve the database.
-const GIVE_WAY_MAX: Duration = Duration::from_millis(1);
 
-/// Writes the rows of one batch.
-pub(super) struct Inserter<'c> {
-    connection: &'c Connection,
-    /// Other threads run after each large statement.
-    gives_way: bool,
-}
-
-impl<'c> Inserter<'c> {
-    pub(super) const fn new(connection: &'c Connection, is_urgent: bool) -> Self {
-        Self {
-            connection,
-            gives_way: !is_urgent,
+/// Writes the rows of one table. `head` is the statement up to its list of columns.
+pub(super) fn insert<R>(
+    connection: &Connection,
+    head: &str,
+    rows: impl IntoIterator<Item = R>,
+    bind: impl Fn(&R, &mut Values<'_, '_>) -> Result<()>,
+) -> Result<()> {
+    let rows: Vec<R> = rows.into_iter().collect();
+    let mut rest = rows.as_slice();
+    for count in ROWS_OF_STATEMENTS {
+        if rest.len() < count {
+            continue;
+        }
+        let mut statement = connection.prepare_cached(&text(head, count))?;
+        let chunks = rest.chunks_exact(count);
+        rest = chunks.remainder();
+        for chunk in chunks {
+            let (statement, bound) = (&mut *statement, 0);
+            let mut values = Values { statement, bound };
+            chunk.iter().try_for_each(|row| bind(row, &mut values))?;
+            values.execute()?;
         }
     }
-
-    /// Writes the rows of one table. `head` is the statement up to its list of columns.
-    pub(super) fn insert<R>(
-        &mut self,
-        head: &str,
-        rows: impl IntoIterator<Item = R>,
-        bind: impl Fn(&R, &mut Values<'_, '_>) -> Result<()>,
-    ) -> Result<()> {
-        let rows: Vec<R> = rows.into_iter().collect();
-        let mut rest = rows.as_slice();
-        for count in ROWS_OF_STATEMENTS {
-            if rest.len() < count {
-                continue;
-            }
-            let mut statement = self.connection.prepare_cached(&text(head, count))?;
-            let chunks = rest.chunks_exact(count);
-            rest = chunks.remainder();
-            for chunk in chunks {
-                let (statement, bound) = (&mut *statement, 0);
-                let mut values = Values { statement, bound };
-                chunk.iter().try_for_each(|row| bind(row, &mut values))?;
-                values.execute()?;
-                if self.gives_way && count == ROWS_OF_STATEMENTS[0] {
-                    self.gives_way = give_way();
-                }
-            }
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// The parameters of a statement, filled row by row.
@@ -79,13 +56,6 @@ impl Values<'_, '_> {
     }
 }
 
-/// Lets other threads run, so that no request waits behind a large batch. Returns `false` if the processor is busy.
-fn give_way() -> bool {
-    let began = Instant::now();
-    std::thread::yield_now();
-    began.elapsed() < GIVE_WAY_MAX
-}
-
 /// `<head> VALUES (?,?),(?,?)`.
 fn text(head: &str, rows: usize) -> String {
     let row = format!("(?{}),", ",?".repeat(head.matches(',').count()));
@@ -102,10 +72,9 @@ mod tests {
     fn a_missing_value_is_an_error() {
         let connection = Connection::open_in_memory().unwrap();
         connection.execute("CREATE TABLE t (a, b)", []).unwrap();
-        let inserted =
-            Inserter::new(&connection, false).insert("INSERT INTO t (a, b)", [1], |row, values| {
-                values.bind(params![row])
-            });
+        let inserted = insert(&connection, "INSERT INTO t (a, b)", [1], |row, values| {
+            values.bind(params![row])
+        });
         assert_eq!(inserted, Err(Error::InvalidParameterCount(1, 2)));
     }
 
@@ -116,11 +85,10 @@ mod tests {
         for count in 0..=2 * ROWS_OF_STATEMENTS.iter().sum::<usize>() {
             let text = |number: i64| (number % 3 != 0).then(|| format!("'{number}?,"));
             let rows: Vec<_> = (0..).map(|n| (n, text(n))).take(count).collect();
-            Inserter::new(&connection, false)
-                .insert("INSERT INTO t (a, b)", &rows, |row, values| {
-                    values.bind(params![row.0, row.1])
-                })
-                .unwrap();
+            insert(&connection, "INSERT INTO t (a, b)", &rows, |row, values| {
+                values.bind(params![row.0, row.1])
+            })
+            .unwrap();
             let mut all = connection
                 .prepare("SELECT * FROM t ORDER BY rowid")
                 .unwrap();

@@ -4,7 +4,7 @@ use dmq_metadata::encoding::encode_outcome;
 use dmq_metadata::{BrokerId, LeaderRecovery, LogIndex, Rack};
 use rusqlite::{Connection, Result, params, params_from_iter};
 
-use super::insert::Inserter;
+use super::insert::insert;
 use crate::sql::{
     features_text, fingerprint_text, listeners_text, move_lists, nonce_text, settings, signed,
     stale_settings,
@@ -96,14 +96,13 @@ pub(super) fn delete_rows(
 }
 
 /// Writes rows.
-pub(super) fn put_rows(connection: &Connection, rows: &RowChanges, is_urgent: bool) -> Result<()> {
-    let inserter = &mut Inserter::new(connection, is_urgent);
-    put_topics(inserter, rows)?;
-    put_partitions(inserter, rows)?;
-    put_brokers(inserter, rows)?;
-    put_settings(inserter, rows)?;
-    put_groups(inserter, rows)?;
-    put_answers(inserter, rows)
+pub(super) fn put_rows(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    put_topics(connection, rows)?;
+    put_partitions(connection, rows)?;
+    put_brokers(connection, rows)?;
+    put_settings(connection, rows)?;
+    put_groups(connection, rows)?;
+    put_answers(connection, rows)
 }
 
 /// Moves the position. `false`: it was elsewhere, or is not ours any more.
@@ -146,9 +145,9 @@ pub(super) fn claim(connection: &Connection, claim: &Claim) -> Result<()> {
     connection.execute(CLAIM, values).map(drop)
 }
 
-fn put_topics(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
+fn put_topics(connection: &Connection, rows: &RowChanges) -> Result<()> {
     let topics = rows.topics.values();
-    inserter.insert(PUT_TOPIC, topics, |row, values| {
+    insert(connection, PUT_TOPIC, topics, |row, values| {
         values.bind(params![
             row.id.to_string(),
             row.name.as_str(),
@@ -160,9 +159,9 @@ fn put_topics(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
     })
 }
 
-fn put_partitions(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
+fn put_partitions(connection: &Connection, rows: &RowChanges) -> Result<()> {
     let partitions = rows.partitions.values();
-    inserter.insert(PUT_PARTITION, partitions, |row, values| {
+    insert(connection, PUT_PARTITION, partitions, |row, values| {
         values.bind(params![
             row.topic_id.to_string(),
             row.partition_id.0,
@@ -178,9 +177,9 @@ fn put_partitions(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> 
     })
 }
 
-fn put_brokers(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
+fn put_brokers(connection: &Connection, rows: &RowChanges) -> Result<()> {
     let brokers = rows.brokers.values();
-    inserter.insert(PUT_BROKER, brokers, |row, values| {
+    insert(connection, PUT_BROKER, brokers, |row, values| {
         values.bind(params![
             row.id.0,
             signed(row.epoch.0),
@@ -199,19 +198,19 @@ fn put_brokers(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
 }
 
 /// The settings of topics and of the cluster, and the flags.
-fn put_settings(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
-    inserter.insert(PUT_CONFIG, settings(rows), |row, values| {
+fn put_settings(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    insert(connection, PUT_CONFIG, settings(rows), |row, values| {
         values.bind(params![row.0.to_string(), row.1, row.2])
     })?;
     let properties = rows.properties.values().flatten();
-    inserter.insert(PUT_PROPERTY, properties, |row, values| {
+    insert(connection, PUT_PROPERTY, properties, |row, values| {
         values.bind(params![row.scope.to_string(), row.name, row.shown()])
     })
 }
 
-fn put_groups(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
+fn put_groups(connection: &Connection, rows: &RowChanges) -> Result<()> {
     let groups = rows.groups.values().flatten();
-    inserter.insert(PUT_GROUP, groups, |row, values| {
+    insert(connection, PUT_GROUP, groups, |row, values| {
         values.bind(params![
             row.id(),
             row.topic.as_str(),
@@ -223,8 +222,8 @@ fn put_groups(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
     })
 }
 
-fn put_answers(inserter: &mut Inserter<'_>, rows: &RowChanges) -> Result<()> {
-    inserter.insert(PUT_DEDUP, rows.dedup.values(), |row, values| {
+fn put_answers(connection: &Connection, rows: &RowChanges) -> Result<()> {
+    insert(connection, PUT_DEDUP, rows.dedup.values(), |row, values| {
         values.bind(params![
             row.key.principal.as_str(),
             row.key.key.as_str(),

@@ -181,7 +181,6 @@ fn to_batch(batch: &FeedBatch) -> Result<Batch, StoreError> {
         first: batch.expected.next(),
         at,
         rows,
-        is_urgent: true,
     })
 }
 
