@@ -2,7 +2,7 @@
 //! draining, and no writer ever waits.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// The queue is full, or its reader is gone; the item comes back.
@@ -13,8 +13,6 @@ pub struct Full<T>(pub T);
 pub struct Sender<T> {
     shared: Arc<Shared<T>>,
     room: Room,
-    /// See [`Sender::standing_in`].
-    stands_in: bool,
 }
 
 /// The reading side; one thread waits on it. Dropping it closes the queue.
@@ -28,8 +26,6 @@ pub struct LateWakeUp<'s, T>(&'s Sender<T>);
 struct Shared<T> {
     state: Mutex<State<T>>,
     filled: Condvar,
-    /// See [`Receiver::set_stand_in`].
-    stand_in: OnceLock<Box<dyn Fn() -> bool + Send + Sync>>,
 }
 
 /// The part of a queue that some senders share. Who fills it takes no place from the others.
@@ -68,14 +64,12 @@ pub fn bounded<T>(bound: usize) -> (Sender<T>, Receiver<T>) {
     let shared = Arc::new(Shared {
         state: Mutex::new(state),
         filled: Condvar::new(),
-        stand_in: OnceLock::new(),
     });
     let room = Room { number: 0, bound };
     (
         Sender {
             shared: Arc::clone(&shared),
             room,
-            stands_in: false,
         },
         Receiver { shared },
     )
@@ -91,15 +85,6 @@ impl<T> Sender<T> {
         state.taken.push(0);
         Self {
             room: Room { number, bound },
-            ..self.clone()
-        }
-    }
-
-    /// A sender that calls the reader's stand-in instead of waking the reader. Its caller must hold no lock that the reader needs.
-    #[must_use]
-    pub fn standing_in(&self) -> Self {
-        Self {
-            stands_in: true,
             ..self.clone()
         }
     }
@@ -185,25 +170,15 @@ impl<T> Sender<T> {
         self.shared.filled.notify_one();
     }
 
-    fn wake_for_last<'s>(&'s self, state: MutexGuard<'s, State<T>>) {
+    fn wake_for_last(&self, state: MutexGuard<'_, State<T>>) {
         if !state.last_can_wait() {
             self.wake(state);
         }
     }
 
     /// Wakes the reader if there is something for it, once per wait, after the lock is free.
-    fn wake<'s>(&'s self, mut state: MutexGuard<'s, State<T>>) {
-        if self.stands_in
-            && state.needs_wake_up()
-            && let Some(stand_in) = self.shared.stand_in.get()
-        {
-            drop(state);
-            if stand_in() {
-                return;
-            }
-            state = self.shared.lock();
-        }
-        if state.needs_wake_up() {
+    fn wake(&self, mut state: MutexGuard<'_, State<T>>) {
+        if state.reader_waits && !state.items.is_empty() {
             state.reader_waits = false;
             drop(state);
             self.shared.filled.notify_one();
@@ -221,22 +196,6 @@ impl<T> Receiver<T> {
     /// Waits for an item until `deadline`, and takes none. `false`: the queue is closed and empty.
     pub fn wait_until(&self, deadline: Option<Instant>) -> bool {
         self.shared.wait_until(deadline).is_open()
-    }
-
-    /// Number of waiting items.
-    pub fn len(&self) -> usize {
-        self.shared.lock().items.len()
-    }
-
-    /// Whether nothing waits.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
-    /// `stand_in` does the work of the sleeping reader on the thread of a [`Sender::standing_in`]. It returns `false` if items are
-    /// left for the reader. Only the first call counts.
-    pub fn set_stand_in(&self, stand_in: impl Fn() -> bool + Send + Sync + 'static) {
-        self.shared.stand_in.get_or_init(|| Box::new(stand_in));
     }
 
     /// From now on, a single item for which `can_wait` is true does not wake the reader. The reader gets it at its next wake-up.
@@ -311,10 +270,6 @@ impl<T> State<T> {
         !self.closed || !self.items.is_empty()
     }
 
-    fn needs_wake_up(&self) -> bool {
-        self.reader_waits && !self.items.is_empty()
-    }
-
     fn last_can_wait(&self) -> bool {
         let last = self.can_wait.zip(self.items.back());
         last.is_some_and(|(can_wait, (_, item))| can_wait(item))
@@ -345,7 +300,6 @@ impl<T> Clone for Sender<T> {
         Self {
             shared: Arc::clone(&self.shared),
             room: self.room,
-            stands_in: self.stands_in,
         }
     }
 }
@@ -369,30 +323,6 @@ impl<T> Drop for Receiver<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    impl<T> Sender<T> {
-        pub(crate) fn wait_for_sleeping_reader(&self) {
-            while !self.shared.lock().reader_waits {
-                std::thread::yield_now();
-            }
-        }
-    }
-
-    #[test]
-    fn only_a_sender_that_stands_in_lets_the_reader_sleep() {
-        for (stands_in, is_done) in [(false, true), (true, false), (true, true)] {
-            let (plain, receiver) = bounded(8);
-            receiver.set_stand_in(move || is_done);
-            let sender = if stands_in {
-                plain.standing_in()
-            } else {
-                plain
-            };
-            sender.shared.lock().reader_waits = true;
-            sender.with_own_room(1).push(1).unwrap();
-            assert_eq!(sender.shared.lock().reader_waits, stands_in && is_done);
-        }
-    }
 
     #[test]
     fn an_item_that_can_wait_lets_the_reader_sleep() {

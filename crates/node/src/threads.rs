@@ -9,8 +9,6 @@
 //! | `applier-deputy` | the same `Applier`, while the disk blocks the commit note | that of the applier |
 //! | `snapshots`  | snapshot files       | one: the driver asks for one at a time |
 //! | a blocking task | `ProjectorFeed`   | the feed itself, which bounds its memory |
-//!
-//! A thread that sends the driver a little input makes the driver's turn itself; `turns` has the rule.
 
 mod applier;
 mod ask;
@@ -21,7 +19,6 @@ mod log_writer;
 mod note;
 mod pacing;
 mod snapshots;
-mod turns;
 
 use std::time::Duration;
 

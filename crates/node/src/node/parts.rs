@@ -77,7 +77,7 @@ impl Parts {
         });
         let published = watch::Sender::new(Arc::new(view.update(not_started)));
         let status = published.subscribe();
-        let running = RunningMember::new(&member, driver.standing_in(), status.clone(), config);
+        let running = RunningMember::new(&member, driver.clone(), status.clone(), config);
         let running = Arc::new(running);
         let shell = NodeShell {
             links: Arc::new(Links::default()),
@@ -130,7 +130,7 @@ impl Parts {
     ) -> Result<(), Failure> {
         let durable = watch::Sender::new(member.reader.last().index);
         let projector = self.projector(config, &member, &shell, durable.subscribe(), ends);
-        let (feed, changes) = projector::feed(member.feed, self.driver.standing_in());
+        let (feed, changes) = projector::feed(member.feed, self.driver.clone());
         self.tasks = vec![
             projector::spawn(projector, changes),
             self.follow_peers(member.reader),
@@ -139,7 +139,7 @@ impl Parts {
         let log = threads::spawn_log_writer(
             threads,
             member.writer,
-            driver.standing_in(),
+            driver.clone(),
             Arc::clone(&running.log_beat),
             Arc::clone(metrics),
         )?;
@@ -148,7 +148,7 @@ impl Parts {
             hashes: Arc::clone(&running.hashes),
             changes: Arc::clone(&running.changes),
             feed,
-            driver: driver.standing_in(),
+            driver: driver.clone(),
             metrics: Arc::clone(metrics),
         };
         let applier = threads::spawn_applier(threads, member.applier, member.note.clone(), ports)?;
@@ -222,7 +222,7 @@ impl Parts {
         RaftService::new(Inbound {
             own: Arc::clone(&self.own),
             book: self.book.clone(),
-            driver: self.driver.standing_in(),
+            driver: self.driver.clone(),
             initialized: Box::new(move || status.borrow().role != Role::Uninitialized),
             pinned: Box::new(move || data_dir.pinned().ok().flatten()),
             snapshots: Arc::new(Receiving::new(Arc::clone(&self.snapshots))),

@@ -1,4 +1,5 @@
-//! A turn of the driver: drains its queue, then hands the outputs on. No I/O, no apply, no SQL.
+//! The thread that owns the driver. Each turn drains the queue and dispatches the outputs. It does
+//! no I/O, no apply and no SQL.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,8 +12,7 @@ use dmq_replica::{
 use tokio::sync::watch;
 
 use super::commit_times::CommitTimes;
-use super::pacing::{GROUPS_MAX, NextApply, NextGroup, is_command};
-use super::turns::{self, Turns};
+use super::pacing::{NextApply, NextGroup, is_command};
 use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
@@ -79,65 +79,53 @@ pub(crate) fn spawn(
         catch_up_ticks_max: u32::try_from(ticks).unwrap_or(u32::MAX) / CATCH_UP_TICKS_DIVISOR,
     };
     let queue = ports.shell.driver.clone();
-    let turning = Turning {
+    let thread = DriverThread {
         driver,
         ports,
         clock,
         commit_times: CommitTimes::default(),
         next_group: NextGroup::default(),
         next_apply: NextApply::default(),
-        batch: Vec::new(),
-        turned: Instant::now(),
         exiting: false,
     };
-    let run = move || turns::run(turning, inbox);
+    let run = move || thread.run(&inbox);
     threads.start("driver", move || queue.close(), run)
 }
 
-struct Turning {
+struct DriverThread {
     driver: Driver,
     ports: DriverPorts,
     clock: Clock,
     commit_times: CommitTimes,
     next_group: NextGroup,
     next_apply: NextApply,
-    /// Empty between two turns; kept for its memory.
-    batch: Vec<DriverInput>,
-    /// When the last turn ended.
-    turned: Instant,
     /// The driver has said `Exit`.
     exiting: bool,
 }
 
-impl Turns<DriverInput> for Turning {
-    fn turn(&mut self, inbox: &Receiver<DriverInput>) {
-        let began = Instant::now();
-        let mut batch = std::mem::take(&mut self.batch);
-        inbox.drain_some_until(&mut batch, TURN_INPUTS_MAX, Some(began));
-        if let Some(wait) = inbox.longest_wait() {
-            let queue = &self.ports.shell.metrics.raft.queue;
-            queue.observe(wait.as_secs_f64());
+impl DriverThread {
+    /// Runs until the driver exits or the queue is closed.
+    fn run(mut self, inbox: &Receiver<DriverInput>) {
+        let mut batch = Vec::new();
+        while !self.exiting {
+            let idle_since = Instant::now();
+            if !inbox.drain_some_until(&mut batch, TURN_INPUTS_MAX, Some(self.clock.next)) {
+                return;
+            }
+            let began = Instant::now();
+            if let Some(wait) = inbox.longest_wait() {
+                let queue = &self.ports.shell.metrics.raft.queue;
+                queue.observe(wait.as_secs_f64());
+            }
+            self.turn(&mut batch);
+            inbox.sleep_through((self.waiting_groups() > 0).then_some(is_command));
+            let (waited, worked) = (began.duration_since(idle_since), began.elapsed());
+            self.ports.shell.metrics.raft.observe_turn(waited, worked);
         }
-        self.handle(&mut batch);
-        self.batch = batch;
-        inbox.sleep_through((self.waiting_groups() > 0).then_some(is_command));
-        let (waited, worked) = (began.duration_since(self.turned), began.elapsed());
-        self.ports.shell.metrics.raft.observe_turn(waited, worked);
-        self.turned = began + worked;
     }
 
-    fn deadline(&self) -> Option<Instant> {
-        (!self.exiting).then_some(self.clock.next)
-    }
-
-    fn is_busy(&self) -> bool {
-        self.waiting_groups() >= GROUPS_MAX
-    }
-}
-
-impl Turning {
     /// What arrived comes before the ticks: it happened earlier.
-    fn handle(&mut self, batch: &mut Vec<DriverInput>) {
+    fn turn(&mut self, batch: &mut Vec<DriverInput>) {
         let ticks = self.clock.elapsed();
         self.next_group.gather(batch, self.waiting_groups());
         self.next_apply.observe(batch, ticks);

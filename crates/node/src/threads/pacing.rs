@@ -6,7 +6,7 @@ use dmq_replica::{ApplierInput, DriverInput};
 use super::TURN_INPUTS_MAX;
 
 /// Most groups that wait for their commit. With a second group, disk and processor work at the same time.
-pub(super) const GROUPS_MAX: usize = 2;
+const GROUPS_MAX: usize = 2;
 /// A smaller second group costs more in syncs than it gains in time. The commands do not wake the driver: the second group
 /// starts with the next input of the log, a peer or the clock.
 const SECOND_GROUP_COMMANDS_MIN: usize = 16;
