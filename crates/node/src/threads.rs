@@ -17,7 +17,6 @@ mod driver;
 mod group;
 mod log_writer;
 mod note;
-mod pacing;
 mod snapshots;
 
 use std::time::Duration;

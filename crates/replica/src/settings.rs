@@ -56,6 +56,12 @@ pub struct Settings {
     pub cache_bytes: usize,
     /// Requests that may wait at one time. Default 65,536.
     pub waiters_max: usize,
+    /// Commands that start a second group while one awaits its commit. Default 16.
+    pub second_group_commands: usize,
+    /// Commands that start a group however many await their commit. Default 1,024.
+    pub full_group_commands: usize,
+    /// Shortest time between two applies of a follower without waiting requests, in ticks. Default 1.
+    pub follower_apply_ticks: u64,
 }
 
 impl Settings {
@@ -86,6 +92,9 @@ impl Settings {
             kept_entries: 10_000,
             cache_bytes: 32 << 20,
             waiters_max: 65_536,
+            second_group_commands: 16,
+            full_group_commands: 1_024,
+            follower_apply_ticks: 1,
             raft,
         }
     }

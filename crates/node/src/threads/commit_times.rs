@@ -27,11 +27,6 @@ impl CommitTimes {
         }
     }
 
-    /// How many groups wait for their commit.
-    pub(super) fn waiting(&self) -> usize {
-        self.waiting.len()
-    }
-
     /// Everything up to an index is committed: how long each group that ends there took.
     pub(super) fn committed(
         &mut self,

@@ -12,7 +12,6 @@ use dmq_replica::{
 use tokio::sync::watch;
 
 use super::commit_times::CommitTimes;
-use super::pacing::{NextApply, NextGroup, is_command};
 use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
@@ -84,8 +83,6 @@ pub(crate) fn spawn(
         ports,
         clock,
         commit_times: CommitTimes::default(),
-        next_group: NextGroup::default(),
-        next_apply: NextApply::default(),
         exiting: false,
     };
     let run = move || thread.run(&inbox);
@@ -97,8 +94,6 @@ struct DriverThread {
     ports: DriverPorts,
     clock: Clock,
     commit_times: CommitTimes,
-    next_group: NextGroup,
-    next_apply: NextApply,
     /// The driver has said `Exit`.
     exiting: bool,
 }
@@ -118,7 +113,8 @@ impl DriverThread {
                 queue.observe(wait.as_secs_f64());
             }
             self.turn(&mut batch);
-            inbox.sleep_through((self.waiting_groups() > 0).then_some(is_command));
+            let is_gathering = self.driver.pacing().groups_in_flight > 0;
+            inbox.sleep_through(is_gathering.then_some(is_command));
             let (waited, worked) = (began.duration_since(idle_since), began.elapsed());
             self.ports.shell.metrics.raft.observe_turn(waited, worked);
         }
@@ -127,30 +123,10 @@ impl DriverThread {
     /// What arrived comes before the ticks: it happened earlier.
     fn turn(&mut self, batch: &mut Vec<DriverInput>) {
         let ticks = self.clock.elapsed();
-        self.next_group.gather(batch, self.waiting_groups());
-        self.next_apply.observe(batch, ticks);
         let ticking = (0..ticks).map(|_| DriverInput::Tick);
         let output = self.driver.turn(&mut batch.drain(..).chain(ticking));
         self.carry_out(output, ticks);
-        let commands = self.next_group.due(self.waiting_groups(), ticks);
-        if !commands.is_empty() {
-            let output = self.driver.turn(&mut commands.into_iter());
-            self.carry_out(output, 0);
-        }
         self.ports.beat.touch();
-    }
-
-    /// The controller's groups that wait for their commit. A follower has none.
-    fn waiting_groups(&self) -> usize {
-        if self.leads() {
-            self.commit_times.waiting()
-        } else {
-            0
-        }
-    }
-
-    fn leads(&self) -> bool {
-        self.ports.shell.published.borrow().is_leader()
     }
 
     /// In the order of the fields.
@@ -213,7 +189,6 @@ impl DriverThread {
                 }
             }
         }
-        let inputs = self.next_apply.due(inputs, self.leads());
         if !inputs.is_empty() {
             self.ports.applier.push_all_always(inputs);
         }
@@ -227,6 +202,10 @@ impl DriverThread {
             self.ports.shell.driver.push_always(unreachable);
         }
     }
+}
+
+const fn is_command(input: &DriverInput) -> bool {
+    matches!(input, DriverInput::Propose(..))
 }
 
 /// A tick for the log writer, which counts idle time. One that has work waiting is not idle, and one whose disk hangs would

@@ -53,6 +53,7 @@ impl Driver {
     /// This member is no longer the controller of `term`.
     pub(super) fn leave_office(&mut self, term: Term) {
         self.duty = Duty::Follower;
+        self.pacing.left_office();
         self.requests.writes.orphan(self.now, term);
         let until = self.now + self.settings.undecided_ticks;
         self.requests.changes.orphan(until);

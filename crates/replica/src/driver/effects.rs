@@ -79,6 +79,9 @@ impl Driver {
         committed: Option<RangeInclusive<LogIndex>>,
         install: Option<InstallSnapshot>,
     ) {
+        if let Some(range) = &committed {
+            self.pacing.committed(*range.end());
+        }
         let covered = install.as_ref().map(|install| install.last.index);
         if let Some(install) = install {
             self.image.pipeline.install(install.last, install.after);

@@ -69,7 +69,12 @@ impl ImageState {
 impl Driver {
     /// Hands the applier what it has room for.
     pub(super) fn feed_applier(&mut self) {
+        if self.defers_apply() {
+            return;
+        }
+        let next_apply = self.now + self.settings.follower_apply_ticks;
         while let Some(next) = self.image.pipeline.next(self.log.last_persisted()) {
+            self.pacing.defer_apply_until(next_apply);
             self.out.turn.applier.push(match next {
                 Next::Install(last) => ApplierInput::Install(last),
                 Next::Apply(range) => ApplierInput::Apply(self.log.committed(range)),

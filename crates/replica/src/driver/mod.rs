@@ -12,6 +12,7 @@
 //! | `image` | how far the applier is, and from when on reads are answered | `image`, `pipeline`, `backlog`, `readiness`, `clock` |
 //! | `database` | how far the database is behind, and the answers that wait for it | `database`, `lag` |
 //! | `requests` | commands, reads and changes of members that wait | `requests`, `proposals`, `writes`, `reads`, `membership` |
+//! | `pacing` | when commands enter the log, and when a follower applies | `pacing` |
 //! | `duty` | what only a controller does: broker sessions, the first feature level | `duty`, `sessions` |
 //! | `hand_over` | leadership on its way to another member | `hand_over`, `unfit` |
 //! | `reports` | what members tell each other, and whose state differs | `reports`, `divergence` |
@@ -39,6 +40,7 @@ mod log;
 mod maintenance;
 mod membership;
 mod outputs;
+mod pacing;
 mod pipeline;
 mod proposals;
 mod readiness;
@@ -65,6 +67,8 @@ use self::hand_over::HandOver;
 use self::image::ImageState;
 use self::log::OwnLog;
 use self::outputs::Outputs;
+use self::pacing::Pacing;
+pub use self::pacing::PacingStatus;
 pub use self::readiness::Known;
 use self::reads::Reader;
 use self::reports::Reports;
@@ -89,6 +93,7 @@ pub struct Driver {
     image: ImageState,
     database: Database,
     requests: Requests,
+    pacing: Pacing,
     duty: Duty,
     hand_over: HandOver,
     reports: Reports,
@@ -135,6 +140,7 @@ impl Driver {
             image: ImageState::new(&view, status.commit, known, &settings),
             database: Database::new(settings.projected_wait_ticks),
             requests: Requests::new(&settings),
+            pacing: Pacing::new(&settings),
             duty: Duty::Follower,
             hand_over: HandOver::default(),
             reports: Reports::new(identity.member, features),
@@ -198,6 +204,7 @@ impl Driver {
 
     fn tick(&mut self) {
         self.now += 1;
+        self.pacing.tick();
         self.out.turn.status |= self.now.is_multiple_of(STATUS_TICKS);
         self.tick_backlog();
         self.step(Input::Tick);
@@ -236,6 +243,7 @@ impl Driver {
         self.send_reports();
         self.open_reads();
         self.publish();
+        self.pacing.end_turn();
     }
 
     fn peer(&mut self, message: Message) {

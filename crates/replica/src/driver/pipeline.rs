@@ -67,6 +67,10 @@ impl Pipeline {
         self.steps.push_back(Step::Install { last, after });
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.steps.is_empty()
+    }
+
     /// The applier is at this index.
     pub(super) fn applied(&mut self, index: LogIndex) {
         self.done = self.done.max(index);

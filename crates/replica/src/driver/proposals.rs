@@ -32,7 +32,7 @@ enum Gate {
 }
 
 impl Driver {
-    /// A client's command arrived: the core gets it at the end of the turn.
+    /// A client's command arrived: the core gets it with the next group.
     pub(super) fn proposal(&mut self, proposal: Proposal, reply: Reply<CommittedWrite>) {
         self.requests.arrived.push(Pending {
             reply: Some(reply),
@@ -42,11 +42,14 @@ impl Driver {
         });
     }
 
-    /// The core gets the held commands and those of this turn as one batch.
+    /// Proposes the controller's own, the held and the newly arrived commands as one batch. The new
+    /// ones stay behind if they would be alone in a group that is not due yet.
     pub(super) fn propose(&mut self) {
         let mut batch = self.own_proposals();
         batch.append(&mut self.requests.held);
-        batch.append(&mut self.requests.arrived);
+        if !batch.is_empty() || self.pacing.is_group_due(self.requests.arrived.len()) {
+            batch.append(&mut self.requests.arrived);
+        }
         if batch.is_empty() {
             return;
         }
@@ -174,6 +177,7 @@ impl Driver {
         let batch: Vec<Pending> = batch.into_iter().map(|(pending, _)| pending).collect();
         match self.step_proposal(payloads) {
             Some(Proposed::Appended { term, indexes }) => {
+                self.pacing.appended(*indexes.end());
                 self.appended(batch, term, *indexes.start());
             }
             Some(Proposed::Refused(Refusal::Transferring)) => {

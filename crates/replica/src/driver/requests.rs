@@ -9,7 +9,7 @@ use crate::Settings;
 /// Requests by what they wait for.
 #[derive(Debug)]
 pub(super) struct Requests {
-    /// Commands that arrived in this turn.
+    /// Commands that wait for the next group.
     pub(super) arrived: Vec<Pending>,
     /// Commands that wait for a controller or for a feature level.
     pub(super) held: Vec<Pending>,
@@ -35,6 +35,7 @@ impl Requests {
 
     /// How many wait.
     pub(super) fn len(&self) -> usize {
-        self.held.len() + self.writes.len() + self.reads.len() + self.changes.len()
+        let commands = self.arrived.len() + self.held.len() + self.writes.len();
+        commands + self.reads.len() + self.changes.len()
     }
 }

@@ -11,6 +11,7 @@ mod known;
 mod lifecycle;
 mod membership;
 mod outage;
+mod pacing;
 mod recovery;
 mod requests;
 mod service;

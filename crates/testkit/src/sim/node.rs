@@ -281,6 +281,8 @@ pub(super) fn settings(params: &Params, id: MemberId, seed: u64) -> Settings {
     settings.kept_entries = params.kept_entries;
     settings.snapshot_bytes_min = params.snapshot_bytes;
     settings.cache_bytes = params.cache_bytes;
+    settings.second_group_commands = 2;
+    settings.full_group_commands = 3;
     if params.pace == Pace::Busy {
         settings.session_ticks = 300;
     }

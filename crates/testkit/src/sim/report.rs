@@ -3,6 +3,8 @@
 use std::fmt;
 use std::ops::AddAssign;
 
+use dmq_replica::PacingStatus;
+
 use super::history::Violation;
 use super::world::World;
 use super::{Pace, Params};
@@ -191,12 +193,24 @@ counters! {
     refused_disks: "Members that refused to start from a damaged disk.",
     moved: "Transfers of leadership that arrived.",
     reads: "Reads answered.",
+    gathering_turns: "Turns after which commands waited for the next group.",
+    pipelined_turns: "Turns after which several groups awaited their commit.",
+    deferred_applies: "Turns after which a follower's applier waited for the next tick.",
     fills: "Appends filled from the log.",
     snapshots: "Snapshots written.",
     transfers: "Snapshot files that arrived.",
     installs: "Snapshots installed.",
     batches: "Batches of a projector.",
     rebuilds: "Images copied by a projector.",
+}
+
+impl Faults {
+    /// Counts what a driver delays after a turn.
+    pub(super) fn observe_pacing(&mut self, pacing: PacingStatus) {
+        self.gathering_turns += u64::from(pacing.gathered_commands > 0);
+        self.pipelined_turns += u64::from(pacing.groups_in_flight > 1);
+        self.deferred_applies += u64::from(pacing.is_apply_deferred);
+    }
 }
 
 impl Report {

@@ -94,6 +94,8 @@ impl World {
         };
         let inputs: Vec<_> = process.driver_inbox.drain(..count).collect();
         let output = process.driver.turn(&mut inputs.into_iter());
+        let pacing = process.driver.pacing();
+        self.faults.observe_pacing(pacing);
         if count < waiting {
             self.wake(node, Part::Driver);
         }

@@ -102,6 +102,10 @@ impl Shell {
             ..Config::new(this.identity.member(), node as u64 + 1)
         };
         let mut settings = Settings::new(Duration::from_millis(10), raft);
+        // Without pacing, `settle` finishes all work and needs no tick. Its own tests turn it on.
+        settings.second_group_commands = 1;
+        settings.full_group_commands = 1;
+        settings.follower_apply_ticks = 0;
         (self.settings)(&mut settings);
         this.member = Some(Member::open(&dir, settings, LogOptions::default()).unwrap());
         this.dir = Some(dir);

@@ -1,0 +1,103 @@
+//! Batches small pieces of work under load. Each group of entries costs every node a sync and
+//! several thread switches, however few entries it has. Nothing is delayed past the next tick, and
+//! a command is delayed only while earlier entries await their commit.
+
+use std::collections::VecDeque;
+
+use dmq_raft::LogIndex;
+
+use super::Driver;
+use crate::Settings;
+
+/// What the driver delays between two turns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PacingStatus {
+    /// Groups of commands that this controller has appended and not committed. While there is one,
+    /// a new command need not wake the driver: it is read with the next input of any other kind.
+    pub groups_in_flight: usize,
+    /// Commands that wait for the next group.
+    pub gathered_commands: usize,
+    /// Whether this follower has work for its applier that waits for the next tick.
+    pub is_apply_deferred: bool,
+}
+
+/// Decides when the controller starts a group, and when a follower applies.
+#[derive(Debug)]
+pub(super) struct Pacing {
+    second_group_commands: usize,
+    full_group_commands: usize,
+    /// The last index of each uncommitted group of the current term, oldest first.
+    groups: VecDeque<LogIndex>,
+    /// The current turn has a tick.
+    has_ticked: bool,
+    /// From when on a follower's applier gets work again, in ticks.
+    next_apply: u64,
+}
+
+impl Pacing {
+    pub(super) fn new(settings: &Settings) -> Self {
+        Self {
+            second_group_commands: settings.second_group_commands,
+            full_group_commands: settings.full_group_commands,
+            groups: VecDeque::new(),
+            has_ticked: false,
+            next_apply: 0,
+        }
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.has_ticked = true;
+    }
+
+    pub(super) fn end_turn(&mut self) {
+        self.has_ticked = false;
+    }
+
+    /// Records a group that ends at `last`.
+    pub(super) fn appended(&mut self, last: LogIndex) {
+        self.groups.push_back(last);
+    }
+
+    pub(super) fn committed(&mut self, commit: LogIndex) {
+        let done = self.groups.partition_point(|last| *last <= commit);
+        self.groups.drain(..done);
+    }
+
+    /// A former controller delays no command: it rejects them.
+    pub(super) fn left_office(&mut self) {
+        self.groups.clear();
+    }
+
+    /// Whether this many commands start a group now. A second group lets disk and CPU work at the
+    /// same time, but a small one costs more in syncs than it gains.
+    pub(super) fn is_group_due(&self, commands: usize) -> bool {
+        let commands_min = match self.groups.len() {
+            0 => 0,
+            1 => self.second_group_commands,
+            _ => self.full_group_commands,
+        };
+        self.has_ticked || commands >= commands_min
+    }
+
+    /// The applier was given work. That of a follower gets no more before this tick.
+    pub(super) fn defer_apply_until(&mut self, tick: u64) {
+        self.next_apply = tick;
+    }
+}
+
+impl Driver {
+    /// What is delayed at the moment.
+    pub fn pacing(&self) -> PacingStatus {
+        PacingStatus {
+            groups_in_flight: self.pacing.groups.len(),
+            gathered_commands: self.requests.arrived.len(),
+            is_apply_deferred: self.defers_apply() && !self.image.pipeline.is_empty(),
+        }
+    }
+
+    /// No write waits for a follower's applier, so it gets work once per tick, unless a request is
+    /// waiting.
+    pub(super) fn defers_apply(&self) -> bool {
+        self.now < self.pacing.next_apply && !self.core.leads() && self.requests.len() == 0
+    }
+}
