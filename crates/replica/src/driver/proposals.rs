@@ -31,6 +31,12 @@ enum Gate {
     Refuse(RequestError),
 }
 
+/// An empty batch is a barrier: once it is applied, every command that arrived before it has been
+/// applied or rejected. Other commands may overtake one that waits for a feature level.
+fn is_barrier(command: &Command) -> bool {
+    matches!(command, Command::Batch(batch) if batch.operations.is_empty())
+}
+
 impl Driver {
     /// A client's command arrived: the core gets it with the next group.
     pub(super) fn proposal(&mut self, proposal: Proposal, reply: Reply<CommittedWrite>) {
@@ -161,14 +167,26 @@ impl Driver {
         }
     }
 
-    fn append(&mut self, batch: Vec<Pending>) {
-        let (held, batch): (Vec<_>, Vec<_>) = batch
-            .into_iter()
-            .partition(|pending| self.waits_for_level(pending));
-        for pending in held {
-            let error = self.no_level(&pending.envelope.command);
-            self.hold(vec![pending], &error);
+    /// Holds the commands that cannot be appended yet, and returns the others.
+    fn hold_back(&mut self, batch: Vec<Pending>) -> Vec<Pending> {
+        let mut ready = Vec::with_capacity(batch.len());
+        for pending in batch {
+            let command = &pending.envelope.command;
+            if self.waits_for_level(&pending) {
+                let error = self.no_level(command);
+                self.hold(vec![pending], &error);
+            } else if is_barrier(command) && !self.requests.held.is_empty() {
+                // It needs no timeout of its own: the commands before it have theirs.
+                self.requests.held.push(pending);
+            } else {
+                ready.push(pending);
+            }
         }
+        ready
+    }
+
+    fn append(&mut self, batch: Vec<Pending>) {
+        let batch = self.hold_back(batch);
         let batch = self.encode(batch);
         if batch.is_empty() {
             return;
@@ -181,7 +199,10 @@ impl Driver {
                 self.appended(batch, term, *indexes.start());
             }
             Some(Proposed::Refused(Refusal::Transferring)) => {
+                // These commands must stay ahead of a barrier that is held already.
+                let behind = std::mem::take(&mut self.requests.held);
                 self.hold(batch, &RequestError::Transferring);
+                self.requests.held.extend(behind);
             }
             Some(Proposed::Refused(refusal)) => {
                 let error = self.refusal(refusal);

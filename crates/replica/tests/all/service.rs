@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use dmq_metadata::{BrokerId, Command, FeatureLevel, UnregisterBroker};
+use dmq_metadata::{Batch, BrokerId, Command, FeatureLevel, Noop, UnregisterBroker};
 use dmq_raft::{EntryId, LogIndex, Message, MessageBody, Role};
 use dmq_replica::{Ack, ApplierInput, DriverInput, RequestError};
 
@@ -86,6 +86,50 @@ fn nothing_that_an_older_voter_does_not_know_enters_the_log() {
     for command in [raise, unregister] {
         assert!(shell.propose(leader, command, Ack::Applied).is_done());
     }
+}
+
+/// The empty entry that `GET /requests/{id}` commits before it denies a write.
+fn barrier() -> Command {
+    Command::Batch(Batch::default())
+}
+
+/// A quorum whose level has the barrier but not `NOOP`, and its controller. The third voter
+/// supports no higher level.
+fn below_noop_level() -> (Shell, usize) {
+    let level = barrier().since();
+    assert!(level < Command::Noop(Noop).since());
+    let mut shell = two_of_three(Some(level));
+    let leader = shell.leader().unwrap();
+    shell.until("the first level", |shell| {
+        shell.status(leader).feature_level == level
+    });
+    (shell, leader)
+}
+
+#[test]
+fn barrier_does_not_overtake_a_held_command() {
+    let raise = Command::SetFeatureLevel(Command::Noop(Noop).since());
+    for command in [raise.clone(), Command::Noop(Noop)] {
+        let (mut shell, leader) = below_noop_level();
+        let held = shell.propose(leader, command, Ack::Applied);
+        let barrier = shell.propose(leader, barrier(), Ack::Applied);
+        let other = shell.write(leader, 9, Ack::Applied);
+        assert!(other.is_done(), "other writes do not wait");
+        shell.meet(leader, 2);
+        shell.propose(leader, raise.clone(), Ack::Applied);
+        shell.until_answered(&held);
+        shell.until_answered(&barrier);
+        assert!(held.done().id.index < barrier.done().id.index);
+    }
+}
+
+#[test]
+fn barrier_commits_once_the_held_command_is_rejected() {
+    let (mut shell, leader) = below_noop_level();
+    let held = shell.propose(leader, Command::Noop(Noop), Ack::Applied);
+    let barrier = shell.propose(leader, barrier(), Ack::Applied);
+    shell.until_answered(&barrier);
+    assert!(held.error().retriable() && barrier.is_done());
 }
 
 #[test]
