@@ -275,7 +275,9 @@ impl Link {
     fn ended(&self, error: &LinkError, lost: &mut Option<MemberId>) {
         self.outbox.close();
         let driver = &self.context.driver;
-        if let Some(Connection { member, .. }) = lock(&self.connection).take() {
+        // The driver takes this lock too, so it is released before anything is sent there.
+        let connection = lock(&self.connection).take();
+        if let Some(Connection { member, .. }) = connection {
             driver.push_always(DriverInput::Unreachable(member));
             // The new address says nothing about the process at the old one.
             *lost = (!matches!(error, LinkError::Moved)).then_some(member);
@@ -313,4 +315,54 @@ async fn moved(
 
 fn lock(connection: &Mutex<Option<Connection>>) -> std::sync::MutexGuard<'_, Option<Connection>> {
     connection.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use tonic::transport::Endpoint;
+
+    use super::super::inbound::tests::{addressee, member};
+    use super::*;
+    use crate::queue::bounded;
+
+    /// The driver takes the connection's lock to send a snapshot or a pin request.
+    #[tokio::test]
+    async fn connection_is_unlocked_while_its_loss_is_reported() {
+        let (driver, inbox) = bounded(1);
+        let unused = Endpoint::from_static("http://127.0.0.1").connect_lazy();
+        let connection = Connection {
+            member: member(1),
+            client: RaftClient::new(unused),
+        };
+        let link = Link {
+            node: NodeId(1),
+            context: LinkContext {
+                own: Arc::new(addressee(2)),
+                book: PeerBook::new(&[]),
+                driver: driver.clone(),
+                filler: Arc::new(|message, _| Some(message)),
+                tls: PeerTls::default(),
+            },
+            outbox: Arc::default(),
+            connection: Arc::new(Mutex::new(Some(connection))),
+            sessions: AtomicU64::new(0),
+        };
+        let deadline = Instant::now() + Duration::from_secs(20);
+        std::thread::scope(|scope| {
+            // The iterator runs under the lock of the queue, so the report cannot be sent yet.
+            driver.push_all_always(std::iter::from_fn(|| {
+                scope.spawn(|| link.ended(&LinkError::Moved, &mut None));
+                while !link.connection.try_lock().is_ok_and(|open| open.is_none()) {
+                    assert!(Instant::now() < deadline, "the connection stays locked");
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+                None
+            }));
+        });
+        let mut reports = Vec::new();
+        inbox.drain_until(&mut reports, None);
+        assert!(matches!(reports[..], [DriverInput::Unreachable(_)]));
+    }
 }
