@@ -19,7 +19,7 @@ pub(crate) fn title(workload: Workload) -> &'static str {
     }
 }
 
-/// The name of a request, which also names the drawing.
+/// The name of a request.
 pub(crate) fn request(workload: Workload) -> &'static str {
     match workload {
         Workload::Update => "update",

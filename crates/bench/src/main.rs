@@ -7,7 +7,6 @@
 )]
 
 mod cell;
-mod chart;
 mod cpu;
 mod disk;
 mod etcd;

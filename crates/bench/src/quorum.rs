@@ -3,17 +3,17 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use dmq_xtask::bench::{QuorumOptions, Side, Workload};
+use dmq_xtask::bench::{QuorumOptions, Side};
 
-use crate::cell::{Cell, request, system, title};
+use crate::cell::{Cell, request, system};
 use crate::etcd::Etcd;
 use crate::load::{Sample, settle};
 use crate::ours::Backlog;
 use crate::postgres::Postgres;
 use crate::process::say;
 use crate::running::{Measured, Running};
-use crate::table::{Medians, Rounds, markdown, microseconds, milliseconds};
-use crate::{chart, disk, schedule};
+use crate::table::{Rounds, markdown, microseconds, milliseconds};
+use crate::{disk, schedule};
 
 pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
     let folder = disk::folder(options.dir.as_deref())?;
@@ -36,10 +36,7 @@ pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
     for workload in &options.workloads {
         say(&markdown(*workload, &medians));
     }
-    match &options.svg {
-        Some(folder) => draw(&options.workloads, &medians, folder),
-        None => Ok(()),
-    }
+    Ok(())
 }
 
 /// How well the databases kept up with a round.
@@ -95,19 +92,6 @@ async fn caption(options: &QuorumOptions, folder: &Path) -> anyhow::Result<Strin
         options.rounds,
         options.seconds
     ))
-}
-
-fn draw(workloads: &[Workload], medians: &Medians, folder: &Path) -> anyhow::Result<()> {
-    std::fs::create_dir_all(folder).with_context(|| folder.display().to_string())?;
-    for workload in workloads {
-        let file = folder.join(format!("{}.svg", request(*workload)));
-        let cells = medians.iter();
-        let points: Vec<_> = cells.filter(|(it, _)| it.workload == *workload).collect();
-        std::fs::write(&file, chart::draw(title(*workload), &points))
-            .with_context(|| file.display().to_string())?;
-        say(&file.display().to_string());
-    }
-    Ok(())
 }
 
 /// Measures one round of a group. If a request fails, for example because the leader changed, the group is measured once more.

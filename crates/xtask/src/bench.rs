@@ -65,9 +65,6 @@ pub struct QuorumOptions {
     /// Systems and settings to compare.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = Side::ALL)]
     pub sides: Vec<Side>,
-    /// Folder for drawings of latency over throughput, one for each workload.
-    #[arg(long)]
-    pub svg: Option<PathBuf>,
     /// Folder for all data, on the disk that is to be measured.
     #[arg(long)]
     pub dir: Option<PathBuf>,
