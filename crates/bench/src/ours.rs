@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use http::Method;
-use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::http::once;
@@ -168,17 +167,6 @@ impl Quorum {
         }
         for node in nodes {
             self.ready(*node).await?;
-        }
-        Ok(())
-    }
-
-    /// Asks all nodes to stop, and waits for them. The counting server of `cargo xtask train` writes its counts only then.
-    pub(crate) async fn stop(mut self) -> anyhow::Result<()> {
-        for node in &self.nodes {
-            node.signal(Signal::TERM)?;
-        }
-        for node in &mut self.nodes {
-            node.wait_for_success().await?;
         }
         Ok(())
     }
@@ -347,45 +335,4 @@ pub(crate) fn number(of: &Value, field: &str) -> anyhow::Result<u64> {
     of[field]
         .as_u64()
         .with_context(|| format!("no number `{field}` in {of}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::os::unix::fs::PermissionsExt as _;
-
-    use super::*;
-
-    /// The fourth word is the configuration file, and the fifth names the node. The last node fails at its exit.
-    const SCRIPT: &str = r#"#!/bin/sh
-trap 'sleep 0.2; touch "$4$5.stopped"; echo "last words"; [ "${5#*=}" != 3 ]; exit $?' TERM
-touch "$4$5.started"
-while :; do sleep 0.05; done
-"#;
-
-    #[tokio::test]
-    async fn a_stop_waits_for_the_chosen_server_and_reports_a_failed_exit() {
-        let folder = tempfile::tempdir().unwrap();
-        let program = folder.path().join("server");
-        // Another process writes the program: a parallel test could inherit an open file of this process, and block the start.
-        let mut write = Command::new("sh");
-        write.args(["-c", r#"printf %s "$1" > "$0""#]);
-        assert!(write.arg(&program).arg(SCRIPT).status().unwrap().success());
-        std::fs::set_permissions(&program, std::fs::Permissions::from_mode(0o755)).unwrap();
-        let count = |ending: &str| {
-            let files = std::fs::read_dir(folder.path()).unwrap();
-            let paths = files.map(|file| file.unwrap().path());
-            paths
-                .filter(|path| path.extension().is_some_and(|it| it == ending))
-                .count()
-        };
-        use_server(program);
-
-        let quorum = Quorum::start(folder.path().into(), Vec::new(), ENDLESS_SESSION).unwrap();
-        let started = async || Ok((count("started") == NODES).then_some(()));
-        wait_for("all nodes run", started).await.unwrap();
-        let error = quorum.stop().await.unwrap_err().to_string();
-
-        assert!(error.contains("last words"), "{error}");
-        assert_eq!(count("stopped"), NODES);
-    }
 }

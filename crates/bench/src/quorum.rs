@@ -125,9 +125,5 @@ async fn attempt(
             side.rest().await.context(name)?;
         }
     }
-    let mut results = Vec::new();
-    for side in sides {
-        results.push(side.stop().await?);
-    }
-    Ok(results)
+    Ok(sides.into_iter().map(Running::finish).collect())
 }

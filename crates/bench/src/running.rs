@@ -90,18 +90,13 @@ impl Running {
         Ok(())
     }
 
-    pub(crate) async fn stop(self) -> anyhow::Result<Measured> {
-        let measured = Measured {
+    /// Kills the servers and returns the result.
+    pub(crate) fn finish(self) -> Measured {
+        Measured {
             sample: self.load.sample(),
             late_answers: self.late_answers,
             backlog: self.backlog,
-        };
-        drop(self.load);
-        match self.nodes {
-            Nodes::Etcd(etcd) => drop(etcd),
-            Nodes::Ours(quorum) => quorum.stop().await?,
         }
-        Ok(measured)
     }
 }
 

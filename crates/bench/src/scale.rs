@@ -104,7 +104,6 @@ async fn measure(folder: PathBuf, topics: u32, options: &ScaleOptions) -> anyhow
     let (took, led) = fence(&mut quorum, brokers[0]).await?;
     column.push(("a broker is fenced", time(took)));
     column.push(("partitions that the fenced broker led", led.to_string()));
-    quorum.stop().await?;
     Ok(column)
 }
 

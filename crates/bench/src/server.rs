@@ -56,19 +56,6 @@ impl Server {
         Ok(self.child.try_wait()?.is_some())
     }
 
-    /// Waits until the process is gone. Fails with the end of its log unless the process has succeeded.
-    pub(crate) async fn wait_for_success(&mut self) -> anyhow::Result<()> {
-        let status = wait_for("the server has ended", async || {
-            Ok(self.child.try_wait()?)
-        })
-        .await?;
-        if status.success() {
-            Ok(())
-        } else {
-            self.check()
-        }
-    }
-
     /// Fails with the end of its log if the process is gone.
     pub(crate) fn check(&mut self) -> anyhow::Result<()> {
         let Some(status) = self.child.try_wait()? else {
