@@ -5,13 +5,21 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use anyhow::Context as _;
+use clap::ValueEnum;
 
-use super::options::StoreKind;
-use super::plan::Choice;
 use crate::local::{Postgres, Quorum};
 
 /// Name of the one database of every server.
 const DATABASE: &str = "projection";
+
+/// What the projections are kept in.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum StoreKind {
+    /// A file in each node's directory.
+    Sqlite,
+    /// A server for each node.
+    Postgres,
+}
 
 /// One database for each node.
 #[derive(Debug)]
@@ -23,13 +31,13 @@ pub(super) enum Databases {
 }
 
 impl Databases {
-    pub(super) async fn start(choice: &Choice) -> anyhow::Result<Self> {
-        if choice.store == StoreKind::Sqlite {
+    pub(super) async fn start(store: StoreKind, nodes: u32) -> anyhow::Result<Self> {
+        if store == StoreKind::Sqlite {
             return Ok(Self::Sqlite);
         }
         let mut servers = Vec::new();
         // One more for the guest.
-        for _ in 0..=choice.nodes {
+        for _ in 0..=nodes {
             servers.push(Postgres::start().await?);
         }
         Ok(Self::Postgres(servers))

@@ -4,14 +4,11 @@
 use std::path::{Path, PathBuf};
 
 use super::delay::DelayLine;
-use super::rules::{Rules, address, link};
+use super::rules::{DETOUR, Rules, address, link};
 use super::shell;
 
 /// The bridge's own address, from which clients ask.
 const HUB: &str = "198.18.240.254/24";
-
-/// The device through which delayed packets take their detour.
-pub(super) const DETOUR: &str = "detour";
 
 /// Namespaces, the bridge and the rules in force.
 #[derive(Debug)]

@@ -2,22 +2,14 @@
 
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 
+use super::databases::StoreKind;
 use super::faults::FaultName;
 use super::plan::{Choice, Step, every_fault, mix};
 
 /// How long a step takes with what belongs to it, about: to know how many fit into a time.
 const STEP: Duration = Duration::from_secs(8);
-
-/// What the projections are kept in.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(super) enum StoreKind {
-    /// A file in each node's directory.
-    Sqlite,
-    /// A server for each node.
-    Postgres,
-}
 
 /// What a run does.
 #[derive(Debug, Clone, Args)]
@@ -41,7 +33,7 @@ pub struct Options {
 
 impl Options {
     /// What to draw from.
-    pub(super) fn choice(&self) -> Choice {
+    fn choice(&self) -> Choice {
         Choice {
             nodes: self.nodes,
             store: self.store,

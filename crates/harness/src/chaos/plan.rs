@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::ValueEnum as _;
 use dmq_testkit::dice::Dice;
 
+use super::databases::StoreKind;
 use super::faults::FaultName;
-use super::options::StoreKind;
 
 /// How long a fault lasts at least: several elections.
 const HOLD_MS: u64 = 3_500;

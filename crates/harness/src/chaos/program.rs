@@ -44,9 +44,14 @@ fn inside(folder: &Path, options: &Options) -> anyhow::Result<ExitCode> {
 }
 
 async fn act(folder: &Path, options: &Options) -> anyhow::Result<ExitCode> {
-    let mut stage = Stage::build(&folder.join("stage"), &options.choice(), options.seed)
-        .await
-        .context("the stage cannot be built")?;
+    let mut stage = Stage::build(
+        &folder.join("stage"),
+        options.nodes,
+        options.store,
+        options.seed,
+    )
+    .await
+    .context("the stage cannot be built")?;
     let outcome = runner::run(&mut stage, options).await?;
     audit::write_history(folder, &outcome.history)?;
     if let Some(failure) = outcome.failure {

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use super::network::DETOUR;
+/// The device through which delayed packets take their detour.
+pub(super) const DETOUR: &str = "detour";
 
 /// Of one hundred packets on a lossy path so many are lost.
 const LOSS_PERCENT: u32 = 50;

@@ -7,9 +7,8 @@ use dmq_log::{DataDir, FileDisk, FormatOptions, Identity, Incarnation, random_di
 use dmq_raft::NodeId;
 
 use super::client::NodeAddress;
-use super::databases::Databases;
+use super::databases::{Databases, StoreKind};
 use super::network::Network;
-use super::plan::Choice;
 use super::rules::address;
 use super::volume::Volume;
 use crate::local::{ADMIN_TOKEN, Place, Quorum, QuorumOptions, decided};
@@ -46,19 +45,24 @@ pub(super) struct Stage {
 
 impl Stage {
     /// Builds it below `folder` and waits until there is a controller. Run inside of [`super::contain`]'s namespaces.
-    pub(super) async fn build(folder: &Path, choice: &Choice, seed: u64) -> anyhow::Result<Self> {
+    pub(super) async fn build(
+        folder: &Path,
+        nodes: u32,
+        store: StoreKind,
+        seed: u64,
+    ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(folder)?;
-        let network = Network::build(folder, choice.nodes + 1, seed)?;
+        let network = Network::build(folder, nodes + 1, seed)?;
         let mut volumes = Vec::new();
         for id in network.nodes() {
             let volume = Volume::make(folder, &format!("disk-{id}"))?;
             format_directory(volume.path(), id)?;
             volumes.push(volume);
         }
-        let databases = Databases::start(choice).await?;
+        let databases = Databases::start(store, nodes).await?;
         let mut places = places(&network, &volumes);
         let guest = places.pop().context("no place for the guest")?;
-        let options = options(folder, choice, &databases, places)?;
+        let options = options(folder, nodes, &databases, places)?;
         let mut quorum = Quorum::start(&options).await?;
         Ok(Self {
             guest: quorum.further(guest)?,
@@ -124,14 +128,14 @@ impl Stage {
 
 fn options(
     folder: &Path,
-    choice: &Choice,
+    nodes: u32,
     databases: &Databases,
     places: Vec<Place>,
 ) -> anyhow::Result<QuorumOptions> {
     let token = folder.join("admin-token");
     std::fs::write(&token, ADMIN_TOKEN)?;
     let options = QuorumOptions {
-        nodes: choice.nodes,
+        nodes,
         stores: databases.urls()?,
         places,
         ..QuorumOptions::default()

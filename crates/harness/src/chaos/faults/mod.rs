@@ -26,7 +26,7 @@ use async_trait::async_trait;
 use clap::ValueEnum;
 use clap::builder::PossibleValue;
 
-use super::options::StoreKind;
+use super::databases::StoreKind;
 use super::rules::Rules;
 use super::stage::Stage;
 
