@@ -7,4 +7,6 @@ pub mod image;
 pub mod kube;
 pub mod load;
 pub mod local;
+mod rest;
 pub mod terminal;
+mod wait;

@@ -7,8 +7,8 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::quorum::{Quorum, book, configuration};
-use super::rest::{Answer, decided};
-use super::wait::wait_until;
+use crate::rest::{Answer, decided};
+use crate::wait::wait_until;
 
 /// Where the routes of the quorum begin.
 const QUORUM: &str = "/api/v1/metadata/quorum";

@@ -7,8 +7,8 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::process::Signal;
 
 use super::process::{Process, read_log};
-use super::rest::Rest;
-use super::wait::wait_until;
+use crate::rest::Rest;
+use crate::wait::wait_until;
 
 /// The server under test: `DMQ_METADATA_BIN`, else the one that was built beside the test program.
 pub fn server_binary() -> anyhow::Result<PathBuf> {

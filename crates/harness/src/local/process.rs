@@ -7,7 +7,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use anyhow::Context as _;
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::wait::wait_until;
+use crate::wait::wait_until;
 
 /// A running child. Dropping it kills it, also while it is paused.
 #[derive(Debug)]

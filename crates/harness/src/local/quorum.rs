@@ -10,8 +10,8 @@ use tempfile::TempDir;
 use super::links::Links;
 use super::node::{Node, Place};
 use super::ports::free_port;
-use super::wait::wait_until;
 use super::{Answer, Rest};
+use crate::wait::wait_until;
 
 /// Ports of nodes that have an address of their own.
 const PLACED_PEER_PORT: u16 = 9093;

@@ -7,8 +7,8 @@ use dmq_store::{Credentials, open_as};
 use dmq_testkit::checkers::{Final, History, exactly_once};
 
 use super::quorum::Quorum;
-use super::rest::Rest;
 use super::workload::CHAIN_TOPIC;
+use crate::rest::Rest;
 
 /// Topics of one page.
 const PAGE: usize = 1_000;

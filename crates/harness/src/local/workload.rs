@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::rest::{Answer, Rest, decided, was_sent};
-use super::wait::wait_until;
+use crate::rest::{Answer, Rest, decided, was_sent};
+use crate::wait::wait_until;
 
 /// The topic whose partitions the clients change.
 pub(super) const CHAIN_TOPIC: &str = "load";

@@ -9,7 +9,7 @@ use reqwest::Method;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::wait::{PATIENCE, wait_until};
+use crate::wait::{PATIENCE, wait_until};
 
 /// What admin routes ask for of those who do not come over the loopback interface.
 pub const ADMIN_TOKEN: &str = "test-admin";
@@ -62,7 +62,7 @@ impl Rest {
     }
 
     /// The same client for the node at another address.
-    pub(super) fn to(&self, base: &str) -> Self {
+    pub(crate) fn to(&self, base: &str) -> Self {
         Self::with(self.http.clone(), base.to_owned())
     }
 
