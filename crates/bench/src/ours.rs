@@ -336,3 +336,17 @@ pub(crate) fn number(of: &Value, field: &str) -> anyhow::Result<u64> {
         .as_u64()
         .with_context(|| format!("no number `{field}` in {of}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn server_option_selects_the_binary_of_the_nodes() {
+        let folder = tempfile::tempdir().unwrap();
+        use_server(folder.path().join("other-server"));
+        let started = Quorum::start(folder.path().into(), Vec::new(), ENDLESS_SESSION);
+        let error = started.err().unwrap().to_string();
+        assert!(error.ends_with("/other-server"), "{error}");
+    }
+}
