@@ -2,11 +2,14 @@
 
 use std::future::pending;
 use std::io::Write;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use anyhow::{Context as _, ensure};
+use dmq_api::client::Client;
+use dmq_api::rest::topics::CreateTopicRequest;
 use dmq_harness::load::{self, Meter, Options};
-use dmq_harness::local::{Quorum, wait_until};
+use dmq_harness::local::{Quorum, QuorumOptions, play_brokers, wait_until};
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, oneshot};
@@ -66,7 +69,7 @@ async fn a_client_that_follows_and_retries_sees_no_write_fail() -> anyhow::Resul
     let mut options =
         <Options as clap::Parser>::try_parse_from(["dmq-load", "--node=http://unused:1"])?;
     options.nodes = nodes.collect();
-    let (meter, printed) = (Arc::new(Meter::new()), Printed::default());
+    let (meter, printed) = (Arc::new(Meter::default()), Printed::default());
     let (stop, stopped) = oneshot::channel::<()>();
     let running = tokio::spawn({
         let (meter, printed) = (Arc::clone(&meter), printed.clone());
@@ -76,23 +79,21 @@ async fn a_client_that_follows_and_retries_sees_no_write_fail() -> anyhow::Resul
         }
     });
     printed.progress(200).await?;
+    let gap_since = |began| meter.window(began, meter.now()).longest_gap;
 
-    meter.reset();
+    let began = meter.now();
     let controller = quorum.controller().await?;
     quorum.node(controller)?.stop().await?;
     printed.progress(200).await?;
-    println!(
-        "gap at a controlled stop: {} ms",
-        meter.line().gap_since_reset_ms
-    );
+    println!("gap at a controlled stop: {:?}", gap_since(began));
     quorum.node(controller)?.start()?;
     quorum.controller().await?;
 
-    meter.reset();
+    let began = meter.now();
     let controller = quorum.controller().await?;
     quorum.node(controller)?.kill()?;
     printed.progress(200).await?;
-    println!("gap at a crash: {} ms", meter.line().gap_since_reset_ms);
+    println!("gap at a crash: {:?}", gap_since(began));
 
     drop(stop);
     running.await??;
@@ -108,6 +109,52 @@ async fn a_client_that_follows_and_retries_sees_no_write_fail() -> anyhow::Resul
         .collect();
     ensure!(times.is_sorted() && times.len() == lines.len());
     Ok(())
+}
+
+/// The load has its own client, so the public client of `dmq-api` meets the same failures here.
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn public_client_retries_writes_across_a_shutdown_and_a_crash() -> anyhow::Result<()> {
+    let options = QuorumOptions::default().with("broker.session-timeout-ms", "3600000");
+    let mut quorum = Quorum::start(&options).await?;
+    let controller = quorum.controller().await?;
+    play_brokers(&quorum.rest(controller)?).await?;
+    let ports = quorum.rest_ports();
+    let client = Client::new(ports.iter().map(|port| format!("http://127.0.0.1:{port}")))?;
+    let created = AtomicU64::new(0);
+    let create_forever = async |writer: u32| -> anyhow::Result<()> {
+        for count in 0_u64.. {
+            let request = CreateTopicRequest {
+                topic_name: Some(format!("t{writer}-{count}")),
+                num_partitions: Some(1),
+                replication_factor: Some(3),
+                ..CreateTopicRequest::default()
+            };
+            client.create_topic(&request).await?;
+            created.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(())
+    };
+    let progress = async || {
+        let goal = created.load(Ordering::Relaxed) + 100;
+        let reached = async || Ok((created.load(Ordering::Relaxed) >= goal).then_some(()));
+        wait_until("100 more topics are created", reached).await
+    };
+    let failures = async {
+        progress().await?;
+        let controller = quorum.controller().await?;
+        quorum.node(controller)?.stop().await?;
+        progress().await?;
+        quorum.node(controller)?.start()?;
+        let controller = quorum.controller().await?;
+        quorum.node(controller)?.kill()?;
+        progress().await
+    };
+    tokio::select! {
+        result = failures => result,
+        result = create_forever(0) => result,
+        result = create_forever(1) => result,
+    }
 }
 
 /// A frozen node keeps its connections and answers nothing. The brokers must find another node within their sessions, or no topic can
@@ -131,7 +178,7 @@ async fn brokers_stay_alive_when_their_node_freezes() -> anyhow::Result<()> {
     };
     tokio::select! {
         told = story => told?,
-        ended = load::run(&options, Arc::new(Meter::new()), printed.clone(), pending()) => ended?,
+        ended = load::run(&options, Arc::default(), printed.clone(), pending()) => ended?,
     }
     ensure!(
         printed.number("failedTotal")? == 0,

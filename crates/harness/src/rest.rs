@@ -4,6 +4,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use dmq_api::client::as_secure_as;
 use dmq_api::rest::{PREFIX, header};
 use reqwest::Method;
 use serde::de::DeserializeOwned;
@@ -21,6 +22,7 @@ const LOOPBACK: &str = "http://127.0.0.1:";
 pub struct Rest {
     http: reqwest::Client,
     base: String,
+    token: Option<String>,
 }
 
 /// A whole answer.
@@ -58,12 +60,22 @@ impl Rest {
 
     /// A client of the node at this address, with connections of another kind.
     pub fn with(http: reqwest::Client, base: String) -> Self {
-        Self { http, base }
+        let token = (!base.starts_with(LOOPBACK)).then(|| ADMIN_TOKEN.to_owned());
+        Self { http, base, token }
     }
 
-    /// The same client for the node at another address.
+    /// Sends this bearer token, or none, instead of [`ADMIN_TOKEN`].
+    pub(crate) fn with_token(self, token: Option<String>) -> Self {
+        Self { token, ..self }
+    }
+
+    /// The same client for the node at another address. It never downgrades from TLS.
     pub(crate) fn to(&self, base: &str) -> Self {
-        Self::with(self.http.clone(), base.to_owned())
+        let base = as_secure_as(&self.base, base.to_owned());
+        Self {
+            base,
+            ..self.clone()
+        }
     }
 
     /// `GET` of a path below `/api/v1/metadata`.
@@ -117,8 +129,8 @@ impl Rest {
         if body.is_some() && !typed {
             request = request.header("content-type", "application/json");
         }
-        if !self.base.starts_with(LOOPBACK) {
-            request = request.bearer_auth(ADMIN_TOKEN);
+        if let Some(token) = &self.token {
+            request = request.bearer_auth(token);
         }
         for (name, value) in headers {
             request = request.header(*name, *value);
@@ -230,10 +242,4 @@ pub async fn decided(
     found
         .await
         .with_context(|| format!("the last answer was '{last}'"))
-}
-
-/// Whether a request without an answer may have arrived: without a connection nothing was sent.
-pub fn was_sent(error: &anyhow::Error) -> bool {
-    let error = error.downcast_ref::<reqwest::Error>();
-    !error.is_some_and(reqwest::Error::is_connect)
 }

@@ -1,12 +1,11 @@
-//! `dmq-load`: a client in a pod of its own, for tests of a quorum on Kubernetes. SIGTERM ends it, SIGUSR1 begins a new
-//! measurement of the longest gap.
+//! `dmq-load`: a client in its own pod, for tests of a quorum on Kubernetes. It exits on SIGTERM.
 
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Parser;
-use dmq_harness::load::{self, Meter, Options};
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use dmq_harness::load::{self, Options};
+use tokio::signal::unix::{SignalKind, signal};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> ExitCode {
@@ -26,20 +25,11 @@ async fn main() -> ExitCode {
 async fn run(options: Options) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let resets = signal(SignalKind::user_defined1())?;
-    let meter = Arc::new(Meter::new());
-    tokio::spawn(reset_when_asked(resets, Arc::clone(&meter)));
     let stop = async {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
     };
-    load::run(&options, meter, std::io::stdout(), stop).await
-}
-
-async fn reset_when_asked(mut asked: Signal, meter: Arc<Meter>) {
-    while asked.recv().await.is_some() {
-        meter.reset();
-    }
+    load::run(&options, Arc::default(), std::io::stdout(), stop).await
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::ValueEnum as _;
 
-use super::client::Window;
 use super::faults::FaultName;
 use super::plan::Step;
+use crate::load::Window;
 
 /// Below this a run was not busy enough to have tested anything.
 pub(super) const OPERATIONS_PER_SECOND_MIN: u64 = 500;

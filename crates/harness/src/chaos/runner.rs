@@ -8,12 +8,13 @@ use dmq_testkit::checkers::SeenLogs;
 use dmq_testkit::checkers::operation::{Moment, Operation};
 
 use super::audit::Auditor;
-use super::client::{ClientOptions, Clients};
+use super::client::Clients;
 use super::faults::Fault;
 use super::options::Options;
 use super::plan::{Step, Victim};
 use super::report::{Report, Row, say};
 use super::stage::Stage;
+use crate::load::Event;
 use crate::local::{PATIENCE, wait_until};
 
 /// Before each fault so much time passes without one.
@@ -23,7 +24,7 @@ const CALM: Duration = Duration::from_secs(2);
 const LOOK: Duration = Duration::from_millis(100);
 
 /// So many writes must be decided before a fault may end.
-const PROGRESS_WRITES: usize = 20;
+const PROGRESS_WRITES: u64 = 20;
 
 /// What a run was.
 #[derive(Debug)]
@@ -41,11 +42,7 @@ pub(super) struct Outcome {
 
 /// Does the steps and returns what was seen.
 pub(super) async fn run(stage: &mut Stage, options: &Options) -> anyhow::Result<Outcome> {
-    let asked = ClientOptions {
-        seed: options.seed,
-        ..ClientOptions::default()
-    };
-    let clients = Clients::start(stage.addresses(false), asked).await?;
+    let clients = Clients::start(stage.addresses(false), options.seed).await?;
     let auditor = Auditor::start(stage.directories());
     let mut report = Report::default();
     let mut failure = None;
@@ -82,15 +79,15 @@ struct Act<'a> {
 
 impl Act<'_> {
     async fn perform(&mut self, step: Step) -> anyhow::Result<Row> {
-        let begun = self.clients.now();
+        let begun = self.clients.meter().now();
         tokio::time::sleep(CALM).await;
         let node = self.victim(step.victim).await?;
         let mut fault = step.fault.make();
-        let struck_at = self.clients.now();
+        let struck_at = self.clients.meter().now();
         self.clients
             .set_nodes(self.stage.addresses(fault.has_guest()));
         self.hold(fault.as_mut(), node, step.hold).await?;
-        let healed_at = self.clients.now();
+        let healed_at = self.clients.meter().now();
         self.clients.set_nodes(self.stage.addresses(false));
         fault.heal(self.stage, node).await?;
         self.recovered().await?;
@@ -100,7 +97,7 @@ impl Act<'_> {
             node,
             calm: window(begun, struck_at),
             during: window(struck_at, healed_at),
-            recovered_after: since(healed_at, self.clients.now()),
+            recovered_after: since(healed_at, self.clients.meter().now()),
         })
     }
 
@@ -123,13 +120,14 @@ impl Act<'_> {
         time: Duration,
     ) -> anyhow::Result<()> {
         let started = Instant::now();
-        let mut before = self.clients.meter().writes();
+        let mut before = self.clients.meter().count(Event::Write);
         fault.strike(self.stage, node).await?;
-        let progress = |before| self.clients.meter().writes() >= before + PROGRESS_WRITES;
+        let progress =
+            |before| self.clients.meter().count(Event::Write) >= before + PROGRESS_WRITES;
         if fault.ends_by_itself() {
             ensure!(progress(before), "no write went on meanwhile");
         }
-        before = self.clients.meter().writes();
+        before = self.clients.meter().count(Event::Write);
         while started.elapsed() < time
             || !fault.bites(self.stage, node).await?
             || fault.leaves_majority() && !progress(before)

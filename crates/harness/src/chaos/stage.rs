@@ -6,7 +6,6 @@ use anyhow::Context as _;
 use dmq_log::{DataDir, FileDisk, FormatOptions, Identity, Incarnation, random_directory_id};
 use dmq_raft::NodeId;
 
-use super::client::NodeAddress;
 use super::databases::{Databases, StoreKind};
 use super::network::Network;
 use super::rules::address;
@@ -88,16 +87,13 @@ impl Stage {
         (1..self.guest).collect()
     }
 
-    /// Where each node is asked.
-    pub(super) fn addresses(&mut self, with_guest: bool) -> Vec<NodeAddress> {
+    /// The id and URL of each node.
+    pub(super) fn addresses(&mut self, with_guest: bool) -> Vec<(u32, String)> {
         let last = self.guest - u32::from(!with_guest);
         let nodes = self.quorum.nodes().iter();
         nodes
             .filter(|node| node.id <= last)
-            .map(|node| NodeAddress {
-                id: node.id,
-                url: format!("http://{}:{}", node.host, node.rest_port),
-            })
+            .map(|node| (node.id, format!("http://{}:{}", node.host, node.rest_port)))
             .collect()
     }
 

@@ -1,90 +1,38 @@
-//! The brokers 101, 102 and 103, played: they register, send heartbeats and store nothing.
+//! Fake brokers: they register and send heartbeats, and store nothing.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use dmq_api::client::{Client, ClientError};
-use dmq_api::rest::brokers::{HeartbeatRequest, RegisterBrokerRequest};
-use tokio::sync::watch;
-use tokio::task::JoinSet;
-use tokio::time::sleep;
+use anyhow::ensure;
+use dmq_api::rest::brokers::{BrokerResponse, HeartbeatResponse};
+use reqwest::Method;
+use serde_json::json;
 
-/// How many there are; also the replication factor of every topic.
-pub(super) const COUNT: u32 = 3;
-/// Id of the first one.
-const FIRST: u32 = 101;
-/// Well within the shortest session that is of use.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// A frozen node keeps its connections open and answers nothing. A broker must try another node before its session ends.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Pause before another attempt.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+use super::client::{Client, Request};
+use crate::wait::PATIENCE;
 
-/// What the writers need to know of them: the epochs of those that are registered and unfenced.
-#[derive(Clone, Debug)]
-pub(super) struct Brokers {
-    epochs: watch::Receiver<BTreeMap<u32, u64>>,
+const UNFENCE_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Registers a broker, waits until it is unfenced, and returns its epoch. Without an incarnation
+/// id the controller identifies a broker by its address, so a restarted load is the same broker.
+pub(crate) async fn start(client: &mut Client, id: u32) -> anyhow::Result<u64> {
+    let body = json!({ "id": id, "host": "127.0.0.1", "port": 9092 });
+    let request = Request::new(Method::POST, "/brokers", Some(body));
+    let broker: BrokerResponse = client.call(&request).await?.success()?.body()?;
+    unfence(client, id, broker.broker_epoch).await?;
+    Ok(broker.broker_epoch)
 }
 
-impl Brokers {
-    /// Plays them until `tasks` are aborted.
-    pub(super) fn play(client: Client, tasks: &mut JoinSet<()>) -> Self {
-        let (sender, epochs) = watch::channel(BTreeMap::new());
-        let client = client.with_deadline(ANSWER_TIMEOUT);
-        let (client, sender) = (Arc::new(client), Arc::new(sender));
-        for id in FIRST..FIRST + COUNT {
-            tasks.spawn(live(id, Arc::clone(&client), Arc::clone(&sender)));
-        }
-        Self { epochs }
-    }
-
-    /// Waits until all of them serve.
-    pub(super) async fn ready(&self) {
-        let mut epochs = self.epochs.clone();
-        let all = |epochs: &BTreeMap<u32, u64>| epochs.len() == COUNT as usize;
-        // Without a sender the load is over.
-        let _ = epochs.wait_for(all).await;
-    }
-
-    /// Epoch of a broker's registration.
-    pub(super) fn epoch(&self, id: u32) -> Option<u64> {
-        self.epochs.borrow().get(&id).copied()
-    }
-}
-
-/// Registers, then sends heartbeats; registers anew when the controller does not know it. Without an incarnation
-/// id a broker is told apart by its address, so that a load that is started again is the same broker.
-async fn live(id: u32, client: Arc<Client>, epochs: Arc<watch::Sender<BTreeMap<u32, u64>>>) {
-    let request = RegisterBrokerRequest {
-        id: Some(id),
-        host: Some("127.0.0.1".to_owned()),
-        port: Some(9092),
-        ..RegisterBrokerRequest::default()
-    };
+/// Sends heartbeats until the broker is unfenced, and at least one. Fails if one is rejected.
+pub(crate) async fn unfence(client: &mut Client, id: u32, epoch: u64) -> anyhow::Result<()> {
+    let body = json!({ "brokerEpoch": epoch });
+    let request = Request::new(Method::POST, format!("/brokers/{id}/heartbeat"), Some(body));
+    let started = Instant::now();
     loop {
-        match client.register_broker(&request).await {
-            Ok(registered) => beat(id, registered.body.broker_epoch, &client, &epochs).await,
-            Err(_) => sleep(RETRY_PAUSE).await,
+        let heartbeat: HeartbeatResponse = client.call(&request).await?.success()?.body()?;
+        if !heartbeat.is_fenced {
+            return Ok(());
         }
-    }
-}
-
-/// Sends heartbeats until the controller refuses one.
-async fn beat(id: u32, epoch: u64, client: &Client, epochs: &watch::Sender<BTreeMap<u32, u64>>) {
-    let request = HeartbeatRequest {
-        broker_epoch: Some(epoch),
-        ..HeartbeatRequest::default()
-    };
-    loop {
-        match client.heartbeat(id, &request).await {
-            Ok(answer) if answer.body.is_fenced => sleep(RETRY_PAUSE).await,
-            Ok(_) => {
-                epochs.send_if_modified(|epochs| epochs.insert(id, epoch) != Some(epoch));
-                sleep(HEARTBEAT_INTERVAL).await;
-            }
-            Err(ClientError::Refused(_)) => return,
-            Err(_) => sleep(RETRY_PAUSE).await,
-        }
+        ensure!(started.elapsed() < PATIENCE, "broker {id} is still fenced");
+        tokio::time::sleep(UNFENCE_INTERVAL).await;
     }
 }

@@ -1,173 +1,83 @@
-//! One client: it changes a partition of its own, creates a topic, changes the partition, deletes the topic, and so on.
+//! The writes of a client that owns one partition. Each is retried until its response is final.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use dmq_api::client::{Client, ClientError};
-use dmq_api::rest::topics::{
-    CreateTopicRequest, PartitionResponse, TopicResponse, UpdatePartitionRequest,
-};
-use tokio::time::sleep;
-use uuid::Uuid;
+use anyhow::Context as _;
+use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
+use reqwest::Method;
+use serde_json::json;
 
-use super::brokers::{self, Brokers};
-use super::meter::Meter;
+use super::client::{Client, Request};
+use crate::rest::Answer;
 
-/// Pause before the partition is read again.
-const REREAD_PAUSE: Duration = Duration::from_millis(50);
-
-/// A client with one write in flight.
-pub(super) struct Writer {
-    client: Client,
-    /// The topic that the partition is of.
-    topic: String,
-    /// The client's partition.
-    partition: u32,
-    /// Begins the names of the topics that this client creates; no other load has it.
-    prefix: String,
-    brokers: Brokers,
-    meter: Arc<Meter>,
-}
-
-/// What became of a write.
-enum Outcome {
-    Acknowledged,
-    /// The state that it was made from is no longer so.
-    Stale,
+/// Creates and deletes topics, and updates its partition.
+#[derive(Debug)]
+pub(crate) struct Writer {
+    pub(crate) client: Client,
+    /// The topic of the partition.
+    pub(crate) topic: String,
 }
 
 impl Writer {
-    pub(super) fn new(
-        number: u32,
-        client: Client,
-        topic: String,
-        brokers: Brokers,
-        meter: Arc<Meter>,
-    ) -> Self {
-        let run = Uuid::new_v4().simple().to_string();
-        let prefix = format!("{topic}-{}-{number}", &run[..8]);
-        Self {
-            client,
-            topic,
-            partition: number,
-            prefix,
-            brokers,
-            meter,
-        }
+    pub(crate) async fn create(
+        &mut self,
+        name: &str,
+        partitions: u32,
+        replicas: usize,
+    ) -> anyhow::Result<Answer> {
+        let body = json!({
+            "topicName": name,
+            "numPartitions": partitions,
+            "replicationFactor": replicas,
+        });
+        let request = Request::new(Method::POST, "/topics", Some(body));
+        self.client.call(&request.keyed()).await
     }
 
-    /// Writes until the task is aborted.
-    pub(super) async fn run(self, pause: Duration) {
-        let mut known = self.look().await;
-        for count in 0_u64.. {
-            let outcome = match count % 4 {
-                0 | 2 => self.change(&mut known).await,
-                1 => self.create(count).await,
-                _ => self.delete(count - 2).await,
-            };
-            match outcome {
-                Ok(Outcome::Acknowledged) => self.meter.acknowledged(),
-                Ok(Outcome::Stale) => {
-                    self.meter.stale();
-                    known = self.look().await;
-                }
-                Err(error) => {
-                    self.meter.failed(&error);
-                    known = self.look().await;
-                }
-            }
-            sleep(pause).await;
-        }
+    pub(super) async fn delete(&mut self, name: &str) -> anyhow::Result<Answer> {
+        let request = Request::new(Method::DELETE, format!("/topics/{name}"), None);
+        self.client.call(&request.keyed()).await
     }
 
-    async fn create(&self, count: u64) -> Result<Outcome, ClientError> {
-        let request = CreateTopicRequest {
-            topic_name: Some(format!("{}-{count}", self.prefix)),
-            num_partitions: Some(1),
-            replication_factor: Some(brokers::COUNT),
-            ..CreateTopicRequest::default()
-        };
-        let done = self.client.create_topic(&request).await.map(drop);
-        judged(done, &[])
-    }
-
-    /// Deletes what was created two writes before; there is nothing to delete if that failed.
-    async fn delete(&self, count: u64) -> Result<Outcome, ClientError> {
-        let name = format!("{}-{count}", self.prefix);
-        let done = self.client.delete_topic(&name).await.map(drop);
-        judged(done, &["UNKNOWN_TOPIC_OR_PARTITION"])
-    }
-
-    /// The in-sync replicas become the leader alone, and all replicas again. A partition that another load has, or
-    /// whose leader is not registered just now, is read again.
-    async fn change(&self, known: &mut Option<PartitionResponse>) -> Result<Outcome, ClientError> {
-        let Some((now, request)) = known
-            .as_ref()
-            .and_then(|now| Some((now, self.request(now)?)))
-        else {
-            return Ok(Outcome::Stale);
-        };
-        let done = self
-            .client
-            .update_partition(&self.topic, now.partition_id, &request)
-            .await;
-        let done = done.map(|answer| *known = Some(answer.body));
-        judged(done, STALE_CODES)
-    }
-
-    fn request(&self, now: &PartitionResponse) -> Option<UpdatePartitionRequest> {
-        let leader = now.leader_id?;
-        let isr = if now.isr.len() > 1 {
-            vec![leader]
-        } else {
-            now.replicas.clone()
-        };
-        Some(UpdatePartitionRequest {
-            broker_id: Some(leader),
-            broker_epoch: Some(self.brokers.epoch(leader)?),
-            leader_epoch: Some(now.leader_epoch),
-            partition_epoch: Some(now.partition_epoch),
-            isr: Some(isr),
-            ..UpdatePartitionRequest::default()
-        })
-    }
-
-    /// The present state of the client's partition; none if there are fewer partitions than clients, or nobody
-    /// answers.
-    async fn look(&self) -> Option<PartitionResponse> {
-        sleep(REREAD_PAUSE).await;
+    /// Reads the partitions of the topic linearizably.
+    pub(crate) async fn partitions(&mut self) -> anyhow::Result<Vec<PartitionResponse>> {
         let path = format!("/topics/{}?consistency=linearizable", self.topic);
-        match self.client.read::<TopicResponse>(&path).await {
-            Ok(answer) => answer
-                .body
-                .partitions
-                .into_iter()
-                .find(|partition| partition.partition_id == self.partition),
-            Err(error) => {
-                self.meter.note(&error);
-                None
-            }
-        }
+        let answer = self
+            .client
+            .call(&Request::new(Method::GET, path, None))
+            .await?;
+        Ok(answer.success()?.body::<TopicResponse>()?.partitions)
     }
-}
 
-/// The refusals that say that the caller's state is an old one.
-const STALE_CODES: &[&str] = &[
-    "FENCED_LEADER_EPOCH",
-    "INVALID_UPDATE_VERSION",
-    "STALE_BROKER_EPOCH",
-    "BROKER_ID_NOT_REGISTERED",
-    "INELIGIBLE_REPLICA",
-    "NEWER_STATE_KNOWN",
-    "UNKNOWN_TOPIC_OR_PARTITION",
-];
-
-fn judged(done: Result<(), ClientError>, stale: &[&str]) -> Result<Outcome, ClientError> {
-    match done {
-        Ok(()) => Ok(Outcome::Acknowledged),
-        Err(error) => match error.problem() {
-            Some(problem) if stale.contains(&problem.code.as_str()) => Ok(Outcome::Stale),
-            _ => Err(error),
-        },
+    /// Shrinks the ISR to the leader, or expands it to all replicas. On success, `partition`
+    /// becomes the new state.
+    pub(crate) async fn update(
+        &mut self,
+        partition: &mut PartitionResponse,
+        broker_epochs: &BTreeMap<u32, u64>,
+    ) -> anyhow::Result<Answer> {
+        let leader = partition.leader_id.context("the partition has no leader")?;
+        let isr = if partition.isr.len() > 1 {
+            &[leader][..]
+        } else {
+            &partition.replicas
+        };
+        let body = json!({
+            "brokerId": leader,
+            "brokerEpoch": broker_epochs.get(&leader).context("the leader is not a fake broker")?,
+            "leaderEpoch": partition.leader_epoch,
+            "partitionEpoch": partition.partition_epoch,
+            "isr": isr,
+        });
+        let path = format!(
+            "/topics/{}/partitions/{}",
+            self.topic, partition.partition_id
+        );
+        let request = Request::new(Method::PATCH, path, Some(body));
+        let answer = self.client.call(&request.keyed()).await?;
+        if answer.is_success() {
+            *partition = answer.body()?;
+        }
+        Ok(answer)
     }
 }

@@ -17,7 +17,7 @@ mod sample_data;
 mod verdict;
 mod workload;
 
-pub use crate::rest::{ADMIN_TOKEN, Answer, Rest, decided, was_sent};
+pub use crate::rest::{ADMIN_TOKEN, Answer, Rest, decided};
 pub use crate::wait::{PATIENCE, wait_until};
 pub use crash_points::{CRASH_POINTS, CrashPoint, OnError, Passage, chosen_crash_points};
 pub use links::Links;
@@ -29,4 +29,4 @@ pub use process::Process;
 pub use quorum::{Quorum, QuorumOptions};
 pub use sample_data::{READER_TOKEN, reader_account};
 pub use verdict::{check_exactly_once, check_exactly_once_before_recovery, check_rows};
-pub use workload::{Load, play_brokers, unfence};
+pub use workload::{Load, play_brokers};

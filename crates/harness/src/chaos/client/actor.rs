@@ -1,19 +1,24 @@
-//! One client: draws a call, asks a node, follows the controller, and repeats some writes with the same key.
+//! One client: draws calls, records each attempt, and abandons or repeats some writes on purpose.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
-use dmq_testkit::checkers::operation::{Call, Freshness, Outcome, REPLICAS, SPARE};
+use dmq_testkit::checkers::operation::{Call, Freshness, Operation, Outcome, REPLICAS, SPARE};
 use dmq_testkit::dice::Dice;
 use tokio::sync::watch;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio::time::{MissedTickBehavior, interval};
 
-use super::NodeAddress;
-use super::attempt::{Attempted, Scene};
+use super::scene::Scene;
+use super::topics::Topics;
+use crate::load::{Client, Event, Request, brokers};
+use crate::wait::wait_until;
 
-/// Pause before another node is asked: a quorum without a controller is not to be drowned in questions.
-const PAUSE: Duration = Duration::from_millis(10);
+/// After this time, a request without a response has an unknown outcome.
+pub(super) const TIMEOUT: Duration = Duration::from_millis(400);
+/// One attempt of a write in this many also waits for the controller's database.
+const PROJECTED_ONCE_IN: usize = 10;
 /// Attempts of one write before the client turns to something else.
 const ATTEMPTS_MAX: u32 = 40;
 /// One write in so many is repeated with the same key although it was answered.
@@ -25,44 +30,64 @@ pub(super) struct Actor {
     number: u32,
     scene: Arc<Scene>,
     dice: Dice,
-    /// Node id of the controller, as far as this client knows.
-    controller: Option<u32>,
+    client: Client,
     /// The highest index that an answer named.
     seen_index: u64,
 }
 
 impl Actor {
-    pub(super) fn new(number: u32, scene: Arc<Scene>) -> Self {
-        let seed = scene
-            .options
-            .seed
-            .wrapping_mul(1_000_003)
-            .wrapping_add(u64::from(number));
+    pub(super) fn new(number: u32, seed: u64, scene: Arc<Scene>) -> Self {
+        let seed = seed.wrapping_mul(1_000_003).wrapping_add(u64::from(number));
+        let client = Client::new(scene.nodes().clone(), 0, Arc::clone(&scene.meter));
         Self {
             number,
             scene,
             dice: Dice::new(seed),
-            controller: None,
+            client,
             seen_index: 0,
         }
     }
 
-    /// One operation after the other until `stopped`, at a pace.
-    pub(super) async fn run(mut self, stopped: watch::Receiver<bool>) {
-        let options = &self.scene.options;
-        let period =
-            Duration::from_secs(1) * options.clients / options.operations_per_second.max(1);
-        let mut due = interval(period.max(Duration::from_micros(100)));
+    /// Registers and unfences the brokers. The checkers need the registrations in the history.
+    pub(super) async fn start_brokers(mut self) -> anyhow::Result<()> {
+        for id in REPLICAS {
+            let call = Call::RegisterBroker(id, self.scene.fresh());
+            let request = request(&call)?;
+            let broker: BrokerResponse = wait_until("a fake broker is registered", async || {
+                match self.attempt(&call, &request).await {
+                    Outcome::Done { body, .. } => Ok(Some(serde_json::from_str(&body)?)),
+                    _ => Ok(None),
+                }
+            })
+            .await?;
+            brokers::unfence(&mut self.client, id, broker.broker_epoch).await?;
+            self.scene
+                .topics()
+                .broker_epochs
+                .insert(id, broker.broker_epoch);
+        }
+        Ok(())
+    }
+
+    /// Starts at most one operation per `period`, until `stopped`. Reads are never retried.
+    pub(super) async fn run(
+        mut self,
+        period: Duration,
+        stopped: watch::Receiver<bool>,
+    ) -> anyhow::Result<()> {
+        let mut due = interval(period);
         due.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while !*stopped.borrow() {
             due.tick().await;
             let call = self.draw();
+            let request = request(&call)?;
             if call.is_write() {
-                self.write(&call, &stopped).await;
+                self.write(&call, &request, &stopped).await;
             } else {
-                self.read(&call).await;
+                self.attempt(&call, &request).await;
             }
         }
+        Ok(())
     }
 
     /// The next call: three writes to five reads.
@@ -138,44 +163,21 @@ impl Actor {
     }
 
     fn list(&mut self, freshness: Freshness) -> Call {
-        let prefix = self.scene.topics().draw_prefix(&mut self.dice);
+        let prefix = Topics::draw_prefix(&mut self.dice);
         Call::ListTopics(prefix, freshness)
     }
 
-    /// Reads are spread over all nodes and never repeated.
-    async fn read(&mut self, call: &Call) {
-        let node = self.any_node();
-        let attempted = self.scene.attempt(self.number, &node, call, None).await;
-        self.learn(call, &attempted);
-    }
-
     /// Writes go to the controller, and on until there is an answer, or the client gives up.
-    async fn write(&mut self, call: &Call, stopped: &watch::Receiver<bool>) {
-        let key: Arc<str> = format!(
-            "{}-{}-{}",
-            self.scene.options.prefix,
-            self.number,
-            self.scene.fresh()
-        )
-        .into();
+    async fn write(&mut self, call: &Call, request: &Request, stopped: &watch::Receiver<bool>) {
         let mut repeats = self.dice.once_in(REPEAT_ONCE_IN);
         let mut unknown = false;
         for _ in 0..ATTEMPTS_MAX {
-            let node = self.controller();
-            let attempted = self
-                .scene
-                .attempt(self.number, &node, call, Some(&key))
-                .await;
-            self.learn(call, &attempted);
-            let ends = match &attempted.outcome {
+            let ends = match self.attempt(call, request).await {
                 Outcome::Done { .. } | Outcome::Refused { at: Some(_), .. } => {
                     unknown = false;
                     !std::mem::take(&mut repeats)
                 }
-                Outcome::Refused { at: None, .. } => {
-                    sleep(PAUSE).await;
-                    false
-                }
+                Outcome::Refused { at: None, .. } => false,
                 Outcome::Unknown | Outcome::Broken { .. } => {
                     unknown = true;
                     self.dice.once_in(GIVE_UP_ONCE_IN)
@@ -193,20 +195,41 @@ impl Actor {
 
 /// What a client knows, and how it comes to know it.
 impl Actor {
-    fn any_node(&mut self) -> NodeAddress {
-        let nodes = self.scene.nodes();
-        nodes[self.dice.below(nodes.len())].clone()
+    /// Sends a write to the controller if it is known, and anything else to a random node.
+    async fn attempt(&mut self, call: &Call, request: &Request) -> Outcome {
+        let nodes = self.scene.nodes().clone();
+        let turn = self.dice.below(nodes.len());
+        let node = nodes[turn].clone();
+        self.client.set_nodes(nodes, turn);
+        let mut request = request.clone();
+        request
+            .path
+            .push(if request.path.contains('?') { '&' } else { '?' });
+        request.path += &query(call, self.dice.once_in(PROJECTED_ONCE_IN));
+        let (attempt, event) = if call.is_write() {
+            (self.client.attempt(&request).await, Event::Write)
+        } else {
+            (self.client.attempt_at(&node, &request).await, Event::Read)
+        };
+        let operation = Operation {
+            client: self.number,
+            node: attempt.node.unwrap_or_default(),
+            call: call.clone(),
+            key: request.key,
+            invoked: attempt.invoked,
+            returned: Some(attempt.returned),
+            outcome: attempt.outcome.clone(),
+        };
+        if operation.is_decided() {
+            self.scene.meter.record_at(event, attempt.returned);
+        }
+        self.scene.history().push(operation);
+        self.learn(call, &attempt.outcome);
+        attempt.outcome
     }
 
-    fn controller(&mut self) -> NodeAddress {
-        let known = self.controller;
-        let mut nodes = self.scene.nodes().into_iter();
-        let found = nodes.find(|node| Some(node.id) == known);
-        found.unwrap_or_else(|| self.any_node())
-    }
-
-    fn learn(&mut self, call: &Call, attempted: &Attempted) {
-        match &attempted.outcome {
+    fn learn(&mut self, call: &Call, outcome: &Outcome) {
+        match outcome {
             Outcome::Done { index, body, .. } => {
                 self.seen_index = self.seen_index.max(*index);
                 self.learn_state(call, body);
@@ -221,9 +244,7 @@ impl Actor {
                     self.scene.topics().heard(topic, None);
                 }
             }
-            Outcome::Refused { at: None, .. } | Outcome::Unknown | Outcome::Broken { .. } => {
-                self.controller = attempted.controller;
-            }
+            Outcome::Refused { at: None, .. } | Outcome::Unknown | Outcome::Broken { .. } => {}
         }
     }
 
@@ -240,5 +261,26 @@ impl Actor {
                 .and_then(|topic| topic.partitions.into_iter().next()),
         };
         self.scene.topics().heard(topic, seen);
+    }
+}
+
+fn request(call: &Call) -> anyhow::Result<Request> {
+    let (method, path, body) = call.request();
+    let request = Request::new(method.parse()?, path, body);
+    Ok(if call.is_write() {
+        request.keyed()
+    } else {
+        request
+    })
+}
+
+fn query(call: &Call, projected: bool) -> String {
+    let timeout = TIMEOUT.as_millis();
+    match call.freshness() {
+        None if projected => format!("timeoutMs={timeout}"),
+        None => format!("ack=applied&timeoutMs={timeout}"),
+        Some(Freshness::Linearizable) => format!("consistency=linearizable&timeoutMs={timeout}"),
+        Some(Freshness::Local(0)) => String::new(),
+        Some(Freshness::Local(min_index)) => format!("minIndex={min_index}&timeoutMs={timeout}"),
     }
 }

@@ -17,7 +17,6 @@ const UNKNOWN_MAX: u32 = 3;
 /// The names in use and what clients last heard of them.
 #[derive(Debug)]
 pub(super) struct Topics {
-    prefix: String,
     generation: u64,
     slots: Vec<Slot>,
     /// Epochs of the brokers' registrations.
@@ -35,9 +34,8 @@ struct Slot {
 }
 
 impl Topics {
-    pub(super) fn new(prefix: &str) -> Self {
+    pub(super) fn new() -> Self {
         let mut topics = Self {
-            prefix: prefix.to_owned(),
             generation: 0,
             slots: Vec::new(),
             broker_epochs: BTreeMap::new(),
@@ -66,8 +64,8 @@ impl Topics {
     }
 
     /// The beginning of the names that one of the slots has had.
-    pub(super) fn draw_prefix(&self, dice: &mut Dice) -> Arc<str> {
-        format!("{}-{}-", self.prefix, dice.below(SLOTS)).into()
+    pub(super) fn draw_prefix(dice: &mut Dice) -> Arc<str> {
+        format!("c-{}-", dice.below(SLOTS)).into()
     }
 
     /// A client heard of a topic: `None` if there is none.
@@ -91,7 +89,7 @@ impl Topics {
     fn new_slot(&mut self, number: usize) -> Slot {
         self.generation += 1;
         Slot {
-            name: format!("{}-{number}-{}", self.prefix, self.generation).into(),
+            name: format!("c-{number}-{}", self.generation).into(),
             uses: 0,
             unknown: 0,
             seen: None,

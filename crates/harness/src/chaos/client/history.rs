@@ -1,0 +1,32 @@
+//! Records every attempt of every client, for the checkers.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use dmq_testkit::checkers::operation::{Operation, Outcome};
+
+#[derive(Debug, Default)]
+pub(super) struct History {
+    /// In the order in which they ended.
+    pub(super) operations: Vec<Operation>,
+    /// Most responses repeat another one, so each text is stored once.
+    texts: HashSet<Arc<str>>,
+}
+
+impl History {
+    pub(super) fn push(&mut self, mut operation: Operation) {
+        if operation.is_unknown() {
+            operation.returned = None;
+        }
+        if let Outcome::Done { body: text, .. } | Outcome::Refused { detail: text, .. } =
+            &mut operation.outcome
+        {
+            if let Some(known) = self.texts.get(text) {
+                *text = Arc::clone(known);
+            } else {
+                self.texts.insert(Arc::clone(text));
+            }
+        }
+        self.operations.push(operation);
+    }
+}

@@ -1,0 +1,47 @@
+//! The state that all clients share.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::history::History;
+use super::topics::Topics;
+use crate::load::{Endpoint, Meter};
+
+#[derive(Debug)]
+pub(super) struct Scene {
+    pub(super) meter: Arc<Meter>,
+    nodes: Mutex<Vec<Endpoint>>,
+    topics: Mutex<Topics>,
+    history: Mutex<History>,
+    /// The next number that has not been used in this run.
+    fresh: AtomicU64,
+}
+
+impl Scene {
+    pub(super) fn new() -> Self {
+        Self {
+            meter: Arc::default(),
+            nodes: Mutex::default(),
+            topics: Mutex::new(Topics::new()),
+            history: Mutex::default(),
+            fresh: AtomicU64::new(1_000),
+        }
+    }
+
+    /// A number that no other call of this run carries.
+    pub(super) fn fresh(&self) -> u64 {
+        self.fresh.fetch_add(1, Ordering::Relaxed)
+    }
+
+    pub(super) fn nodes(&self) -> MutexGuard<'_, Vec<Endpoint>> {
+        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn topics(&self) -> MutexGuard<'_, Topics> {
+        self.topics.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn history(&self) -> MutexGuard<'_, History> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

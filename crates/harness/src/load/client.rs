@@ -1,0 +1,273 @@
+//! Finds the controller, retries with the same idempotency key, and classifies responses.
+//!
+//! Unlike the client of `dmq-api`, it exposes every attempt, which the checkers need.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::Context as _;
+use dmq_api::problem::Problem;
+use dmq_api::rest::{PREFIX, header};
+use dmq_testkit::checkers::operation::{Moment, Outcome, UNREACHABLE};
+use reqwest::Method;
+use serde_json::Value;
+use uuid::Uuid;
+
+use super::meter::{Event, Meter};
+use crate::rest::{Answer, Rest};
+use crate::wait::PATIENCE;
+
+/// The backoff after the first failed attempt. It doubles with each additional one.
+const BACKOFF_MIN: Duration = Duration::from_millis(5);
+const BACKOFF_MAX_DEFAULT: Duration = Duration::from_millis(10);
+
+/// A node, or a Kubernetes Service in front of nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct Endpoint {
+    /// The node id, if it is known.
+    pub(crate) id: Option<u32>,
+    pub(crate) rest: Rest,
+}
+
+/// A request that can be sent to any node, any number of times.
+#[derive(Clone, Debug)]
+pub(crate) struct Request {
+    pub(crate) method: Method,
+    /// Relative to `/api/v1/metadata`.
+    pub(crate) path: String,
+    pub(crate) body: Option<Value>,
+    pub(crate) key: Option<Arc<str>>,
+}
+
+impl Request {
+    /// A request that is safe to retry without an idempotency key.
+    pub(crate) fn new(method: Method, path: impl Into<String>, body: Option<Value>) -> Self {
+        let (path, key) = (path.into(), None);
+        Self {
+            method,
+            path,
+            body,
+            key,
+        }
+    }
+
+    /// Adds a new idempotency key, so that all attempts together take effect at most once.
+    pub(crate) fn keyed(self) -> Self {
+        let key = Some(Uuid::new_v4().to_string().into());
+        Self { key, ..self }
+    }
+}
+
+/// One request to one node, and its result.
+#[derive(Debug)]
+pub(crate) struct Attempt {
+    pub(crate) node: Option<u32>,
+    pub(crate) invoked: Moment,
+    pub(crate) returned: Moment,
+    pub(crate) outcome: Outcome,
+    response: anyhow::Result<Answer>,
+}
+
+impl Attempt {
+    /// Whether a retry could end differently. A 409 or 422 is replayed for the same key.
+    fn is_retriable(&self) -> bool {
+        match &self.response {
+            Ok(answer) => answer.may_repeat() && !matches!(answer.status, 409 | 422),
+            Err(_) => true,
+        }
+    }
+}
+
+/// A client with one request in flight.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    nodes: Vec<Endpoint>,
+    /// Selects the node to try while no controller is known.
+    turn: usize,
+    controller: Option<Endpoint>,
+    backoff: Option<Duration>,
+    backoff_max: Duration,
+    deadline: Duration,
+    meter: Arc<Meter>,
+}
+
+impl Client {
+    /// Starts with the node at position `turn`, modulo the number of nodes.
+    pub(crate) fn new(nodes: Vec<Endpoint>, turn: usize, meter: Arc<Meter>) -> Self {
+        Self {
+            nodes,
+            turn,
+            controller: None,
+            backoff: None,
+            backoff_max: BACKOFF_MAX_DEFAULT,
+            deadline: PATIENCE,
+            meter,
+        }
+    }
+
+    /// Sets the longest backoff, and the time after which [`Self::call`] stops retrying.
+    pub(crate) fn with_limits(self, backoff_max: Duration, deadline: Duration) -> Self {
+        Self {
+            backoff_max,
+            deadline,
+            ..self
+        }
+    }
+
+    /// Replaces the arguments of [`Self::new`]. A known controller stays known.
+    pub(crate) fn set_nodes(&mut self, nodes: Vec<Endpoint>, turn: usize) {
+        (self.nodes, self.turn) = (nodes, turn);
+    }
+
+    /// Retries until the response is final, which includes rejections. Fails at the deadline.
+    pub(crate) async fn call(&mut self, request: &Request) -> anyhow::Result<Answer> {
+        let started = Instant::now();
+        let result = loop {
+            let attempt = self.attempt(request).await;
+            if !attempt.is_retriable() {
+                break attempt.response;
+            } else if started.elapsed() > self.deadline {
+                let last = attempt.response.and_then(Answer::success);
+                break last.with_context(|| format!("gave up after {:?}", self.deadline));
+            }
+        };
+        result.with_context(|| format!("{} {}", request.method, request.path))
+    }
+
+    /// Sends the request once, to the controller if one is known. Backs off first if the previous
+    /// attempt failed.
+    pub(crate) async fn attempt(&mut self, request: &Request) -> Attempt {
+        if let Some(backoff) = self.backoff {
+            tokio::time::sleep(backoff).await;
+        }
+        let in_turn = &self.nodes[self.turn % self.nodes.len()];
+        let node = self.controller.as_ref().unwrap_or(in_turn).clone();
+        let attempt = self.attempt_at(&node, request).await;
+        let longer = self.backoff.map_or(BACKOFF_MIN, |last| last * 2);
+        self.backoff = attempt
+            .is_retriable()
+            .then_some(longer.min(self.backoff_max));
+        attempt
+    }
+
+    /// Sends the request once, to this node.
+    pub(crate) async fn attempt_at(&mut self, node: &Endpoint, request: &Request) -> Attempt {
+        let (method, path) = (request.method.clone(), format!("{PREFIX}{}", request.path));
+        let body = request.body.as_ref().map(Value::to_string);
+        let key = request
+            .key
+            .as_deref()
+            .map(|key| (header::IDEMPOTENCY_KEY, key));
+        let invoked = self.meter.now();
+        let response = node.rest.send(method, &path, body, key.as_slice()).await;
+        let attempt = Attempt {
+            node: node.id,
+            invoked,
+            returned: self.meter.now(),
+            outcome: response.as_ref().map_or_else(classify_error, classify),
+            response,
+        };
+        self.meter.record_at(Event::Attempt, attempt.returned);
+        if matches!(attempt.outcome, Outcome::Unknown | Outcome::Broken { .. }) {
+            self.meter.record_at(Event::Unknown, attempt.returned);
+        }
+        if attempt.is_retriable() {
+            let answer = attempt.response.as_ref().ok();
+            self.controller = answer.and_then(|answer| self.redirect(node, answer));
+            self.turn += usize::from(self.controller.is_none());
+        }
+        attempt
+    }
+
+    /// The controller that a `NOT_CONTROLLER` response names.
+    fn redirect(&self, from: &Endpoint, answer: &Answer) -> Option<Endpoint> {
+        let id = Some(answer.controller()?);
+        let known = self.nodes.iter().find(|node| node.id == id).cloned();
+        known.or_else(|| {
+            let rest = from.rest.to(answer.json["leaderUrl"].as_str()?);
+            Some(Endpoint { id, rest })
+        })
+    }
+}
+
+/// Classifies a response by the rules of the REST API.
+fn classify(answer: &Answer) -> Outcome {
+    let text = &answer.text;
+    let at = answer.position();
+    let broken = || Outcome::Broken {
+        text: format!("{} {at:?} {text}", answer.status).into(),
+    };
+    if answer.is_success() {
+        return at.map_or_else(broken, |(index, term)| Outcome::Done {
+            index,
+            term,
+            body: text.as_str().into(),
+        });
+    }
+    match answer.body::<Problem>() {
+        Ok(problem) if problem.outcome_unknown => Outcome::Unknown,
+        // Our requests are well-formed, so only the state machine may reject one for good.
+        Ok(problem) if at.is_some() || problem.retriable => {
+            refused(&problem.code, &problem.detail, at)
+        }
+        _ => broken(),
+    }
+}
+
+/// A request without a response may have arrived, unless there never was a connection.
+fn classify_error(error: &anyhow::Error) -> Outcome {
+    match error.downcast_ref::<reqwest::Error>() {
+        Some(error) if error.is_connect() => refused(UNREACHABLE, "", None),
+        _ => Outcome::Unknown,
+    }
+}
+
+fn refused(code: &str, detail: &str, at: Option<(u64, u64)>) -> Outcome {
+    Outcome::Refused {
+        code: code.into(),
+        detail: detail.into(),
+        at,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_api::status::Code;
+
+    use super::*;
+
+    fn answer(status: u16, at: Option<(u64, u64)>, text: &str) -> Answer {
+        let headers = at.map(|(index, term)| {
+            [("x-metadata-index", index), ("x-metadata-term", term)]
+                .map(|(name, value)| (name.to_owned(), value.to_string()))
+        });
+        Answer {
+            status,
+            headers: headers.into_iter().flatten().collect(),
+            json: serde_json::from_str(text).unwrap_or_default(),
+            text: text.to_owned(),
+        }
+    }
+
+    fn problem(code: Code) -> String {
+        serde_json::to_string(&Problem::new(code, "d")).unwrap()
+    }
+
+    #[test]
+    fn a_success_without_an_index_and_a_defect_are_broken_answers() {
+        let defect = problem(Code::Internal);
+        for (status, text) in [(200, "{}"), (500, defect.as_str()), (502, "<html>")] {
+            let outcome = classify(&answer(status, None, text));
+            assert!(matches!(outcome, Outcome::Broken { .. }), "{outcome:?}");
+        }
+    }
+
+    #[test]
+    fn refusals_say_where_they_were_decided() {
+        let at = Some((7, 2));
+        let exists = answer(409, at, &problem(Code::TopicAlreadyExists));
+        assert_eq!(classify(&exists), refused("TOPIC_ALREADY_EXISTS", "d", at));
+        let unknown = answer(504, None, &problem(Code::OutcomeUnknown));
+        assert_eq!(classify(&unknown), Outcome::Unknown);
+    }
+}
