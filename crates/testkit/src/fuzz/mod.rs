@@ -66,5 +66,5 @@ pub const INPUT_BYTES_MAX: usize = 16 << 10;
 
 /// The corpus in the checkout.
 pub fn corpus_root() -> PathBuf {
-    crate::checkout().join("crates/testkit/corpus")
+    crate::checkout().join("crates/fuzz/corpus")
 }
