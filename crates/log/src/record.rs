@@ -248,7 +248,7 @@ mod tests {
         }
     }
 
-    /// Recovery counts on from what it reads (`testkit/corpus/segment_head/crash-b1f79c29ba91467c`).
+    /// Recovery counts on from what it reads (`fuzz/corpus/segment_head/crash-b1f79c29ba91467c`).
     #[test]
     fn indexes_and_terms_that_nothing_can_be_added_to_are_none() {
         let counted = [(0, 8), (0, 16), (2, 8), (4, 16), (5, 8), (5, 16), (6, 16)];

@@ -1,10 +1,9 @@
-//! What searches for bugs: the simulator, the walkers, the fuzzers, and the checkers of what clients saw. Never a normal
+//! What searches for bugs: the simulator, the walkers, and the checkers of what clients saw. Never a normal
 //! dependency of a shipped crate.
 
 pub mod checkers;
 pub mod dice;
 mod environment;
-pub mod fuzz;
 mod shrink;
 pub mod sim;
 mod stopwatch;

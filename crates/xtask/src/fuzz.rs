@@ -1,33 +1,25 @@
-//! `fuzz`: the decoders' fuzzers, guided by coverage.
-//!
-//! Coverage needs no dependency and no other toolchain. Our decoding crates are compiled with `-Cinstrument-coverage`, and the
-//! runtime of LLVM, which comes with the compiler, counts in a file that the fuzzer reads. `cargo` calls this program instead
-//! of the compiler for members of the workspace, and it adds the flags. So all other crates are those of every test build.
+//! `fuzz`: coverage-guided fuzzing of the decoders with libFuzzer.
 
-use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 
-use crate::process;
-use crate::workspace::{TEST_PROFILE, cargo};
+use crate::apt;
+use crate::process::{self, End, Shown};
+use crate::workspace::{TEST_PROFILE, artifacts, cargo, root};
 
-/// Set when `cargo` calls this program instead of the compiler.
-const AS_COMPILER: &str = "DMQ_XTASK_COMPILES_WITH_COVERAGE";
-/// The crates that decode, and the test program: the runtime is linked only into a program that is compiled for coverage.
-const COUNTED: [&str; 6] = [
-    "dmq_raft",
-    "dmq_log",
-    "dmq_metadata",
-    "dmq_api",
-    "dmq_node",
-    TARGET,
-];
-/// The test that searches, and the test program that has it.
-const SEARCH: &str = "decoders_survive_what_is_made_of_the_corpus";
-const TARGET: &str = "fuzz_decoders";
+/// Coverage instrumentation for libFuzzer. Unlike the sanitizers, it works on stable Rust.
+const RUSTFLAGS: &str = "-Cpasses=sancov-module \
+    -Cllvm-args=-sanitizer-coverage-level=4 \
+    -Cllvm-args=-sanitizer-coverage-inline-8bit-counters \
+    -Cllvm-args=-sanitizer-coverage-pc-table \
+    -Cllvm-args=-sanitizer-coverage-trace-compares";
+const PACKAGE_DIRECTORY: &str = "crates/fuzz";
 
-/// What is fuzzed, and how long.
+/// What to fuzz, and for how long.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
     /// Only this target. For an unknown one, the error lists all targets.
@@ -35,81 +27,115 @@ pub(crate) struct Options {
     target: Option<String>,
     /// Minutes for all targets together.
     #[arg(long, default_value_t = 3)]
-    minutes: u64,
-    /// Search with this seed.
+    minutes: usize,
+    /// Seed for libFuzzer. By default it picks a random one.
     #[arg(long)]
-    seed: Option<String>,
-    /// Run only this input, which a failure has named.
-    #[arg(long, conflicts_with_all = ["seed", "grow"])]
+    seed: Option<u32>,
+    /// Replay only this file, in the ordinary test build.
+    #[arg(long, requires = "target", conflicts_with_all = ["seed", "grow"])]
     input: Option<PathBuf>,
-    /// Replace the found inputs of the corpus by those of this search.
+    /// Add the inputs that reach new code to the corpus.
     #[arg(long)]
     grow: bool,
-    /// Search without coverage, with the build of `cargo xtask test`.
-    #[arg(long)]
-    plain: bool,
 }
 
-/// Builds the fuzzers and runs them.
+/// Fuzzes the targets one after another, and stops at the first failure.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
-    let mut command = cargo(&["test", "--workspace", "--profile", TEST_PROFILE]);
-    command.args([
-        "--test",
-        TARGET,
-        "--",
-        "--nocapture",
-        "--test-threads=1",
-        SEARCH,
-    ]);
-    command.env("DMQ_TEST_SECONDS", (60 * options.minutes).to_string());
-    command.envs(
-        options
-            .target
-            .iter()
-            .map(|target| ("DMQ_FUZZ_TARGET", target)),
-    );
-    command.envs(options.seed.iter().map(|seed| ("DMQ_TEST_SEED", seed)));
-    command.envs(options.grow.then_some(("DMQ_FUZZ_GROW", "1")));
-    if let Some(input) = &options.input {
-        command.env("DMQ_FUZZ_INPUT", std::path::absolute(input)?);
+    let targets = targets(options.target.as_deref())?;
+    if let (Some(target), Some(input)) = (&options.target, &options.input) {
+        return replay(target, input);
     }
-    if options.plain || options.input.is_some() {
-        return process::run(command);
-    }
-    let counters = std::env::temp_dir().join(format!("dmq-fuzz-{}", std::process::id()));
-    command
-        .env("RUSTC_WORKSPACE_WRAPPER", std::env::current_exe()?)
-        .env(AS_COMPILER, "1")
-        .env("DMQ_FUZZ_COUNTED", "1")
-        // `%c` keeps the counters in the file all the time, instead of only at the end.
-        .env("LLVM_PROFILE_FILE", format!("{}%c", counters.display()));
-    let done = process::run(command);
-    // If this fails, a file stays in the folder of temporary files.
-    let _ = std::fs::remove_file(counters);
-    done
+    let binary = build()?;
+    let seconds = (60 * options.minutes / targets.len()).max(1);
+    targets
+        .iter()
+        .try_for_each(|target| fuzz(&binary, target, seconds, options))
 }
 
-/// Calls the compiler if `cargo` called this program instead of it, with coverage for the crates that decode.
-pub(crate) fn as_compiler() -> Option<ExitCode> {
-    std::env::var_os(AS_COMPILER)?;
-    let mut arguments = std::env::args_os().skip(1);
-    let mut command = Command::new(arguments.next()?);
-    let arguments: Vec<_> = arguments.collect();
-    let names = arguments
-        .windows(2)
-        .filter(|pair| pair[0] == "--crate-name");
-    let counted = names
-        .map(|pair| pair[1].to_string_lossy())
-        .any(|name| COUNTED.contains(&&*name));
-    command.args(arguments);
-    if counted {
-        command.args([
-            "-Cinstrument-coverage",
-            "-Cllvm-args=-runtime-counter-relocation",
-        ]);
+/// Every target has a directory in the corpus.
+fn targets(wanted: Option<&str>) -> anyhow::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(root().join(PACKAGE_DIRECTORY).join("corpus"))? {
+        let entry = entry?;
+        if entry.path().is_dir() {
+            names.push(entry.file_name().to_string_lossy().into_owned());
+        }
     }
-    let code = command.status().ok().and_then(|status| status.code());
-    Some(ExitCode::from(
-        code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1),
-    ))
+    names.sort();
+    let known = names.join(", ");
+    names.retain(|name| wanted.is_none_or(|wanted| wanted == name));
+    ensure!(!names.is_empty(), "unknown target; choose from {known}");
+    Ok(names)
+}
+
+fn replay(target: &str, input: &Path) -> anyhow::Result<()> {
+    ensure!(input.is_file(), "{} is not a file", input.display());
+    let mut command = cargo(&["test", "--workspace", "--profile", TEST_PROFILE]);
+    command
+        .args(["--test", "fuzz_decoders", "--", "--nocapture"])
+        .arg("corpus_and_seeds_pass_every_check")
+        .env("DMQ_FUZZ_TARGET", target)
+        .env("DMQ_FUZZ_INPUT", std::path::absolute(input)?);
+    process::run(command)
+}
+
+fn build() -> anyhow::Result<PathBuf> {
+    apt::provide(&[("c++", "g++")])?;
+    let mut command = cargo(&["build", "--package=dmq-fuzz", "--features=libfuzzer"]);
+    // With an explicit target, build scripts and macros are not instrumented, and the ordinary
+    // build keeps its directory.
+    command
+        .args(["--profile", TEST_PROFILE, "--target=host-tuple"])
+        .env("RUSTFLAGS", RUSTFLAGS);
+    let built = artifacts(command, "the fuzz targets")?;
+    let binary = built.into_iter().find_map(|artifact| artifact.executable);
+    Ok(binary.context("cargo built no fuzzer binary")?.into())
+}
+
+fn fuzz(binary: &Path, target: &str, seconds: usize, options: &Options) -> anyhow::Result<()> {
+    let package = root().join(PACKAGE_DIRECTORY);
+    let corpus = package.join("corpus").join(target);
+    let (seeds, found) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let libfuzzer = || {
+        let mut command = Command::new(binary);
+        command
+            .current_dir(&package)
+            .env("DMQ_FUZZ_TARGET", target)
+            .env("DMQ_FUZZ_SEEDS", seeds.path())
+            // The targets ignore input beyond this length.
+            .args(["-max_len=16384", "-timeout=60"])
+            .arg(format!("-artifact_prefix={}/", corpus.display()));
+        command
+    };
+
+    // libFuzzer writes new inputs to the first directory.
+    let mut search = libfuzzer();
+    search
+        .arg(format!("-max_total_time={seconds}"))
+        .args(options.seed.map(|seed| format!("-seed={seed}")))
+        .args([found.path(), seeds.path(), corpus.as_path()]);
+    let mut saved = None;
+    let end = process::stream(search, None, Shown::AtOnce, &mut |line| {
+        if let Some((_, file)) = line.split_once("Test unit written to ") {
+            saved = Some(file.to_owned());
+        }
+    })?;
+    if !matches!(end, End::Exited(status) if status.success()) {
+        let file =
+            saved.with_context(|| format!("fuzz target {target} failed, with no input saved"))?;
+        bail!(
+            "fuzz target {target} failed; replay it with\n  \
+             cargo xtask fuzz --target {target} --input {file}"
+        );
+    }
+
+    if options.grow {
+        // Only new edges count, not new hit counts, which keeps the corpus small.
+        let mut merge = libfuzzer();
+        merge
+            .args(["-merge=1", "-use_counters=0"])
+            .args([corpus.as_path(), found.path()]);
+        process::run(merge)?;
+    }
+    Ok(())
 }

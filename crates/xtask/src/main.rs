@@ -22,9 +22,6 @@ use dmq_testenv::{apt, cluster, image, process, release, s3, workspace};
 use dmq_xtask::bench;
 
 fn main() -> std::process::ExitCode {
-    if let Some(code) = fuzz::as_compiler() {
-        return code;
-    }
     match args::run() {
         Ok(()) => std::process::ExitCode::SUCCESS,
         Err(error) => {

@@ -281,7 +281,7 @@ pub(super) const SUITES: [Suite; 23] = [
 /// except the tests of `dmq-store` that need a database, and the operator.
 pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
     let prefix = target.split('_').next().unwrap_or(target);
-    let shared = ["dmq-tests", "dmq-testkit"].contains(&package);
+    let shared = ["dmq-tests", "dmq-testkit", "dmq-fuzz"].contains(&package);
     let named = SUITES.iter().find(|suite| shared && suite.name == prefix);
     match named {
         Some(suite) => suite.name,
@@ -317,6 +317,7 @@ mod tests {
     fn a_target_finds_its_suite_by_its_prefix() {
         assert_eq!(suite_of("dmq-tests", "process_failover"), "process");
         assert_eq!(suite_of("dmq-testkit", "sim"), "sim");
+        assert_eq!(suite_of("dmq-fuzz", "fuzz_decoders"), "fuzz");
         assert_eq!(suite_of("dmq-node", "dmq_node"), "unit");
         assert_eq!(suite_of("dmq-raft", "scenarios"), "unit");
         assert_eq!(suite_of("dmq-log", "crash"), "unit");

@@ -3,12 +3,11 @@
 use dmq_log::DataDir;
 
 use super::directory::{self, formatted, root};
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The decoders of the two small files.
 pub(super) const TARGET: Target = Target {
     name: "identity",
-    form: Form::Binary,
     run,
     seeds,
     memory_base: 1 << 20,

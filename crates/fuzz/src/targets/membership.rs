@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 
 use dmq_raft::{Configuration, DirectoryId, MemberId, NodeId};
 
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The decoder of configurations.
 pub(super) const TARGET: Target = Target {
     name: "configuration",
-    form: Form::Protobuf,
     run,
     seeds,
     memory_base: 64 << 10,

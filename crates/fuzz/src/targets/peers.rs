@@ -7,14 +7,14 @@ use dmq_node::peers::{
     Addressee, check_address, check_hello, inputs_of, member_from_proto, message_from_proto,
     message_to_proto, report_from_proto, report_to_proto,
 };
-use dmq_testkit::fuzz::{Answer, Form, Target};
 use prost::Message as _;
 use proto::message::Body;
+
+use crate::{Answer, Target};
 
 /// The decoders of the peer protocol.
 pub(super) const TARGET: Target = Target {
     name: "peer",
-    form: Form::Protobuf,
     run,
     seeds,
     memory_base: 256 << 10,

@@ -1,12 +1,12 @@
 //! Bodies of REST requests.
 
 use dmq_node::rest::fuzzing::BODIES;
-use dmq_testkit::fuzz::{Answer, Form, Target};
+
+use crate::{Answer, Target};
 
 /// The reader of every body.
 pub(super) const TARGET: Target = Target {
     name: "rest_body",
-    form: Form::Text,
     run,
     seeds,
     memory_base: 256 << 10,

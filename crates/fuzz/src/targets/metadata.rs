@@ -1,5 +1,6 @@
 //! What an entry's payload, a projector's change set and a remembered answer look like in bytes.
 
+use std::path::Path;
 use std::sync::OnceLock;
 
 use dmq_metadata::encoding::{decode_changes, decode_outcome, encode_changes, encode_outcome};
@@ -11,12 +12,11 @@ use dmq_metadata::{
 };
 use uuid::Uuid;
 
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The payload of an entry, and what applying it does.
 pub(super) const ENVELOPE: Target = Target {
     name: "envelope",
-    form: Form::Protobuf,
     run: run_envelope,
     seeds: seeds_of_envelopes,
     // The largest command creates 10,000 partitions on up to 10 brokers each.
@@ -27,7 +27,6 @@ pub(super) const ENVELOPE: Target = Target {
 /// A change set.
 pub(super) const CHANGES: Target = Target {
     name: "changes",
-    form: Form::Protobuf,
     run: run_changes,
     seeds: seeds_of_changes,
     memory_base: 64 << 10,
@@ -37,7 +36,6 @@ pub(super) const CHANGES: Target = Target {
 /// An outcome.
 pub(super) const OUTCOME: Target = Target {
     name: "outcome",
-    form: Form::Protobuf,
     run: run_outcome,
     seeds: seeds_of_outcomes,
     memory_base: 64 << 10,
@@ -215,7 +213,7 @@ fn seeds_of_envelopes() -> Vec<Vec<u8>> {
 
 /// What the lines that begin so have at their end, in the files of golden bytes: every command is there.
 fn golden(begin: &str) -> Vec<Vec<u8>> {
-    let folder = crate::checkout().join("crates/metadata/src/tests");
+    let folder = Path::new("../metadata/src/tests");
     let read = |file| name(std::fs::read_to_string(folder.join(file)));
     let text = ["golden_1.txt", "golden_2.txt"].map(read).concat();
     let lines = text.lines().filter(|line| line.starts_with(begin));

@@ -14,12 +14,11 @@ use sha2::{Digest, Sha256};
 use super::directory::{formatted, root};
 use super::length;
 use super::membership::of;
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The reader of snapshot files.
 pub(super) const TARGET: Target = Target {
     name: "snapshot_file",
-    form: Form::Binary,
     run,
     seeds,
     // A chunk says how long its content is: up to 1 MiB; the decompressor has its own tables.
@@ -30,7 +29,6 @@ pub(super) const TARGET: Target = Target {
 /// What a file says about itself, and how it is offered to a peer.
 pub(super) const META: Target = Target {
     name: "snapshot_meta",
-    form: Form::Protobuf,
     run: run_meta,
     seeds: seeds_of_meta,
     memory_base: 64 << 10,

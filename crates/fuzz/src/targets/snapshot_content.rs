@@ -4,12 +4,11 @@ use dmq_metadata::Image;
 use dmq_metadata::snapshot::{self, Reader, SnapshotError};
 
 use super::metadata::world;
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The reader of a snapshot's content.
 pub(super) const TARGET: Target = Target {
     name: "snapshot_content",
-    form: Form::Protobuf,
     run,
     seeds,
     memory_base: 1 << 20,

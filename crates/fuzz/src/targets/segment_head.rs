@@ -8,12 +8,11 @@ use super::directory::{
 };
 use super::membership::of;
 use super::record::start_at;
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The decoder of a segment's front.
 pub(super) const TARGET: Target = Target {
     name: "segment_head",
-    form: Form::Binary,
     run,
     seeds,
     memory_base: 1 << 20,

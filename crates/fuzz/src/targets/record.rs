@@ -7,12 +7,11 @@ use super::directory::{
     self, BLOCK, FrameFields, command, formatted, hard_state, header_seed, segment,
 };
 use super::membership::of;
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The decoder of records, and the rules by which they add up to a log.
 pub(super) const TARGET: Target = Target {
     name: "record",
-    form: Form::Binary,
     run,
     seeds,
     memory_base: 1 << 20,

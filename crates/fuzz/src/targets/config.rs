@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use dmq_node::config::{Config, ConfigError, Sources, load, of_text};
-use dmq_testkit::fuzz::{Answer, Form, Target};
+
+use crate::{Answer, Target};
 
 /// The file.
 pub(super) const FILE: Target = Target {
     name: "config_file",
-    form: Form::Text,
     run: run_file,
     seeds: seeds_of_files,
     memory_base: 2 << 20,
@@ -18,7 +18,6 @@ pub(super) const FILE: Target = Target {
 /// `--dmq.kraft.cluster.nodes`.
 pub(super) const NODES: Target = Target {
     name: "cluster_nodes",
-    form: Form::Text,
     run: run_nodes,
     seeds: seeds_of_nodes,
     memory_base: 2 << 20,

@@ -5,12 +5,11 @@ use dmq_raft::LogIndex;
 use super::directory::{
     self, BLOCK, FrameFields, SEGMENT_BYTES, command, formatted, hard_state, header_seed, segment,
 };
-use crate::fuzz::{Answer, Form, Target};
+use crate::{Answer, Target};
 
 /// The walk from frame to frame, and the judgement on the first bad one (DESIGN 6.2).
 pub(super) const TARGET: Target = Target {
     name: "frame",
-    form: Form::Binary,
     run,
     seeds,
     memory_base: 1 << 20,
