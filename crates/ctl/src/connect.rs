@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::args::Options;
+use crate::options::Options;
 
 /// Time for a member to say something of itself.
 const ASK: Duration = Duration::from_secs(3);

@@ -9,8 +9,8 @@ use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use serde::{Deserialize, Serialize};
 
-use crate::args::Target;
 use crate::connect::{Access, whole_url};
+use crate::options::Target;
 use crate::output::{Format, line};
 use crate::table::Table;
 

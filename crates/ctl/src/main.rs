@@ -1,6 +1,7 @@
 //! `dmqctl`, the command line of a quorum. Under the name `kubectl-dmq` the same program is a plugin of `kubectl`.
 //!
-//! Reading order: `args`, `contexts` and `connect` (which quorum), one file for each command, `output` and `table`, `advice`, `plugin`.
+//! Reading order: `args` and `options`, `contexts` and `connect` (which quorum), one file for each
+//! command, `output` and `table`, `advice`, `plugin`.
 
 mod advice;
 mod args;
@@ -10,11 +11,14 @@ mod connect;
 mod contexts;
 mod features;
 mod members;
+mod options;
 mod output;
 mod partitions;
 mod plugin;
+mod printable;
 mod quorum;
 mod table;
+mod topic_lookup;
 mod topics;
 mod watch;
 

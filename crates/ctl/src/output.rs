@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde::Serialize;
 
+use crate::printable::printable;
 use crate::table::Table;
 
 const NOTICE_AFTER: Duration = Duration::from_secs(2);
@@ -100,24 +101,6 @@ pub(crate) fn note(text: &str) {
     for line in text.lines() {
         let _ = writeln!(io::stderr(), "{}", printable(line));
     }
-}
-
-/// Users' text must not steer the terminal, so control characters are spelled out.
-pub(crate) fn printable(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
-    for letter in text.chars() {
-        if letter.is_control() || turns_text_round(letter) {
-            shown.extend(letter.escape_default());
-        } else {
-            shown.push(letter);
-        }
-    }
-    shown
-}
-
-/// The marks of Unicode that change the direction of the following text.
-const fn turns_text_round(letter: char) -> bool {
-    matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
 /// Runs a command. A terminal learns after two seconds that the command still waits.

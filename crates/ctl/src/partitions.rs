@@ -7,7 +7,7 @@ use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 use crate::connect::Connection;
 use crate::output::{Format, joined, or_dash};
 use crate::table::Table;
-use crate::topics;
+use crate::topic_lookup;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -18,7 +18,7 @@ pub(crate) enum Command {
 #[derive(clap::Args)]
 pub(crate) struct Filter {
     /// Only the partitions of this topic.
-    #[arg(long, value_parser = topics::name)]
+    #[arg(long, value_parser = topic_lookup::name)]
     topic: Option<String>,
     /// Partitions with a replica that is not in sync.
     #[arg(long)]
@@ -32,7 +32,7 @@ impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let Self::List(filter) = self;
         let mut partitions = match &filter.topic {
-            Some(topic) => of(&topics::get(connection, topic).await?),
+            Some(topic) => of(&topic_lookup::get(connection, topic).await?),
             None => of_all_topics(connection, &filter).await?,
         };
         partitions.retain(|row| filter.takes(&row.partition));

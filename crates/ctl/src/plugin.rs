@@ -17,7 +17,8 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use self::forward::Forwarder;
 use self::kubectl::{KIND, Kubectl};
-use crate::args::{Metadata, Options};
+use crate::args::Metadata;
+use crate::options::Options;
 use crate::output::{line, with_notice};
 
 /// Shows and steers a metadata quorum of DMQ on Kubernetes.

@@ -2,7 +2,7 @@
 
 use console::{Style, measure_text_width, truncate_str};
 
-use crate::output::printable;
+use crate::printable::printable;
 
 /// Blanks between two columns.
 const GAP: usize = 2;

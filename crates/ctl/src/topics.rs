@@ -10,6 +10,7 @@ use crate::connect::Connection;
 use crate::output::{Format, facts, line, time};
 use crate::partitions;
 use crate::table::Table;
+use crate::topic_lookup::{get, name};
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -81,21 +82,6 @@ impl Command {
             Self::Delete { write, if_exists } => delete(connection, write, if_exists, format).await,
         }
     }
-}
-
-pub(crate) async fn get(connection: &Connection, name: &str) -> anyhow::Result<TopicResponse> {
-    connection.read(&format!("/topics/{name}")).await
-}
-
-/// A name becomes part of a URL, so it must not lead to another route. The node checks the other rules.
-pub(crate) fn name(text: &str) -> Result<String, &'static str> {
-    let is_plain = text
-        .chars()
-        .all(|letter| letter.is_ascii_alphanumeric() || "._-:".contains(letter));
-    let is_name = is_plain && !["", ".", ".."].contains(&text) && text.len() <= 249;
-    is_name
-        .then(|| text.to_owned())
-        .ok_or("a name has 1 to 249 of A-Z a-z 0-9 . _ - and is neither . nor ..")
 }
 
 async fn list(connection: &Connection, prefix: &str, format: Format) -> anyhow::Result<()> {

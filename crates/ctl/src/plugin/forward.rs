@@ -15,9 +15,9 @@ use tokio::process::Child;
 use tokio::time::timeout;
 
 use super::kubectl::{Kubectl, name_of};
-use crate::args::Options;
 use crate::connect::{Access, Connection};
 use crate::contexts::variable;
+use crate::options::Options;
 
 /// The way into the pods of one quorum.
 pub(super) struct Forwarder<'a> {

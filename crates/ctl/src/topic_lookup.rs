@@ -1,0 +1,20 @@
+//! Validates a topic name and fetches the topic, for the `topics` and `partitions` commands.
+
+use dmq_api::rest::topics::TopicResponse;
+
+use crate::connect::Connection;
+
+pub(crate) async fn get(connection: &Connection, name: &str) -> anyhow::Result<TopicResponse> {
+    connection.read(&format!("/topics/{name}")).await
+}
+
+/// A name becomes part of a URL, so it must not lead to another route. The node checks the other rules.
+pub(crate) fn name(text: &str) -> Result<String, &'static str> {
+    let is_plain = text
+        .chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || "._-:".contains(letter));
+    let is_name = is_plain && !["", ".", ".."].contains(&text) && text.len() <= 249;
+    is_name
+        .then(|| text.to_owned())
+        .ok_or("a name has 1 to 249 of A-Z a-z 0-9 . _ - and is neither . nor ..")
+}
