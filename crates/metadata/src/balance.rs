@@ -3,7 +3,7 @@
 use crate::command::{Election, Operation, UpdateLeader};
 use crate::image::Image;
 use crate::partition::Partition;
-use crate::property::Scope;
+use crate::scope::Scope;
 use crate::topic::TopicRef;
 
 /// Seconds between two rounds; `None` if `auto.leader.rebalance.enable` is off.

@@ -7,8 +7,9 @@ use crate::dedup::{DedupEntry, DedupKey};
 use crate::group::Group;
 use crate::ids::{BrokerId, FeatureLevel, LogTime, TopicId};
 use crate::partition::Partition;
-use crate::property::{Property, PropertyKey};
+use crate::property::Property;
 use crate::row::Settings;
+use crate::scope::PropertyKey;
 use crate::topic::Topic;
 use crate::wire::{DecodeError, FORMAT, Wire, check_format, known, message, present, wire_enum};
 

@@ -8,8 +8,8 @@ pub use self::table::MIN_INSYNC_REPLICAS;
 use self::table::{BROKER_CONFIGS, CLUSTER_CONFIGS, OF_LEVEL_1, USER_CONFIGS};
 pub(crate) use self::table::{TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION};
 use crate::ids::FeatureLevel;
-use crate::property::Scope;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::scope::Scope;
 use crate::wire::{DecodeError, Wire, malformed, message};
 
 /// A row of the table of settings.

@@ -1,8 +1,6 @@
 //! The registration of a member of the quorum (KIP-919). Each field is a property in the scope `controllers/ID`.
 
-use crate::ids::{DirectoryId, FeatureLevel, NodeId};
-use crate::image::Image;
-use crate::property::Scope;
+use crate::ids::{DirectoryId, FeatureLevel};
 use crate::wire::wire_struct;
 
 /// The names of the properties, in the order of [`ControllerRegistration::values`].
@@ -24,19 +22,6 @@ pub struct ControllerRegistration {
 wire_struct! { ControllerRegistration = ControllerRegistration { directory_id, url, level_min, level_max } }
 
 impl ControllerRegistration {
-    /// The registration of a node.
-    pub fn of(image: &Image, node: NodeId) -> Option<Self> {
-        let scope = Scope::Controller(node);
-        let [directory_id, url, level_min, level_max] =
-            FIELDS.map(|name| image.property(&scope, name));
-        Some(Self {
-            directory_id: DirectoryId(directory_id?.parse().ok()?),
-            url: url?.to_owned(),
-            level_min: FeatureLevel(level_min?.parse().ok()?),
-            level_max: FeatureLevel(level_max?.parse().ok()?),
-        })
-    }
-
     /// The values of the properties.
     pub(crate) fn values(&self) -> [String; 4] {
         [

@@ -18,8 +18,9 @@ use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
 use crate::names::{ClusterId, TopicName};
 use crate::partition::{Partition, PartitionKey};
-use crate::property::{Property, PropertyKey};
+use crate::property::Property;
 use crate::row::{Row, Settings, StateHash};
+use crate::scope::PropertyKey;
 use crate::topic::{Topic, TopicRef};
 
 /// Brokers by number. A clone costs nothing, and does not keep the partitions of an old image in memory.

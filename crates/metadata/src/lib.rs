@@ -31,6 +31,7 @@ mod property;
 mod reassignment;
 mod rejection;
 mod row;
+mod scope;
 pub mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -53,10 +54,10 @@ pub use names::{
     AppId, ClusterId, FlagName, Host, IdempotencyKey, ListenerName, Principal, Rack,
     SecurityProtocol, TopicName,
 };
-pub use partition::{LeaderRecovery, Partition, PartitionKey};
-pub use property::{Property, PropertyKey, Scope};
-pub use reassignment::Reassignment;
+pub use partition::{LeaderRecovery, Partition, PartitionKey, Reassignment};
+pub use property::Property;
 pub use rejection::{Rejection, RejectionCode};
 pub use row::{Row, Settings, StateHash};
+pub use scope::{PropertyKey, Scope};
 pub use topic::{Topic, TopicRef};
 pub use wire::DecodeError;

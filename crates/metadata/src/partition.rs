@@ -1,7 +1,6 @@
 //! The row of a partition.
 
 use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, TopicId};
-use crate::reassignment::Reassignment;
 use crate::wire::{DecodeError, Wire, wire_choice, wire_struct};
 
 /// Key of a partition. Sorts by topic id, then by number.
@@ -40,12 +39,22 @@ pub struct Partition {
     pub reassignment: Option<Box<Reassignment>>,
 }
 
+/// The replicas before and after a move.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reassignment {
+    /// A cancelled move returns to these replicas.
+    pub original: Vec<BrokerId>,
+    /// The preferred leader comes first.
+    pub target: Vec<BrokerId>,
+}
+
 wire_struct! {
     Partition = Partition {
         topic_id, partition_id, replicas, isr, leader, leader_epoch, partition_epoch, recovery,
         reassignment,
     }
 }
+wire_struct! { Reassignment = Reassignment { original, target } }
 
 impl Partition {
     /// The key of this row.
@@ -87,6 +96,23 @@ impl Partition {
     pub fn is_in_sync(&self, broker: BrokerId) -> bool {
         self.isr.contains(&broker)
     }
+}
+
+impl Reassignment {
+    /// The brokers that get a replica.
+    pub fn adding(&self) -> Vec<BrokerId> {
+        without(&self.target, &self.original)
+    }
+
+    /// The brokers that lose their replica at the end.
+    pub fn removing(&self) -> Vec<BrokerId> {
+        without(&self.original, &self.target)
+    }
+}
+
+fn without(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
+    let left = brokers.iter().filter(|broker| !others.contains(broker));
+    left.copied().collect()
 }
 
 wire_choice! { "leader recovery state": LeaderRecovery { Recovered = 0, Recovering = 1 } }

@@ -3,30 +3,6 @@
 use crate::ids::BrokerId;
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
-use crate::wire::wire_struct;
-
-/// The replicas before and after a move.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reassignment {
-    /// A cancelled move returns to these replicas.
-    pub original: Vec<BrokerId>,
-    /// The preferred leader comes first.
-    pub target: Vec<BrokerId>,
-}
-
-wire_struct! { Reassignment = Reassignment { original, target } }
-
-impl Reassignment {
-    /// The brokers that get a replica.
-    pub fn adding(&self) -> Vec<BrokerId> {
-        without(&self.target, &self.original)
-    }
-
-    /// The brokers that lose their replica at the end.
-    pub fn removing(&self) -> Vec<BrokerId> {
-        without(&self.original, &self.target)
-    }
-}
 
 /// The partition with these replicas. The ISR loses every other broker. The first member left replaces a lost leader.
 pub(crate) fn on_replicas(partition: &Partition, replicas: Vec<BrokerId>) -> Partition {
@@ -62,9 +38,4 @@ pub(crate) fn completed(image: &Image, partition: &Partition) -> Option<Partitio
             .all(|broker| is_in_sync(&broker))
         && target.iter().filter(is_in_sync).count() >= needed;
     is_ready.then(|| on_replicas(partition, target.clone()))
-}
-
-fn without(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
-    let left = brokers.iter().filter(|broker| !others.contains(broker));
-    left.copied().collect()
 }

@@ -14,8 +14,9 @@ use crate::election::successor;
 use crate::ids::PartitionId;
 use crate::image::Image;
 use crate::partition::Partition;
-use crate::property::{Property, Scope};
+use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::scope::Scope;
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::topic::{Topic, TopicRef};

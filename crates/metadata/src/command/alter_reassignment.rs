@@ -8,8 +8,8 @@ use crate::changes::Change;
 use crate::election::successor;
 use crate::ids::{BrokerId, PartitionId};
 use crate::image::Image;
-use crate::partition::Partition;
-use crate::reassignment::{Reassignment, on_replicas};
+use crate::partition::{Partition, Reassignment};
+use crate::reassignment::on_replicas;
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::decision::{Context, Decision, count};
+use super::groups::move_to_active;
 use super::{Body, Reply};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::election::{elect, revise};
-use crate::group::move_to_active;
 use crate::ids::{BrokerEpoch, BrokerId};
 use crate::partition::Partition;
 use crate::rejection::Rejection;

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
+use xxhash_rust::xxh3::xxh3_64;
+
 use super::decision::{Context, Decision};
 use super::{Body, Reply};
 use crate::changes::Change;
-use crate::group::{Group, choose_leader, group_id};
-use crate::ids::BrokerId;
+use crate::group::{Group, group_id};
+use crate::ids::{BrokerId, WallTime};
+use crate::image::Image;
 use crate::names::{AppId, TopicName};
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
@@ -45,8 +48,8 @@ impl Body for FindOrCreateGroup {
             topic: topic.clone(),
             app: app.clone(),
             leader: BrokerId(3),
-            created_at: crate::WallTime(4),
-            modified_at: crate::WallTime(5),
+            created_at: WallTime(4),
+            modified_at: WallTime(5),
         };
         Some((Self { topic, app }, Reply::GroupFound(Arc::new(group))))
     }
@@ -141,3 +144,23 @@ impl DeleteGroup {
 
 wire_struct! { FindOrCreateGroup = FindOrCreateGroup { topic, app } }
 wire_struct! { DeleteGroup = DeleteGroup { id, leader } }
+
+/// One of the active brokers. The hash spreads the groups.
+fn choose_leader(id: &str, active: &[BrokerId]) -> Option<BrokerId> {
+    let position = xxh3_64(id.as_bytes()).checked_rem(active.len() as u64)?;
+    active.get(usize::try_from(position).ok()?).copied()
+}
+
+/// Moves the groups of all other brokers to the active ones, which are sorted. Without an active broker the groups stay.
+pub(super) fn move_to_active(image: &Image, active: &[BrokerId], now: WallTime) -> Vec<Change> {
+    let moved = |group: &Arc<Group>| {
+        let row = Group {
+            leader: choose_leader(&group.id(), active)?,
+            modified_at: group.modified_at.max(now),
+            ..Group::clone(group)
+        };
+        Some(Change::PutGroup(Arc::new(row)))
+    };
+    let is_lost = |group: &&Arc<Group>| active.binary_search(&group.leader).is_err();
+    image.groups().filter(is_lost).filter_map(moved).collect()
+}

@@ -7,8 +7,9 @@ use super::{Body, Reply};
 use crate::changes::Change;
 use crate::controller::{ControllerRegistration, FIELDS};
 use crate::ids::NodeId;
-use crate::property::{Property, Scope};
+use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::scope::Scope;
 use crate::wire::wire_struct;
 
 /// Most bytes of an address.

@@ -6,8 +6,9 @@ use super::decision::{Context, Decision, count, repeated};
 use super::{Body, Reply};
 use crate::changes::Change;
 use crate::names::FlagName;
-use crate::property::{Property, Scope};
+use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::scope::Scope;
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::wire::wire_struct;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use super::decision::{Context, Decision, count};
 use super::fence_brokers::SessionChanged;
+use super::groups::move_to_active;
 use super::{Body, Reply};
 use crate::changes::Change;
 use crate::election::{elect, revise};
-use crate::group::move_to_active;
 use crate::ids::BrokerId;
 use crate::image::Image;
 use crate::partition::Partition;

@@ -10,8 +10,9 @@ use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, TopicId};
 use crate::partition::{Partition, PartitionKey};
-use crate::property::{Property, PropertyKey};
+use crate::property::Property;
 use crate::row::{Row, Settings};
+use crate::scope::PropertyKey;
 use crate::topic::Topic;
 
 impl Image {

@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use super::Image;
 use crate::config::{ConfigSpec, MIN_INSYNC_REPLICAS, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION};
-use crate::controller::FIELDS;
-use crate::ids::{NodeId, TopicId};
-use crate::property::{Property, Scope};
+use crate::controller::{ControllerRegistration, FIELDS};
+use crate::ids::{DirectoryId, FeatureLevel, NodeId, TopicId};
+use crate::property::Property;
+use crate::scope::Scope;
 use crate::topic::Topic;
 
 /// Where a value comes from. Kafka has the same levels.
@@ -52,7 +53,7 @@ impl Image {
         last_scope.map(|(key, _)| key.name.as_str())
     }
 
-    /// The nodes that have a [registration](crate::ControllerRegistration), sorted.
+    /// The nodes that have a [registration](ControllerRegistration), sorted.
     pub fn controllers(&self) -> impl Iterator<Item = NodeId> {
         let first = Scope::Controller(NodeId(0)).key("");
         self.properties
@@ -146,5 +147,20 @@ fn described<'a>(spec: ConfigSpec, layers: impl Iterator<Item = Layer<'a>>) -> D
     DescribedConfig {
         spec,
         values: layers.map(shown).collect(),
+    }
+}
+
+impl ControllerRegistration {
+    /// The registration of a node.
+    pub fn of(image: &Image, node: NodeId) -> Option<Self> {
+        let scope = Scope::Controller(node);
+        let [directory_id, url, level_min, level_max] =
+            FIELDS.map(|name| image.property(&scope, name));
+        Some(Self {
+            directory_id: DirectoryId(directory_id?.parse().ok()?),
+            url: url?.to_owned(),
+            level_min: FeatureLevel(level_min?.parse().ok()?),
+            level_max: FeatureLevel(level_max?.parse().ok()?),
+        })
     }
 }
