@@ -5,12 +5,13 @@ mod dedup;
 use std::sync::Arc;
 
 use crate::changes::{Change, Changes};
-use crate::command::{Command, Context, Decision, Outcome};
+use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::Rejection;
+use crate::reply::Outcome;
 
 /// What an entry did.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,10 +1,11 @@
-//! The commands that change the metadata, and the answers to them. Each command has a file of its own in `command/`, with
-//! its body, checks, decision, reply, protobuf message and tests, and a row in the table here.
+//! The commands that change the metadata. Each command has a file of its own in `command/`, with
+//! its body, checks, decision, protobuf message and tests, and a row in the table here.
 
 mod allocate_producer_ids;
 mod alter_configs;
 mod alter_reassignment;
 mod batch;
+mod body;
 mod create_partitions;
 mod create_topic;
 mod decision;
@@ -23,34 +24,29 @@ mod unregister_broker;
 mod update_leader;
 mod update_partition;
 
-use std::sync::Arc;
-
 pub use self::allocate_producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK};
 pub use self::alter_configs::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
 pub use self::alter_reassignment::AlterReassignment;
-pub use self::batch::{Batch, BatchDone};
+pub use self::batch::Batch;
+pub(crate) use self::body::Body;
 pub use self::create_partitions::CreatePartitions;
-pub use self::create_topic::{CreateTopic, PARTITIONS_PER_COMMAND_MAX, TopicCreated, TopicLayout};
+pub use self::create_topic::{CreateTopic, PARTITIONS_PER_COMMAND_MAX, TopicLayout};
 pub(crate) use self::decision::{Context, Decision};
-pub use self::delete_topic::{DeleteTopic, TopicDeleted};
-pub use self::fence_brokers::{BrokerSession, SessionChanged, SessionsChanged};
+pub use self::delete_topic::DeleteTopic;
+pub use self::fence_brokers::BrokerSession;
 use self::fence_brokers::{SessionState, decide_together};
 pub use self::groups::{DeleteGroup, FindOrCreateGroup};
-pub use self::noop::Noop;
 pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
 pub use self::set_flags::SetFlags;
-pub use self::transaction::{Comparison, Relation, Subject, Transaction, TransactionDone};
+pub use self::transaction::{Comparison, Relation, Subject, Transaction};
 pub use self::unregister_broker::UnregisterBroker;
 pub use self::update_leader::{Election, UpdateLeader};
 pub use self::update_partition::{IsrMember, UpdatePartition};
-use crate::broker::Broker;
-use crate::group::Group;
 use crate::ids::FeatureLevel;
-use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
-use crate::wire::{DecodeError, Wire, known, malformed, message, wire_enum, wire_list};
+use crate::reply::Noop;
 
 table::commands! { context:
     /// Creates a topic with all its partitions.
@@ -122,129 +118,5 @@ impl Command {
         };
         let code = RejectionCode::UnsupportedVersion;
         Err(Rejection::new(code, "command", self.name(), &rule))
-    }
-}
-
-/// What a command did.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reply {
-    /// The topic exists now.
-    TopicCreated(TopicCreated),
-    /// The topic and its partitions are gone.
-    TopicDeleted(TopicDeleted),
-    /// The partition after an ISR change.
-    PartitionUpdated(Arc<Partition>),
-    /// The partition after an election.
-    LeaderElected(Arc<Partition>),
-    /// The registration in force.
-    BrokerRegistered(Arc<Broker>),
-    /// The broker is fenced, by this command or before.
-    BrokerFenced(SessionChanged),
-    /// The broker is unfenced, by this command or before.
-    BrokerUnfenced(SessionChanged),
-    /// The feature level in force.
-    FeatureLevelSet(FeatureLevel),
-    /// The sessions of many brokers ended or began.
-    SessionsChanged(SessionsChanged),
-    /// The registration of the broker is gone.
-    BrokerUnregistered(SessionChanged),
-    /// The broker is shutting down or fenced, by this command or before.
-    BrokerShuttingDown(SessionChanged),
-    /// The topic with all its partitions, and the replication factor of the new ones.
-    PartitionsCreated(TopicCreated),
-    /// The partition after a reassignment began, changed or ended.
-    PartitionReassigned(Arc<Partition>),
-    /// The number of settings that changed.
-    ConfigsAltered(u32),
-    /// The first id of the block.
-    ProducerIdsAllocated(u64),
-    /// The number of flags that changed.
-    FlagsSet(u32),
-    /// The outcomes of a batch.
-    BatchDone(BatchDone),
-    /// The branch of a transaction that ran.
-    TransactionDone(TransactionDone),
-    /// The consumer group, new or not.
-    GroupFound(Arc<Group>),
-    /// Whether the consumer group existed.
-    GroupDeleted(bool),
-    /// Whether the registration of the member changed.
-    ControllerRegistered(bool),
-    /// Nothing changed.
-    Noop(Noop),
-}
-
-wire_enum! {
-    Reply = outcome::Kind {
-        TopicCreated, TopicDeleted, PartitionUpdated, LeaderElected, BrokerRegistered, BrokerFenced,
-        BrokerUnfenced, FeatureLevelSet, SessionsChanged, BrokerUnregistered, BrokerShuttingDown,
-        PartitionsCreated, PartitionReassigned, ConfigsAltered, ProducerIdsAllocated, FlagsSet,
-        BatchDone, TransactionDone, GroupFound, GroupDeleted, ControllerRegistered, Noop,
-    }
-    Kind::Rejected(_) => return Err(malformed("reply", "it is a rejection")),
-}
-
-impl Reply {
-    /// The partition of a command that concerns one partition.
-    pub fn partition(&self) -> Option<&Partition> {
-        match self {
-            Self::PartitionUpdated(row)
-            | Self::LeaderElected(row)
-            | Self::PartitionReassigned(row) => Some(row),
-            _ => None,
-        }
-    }
-}
-
-/// The answer to a command whose entry was applied. A rejected command changed nothing.
-pub type Outcome = Result<Reply, Rejection>;
-
-impl Wire for Outcome {
-    type Message = message::Outcome;
-
-    fn to_message(&self) -> message::Outcome {
-        let kind = match self {
-            Ok(reply) => reply.to_message(),
-            Err(rejection) => message::outcome::Kind::Rejected(rejection.to_message()),
-        };
-        message::Outcome { kind: Some(kind) }
-    }
-
-    fn from_message(message: message::Outcome) -> Result<Self, DecodeError> {
-        match known("an outcome", message.kind)? {
-            message::outcome::Kind::Rejected(rejection) => {
-                Rejection::from_message(rejection).map(Err)
-            }
-            reply => Reply::from_message(reply).map(Ok),
-        }
-    }
-}
-
-wire_list!(Outcome);
-
-/// The body of a command.
-pub(crate) trait Body: Sized {
-    /// The lowest feature level that knows all fields that are set. An older voter would drop the others or stop before them.
-    fn since(&self) -> FeatureLevel {
-        FeatureLevel::ZERO
-    }
-
-    /// Checks what needs no image. See [`Command::check`].
-    fn check(&self) -> Result<(), Rejection> {
-        Ok(())
-    }
-
-    /// A body and an answer to it. Tests keep their bytes for ever. Every new command has them; those of the first ones are in
-    /// `tests/golden.rs`.
-    #[cfg(test)]
-    fn example() -> Option<(Self, Reply)> {
-        None
-    }
-
-    /// A body for random histories of brokers 0 to 5 and topics `a` and `b.c`. Every new command has one; the first ones are
-    /// drawn in `tests/properties.rs`.
-    #[cfg(test)]
-    fn draw(_rng: &mut dmq_ids::Rng) -> Option<Self> {
-        None
     }
 }

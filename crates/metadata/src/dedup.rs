@@ -1,8 +1,8 @@
 //! Remembered answers: a request that is sent again with its idempotency key gets the first answer again.
 
-use crate::command::{Outcome, Reply};
 use crate::ids::{LogIndex, LogTime};
 use crate::names::{IdempotencyKey, Principal};
+use crate::reply::{Outcome, Reply};
 use crate::wire::{DecodeError, Wire, message, present, wire_struct};
 
 /// How long an answer is kept, in log time: 5 minutes.

@@ -3,7 +3,7 @@
 use prost::Message;
 
 use crate::changes::Changes;
-use crate::command::Outcome;
+use crate::reply::Outcome;
 use crate::wire::{DecodeError, Wire, decode};
 
 /// Bytes of an outcome.

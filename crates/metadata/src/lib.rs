@@ -1,9 +1,10 @@
 //! The metadata of a DMQ cluster: topics, partitions and brokers, the commands that change them, and their bytes.
 //!
-//! Reading order: `ids` and `names`, the rows (`topic`, `partition`, `broker`, `property`, `group`, `dedup`), `command`, `image` (all
-//! rows at one log index) and `apply`, which brings an image forward by one log entry. Of the rest, `placement`, `election` and
-//! `reassignment` hold the rules for replicas and leaders; `config` has the table of settings; `wire`, `encoding`, `hash` and `snapshot`
-//! turn values into bytes; `liveness` and `balance` serve the controller.
+//! Reading order: `ids` and `names`, the rows (`topic`, `partition`, `broker`, `property`, `group`,
+//! `dedup`), `command` and `reply`, `image` (all rows at one log index) and `apply`, which brings
+//! an image forward by one log entry. Of the rest, `placement`, `election` and `reassignment` hold
+//! the rules for replicas and leaders; `config` has the table of settings; `wire`, `encoding`,
+//! `hash` and `snapshot` turn values into bytes; `liveness` and `balance` serve the controller.
 //!
 //! The same image and the same entry give the same outcome on every node, in every version, with every database: there is
 //! no clock, no randomness, no floating point number and no hash map here.
@@ -30,6 +31,7 @@ mod placement;
 mod property;
 mod reassignment;
 mod rejection;
+mod reply;
 mod row;
 mod scope;
 pub mod snapshot;
@@ -57,6 +59,10 @@ pub use names::{
 pub use partition::{LeaderRecovery, Partition, PartitionKey, Reassignment};
 pub use property::Property;
 pub use rejection::{Rejection, RejectionCode};
+pub use reply::{
+    BatchDone, Noop, Outcome, Reply, SessionChanged, SessionsChanged, TopicCreated, TopicDeleted,
+    TransactionDone,
+};
 pub use row::{Row, Settings, StateHash};
 pub use scope::{PropertyKey, Scope};
 pub use topic::{Topic, TopicRef};

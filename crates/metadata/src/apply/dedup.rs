@@ -5,12 +5,13 @@ use std::sync::Arc;
 
 use super::execute;
 use crate::changes::Change;
-use crate::command::{Command, Outcome};
+use crate::command::Command;
 use crate::dedup::{DEDUP_ENTRIES_MAX, DEDUP_OPERATIONS_MAX, DedupEntry, DedupKey, Idempotency};
 use crate::envelope::Envelope;
 use crate::ids::LogIndex;
 use crate::image::Image;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Outcome;
 
 /// Most expired answers that one entry removes. It bounds the work of an entry; an entry adds only one answer.
 const EXPIRED_PER_ENTRY_MAX: usize = 64;

@@ -1,9 +1,10 @@
 //! `ALLOCATE_PRODUCER_IDS`: gives a broker a block of ids for idempotent producers (KIP-730).
 
+use super::body::Body;
 use super::decision::{Context, Decision};
-use super::{Body, Reply};
 use crate::ids::{BrokerEpoch, BrokerId};
 use crate::rejection::Rejection;
+use crate::reply::Reply;
 use crate::wire::wire_struct;
 
 /// Ids in one block.

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use prost::Message as _;
 
+use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::config::{ConfigKind, ConfigSpec, MIN_INSYNC_REPLICAS, is_sensitive};
 use crate::dedup::Fingerprint;
@@ -16,6 +16,7 @@ use crate::image::Image;
 use crate::partition::Partition;
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::scope::Scope;
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::election::successor;
 use crate::ids::{BrokerId, PartitionId};
@@ -11,6 +11,7 @@ use crate::image::Image;
 use crate::partition::{Partition, Reassignment};
 use crate::reassignment::on_replicas;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::topic::{Topic, TopicRef};

@@ -1,9 +1,10 @@
 //! `BATCH`: runs operations in one entry. A rejected operation does not stop the others.
 
+use super::body::Body;
 use super::decision::{Context, Decision};
 use super::operation::{Operation, Sequence, check_all};
-use super::{Body, Outcome, Reply};
 use crate::rejection::Rejection;
+use crate::reply::{BatchDone, Reply};
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::wire::wire_struct;
@@ -16,13 +17,6 @@ const MESSAGE_LENGTH_MAX: usize = 1_000;
 pub struct Batch {
     /// At most [`super::OPERATIONS_MAX`].
     pub operations: Vec<Operation>,
-}
-
-/// What a batch did.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BatchDone {
-    /// One for each operation.
-    pub outcomes: Vec<Outcome>,
 }
 
 impl Body for Batch {
@@ -78,4 +72,3 @@ fn shortened(mut rejection: Rejection) -> Rejection {
 }
 
 wire_struct! { Batch = Batch { operations } }
-wire_struct! { BatchDone = BatchDone { outcomes } }

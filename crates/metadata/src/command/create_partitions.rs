@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use super::create_topic::{
-    TopicCreated, TopicLayout, check_assigned, check_size, lay_out, new_partition,
-};
+use super::body::Body;
+use super::create_topic::{TopicLayout, check_assigned, check_size, lay_out, new_partition};
 use super::decision::{Context, Decision, count};
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::ids::{BrokerId, PartitionId};
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::{Reply, TopicCreated};
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::topic::{Topic, TopicRef};

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
-use super::{Body, Reply};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::config::TopicConfigs;
@@ -15,8 +15,9 @@ use crate::names::TopicName;
 use crate::partition::{LeaderRecovery, Partition};
 use crate::placement::{self, Candidate};
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::{Reply, TopicCreated};
 use crate::topic::Topic;
-use crate::wire::{DecodeError, Wire, message, wire_struct};
+use crate::wire::{DecodeError, Wire, message};
 
 /// Most partitions that one command may create, because one entry becomes one SQL transaction.
 pub const PARTITIONS_PER_COMMAND_MAX: u32 = 10_000;
@@ -50,19 +51,6 @@ pub enum TopicLayout {
     },
     /// By the client: the replicas of each partition, the preferred leader first.
     Assigned(Vec<Vec<BrokerId>>),
-}
-
-/// The topic that was created.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicCreated {
-    /// Id of the new topic.
-    pub topic_id: TopicId,
-    /// Its name.
-    pub name: TopicName,
-    /// Number of partitions.
-    pub partition_count: u32,
-    /// Replicas of each partition.
-    pub replication_factor: u32,
 }
 
 impl Body for CreateTopic {
@@ -303,8 +291,6 @@ impl Wire for Vec<Vec<BrokerId>> {
             .collect()
     }
 }
-
-wire_struct! { TopicCreated = TopicSummary { topic_id, name, partition_count, replication_factor } }
 
 #[cfg(test)]
 mod tests {

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Reply;
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::ids::{BrokerEpoch, BrokerId, FeatureLevel, LogIndex, PartitionId, WallTime};
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::topic::{Topic, TopicRef};
 
 /// What a decision sees besides the command.

@@ -1,11 +1,10 @@
 //! `DELETE_TOPIC`: deletes a topic, its settings, its partitions and its consumer groups.
 
+use super::body::Body;
 use super::decision::{Context, Decision};
-use super::{Body, Reply};
 use crate::changes::Change;
-use crate::ids::TopicId;
-use crate::names::TopicName;
 use crate::rejection::Rejection;
+use crate::reply::{Reply, TopicDeleted};
 use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, message};
 
@@ -14,15 +13,6 @@ use crate::wire::{DecodeError, Wire, message};
 pub struct DeleteTopic {
     /// Which topic.
     pub topic: TopicRef,
-}
-
-/// The topic that was deleted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TopicDeleted {
-    /// Id of the topic.
-    pub topic_id: TopicId,
-    /// Its name.
-    pub name: TopicName,
 }
 
 impl Body for DeleteTopic {}
@@ -54,25 +44,6 @@ impl Wire for DeleteTopic {
     fn from_message(message: message::TopicRef) -> Result<Self, DecodeError> {
         let topic = TopicRef::from_message(Some(message))?;
         Ok(Self { topic })
-    }
-}
-
-impl Wire for TopicDeleted {
-    type Message = message::TopicSummary;
-
-    fn to_message(&self) -> message::TopicSummary {
-        message::TopicSummary {
-            topic_id: self.topic_id.to_message(),
-            name: self.name.to_message(),
-            ..message::TopicSummary::default()
-        }
-    }
-
-    fn from_message(message: message::TopicSummary) -> Result<Self, DecodeError> {
-        Ok(Self {
-            topic_id: TopicId::from_message(message.topic_id)?,
-            name: TopicName::from_message(message.name)?,
-        })
     }
 }
 

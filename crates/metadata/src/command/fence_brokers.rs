@@ -6,15 +6,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::body::Body;
 use super::decision::{Context, Decision, count};
 use super::groups::move_to_active;
-use super::{Body, Reply};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::election::{elect, revise};
 use crate::ids::{BrokerEpoch, BrokerId};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
+use crate::reply::{Reply, SessionChanged, SessionsChanged};
 use crate::wire::{DecodeError, Wire, message, wire_struct};
 
 /// A registration of a broker.
@@ -24,26 +25,6 @@ pub struct BrokerSession {
     pub broker_id: BrokerId,
     /// Epoch of the registration.
     pub epoch: BrokerEpoch,
-}
-
-/// The session of one broker ended or began.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SessionChanged {
-    /// Number of the broker.
-    pub broker_id: BrokerId,
-    /// Its epoch.
-    pub epoch: BrokerEpoch,
-    /// Partitions whose leader or ISR changed.
-    pub partitions_changed: u32,
-}
-
-/// The sessions of many brokers ended or began.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SessionsChanged {
-    /// Brokers that this command fenced or unfenced. Brokers that were so before do not count.
-    pub brokers_changed: u32,
-    /// Partitions whose leader or ISR changed.
-    pub partitions_changed: u32,
 }
 
 /// What a command makes of a session.
@@ -156,8 +137,6 @@ fn partitions_among(changes: &[Change]) -> u32 {
 }
 
 wire_struct! { BrokerSession = BrokerSession { broker_id, epoch } }
-wire_struct! { SessionChanged = SessionChanged { broker_id, epoch, partitions_changed } }
-wire_struct! { SessionsChanged = SessionsChanged { brokers_changed, partitions_changed } }
 
 impl Wire for Vec<BrokerSession> {
     type Message = message::BrokerSessions;

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::body::Body;
 use super::decision::{Context, Decision};
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::group::{Group, group_id};
 use crate::ids::{BrokerId, WallTime};
 use crate::image::Image;
 use crate::names::{AppId, TopicName};
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::wire::wire_struct;

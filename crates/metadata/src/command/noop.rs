@@ -1,12 +1,8 @@
 //! `NOOP`: changes no row. The index of an idle quorum still grows, so a reader that stands still shows a lag (KIP-835).
 
+use super::body::Body;
 use super::decision::Decision;
-use super::{Body, Reply};
-use crate::wire::{DecodeError, Wire, message};
-
-/// The body of the command, and its reply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Noop;
+use crate::reply::{Noop, Reply};
 
 impl Body for Noop {
     #[cfg(test)]
@@ -23,17 +19,5 @@ impl Body for Noop {
 impl Noop {
     pub(super) fn decide(self) -> Decision {
         Decision::new(Reply::Noop(self), Vec::new())
-    }
-}
-
-impl Wire for Noop {
-    type Message = message::Noop;
-
-    fn to_message(&self) -> message::Noop {
-        message::Noop {}
-    }
-
-    fn from_message(_: message::Noop) -> Result<Self, DecodeError> {
-        Ok(Self)
     }
 }

@@ -3,13 +3,14 @@
 use super::create_topic::REPLICAS_PER_COMMAND_MAX;
 use super::decision::{Context, Decision};
 use super::{
-    AlterConfigs, AlterReassignment, Command, CreatePartitions, CreateTopic, DeleteTopic, Outcome,
-    PARTITIONS_PER_COMMAND_MAX, Reply, UpdateLeader, UpdatePartition,
+    AlterConfigs, AlterReassignment, Command, CreatePartitions, CreateTopic, DeleteTopic,
+    PARTITIONS_PER_COMMAND_MAX, UpdateLeader, UpdatePartition,
 };
 use crate::changes::Change;
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::{Outcome, Reply};
 use crate::wire::{DecodeError, Wire, known, message, wire_enum};
 
 /// Most operations of a batch, or of a branch of a transaction.

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use super::body::Body;
 use super::decision::{Context, Decision, repeated};
 use super::set_flags::FLAGS_MAX;
-use super::{Body, Reply};
 use crate::broker::{Broker, BrokerFeatures, Listener};
 use crate::changes::Change;
 use crate::election::{LeaderAndIsr, revise};
@@ -13,6 +13,7 @@ use crate::image::Image;
 use crate::names::{ClusterId, Host, Rack};
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::wire::wire_struct;
 
 /// Most listeners of a broker.

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use super::body::Body;
 use super::decision::{Context, Decision};
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::controller::{ControllerRegistration, FIELDS};
 use crate::ids::NodeId;
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::scope::Scope;
 use crate::wire::wire_struct;
 

@@ -1,9 +1,10 @@
 //! `SET_FEATURE_LEVEL`: raises the feature level. Its body is the level.
 
+use super::body::Body;
 use super::decision::{Context, Decision};
-use super::{Body, Reply};
 use crate::ids::FeatureLevel;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 
 impl Body for FeatureLevel {
     fn check(&self) -> Result<(), Rejection> {

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::names::FlagName;
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::scope::Scope;
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};

@@ -2,13 +2,14 @@
 
 use std::cmp::Ordering;
 
+use super::body::Body;
 use super::decision::{Context, Decision};
 use super::operation::{OPERATIONS_MAX, Operation, Sequence, check_all};
-use super::{Body, Outcome, Reply};
 use crate::ids::{BrokerId, PartitionId};
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::{Reply, TransactionDone};
 #[cfg(test)]
 use crate::tests::{drawn, fixtures};
 use crate::topic::TopicRef;
@@ -66,15 +67,6 @@ pub enum Relation {
     Less,
     /// `>`.
     Greater,
-}
-
-/// What a transaction did.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TransactionDone {
-    /// Every condition held, so `then` ran.
-    pub holds: bool,
-    /// One for each operation of the branch. None is a rejection.
-    pub outcomes: Vec<Outcome>,
 }
 
 impl Body for Transaction {
@@ -215,7 +207,6 @@ impl Subject {
 }
 
 wire_struct! { Transaction = Transaction { compare, then, otherwise } }
-wire_struct! { TransactionDone = TransactionDone { holds, outcomes } }
 wire_struct! { Comparison = Comparison { subject, relation, value } }
 wire_list!(Comparison);
 wire_choice! { "relation": Relation { Equal = 0, NotEqual = 1, Less = 2, Greater = 3 } }

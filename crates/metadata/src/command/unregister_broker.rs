@@ -4,16 +4,16 @@
 
 use std::sync::Arc;
 
+use super::body::Body;
 use super::decision::{Context, Decision, count};
-use super::fence_brokers::SessionChanged;
 use super::groups::move_to_active;
-use super::{Body, Reply};
 use crate::changes::Change;
 use crate::election::{elect, revise};
 use crate::ids::BrokerId;
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::Rejection;
+use crate::reply::{Reply, SessionChanged};
 use crate::wire::wire_struct;
 
 /// The broker to forget. It may be alive.

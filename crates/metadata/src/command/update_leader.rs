@@ -1,12 +1,13 @@
 //! `UPDATE_LEADER`: elects a leader on request. Kafka's `ElectLeaders`, and more.
 
+use super::body::Body;
 use super::decision::{Context, Decision};
-use super::{Body, Reply};
 use crate::election::{LeaderAndIsr, elect, revise};
 use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
 use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, message};
 

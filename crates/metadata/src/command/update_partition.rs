@@ -1,13 +1,14 @@
 //! `UPDATE_PARTITION`: the leader of a partition proposes new in-sync replicas. Kafka's `AlterPartition`, with the rules of
 //! KIP-704 (recovery), KIP-841 (fenced brokers) and KIP-903 (restarted brokers).
 
+use super::body::Body;
 use super::decision::{Context, Decision, repeated};
-use super::{Body, Reply};
 use crate::election::{LeaderAndIsr, revise};
 use crate::ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
 use crate::rejection::{Rejection, RejectionCode};
+use crate::reply::Reply;
 use crate::topic::TopicRef;
 use crate::wire::{wire_list, wire_struct};
 
