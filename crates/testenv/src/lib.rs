@@ -18,9 +18,11 @@
 pub mod apt;
 pub mod cluster;
 mod conda;
+mod go;
 pub mod image;
 pub mod process;
 pub mod progress;
 pub mod release;
 pub mod s3;
+mod sha256;
 pub mod workspace;

@@ -6,8 +6,9 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
-use crate::image::hash;
-use crate::{cluster, process, workspace};
+use crate::go::go;
+use crate::sha256::hash;
+use crate::{process, workspace};
 
 const PROGRAM: &str = "gofakes3";
 const PACKAGE: &str = "github.com/johannesboyne/gofakes3/cmd/gofakes3";
@@ -25,7 +26,7 @@ pub fn server() -> anyhow::Result<PathBuf> {
     if !program.is_file() {
         // A killed build leaves no half-written program.
         let building = folder.join(".building");
-        let mut command = Command::new(cluster::go(&module)?);
+        let mut command = Command::new(go(&module)?);
         command
             .args(["install", "-trimpath", "-ldflags", "-s -w", PACKAGE])
             .current_dir(&module)

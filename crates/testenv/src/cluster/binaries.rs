@@ -7,8 +7,9 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 
-use crate::image::hash;
-use crate::{apt, conda, process, workspace};
+use crate::go::go;
+use crate::sha256::hash;
+use crate::{conda, process, workspace};
 
 /// A program and the package that it is built from.
 type Program = (&'static str, &'static str);
@@ -150,27 +151,6 @@ fn build(missing: &[Program], folder: &Path) -> anyhow::Result<()> {
 fn go_name(package: &str) -> &str {
     let package = package.trim_end_matches("/v3");
     package.rsplit('/').next().unwrap_or(package)
-}
-
-/// The first Go that knows or fetches the version that the module's `go.mod` names: that on `PATH`, or that of Go's own archive. Debian's is
-/// installed if there is none at all.
-pub(crate) fn go(module: &Path) -> anyhow::Result<PathBuf> {
-    let usual = PathBuf::from("/usr/local/go/bin");
-    if !usual.join("go").is_file() {
-        apt::provide(&[("go", "golang-go")])?;
-    }
-    let folders = apt::find("go").into_iter().chain([usual]);
-    let found: Vec<PathBuf> = folders
-        .map(|folder| folder.join("go"))
-        .filter(|go| go.is_file())
-        .collect();
-    let fits = |go: &&PathBuf| {
-        let mut version = Command::new(go);
-        version.args(["env", "GOVERSION"]).current_dir(module);
-        process::output(version).is_ok()
-    };
-    let chosen = found.iter().find(fits).or(found.first());
-    chosen.cloned().context("no Go")
 }
 
 /// The API server and Helm learn their own versions only from these flags. Without them, Helm takes every cluster that it does

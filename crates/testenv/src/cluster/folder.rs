@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, ensure};
 
-use crate::image::hash;
+use crate::sha256::hash;
 use crate::workspace;
 
 /// The name of a cluster and its folder.

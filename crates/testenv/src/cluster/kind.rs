@@ -8,7 +8,9 @@ use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
 use super::folder::Cluster;
-use super::{Options, Running, binaries, images, owner};
+use super::options::Options;
+use super::running::Running;
+use super::{binaries, images, owner};
 use crate::{apt, process};
 
 /// The file from which `kind` makes a cluster. It also tells that `kind` made it.

@@ -11,8 +11,10 @@ use std::time::Instant;
 use anyhow::{Context as _, anyhow, bail, ensure};
 
 use super::folder::{Cluster, clusters};
+use super::options::Options;
 use super::processes::{self, Parts, SCRIPT};
-use super::{Options, Running, binaries, images, owner};
+use super::running::Running;
+use super::{binaries, images, owner};
 use crate::apt;
 use crate::image::Archive;
 use crate::process::{output, own_program, say};

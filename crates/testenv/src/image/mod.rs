@@ -11,33 +11,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, ensure};
-use clap::Args;
 use serde_json::{Map, Value};
 
 use crate::apt;
 use crate::process::say;
-pub(crate) use oci::hash;
+pub use ours::Contents;
+pub use store::Archive;
 use store::Store;
-
-/// An image in a file.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Archive {
-    /// The name by which pods ask for it: `registry/repository:tag`.
-    pub reference: String,
-    /// The OCI archive: `ctr images import`, `kind load image-archive` and `docker load` take it.
-    pub path: PathBuf,
-}
-
-/// What goes into the images. The default is the quickest to build.
-#[derive(Debug, Clone, Copy, Default, Args)]
-pub struct Contents {
-    /// Use the optimised binaries that ship, instead of those of the test build.
-    #[arg(long)]
-    pub release: bool,
-    /// Add an image of the first release, for upgrade tests.
-    #[arg(long)]
-    pub with_first_release: bool,
-}
 
 /// Builds every image that the tests need, and writes those whose contents changed. They come in the order of their names.
 pub fn all(contents: Contents) -> anyhow::Result<Vec<Archive>> {

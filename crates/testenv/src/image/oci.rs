@@ -4,8 +4,9 @@
 //! Docker before 25 reads only `manifest.json`, which is its own.
 
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 use tar::{Builder, Header};
+
+use crate::sha256::hash;
 
 /// The archive of an image that is known as `reference` (`registry/repository:tag`). `run` says how a container of it is run, in
 /// the words of the OCI image configuration. `layer` is a tar archive.
@@ -80,11 +81,6 @@ fn blob(contents: &[u8]) -> String {
 
 fn digest(blob: &[u8]) -> String {
     format!("sha256:{}", hash(blob))
-}
-
-/// SHA-256 in hexadecimal digits.
-pub(crate) fn hash(bytes: &[u8]) -> String {
-    format!("{:x}", Sha256::digest(bytes))
 }
 
 /// The part behind the last colon. The colon of a registry's port has a slash behind it.

@@ -3,15 +3,27 @@
 use std::fs;
 
 use anyhow::Context as _;
+use clap::Args;
 use serde_json::{Value, json};
 
 use super::store::Store;
-use super::{Archive, Contents, binaries, first, oci};
+use super::{Archive, binaries, first, oci};
 use crate::s3;
 use crate::workspace::metadata;
 
 /// The user and group of every image of ours. The Dockerfile has the same.
 const USER: &str = "65532:65532";
+
+/// What goes into the images. The default is the quickest to build.
+#[derive(Debug, Clone, Copy, Default, Args)]
+pub struct Contents {
+    /// Use the optimised binaries that ship, instead of those of the test build.
+    #[arg(long)]
+    pub release: bool,
+    /// Add an image of the first release, for upgrade tests.
+    #[arg(long)]
+    pub with_first_release: bool,
+}
 
 /// One image. Its program lies in it under the name of the entry point.
 struct Recipe {
@@ -135,7 +147,7 @@ pub(super) fn archives(store: &Store, contents: Contents) -> anyhow::Result<Vec<
         }
         let layer = oci::pack(&files)?;
         let image = oci::archive(&reference, &recipe.run(tag), &layer)?;
-        store.write(&reference, &oci::hash(&image), &image)
+        store.write(&reference, &crate::sha256::hash(&image), &image)
     };
     let is_wanted = |recipe: &&Recipe| recipe.program != FIRST || contents.with_first_release;
     RECIPES.iter().filter(is_wanted).map(archive).collect()

@@ -8,10 +8,11 @@ use std::process::Command;
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
-use super::store::Store;
-use super::{Archive, oci};
+use super::oci;
+use super::store::{Archive, Store};
 use crate::apt;
 use crate::process::{output, say};
+use crate::sha256::hash;
 
 const REFERENCE: &str = "docker.io/library/postgres:15";
 
@@ -40,7 +41,7 @@ fn from_packages(store: &Store) -> anyhow::Result<Archive> {
     let packages = script(folder.path(), "packages")?;
     // Everything that decides the contents.
     let recipe = [&packages, SCRIPT, ENTRY_POINT, include_str!("postgres.rs")].concat();
-    let key = oci::hash(recipe.as_bytes());
+    let key = hash(recipe.as_bytes());
     if let Some(archive) = store.find(REFERENCE, &key) {
         return Ok(archive);
     }

@@ -8,11 +8,19 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Context as _;
 
-use super::Archive;
 use crate::workspace::cache;
 
 /// How long an image that was replaced stays: another checkout may be about to load it.
 const KEPT: Duration = Duration::from_hours(24);
+
+/// An image in a file.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Archive {
+    /// The name by which pods ask for it: `registry/repository:tag`.
+    pub reference: String,
+    /// The OCI archive: `ctr images import`, `kind load image-archive` and `docker load` take it.
+    pub path: PathBuf,
+}
 
 /// The folder.
 pub(super) struct Store {

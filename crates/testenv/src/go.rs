@@ -1,0 +1,29 @@
+//! Finds a Go toolchain for a module.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Context as _;
+
+use crate::{apt, process};
+
+/// The first Go that knows or fetches the version that the module's `go.mod` names: that on `PATH`, or that of Go's own archive. Debian's is
+/// installed if there is none at all.
+pub(crate) fn go(module: &Path) -> anyhow::Result<PathBuf> {
+    let usual = PathBuf::from("/usr/local/go/bin");
+    if !usual.join("go").is_file() {
+        apt::provide(&[("go", "golang-go")])?;
+    }
+    let folders = apt::find("go").into_iter().chain([usual]);
+    let found: Vec<PathBuf> = folders
+        .map(|folder| folder.join("go"))
+        .filter(|go| go.is_file())
+        .collect();
+    let fits = |go: &&PathBuf| {
+        let mut version = Command::new(go);
+        version.args(["env", "GOVERSION"]).current_dir(module);
+        process::output(version).is_ok()
+    };
+    let chosen = found.iter().find(fits).or(found.first());
+    chosen.cloned().context("no Go")
+}
