@@ -18,6 +18,7 @@ pub mod memory;
 mod open;
 mod postgres;
 mod prepare;
+mod redact;
 pub mod restart;
 mod sql;
 mod sqlite;
@@ -27,9 +28,10 @@ pub use changes::RowChanges;
 pub use error::StoreError;
 #[cfg(feature = "conformance")]
 pub use memory::{MemoryDatabase, MemoryStore};
-pub use open::{open_as, redact};
+pub use open::open_as;
 pub use postgres::{Credentials, PostgresStore};
 pub use prepare::{Prepared, prepare};
+pub use redact::redact;
 pub use restart::{Decision, LogView, RebuildReason, Refusal, StopReason, WipeReason, decide};
 pub use sqlite::SqliteStore;
 pub use store::{

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{Credentials, PostgresStore, SqliteStore, StateStore, StoreError};
+use crate::{Credentials, PostgresStore, SqliteStore, StateStore, StoreError, redact};
 
 /// File of the embedded store in the node's directory.
 const SQLITE_FILE: &str = "metadata.db";
@@ -63,55 +63,9 @@ fn sqlite_path(path: &str, url: &str, directory: &Path) -> Result<PathBuf, Store
     Ok(directory.join(file))
 }
 
-/// The URL with `***` in place of its password, for logs and errors.
-pub fn redact(url: &str) -> String {
-    let (base, query) = url
-        .split_once('?')
-        .map_or((url, None), |(base, query)| (base, Some(query)));
-    let base = redact_authority(base).unwrap_or_else(|| base.to_owned());
-    let hide = |pair: &str| match pair.split_once('=') {
-        Some(("password", _)) => "password=***".to_owned(),
-        _ => pair.to_owned(),
-    };
-    match query {
-        Some(query) => {
-            let pairs: Vec<String> = query.split('&').map(hide).collect();
-            format!("{base}?{}", pairs.join("&"))
-        }
-        None => base,
-    }
-}
-
-fn redact_authority(base: &str) -> Option<String> {
-    let (scheme, rest) = base.split_once("://")?;
-    let (credentials, place) = rest.rsplit_once('@')?;
-    let (user, _) = credentials.split_once(':')?;
-    Some(format!("{scheme}://{user}:***@{place}"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn passwords_are_hidden_wherever_a_url_may_hold_them() {
-        let cases = [
-            ("postgres://u:p@h:1/d", "postgres://u:***@h:1/d"),
-            (
-                "postgres://u:p@ss@h/d?sslmode=disable",
-                "postgres://u:***@h/d?sslmode=disable",
-            ),
-            (
-                "postgres:///d?host=/run&password=x",
-                "postgres:///d?host=/run&password=***",
-            ),
-            ("postgres://u@h/d", "postgres://u@h/d"),
-            ("sqlite:", "sqlite:"),
-        ];
-        for (url, shown) in cases {
-            assert_eq!(redact(url), shown);
-        }
-    }
 
     fn open(url: &str, directory: &str) -> Result<Box<dyn StateStore>, StoreError> {
         open_as(url, Path::new(directory), &Credentials::default())

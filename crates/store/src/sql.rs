@@ -16,10 +16,10 @@ use dmq_metadata::{Image, LogIndex};
 
 pub(crate) use self::audit::audit;
 pub(crate) use self::broker_json::{features_text, listeners_text};
-pub(crate) use self::dialect::{Dialect, SqlRow, SqlValue};
+pub(crate) use self::dialect::{Dialect, SqlRow, SqlValue, json};
 pub(crate) use self::error::SqlError;
 pub(crate) use self::row::{
-    fingerprint_text, json, move_lists, nonce_text, settings, signed, stale_settings,
+    fingerprint_text, move_lists, nonce_text, settings, signed, stale_settings,
 };
 pub(crate) use self::schema::{MIGRATIONS_TABLE, inspect};
 use crate::store::Claim;

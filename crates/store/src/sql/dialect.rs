@@ -4,6 +4,7 @@ use std::fmt;
 
 use async_trait::async_trait;
 use dmq_metadata::LogIndex;
+use serde::de::DeserializeOwned;
 use sqlx::migrate::Migrator;
 use sqlx::{Decode, Postgres, Type};
 use uuid::Uuid;
@@ -137,4 +138,9 @@ pub trait SqlValue:
 impl<T> SqlValue for T where
     T: rusqlite::types::FromSql + Type<Postgres> + for<'r> Decode<'r, Postgres>
 {
+}
+
+/// A JSON text of the database.
+pub(crate) fn json<T: DeserializeOwned>(column: &str, text: &str) -> Result<T, SqlError> {
+    serde_json::from_str(text).map_err(|error| SqlError::invalid(column, text, error))
 }

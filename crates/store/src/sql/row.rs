@@ -10,10 +10,9 @@ use dmq_metadata::{
     Property, Rack, Reassignment, Scope, StateHash, Term, Topic, TopicConfigs, TopicId, TopicName,
     WallTime,
 };
-use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
-use super::{SqlError, SqlRow, broker_json};
+use super::{SqlError, SqlRow, broker_json, json};
 use crate::{Checkpoint, Owner, Position, RowChanges, StoredConfiguration};
 
 /// A row of `topics`, with those of `topic_configs` in `configs`.
@@ -257,9 +256,4 @@ fn parsed<T, E: fmt::Display>(
 
 fn hex_u128(text: &str) -> Result<u128, std::num::ParseIntError> {
     u128::from_str_radix(text, 16)
-}
-
-/// A JSON text of the database.
-pub(crate) fn json<T: DeserializeOwned>(column: &str, text: &str) -> Result<T, SqlError> {
-    serde_json::from_str(text).map_err(|error| SqlError::invalid(column, text, error))
 }
