@@ -23,7 +23,7 @@ use crate::service::Service;
 use crate::status::DmqMetadataClusterStatus;
 use crate::storage::Storage;
 use crate::store::Store;
-use crate::tls::Tls;
+use crate::tls::{Certificates, ClientTls, Port, Tls};
 
 /// A DMQ metadata quorum: 1, 3, 5 or 7 nodes that elect a controller by Raft and keep the metadata of a DMQ cluster.
 #[derive(CustomResource, JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -231,6 +231,21 @@ impl Default for DmqMetadataClusterSpec {
 
 fn three() -> i32 {
     3
+}
+
+impl DmqMetadataClusterSpec {
+    /// `spec.tls.clients`.
+    pub fn client_tls(&self) -> Option<&ClientTls> {
+        self.tls.as_ref()?.clients.as_ref()
+    }
+
+    /// What the spec says about the certificate of a port.
+    pub fn certificates(&self, port: Port) -> Option<&Certificates> {
+        match port {
+            Port::Peers => self.tls.as_ref()?.peers.as_ref(),
+            Port::Clients => Some(&self.client_tls()?.certificates),
+        }
+    }
 }
 
 impl DmqMetadataCluster {

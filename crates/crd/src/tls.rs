@@ -153,18 +153,3 @@ impl std::fmt::Display for Port {
         })
     }
 }
-
-impl crate::DmqMetadataClusterSpec {
-    /// `spec.tls.clients`.
-    pub fn client_tls(&self) -> Option<&ClientTls> {
-        self.tls.as_ref()?.clients.as_ref()
-    }
-
-    /// What the spec says about the certificate of a port.
-    pub fn certificates(&self, port: Port) -> Option<&Certificates> {
-        match port {
-            Port::Peers => self.tls.as_ref()?.peers.as_ref(),
-            Port::Clients => Some(&self.client_tls()?.certificates),
-        }
-    }
-}
