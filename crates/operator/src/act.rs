@@ -21,7 +21,6 @@ use std::time::Duration;
 
 use dmq_crd::names::annotation;
 use dmq_crd::status::Operation;
-use kube::ResourceExt;
 use kube::api::{DeleteParams, PatchParams, PostParams, Preconditions};
 
 use crate::context::Context;
@@ -280,11 +279,6 @@ fn deleting(uid: Option<&str>) -> DeleteParams {
         }),
         ..DeleteParams::default()
     }
-}
-
-/// resourceVersion of an object.
-fn version_of(object: &impl ResourceExt) -> String {
-    object.resource_version().unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -28,18 +28,18 @@ use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster};
 use futures::StreamExt as _;
 use futures::future::{join, join_all};
 use kube::core::{NamespaceResourceScope, PartialObjectMeta};
-use kube::runtime::controller::{Action as Next, Controller};
-use kube::runtime::reflector::{self, ObjectRef};
-use kube::runtime::watcher::{self, watcher};
-use kube::runtime::{PredicateConfig, WatchStreamExt as _, predicates};
+use kube::runtime::controller::Action as Next;
+use kube::runtime::reflector::ObjectRef;
+use kube::runtime::watcher;
 use kube::{Api, Client, Resource, ResourceExt};
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
 use crate::error::Error;
 use crate::key::Key;
-use crate::process::{Stop, api, is_served};
+use crate::resources::{api, controller, is_served};
 use crate::settings::Settings;
+use crate::stop::Stop;
 
 /// Backups that are written at the same time, in all namespaces together. Each holds a few parts of its file in memory.
 const BACKUPS_MAX: usize = 2;
@@ -149,25 +149,6 @@ impl Backups {
     {
         api(&self.client, Some(&key.namespace))
     }
-}
-
-/// A controller whose passes begin when the spec of an object changes. A pass writes the status, which must not begin the next one.
-pub(crate) fn controller<K>(
-    client: &Client,
-    namespace: Option<&str>,
-) -> Controller<PartialObjectMeta<K>>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-    K: Clone + std::fmt::Debug + Send + Sync + 'static,
-{
-    let objects: Api<PartialObjectMeta<K>> = api(client, namespace);
-    let (store, writer) = reflector::store();
-    let objects = watcher(objects, watcher::Config::default())
-        .default_backoff()
-        .reflect(writer)
-        .applied_objects()
-        .predicate_filter(predicates::generation, PredicateConfig::default());
-    Controller::for_stream(objects, store)
 }
 
 #[allow(

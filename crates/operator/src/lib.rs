@@ -15,6 +15,7 @@ pub mod act;
 pub mod args;
 pub mod backup;
 pub mod certificates;
+mod connector;
 pub mod context;
 pub mod error;
 #[cfg(test)]
@@ -24,6 +25,8 @@ pub mod nodes;
 pub mod observe;
 pub mod places;
 pub mod process;
+mod resources;
+mod stop;
 pub mod streams;
 
 pub use dmq_planner::{desired, observed, plan, report, settings};

@@ -24,17 +24,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use futures::future::{FutureExt as _, Shared, join, join_all};
+use futures::future::{join, join_all};
 use kube::Client;
 use kube::runtime::reflector::Store;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 use uuid::Uuid;
 
-pub(crate) use self::client::connector;
 use self::controller::Scoped;
-pub(crate) use self::controller::api;
-pub(crate) use self::definition::is_served;
 use self::health::Readiness;
 use self::lease::Lease;
 use self::metrics::Metrics;
@@ -44,6 +40,7 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::nodes::Nodes;
 use crate::settings::Settings;
+use crate::stop::{Stop, stop_signal};
 
 /// Time for running passes to end when the process stops.
 const DRAIN: Duration = Duration::from_secs(10);
@@ -229,19 +226,4 @@ impl Process<'_> {
         }
         Ok(namespaces.iter().map(|name| scoped(Some(name))).collect())
     }
-}
-
-/// Completes when the process is told to stop.
-pub(crate) type Stop = Shared<futures::future::BoxFuture<'static, ()>>;
-
-fn stop_signal() -> anyhow::Result<Stop> {
-    let mut terminate = signal(SignalKind::terminate()).context("SIGTERM")?;
-    let mut interrupt = signal(SignalKind::interrupt()).context("SIGINT")?;
-    let stop = async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-    };
-    Ok(stop.boxed().shared())
 }

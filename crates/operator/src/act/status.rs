@@ -3,11 +3,10 @@
 use dmq_crd::names::STATUS_FIELD_MANAGER;
 use dmq_crd::status::Operation;
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterStatus};
-use kube::Resource;
 use kube::api::{Api, Patch, PatchParams};
+use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
-use super::version_of;
 use crate::context::Context;
 use crate::error::{Doing as _, Error};
 use crate::key::Key;
@@ -113,4 +112,9 @@ fn document(key: &Key, version: &str, status: &Value) -> Value {
 
 fn api(context: &Context, key: &Key) -> Api<DmqMetadataCluster> {
     Api::namespaced(context.client.clone(), &key.namespace)
+}
+
+/// resourceVersion of an object.
+fn version_of(object: &impl ResourceExt) -> String {
+    object.resource_version().unwrap_or_default()
 }

@@ -18,8 +18,8 @@ use object_store::client::{
 use tokio::time::timeout;
 use webpki_root_certs::TLS_SERVER_ROOT_CERTS;
 
+use crate::connector::connector;
 use crate::error::Error;
-use crate::process::connector;
 
 /// Limit for sending a request, parts of files included, and for the beginning of its answer.
 const ANSWER: Duration = Duration::from_mins(1);

@@ -8,13 +8,14 @@ use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 
 use super::metrics::Metrics;
-use super::{client, definition, lease};
+use super::{client, lease};
 use crate::args::Args;
+use crate::resources::is_served;
 
 /// Succeeds if the CRD is installed and a replica holds the Lease.
 pub(super) async fn check(args: &Args) -> anyhow::Result<()> {
     let client = client::connect(&Arc::new(Metrics::default())).await?;
-    if !definition::is_served::<DmqMetadataCluster>(&client).await? {
+    if !is_served::<DmqMetadataCluster>(&client).await? {
         bail!("the CustomResourceDefinition of DmqMetadataCluster is not installed");
     }
     let (namespace, name) = (args.lease_namespace(), &args.lease_name);

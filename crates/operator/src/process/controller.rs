@@ -4,14 +4,13 @@ use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
 
-use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{APP, FIELD_MANAGER, label};
 use futures::StreamExt as _;
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{ConfigMap, Node, Pod, Service, ServiceAccount};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::core::{DeserializeGuard, NamespaceResourceScope, PartialObjectMeta};
+use kube::core::{NamespaceResourceScope, PartialObjectMeta};
 use kube::runtime::controller::{self, Config, Controller};
 use kube::runtime::predicates;
 use kube::runtime::reflector::{self, ObjectRef, Store};
@@ -20,16 +19,15 @@ use kube::runtime::{Predicate as _, PredicateConfig, WatchStreamExt as _};
 use kube::{Api, Client, Resource, ResourceExt};
 use tokio::sync::mpsc;
 
-use super::reconcile::{on_error, reconcile};
-use super::{Stop, monitoring};
+use super::monitoring;
+use super::reconcile::{Guarded, on_error, reconcile};
 use crate::context::Context;
 use crate::key::Key;
 use crate::observe::instance;
 use crate::places::Places;
+use crate::resources::api;
+use crate::stop::Stop;
 use crate::streams;
-
-/// The watched type. The guard lets the watch continue if an object cannot be read.
-pub(super) type Guarded = DeserializeGuard<DmqMetadataCluster>;
 
 /// Changes within this time trigger one pass. The time is short, because users want to see a new leader soon.
 const DEBOUNCE: Duration = Duration::from_millis(50);
@@ -191,15 +189,4 @@ where
         let name = instance(&child)?;
         Some(ObjectRef::new(&name).within(&child.namespace()?))
     })
-}
-
-/// Objects of one namespace, or of all.
-pub(crate) fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
-{
-    match namespace {
-        Some(namespace) => Api::namespaced(client.clone(), namespace),
-        None => Api::all(client.clone()),
-    }
 }

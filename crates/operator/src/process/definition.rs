@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use dmq_crd::DmqMetadataCluster;
-use kube::{Client, Resource};
+use kube::Client;
 use tokio::time::{sleep, timeout};
 
 use super::health::Readiness;
 use crate::error::kubernetes;
+use crate::resources::is_served;
 
 /// Pause between two checks.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -33,22 +34,5 @@ pub(super) async fn wait(client: &Client, readiness: &Readiness) {
             logged = missing;
         }
         sleep(PAUSE).await;
-    }
-}
-
-/// Whether Kubernetes serves a kind of ours.
-pub(crate) async fn is_served<K>(client: &Client) -> Result<bool, kube::Error>
-where
-    K: Resource<DynamicType = ()>,
-{
-    let version = K::api_version(&());
-    let plural = K::plural(&());
-    match client.list_api_group_resources(&version).await {
-        Ok(found) => Ok(found
-            .resources
-            .iter()
-            .any(|resource| resource.name == plural)),
-        Err(kube::Error::Api(status)) if status.is_not_found() => Ok(false),
-        Err(error) => Err(error),
     }
 }

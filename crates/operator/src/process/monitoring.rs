@@ -11,12 +11,13 @@ use kube::core::{ApiResource, DynamicObject, PartialObjectMeta};
 use kube::runtime::controller::Action as Next;
 use kube::{Api, ResourceExt as _};
 
-use super::{Stop, events};
-use crate::backup::controller;
+use super::events;
 use crate::context::Context;
 use crate::desired::{Desired, monitoring_kinds};
 use crate::error::{Doing as _, Error};
 use crate::key::Key;
+use crate::resources::controller;
+use crate::stop::Stop;
 
 /// Pause between two passes. The next pass undoes what others changed.
 const PAUSE: Duration = Duration::from_mins(1);

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use dmq_crd::DmqMetadataClusterStatus;
+use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterStatus};
+use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action as Next;
 use tokio::time::timeout;
 
-use super::controller::Guarded;
 use super::events;
 use crate::act::{Actor, status};
 use crate::context::Context;
@@ -16,6 +16,9 @@ use crate::key::Key;
 use crate::observe::{Seen, observe};
 use crate::plan::{Plan, Requeue, plan};
 use crate::report;
+
+/// The watched type. The guard lets the watch continue if an object cannot be read.
+pub(super) type Guarded = DeserializeGuard<DmqMetadataCluster>;
 
 /// Limit for a pass. The next pass begins after it.
 const PASS_MAX: Duration = Duration::from_mins(1);

@@ -1,0 +1,20 @@
+//! The shutdown signal that all controllers share.
+
+use anyhow::Context as _;
+use futures::future::{FutureExt as _, Shared};
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Completes when the process is told to stop.
+pub(crate) type Stop = Shared<futures::future::BoxFuture<'static, ()>>;
+
+pub(crate) fn stop_signal() -> anyhow::Result<Stop> {
+    let mut terminate = signal(SignalKind::terminate()).context("SIGTERM")?;
+    let mut interrupt = signal(SignalKind::interrupt()).context("SIGINT")?;
+    let stop = async move {
+        tokio::select! {
+            _ = terminate.recv() => {}
+            _ = interrupt.recv() => {}
+        }
+    };
+    Ok(stop.boxed().shared())
+}
