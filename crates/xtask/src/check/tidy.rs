@@ -11,7 +11,7 @@ use crate::workspace::{files, root, texts};
 const FILE_LINES_MAX: usize = 400;
 
 /// What may lie at the top of the checkout: ours, then the files that tools expect there.
-const TOP_LEVEL: [&str; 20] = [
+const TOP_LEVEL: [&str; 21] = [
     "Cargo.toml",
     "Dockerfile",
     "README.md",
@@ -29,6 +29,7 @@ const TOP_LEVEL: [&str; 20] = [
     ".config",
     ".deny.toml",
     ".dockerignore",
+    ".gitattributes",
     ".github",
     ".gitignore",
     ".rustfmt.toml",
