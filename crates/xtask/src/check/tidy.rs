@@ -131,10 +131,7 @@ fn lines_before_tests(text: &str) -> usize {
 }
 
 fn is_test(path: &str) -> bool {
-    path.ends_with("_test.rs")
-        || path.ends_with("/tests.rs")
-        || path.starts_with("tests/")
-        || path.contains("/tests/")
+    path.ends_with("/tests.rs") || path.starts_with("tests/") || path.contains("/tests/")
 }
 
 /// The numbers that begin the headings of a page: `6`, `6.3`.
@@ -205,6 +202,8 @@ mod tests {
         let longer = format!("//! A.\nx\n{}", &body[7..]);
         assert_eq!(source("crates/a/src/lib.rs", &longer).len(), 1);
         assert!(source("tests/process_x.rs", &longer).is_empty());
+        assert!(source("crates/a/src/b/tests.rs", &longer).is_empty());
+        assert_eq!(source("crates/a/src/b_test.rs", &longer).len(), 1);
     }
 
     #[test]
