@@ -58,7 +58,7 @@ enum Command {
     Chaos(chaos::Options),
     /// Runs the decoders' fuzzers, guided by coverage.
     Fuzz(fuzz::Options),
-    /// Seeds bugs, one at a time. A bug that no test finds is a failure.
+    /// Runs the mutation tests. A mutant that no test finds is a failure.
     Mutants(mutants::Options),
     /// Starts or ends a real Kubernetes on this machine, with our images on its nodes.
     #[command(subcommand)]

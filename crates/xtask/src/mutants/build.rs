@@ -11,8 +11,8 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use cargo_metadata::{Package, Target};
 
+use super::mutant::{Mutant, Sources};
 use super::program::Program;
-use super::seeds::{Mutant, Sources};
 use crate::process;
 use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, programs_of, write_wrapper};
 
@@ -24,13 +24,13 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
     let metadata = metadata()?;
     let folder = metadata.target_directory.join("mutants");
     let finders: BTreeSet<&str> = mutants.iter().map(|mutant| mutant.finder().0).collect();
-    let wrapper = write_wrapper("rustc-seeded.sh", WRAPPER)?;
+    let wrapper = write_wrapper("rustc-mutants.sh", WRAPPER)?;
     // `--workspace` gives shared dependencies the same features as in every other build.
     let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
     command
         .arg("--lib")
         .env("RUSTC_WORKSPACE_WRAPPER", wrapper)
-        .env("DMQ_SEEDED", &folder);
+        .env("DMQ_MUTANT_SOURCES", &folder);
     for package in metadata.workspace_packages() {
         for target in &package.targets {
             let is_finder = finders.contains(&*name(package, target));
@@ -46,7 +46,7 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
     mirror(folder.as_std_path(), &sources)?;
     command.env("CARGO_TARGET_DIR", own_builds(folder.as_std_path())?);
     let mut programs = Vec::new();
-    for artifact in artifacts(command, "the tests with seeded bugs")? {
+    for artifact in artifacts(command, "the tests with mutants")? {
         let package = &metadata[&artifact.package_id];
         let name = name(package, &artifact.target);
         let path = artifact.executable.filter(|_| finders.contains(&*name));
@@ -93,7 +93,7 @@ fn name(package: &Package, target: &Target) -> String {
 fn mirror(folder: &Path, sources: &Sources) -> anyhow::Result<()> {
     let list = folder.join("files");
     let old = fs::read_to_string(&list).unwrap_or_default();
-    // Cargo watches only the files of its last build, so it would miss the first seed of a crate.
+    // Cargo watches only the files of its last build, so it would miss the first mutant of a crate.
     let is_new = |file: &String| file.ends_with("/src/lib.rs") && !old.lines().any(|it| it == file);
     if sources.keys().any(is_new) && folder.join("target").exists() {
         fs::remove_dir_all(folder.join("target"))?;
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_seed_of_a_crate_removes_the_builds() {
+    fn first_mutant_of_a_crate_removes_the_builds() {
         let folder = tempfile::tempdir().unwrap();
         let builds = folder.path().join("target");
         let mut sources = Sources::new();

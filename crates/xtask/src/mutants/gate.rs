@@ -1,9 +1,9 @@
 //! Runs the test that is known to find a mutant, with the mutant and without it. If it misses the mutant, the others are tried, so that
 //! the result names one that finds it.
 
+use super::mutant::Mutant;
 use super::page;
 use super::program::{Finding, Program};
-use super::seeds::Mutant;
 use crate::process::say;
 use crate::workers;
 

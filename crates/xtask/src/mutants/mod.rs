@@ -3,7 +3,7 @@
 //!
 //! | file | has |
 //! |---|---|
-//! | `seeds` | the bugs, and the sources with them |
+//! | `mutant` | the bugs, and the sources with them |
 //! | `build` | the tests, compiled from these sources |
 //! | `program` | one of these tests, run with one bug |
 //! | `gate` | the tests and all bugs, several at a time |
@@ -11,17 +11,17 @@
 
 mod build;
 mod gate;
+mod mutant;
 mod page;
 mod program;
-mod seeds;
 
 use anyhow::ensure;
 use clap::Args;
 
 use crate::generated;
 use crate::process::say;
+use mutant::Mutant;
 use program::Program;
-use seeds::Mutant;
 
 /// The page with the results.
 const PAGE: &str = "docs/mutants.md";
@@ -61,7 +61,7 @@ pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
 
 /// Reads the mutants, and compiles the programs that find them.
 pub(crate) fn prepare() -> anyhow::Result<(Vec<Mutant>, Vec<Program>)> {
-    let (mutants, sources) = seeds::seeded()?;
+    let (mutants, sources) = mutant::load()?;
     let programs = build::programs(&mutants, sources)?;
     Ok((mutants, programs))
 }
@@ -72,17 +72,17 @@ mod tests {
 
     use super::*;
 
-    /// Fails when code is moved or changed that a seed names. The error says which.
+    /// Fails when code is moved or changed that a mutant quotes. The error says which.
     #[test]
-    fn every_seed_fits_the_sources_and_is_on_the_page() {
-        let (mutants, _) = seeds::seeded().unwrap_or_else(|error| panic!("{error:#}"));
-        let seeded: BTreeSet<&str> = mutants.iter().map(|mutant| &*mutant.name).collect();
+    fn every_mutant_fits_the_sources_and_is_on_the_page() {
+        let (mutants, _) = mutant::load().unwrap_or_else(|error| panic!("{error:#}"));
+        let defined: BTreeSet<&str> = mutants.iter().map(|mutant| &*mutant.name).collect();
         let page = std::fs::read_to_string(crate::workspace::root().join(PAGE)).unwrap();
         let rows = page.lines().filter_map(|line| line.strip_prefix("| `"));
         let listed = rows
             .filter_map(|row| Some(row.split_once('`')?.0))
             .collect();
-        assert_eq!(seeded, listed, "`cargo xtask mutants --write`");
+        assert_eq!(defined, listed, "`cargo xtask mutants --write`");
         assert!(!page.contains(page::SURVIVOR), "the page has a survivor");
     }
 }

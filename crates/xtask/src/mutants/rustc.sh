@@ -1,7 +1,7 @@
 #!/bin/sh
 # Cargo calls this instead of rustc, with rustc's path in front of its arguments, for the crates of this workspace. A source file
-# is taken from $DMQ_SEEDED if that folder has it; for tests, the folder `tests` in it goes first.
-copy=$DMQ_SEEDED
+# is taken from $DMQ_MUTANT_SOURCES if that folder has it; for tests, the folder `tests` in it goes first.
+copy=$DMQ_MUTANT_SOURCES
 case " $* " in
     *" --test "*) first=$copy/tests ;;
     *) first=$copy ;;

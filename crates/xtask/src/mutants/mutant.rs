@@ -1,4 +1,4 @@
-//! Reads the seeded bugs and puts all of them into a copy of the sources.
+//! Reads the mutants and puts all of them into a copy of the sources.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use crate::workspace::texts;
 
 /// One file for each crate, and a README that explains their format.
-const SEEDS: &str = "crates/testkit/mutants";
+const DIFFS: &str = "crates/testkit/mutants";
 
 /// The changed sources ask it whether they have a mutant. Each changed crate gets it at the end of its `lib.rs`.
 const ANSWER: &str = r#"
@@ -24,7 +24,7 @@ mod mutant {
 /// Texts by their paths in the checkout.
 pub(super) type Sources = BTreeMap<String, String>;
 
-/// One seeded bug.
+/// One deliberate bug.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mutant {
     pub(super) name: String,
@@ -46,25 +46,26 @@ impl Mutant {
 }
 
 /// A mutant, and the lines of its change: `+` adds one, `-` removes one, and a space leaves it.
-struct Seed<'a> {
+struct Patch<'a> {
     mutant: Mutant,
     change: Vec<(&'a str, &'a str)>,
 }
 
-/// All mutants, and the sources of their crates with all of them. The error lists every seed that does not fit.
-pub(super) fn seeded() -> anyhow::Result<(Vec<Mutant>, Sources)> {
+/// All mutants, and the sources of their crates with all of them. The error lists every mutant that does not fit.
+pub(super) fn load() -> anyhow::Result<(Vec<Mutant>, Sources)> {
     let (mut mutants, mut sources, mut misfits) = (Vec::new(), Sources::new(), Vec::new());
-    for (file, text) in texts(&[&format!("{SEEDS}/*.diff")])? {
+    for (file, text) in texts(&[&format!("{DIFFS}/*.diff")])? {
         let package = Path::new(&file).file_stem().unwrap_or_default();
         let folder = format!("crates/{}", package.display());
         let originals = texts(&[&folder])?.into_iter().collect();
-        let seeds = text.trim_end().split("\n\n").map(|block| {
-            parse(block).with_context(|| format!("{file}: this is no seed:\n{block}"))
-        });
-        let seeds: Vec<Seed<'_>> = seeds.collect::<anyhow::Result<_>>()?;
-        let (mut changed, unfit) = plant(&seeds, &originals);
+        let patches = text
+            .trim_end()
+            .split("\n\n")
+            .map(|block| parse(block).with_context(|| format!("{file}: invalid mutant:\n{block}")));
+        let patches: Vec<Patch<'_>> = patches.collect::<anyhow::Result<_>>()?;
+        let (mut changed, unfit) = apply(&patches, &originals);
         misfits.extend(unfit.into_iter().map(|misfit| format!("{file}, {misfit}")));
-        for Seed { mut mutant, .. } in seeds {
+        for Patch { mut mutant, .. } in patches {
             let call = format!("mutant::is(\"{}\")", mutant.name);
             let count = |text: &String| text.matches(&call).count();
             let asks = changed.iter().filter(|(_, text)| count(text) > 0);
@@ -84,12 +85,12 @@ pub(super) fn seeded() -> anyhow::Result<(Vec<Mutant>, Sources)> {
     Ok((mutants, sources))
 }
 
-fn parse(block: &str) -> Option<Seed<'_>> {
+fn parse(block: &str) -> Option<Patch<'_>> {
     let mut lines = block.lines();
     let (name, breaks) = lines.next()?.split_once(": ")?;
     let found_by = lines.next()?.strip_prefix("found by ")?;
     let change = lines.map(|line| line.split_at_checked(1));
-    Some(Seed {
+    Some(Patch {
         mutant: Mutant {
             name: name.to_owned(),
             breaks: breaks.to_owned(),
@@ -100,13 +101,13 @@ fn parse(block: &str) -> Option<Seed<'_>> {
     })
 }
 
-/// Makes the changes of all seeds in the sources of one crate. Seeds are compared with the original lines, so that they may be
-/// neighbours, and without their indentation. Also returns an error for each seed that does not fit.
-fn plant(seeds: &[Seed<'_>], originals: &Sources) -> (Sources, Vec<String>) {
+/// Makes the changes of all patches in the sources of one crate. Patches are compared with the original lines, so that they may be
+/// neighbours, and without their indentation. Also returns an error for each patch that does not fit.
+fn apply(patches: &[Patch<'_>], originals: &Sources) -> (Sources, Vec<String>) {
     let mut misfits = Vec::new();
     // By file and line: what is added before the line, and whether the line is removed.
     let mut edits = BTreeMap::<(&str, usize), (String, bool)>::new();
-    for Seed { mutant, change } in seeds {
+    for Patch { mutant, change } in patches {
         let known = change.iter().filter(|(sign, _)| *sign != "+");
         let known: Vec<&str> = known.map(|(_, text)| text.trim()).collect();
         let places = find(&known, originals);
@@ -126,7 +127,7 @@ fn plant(seeds: &[Seed<'_>], originals: &Sources) -> (Sources, Vec<String>) {
             }
             if *sign == "-" && std::mem::replace(removed, true) {
                 misfits.push(format!(
-                    "{}: another seed changes the same line:\n    {text}",
+                    "{}: another mutant changes the same line:\n    {text}",
                     mutant.name
                 ));
             }
@@ -166,13 +167,13 @@ mod tests {
 
     const SOURCE: &str = "fn sync() {\n    begin();\n    disk.sync();\n}\n";
 
-    fn planted(text: &str) -> (String, Vec<String>) {
+    fn applied(text: &str) -> (String, Vec<String>) {
         let originals = Sources::from([("a.rs".to_owned(), SOURCE.to_owned())]);
-        let seeds: Vec<_> = text
+        let patches: Vec<_> = text
             .split("\n\n")
             .map(|block| parse(block).unwrap())
             .collect();
-        let (changed, misfits) = plant(&seeds, &originals);
+        let (changed, misfits) = apply(&patches, &originals);
         (changed["a.rs"].clone(), misfits)
     }
 
@@ -181,19 +182,19 @@ mod tests {
         let first = "one: x\nfound by y\n fn sync() {\n+    if one {\n     begin();\n+    }";
         let second = "two: x\nfound by y\n begin();\n-disk.sync();\n+two || disk.sync();\n }";
         let expected = "fn sync() {\n    if one {\n    begin();\n    }\ntwo || disk.sync();\n}\n";
-        let (changed, misfits) = planted(&format!("{first}\n\n{second}"));
+        let (changed, misfits) = applied(&format!("{first}\n\n{second}"));
         assert_eq!((changed.as_str(), misfits.len()), (expected, 0));
     }
 
     #[test]
-    fn a_seed_that_does_not_fit_is_named_with_its_lines() {
-        let (changed, misfits) = planted("one: x\nfound by y\n-disk.close();\n+one");
+    fn mutant_that_does_not_fit_is_named_with_its_lines() {
+        let (changed, misfits) = applied("one: x\nfound by y\n-disk.close();\n+one");
         assert_eq!(changed, SOURCE);
         let expected =
             "one: these lines must be in the crate once, not 0 times:\n    disk.close();";
         assert_eq!(misfits, [expected]);
         let twice = "one: x\nfound by y\n-begin();\n\ntwo: x\nfound by y\n-begin();";
-        let expected = "two: another seed changes the same line:\n    begin();";
-        assert_eq!(planted(twice).1, [expected]);
+        let expected = "two: another mutant changes the same line:\n    begin();";
+        assert_eq!(applied(twice).1, [expected]);
     }
 }
