@@ -1,4 +1,4 @@
-//! Tables in the manner of `kubectl get`: one line for each row, and no frames.
+//! Tables in the manner of `kubectl get`: one line for each row, and no borders.
 
 use console::{Style, measure_text_width, truncate_str};
 

@@ -31,7 +31,7 @@ pub struct Crowd<'a> {
 /// The voters whose machine must not fail, if there are such.
 pub fn crowd(observed: &Observed) -> Option<Crowd<'_>> {
     let voters = voters(observed);
-    let spare = voters.len().saturating_sub(majority(voters.len()));
+    let tolerated = voters.len().saturating_sub(majority(voters.len()));
     let mut machines: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
     for voter in &voters {
         let pod = observed.pods.get(&names::ordinal(voter.id));
@@ -41,7 +41,7 @@ pub fn crowd(observed: &Observed) -> Option<Crowd<'_>> {
     }
     let (machine, pods) = machines
         .into_iter()
-        .find(|(_, pods)| pods.len() > spare.max(1))?;
+        .find(|(_, pods)| pods.len() > tolerated.max(1))?;
     let is_taken = |name: &String| {
         observed
             .pods

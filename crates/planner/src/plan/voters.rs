@@ -44,8 +44,8 @@ pub fn size(observed: &Observed) -> Size {
 /// are needed too.
 fn min_available(observed: &Observed, quorum: &QuorumResponse) -> i32 {
     let outgoing = quorum.outgoing_voters.as_ref();
-    let spare = |voters: &Vec<MemberResponse>| voters.len() - majority(voters.len());
-    let may_go = spare(&quorum.voters).min(outgoing.map_or(usize::MAX, spare));
+    let tolerated = |voters: &Vec<MemberResponse>| voters.len() - majority(voters.len());
+    let may_go = tolerated(&quorum.voters).min(outgoing.map_or(usize::MAX, tolerated));
     let members = all_voters(quorum).chain(&quorum.observers);
     let in_pods = members
         .map(|member| names::ordinal(member.id))

@@ -69,7 +69,7 @@ pub fn search<M: Model>(
     deadline: Instant,
 ) -> Linearizable {
     let mut search = Search::new(model, events);
-    let mut frames = Vec::new();
+    let mut branches = Vec::new();
     let mut state = model.initial();
     let mut taken = Vec::new();
     for position in 1_usize.. {
@@ -86,12 +86,12 @@ pub fn search<M: Model>(
             Vec::new()
         };
         search.note_depth(&state);
-        frames.push(Frame {
+        branches.push(Branch {
             state,
             taken: std::mem::take(&mut taken),
             options,
         });
-        match search.next(&mut frames) {
+        match search.next(&mut branches) {
             Some((option, next)) => {
                 state = next;
                 taken.push(option);
@@ -103,7 +103,7 @@ pub fn search<M: Model>(
 }
 
 /// A position on the way: the state, what was taken to come here from the one before, what can follow.
-struct Frame<S> {
+struct Branch<S> {
     state: S,
     taken: Vec<usize>,
     /// The best last.
@@ -243,15 +243,15 @@ impl<'a, M: Model> Search<'a, M> {
     }
 
     /// Goes back to the last position at which something else can follow, and takes that.
-    fn next(&mut self, frames: &mut Vec<Frame<M::State>>) -> Option<(usize, M::State)> {
+    fn next(&mut self, branches: &mut Vec<Branch<M::State>>) -> Option<(usize, M::State)> {
         loop {
-            let frame = frames.last_mut()?;
-            if let Some(option) = frame.options.pop() {
-                let next = self.step(&frame.state, option)?;
+            let branch = branches.last_mut()?;
+            if let Some(option) = branch.options.pop() {
+                let next = self.step(&branch.state, option)?;
                 self.take(option);
                 return Some((option, next));
             }
-            for at in frames.pop()?.taken {
+            for at in branches.pop()?.taken {
                 self.give_back(at);
             }
         }

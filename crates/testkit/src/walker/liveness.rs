@@ -122,8 +122,8 @@ fn repair(world: &mut World, dice: &mut Dice) -> bool {
     world.network.heal();
     // A quorum gets on without one of its voters, except before it is initialised, without the one that initialises.
     let absent = dice.below(world.members.len());
-    let spared = dice.once_in(2) && majorities_live_without(world, Some(absent));
-    let absent = spared.then_some(absent);
+    let stays_away = dice.once_in(2) && majorities_live_without(world, Some(absent));
+    let absent = stays_away.then_some(absent);
     for at in 0..world.members.len() {
         let stopping = |raft: &Raft| raft.status().stopping;
         let stopping = world.members[at].raft.as_ref().is_some_and(stopping);
@@ -134,7 +134,7 @@ fn repair(world: &mut World, dice: &mut Dice) -> bool {
             world.start(at, dice);
         }
     }
-    spared
+    stays_away
 }
 
 fn round(world: &mut World) {

@@ -18,12 +18,12 @@ const VOTERS: [usize; 8] = [3, 3, 3, 3, 5, 5, 7, 1];
 pub(crate) fn create(dice: &mut Dice) -> World {
     let voters = VOTERS[dice.below(VOTERS.len())];
     let learners = usize::from(dice.once_in(4));
-    let spare = match voters {
+    let outsiders = match voters {
         1 => 1 + dice.below(3),
         7 => 0,
         _ => dice.below(3),
     };
-    let members = voters + learners + spare;
+    let members = voters + learners + outsiders;
     let mut configuration = Configuration::of_voters((0..voters).map(|at| member_id(at, 0)));
     configuration.learners = (voters..voters + learners)
         .map(|at| member_id(at, 0))
