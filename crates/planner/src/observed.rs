@@ -6,6 +6,7 @@ mod security;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::features::FeaturesResponse;
 use dmq_api::rest::quorum::{
     MemberResponse, PostRestartResponse, PreRestartResponse, QuorumResponse,
@@ -290,6 +291,14 @@ pub struct Member {
     pub version: String,
     /// `GET /quorum/probe/post-restart` with the commit index of the leader; `None` without an answer.
     pub post_restart: Option<PostRestartResponse>,
+}
+
+/// The member has a configuration.
+pub(crate) fn is_initialized(member: &Member) -> bool {
+    let quorum = &member.quorum;
+    quorum.state != NodeState::Uninitialized
+        || !quorum.voters.is_empty()
+        || quorum.membership_index > 0
 }
 
 /// The confirmed leader.

@@ -10,6 +10,7 @@
 
 mod addresses;
 mod approval;
+mod blocked;
 mod bootstrap;
 mod builder;
 mod children;
@@ -29,6 +30,7 @@ mod order;
 mod preview;
 mod protection;
 mod recover;
+mod recovery_state;
 mod replace;
 mod restore;
 mod roll;
@@ -41,6 +43,7 @@ mod tests;
 mod types;
 mod upgrade;
 mod view;
+mod volume_sizes;
 mod volumes;
 mod voters;
 mod window;
@@ -57,7 +60,7 @@ pub use self::spread::crowd;
 pub use self::types::{Action, MemberChange, Plan, Report, Requeue, SecretChange, Stage};
 pub use self::upgrade::release;
 use self::view::View;
-pub use self::volumes::is_to_grow;
+pub use self::volume_sizes::is_to_grow;
 pub use self::voters::{replicas, size};
 use crate::observed::Observed;
 

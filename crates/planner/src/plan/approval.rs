@@ -3,7 +3,7 @@
 use dmq_crd::names::annotation;
 use dmq_crd::{Reason, UpdateType};
 
-use super::gates::Blocked;
+use super::blocked::Blocked;
 use super::view::View;
 
 /// Whether the next pod may be replaced. The pods that have the new template are healthy.

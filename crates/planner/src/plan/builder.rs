@@ -3,7 +3,7 @@
 use dmq_crd::Reason;
 use dmq_crd::status::Replacement;
 
-use super::gates::Blocked;
+use super::blocked::Blocked;
 use super::types::{Action, Plan, Report, Requeue, Stage};
 use super::view::View;
 use crate::observed::Problem;

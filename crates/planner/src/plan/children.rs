@@ -6,7 +6,7 @@ use dmq_crd::Reason;
 use super::builder::PlanBuilder;
 use super::types::Action;
 use super::view::View;
-use super::{secrets, upgrade, volumes, window};
+use super::{secrets, upgrade, volume_sizes, window};
 use crate::observed::{Problem, StatefulSet};
 
 /// Applies the children, and reports the changes of the spec that are refused.
@@ -16,7 +16,7 @@ pub(super) fn apply(view: &View<'_>, plan: &mut PlanBuilder) {
         plan.act(Action::CreateToken);
     }
     plan.act(Action::ApplyChildren);
-    if let Some(problem) = volumes::refused(view) {
+    if let Some(problem) = volume_sizes::refused(view) {
         plan.reject(problem);
     }
     if let Some(problem) = upgrade::refused(view) {
@@ -60,7 +60,7 @@ pub(super) fn apply(view: &View<'_>, plan: &mut PlanBuilder) {
         }
         _ => plan.act(Action::ApplyStatefulSet {
             replicas: view.size.pods,
-            claim_sizes: volumes::sizes(view),
+            claim_sizes: volume_sizes::sizes(view),
         }),
     }
 }

@@ -5,28 +5,10 @@ use dmq_crd::Reason;
 use dmq_crd::names::{self, annotation};
 use dmq_settings::quorum::majority;
 
+use super::blocked::Blocked;
 use super::secrets;
 use super::view::{Health, View};
-use crate::observed::{Leader, Pod, Problem};
-
-/// Why a roll does not continue.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Blocked {
-    /// The roll continues by itself.
-    Wait(Problem),
-    /// The roll needs a human or a new template.
-    Stop(Problem),
-}
-
-impl Blocked {
-    pub(super) fn wait(reason: Reason, message: String) -> Self {
-        Self::Wait(Problem::new(reason, message))
-    }
-
-    pub(super) fn stop(reason: Reason, message: String) -> Self {
-        Self::Stop(Problem::new(reason, message))
-    }
-}
+use crate::observed::{Leader, Pod};
 
 /// What must hold whichever pod is next: no voter's pod is missing, no pod is stopping, and the pods that were replaced are
 /// healthy.

@@ -5,8 +5,8 @@ use std::ops::Range;
 use dmq_crd::status::OperationType;
 use dmq_crd::{Reason, names};
 
+use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates::Blocked;
 use super::types::Action;
 use super::view::{Health, View};
 use super::{drain, operation};

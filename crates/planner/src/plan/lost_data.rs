@@ -4,9 +4,8 @@
 use dmq_crd::names;
 
 use super::view::View;
-use super::voters::is_initialized;
 use crate::desired::{self, FIRST_INCARNATION};
-use crate::observed::{CreateOnce, Voter};
+use crate::observed::{CreateOnce, Voter, is_initialized};
 
 /// How the data of an earlier quorum was lost, if it was: no member has a configuration, and either there was a quorum before, or
 /// a data directory is not the one in `<name>-voters-1`.

@@ -4,7 +4,7 @@
 use dmq_settings::quorum::LAG_MAX;
 
 use super::view::View;
-use super::{operation, volumes};
+use super::{operation, volume_sizes};
 use crate::observed::{Leader, Pod};
 
 /// Why most pods are replaced.
@@ -45,7 +45,7 @@ pub(super) fn next<'a>(view: &View<'a>, leader: &Leader) -> Option<Next<'a>> {
 
 /// Why a pod that runs is replaced.
 pub(super) fn cause(view: &View<'_>, pod: &Pod) -> &'static str {
-    if volumes::needs_restart(view, pod) {
+    if volume_sizes::needs_restart(view, pod) {
         "its volume grows only at a restart"
     } else {
         CHANGED

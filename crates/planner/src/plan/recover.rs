@@ -9,82 +9,18 @@
 
 mod request;
 
-use dmq_crd::status::{Operation, OperationType};
+use dmq_crd::status::OperationType;
 use dmq_crd::{Reason, names};
 use serde_json::json;
 
-use self::request::Request;
 pub(super) use self::request::{offer, pending};
 use super::builder::PlanBuilder;
 use super::operation::{self, RunningOperation};
+use super::recovery_state::{Step, recorded, step, unconfirmed};
 use super::types::{Action, Requeue, Stage};
 use super::view::View;
-use super::voters::is_initialized;
 use crate::desired::{self, Task};
-use crate::observed::{CreateOnce, Identity, Leader, Observed, Problem, Recovery, TaskPod, Voter};
-
-/// How far a recovery is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
-    /// The pods stop.
-    Stopping,
-    /// The survivor's volume begins the next incarnation.
-    Converting,
-    /// The pods start.
-    Starting,
-}
-
-/// The step of the recovery that is under way, and the ordinal of the survivor.
-fn step(observed: &Observed) -> Option<(Step, i32)> {
-    if observed.leader.is_some() {
-        return None;
-    }
-    let recorded = recorded(observed);
-    let Some(recovery) = unconfirmed(observed) else {
-        let survivor = ordinal(recorded?)?;
-        let request = Request::of(&observed.cluster)?;
-        let may_stop = request.ordinal == Some(survivor) && !observed.has_doomed_log(survivor);
-        return may_stop.then_some((Step::Stopping, survivor));
-    };
-    let survivor = recovery.survivor;
-    let task = observed
-        .tasks
-        .get(&names::recovery_pod(observed.cluster.instance(), survivor));
-    let is_converted = task.is_some_and(|task| task.succeeded)
-        || recorded.is_some() && observed.members.values().any(is_initialized);
-    if is_converted {
-        return Some((Step::Starting, survivor));
-    }
-    // Pods that run without an operation belong to a quorum that was recovered before, and whose ConfigMap is lost.
-    let set = observed.stateful_set.as_ref();
-    let is_stopped = set.is_none_or(|set| set.replicas == 0);
-    (is_stopped || recorded.is_some()).then_some((Step::Converting, survivor))
-}
-
-/// The operation in the status, if it is a recovery.
-fn recorded(observed: &Observed) -> Option<&Operation> {
-    let operation = observed.cluster.status.as_ref()?.operation.as_ref()?;
-    (operation.type_ == OperationType::Recover).then_some(operation)
-}
-
-fn ordinal(operation: &Operation) -> Option<i32> {
-    operation.pod_name.rsplit_once('-')?.1.parse().ok()
-}
-
-/// The recovery that began the present incarnation, until a controller of that is confirmed.
-fn unconfirmed(observed: &Observed) -> Option<&Recovery> {
-    let recovery = observed.recovery.as_ref();
-    recovery.filter(|_| observed.voters == CreateOnce::Absent)
-}
-
-/// Number of pods during a recovery. `None`: there is none.
-pub(super) fn pods(observed: &Observed) -> Option<i32> {
-    let (step, survivor) = step(observed)?;
-    Some(match step {
-        Step::Stopping | Step::Converting => 0,
-        Step::Starting => observed.cluster.spec.replicas.max(survivor + 1),
-    })
-}
+use crate::observed::{CreateOnce, Identity, Leader, Problem, Recovery, TaskPod, Voter};
 
 /// The state of a recovery in `status.operation`.
 pub(super) fn running<'a>(view: &View<'a>) -> RunningOperation<'a> {

@@ -9,9 +9,10 @@ use dmq_crd::names::{self, annotation};
 use dmq_crd::status::{OperationType, Replacement};
 use dmq_crd::{MemberReplacement, Reason};
 
+use super::blocked::Blocked;
 use super::builder::PlanBuilder;
 use super::damage;
-use super::gates::{self, Blocked};
+use super::gates;
 use super::hand_over;
 use super::operation::RunningOperation;
 use super::scale::{self, Difference};

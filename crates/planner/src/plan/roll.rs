@@ -5,8 +5,9 @@
 use dmq_crd::Reason;
 use dmq_crd::status::Operation;
 
+use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates::{self, Blocked};
+use super::gates;
 use super::operation::{self, RunningOperation};
 use super::order::{self, Next};
 use super::types::{Requeue, Stage};

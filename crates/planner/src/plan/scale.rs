@@ -10,8 +10,9 @@ use dmq_api::rest::quorum::MemberResponse;
 use dmq_crd::status::OperationType;
 use dmq_crd::{Reason, Retention, names};
 
+use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates::{self, Blocked};
+use super::gates;
 use super::operation::{self, RunningOperation};
 use super::types::{Action, MemberChange, Requeue, Stage};
 use super::view::{Health, View};

@@ -7,8 +7,9 @@ use dmq_crd::status::OperationType;
 use dmq_crd::{Reason, names};
 use dmq_settings::quorum::majority;
 
+use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates::{self, Blocked};
+use super::gates;
 use super::operation::{self, RunningOperation};
 use super::types::{Requeue, Stage};
 use super::view::View;

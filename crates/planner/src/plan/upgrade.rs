@@ -5,7 +5,7 @@ use dmq_api::rest::features::FeaturesResponse;
 use dmq_crd::Reason;
 use dmq_crd::names::annotation;
 
-use super::gates::Blocked;
+use super::blocked::Blocked;
 use super::view::View;
 use super::{approval, features};
 use crate::desired;

@@ -4,10 +4,10 @@ use dmq_crd::condition::READY;
 use dmq_crd::{DmqMetadataClusterSpec, Reason, UpdateStrategy, names};
 use jiff::{SignedDuration, Timestamp};
 
-use super::volumes;
-use super::voters::{is_initialized, size};
+use super::volume_sizes;
+use super::voters::size;
 use crate::desired::{self, Size};
-use crate::observed::{Claim, Member, Observed, Pod, Problem, StatefulSet};
+use crate::observed::{Claim, Member, Observed, Pod, Problem, StatefulSet, is_initialized};
 
 /// A problem of a pod counts only after this time: a single crash at the start is often over by then.
 const STARTING: SignedDuration = SignedDuration::from_secs(10);
@@ -119,7 +119,7 @@ impl<'a> View<'a> {
     /// template is not known.
     pub(super) fn is_outdated(&self, pod: &Pod) -> bool {
         self.target.is_some_and(|target| {
-            pod.revision.as_deref() != Some(target) || volumes::needs_restart(self, pod)
+            pod.revision.as_deref() != Some(target) || volume_sizes::needs_restart(self, pod)
         })
     }
 

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
 use dmq_crd::names;
 use dmq_crd::status::Role;
 use dmq_settings::quorum::majority;
 
-use super::recover;
+use super::recovery_state;
 use crate::desired::Size;
-use crate::observed::{CreateOnce, Member, Observed, Voter};
+use crate::observed::{CreateOnce, Observed, Voter};
 
 /// `spec.replicas` is at most this. A member with a higher ordinal runs in none of the pods.
 pub(super) const PODS_MAX: i32 = 7;
@@ -64,7 +63,7 @@ pub fn replicas(observed: &Observed) -> i32 {
     if let Some(leader) = &observed.leader {
         return wanted.max(pods_of(all_voters(&leader.quorum).map(|voter| voter.id)));
     }
-    if let Some(pods) = recover::pods(observed) {
+    if let Some(pods) = recovery_state::pods(observed) {
         return pods;
     }
     // A StatefulSet that was deleted without its pods had as many as there are.
@@ -100,14 +99,6 @@ pub(super) fn voters(observed: &Observed) -> Vec<Voter> {
 pub(super) fn outgoing_voters(observed: &Observed) -> Vec<Voter> {
     let outgoing = newest(observed).and_then(|quorum| quorum.outgoing_voters.as_ref());
     outgoing.into_iter().flatten().map(voter).collect()
-}
-
-/// The member has a configuration.
-pub(super) fn is_initialized(member: &Member) -> bool {
-    let quorum = &member.quorum;
-    quorum.state != NodeState::Uninitialized
-        || !quorum.voters.is_empty()
-        || quorum.membership_index > 0
 }
 
 /// The view of the member with the newest configuration.

@@ -3,37 +3,16 @@
 use std::cmp::Reverse;
 
 use dmq_api::rest::quorum::QuorumResponse;
-use dmq_crd::names::{self, annotation::RECOVER_QUORUM};
-use dmq_crd::{DmqMetadataCluster, Reason};
+use dmq_crd::Reason;
+use dmq_crd::names::annotation::RECOVER_QUORUM;
 
 use super::super::builder::PlanBuilder;
+use super::super::recovery_state::Request;
 use super::super::upgrade;
 use super::super::view::View;
-use super::super::voters::is_initialized;
-use crate::observed::{CreateOnce, Pod, Problem};
+use crate::observed::{CreateOnce, Pod, Problem, is_initialized};
 
-/// What the annotation asks for.
-pub(super) struct Request<'a> {
-    /// The whole text.
-    text: &'a str,
-    /// Name of the DMQ cluster.
-    cluster_id: &'a str,
-    /// The pod to go on with; `None` if the text has another form.
-    pub(super) ordinal: Option<i32>,
-}
-
-impl<'a> Request<'a> {
-    /// The request, if there is one.
-    pub(super) fn of(cluster: &'a DmqMetadataCluster) -> Option<Self> {
-        let text = cluster.annotation(RECOVER_QUORUM)?;
-        let (cluster_id, ordinal) = text.split_once(':').unwrap_or((text, ""));
-        Some(Self {
-            text,
-            cluster_id: names::bare(cluster_id),
-            ordinal: names::bare(ordinal).parse().ok(),
-        })
-    }
-
+impl Request<'_> {
     /// It was carried out or refused before, and stands since.
     fn is_answered(&self, view: &View<'_>) -> bool {
         let status = view.observed.cluster.status.as_ref();
