@@ -214,8 +214,8 @@ mod crowd {
         usual.current = Some(1024);
         setrlimit(Resource::Nofile, usual)?;
         let started = Quorum::with_sample_data(one_node()).await;
-        dmq_node::limits::raise_open_files();
-        let files = dmq_node::limits::open_files();
+        dmq_node::net::limits::raise_open_files();
+        let files = dmq_node::net::limits::open_files();
         ensure!(files >= 14_000, "the system allows only {files} open files");
         // The node ends before the readers do, so their ports are free at once.
         let (mut readers, mut quorum) = (Vec::new(), started?);

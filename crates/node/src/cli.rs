@@ -1,5 +1,10 @@
 //! The command line: every configuration key is a flag of `serve`.
 
+pub mod commands;
+pub mod dev;
+pub mod logging;
+mod progress;
+
 use std::path::PathBuf;
 
 use clap::builder::{PathBufValueParser, TypedValueParser};

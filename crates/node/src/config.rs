@@ -4,6 +4,7 @@
 mod bind;
 mod environment;
 mod error;
+pub(crate) mod file_watcher;
 mod identity;
 #[cfg(test)]
 mod identity_test;
@@ -25,7 +26,7 @@ use std::time::Duration;
 
 use dmq_metadata::{ClusterId, NodeId};
 
-use crate::tls::TlsFiles;
+use crate::net::tls::TlsFiles;
 
 pub use bind::Bind;
 pub use environment::{Ignored, ignored_variables};

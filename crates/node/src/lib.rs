@@ -1,44 +1,22 @@
 //! The server of a metadata node: it wires the four parts of `replica` to threads, queues and sockets and
 //! decides nothing itself.
 //!
-//! Reading order: [`cli`], [`config`], [`node`] (the only wiring), [`threads`] (the parts and their queues),
-//! [`peers`] (the network between members), [`projector`] (the database), [`member`] (what stands behind
-//! [`handle::Handle`]), [`rest`] (HTTP), [`tls`], [`lifecycle`] (birth, readiness, the way out), [`dev`].
+//! Reading order: [`cli`], [`config`], [`server`] (the only wiring), [`runtime`] (the parts and
+//! their queues), [`peer`] (the network between members), [`projector`] (the database),
+//! `controller` (leader-only work), [`rest`] (HTTP), [`net`] (listeners and TLS), [`metrics`].
 
-pub mod auth;
-mod balancer;
-pub mod changes;
 pub mod cli;
-pub mod commands;
-mod complaints;
 pub mod config;
-pub mod dev;
+mod controller;
 pub mod exit;
-mod follow;
-pub mod handle;
 pub mod identity;
-mod idle;
-mod ids;
-pub mod lifecycle;
-pub mod limits;
-pub mod listener;
-pub mod logging;
-pub mod member;
 pub mod metrics;
-pub mod node;
-pub mod peers;
-mod progress;
+pub mod net;
+pub mod peer;
 pub mod projector;
-pub mod queue;
-mod quota;
-mod registrar;
 pub mod rest;
-pub mod runtimes;
-mod shell;
-pub mod shutdown;
-pub mod status;
-pub mod threads;
-pub mod tls;
+pub mod runtime;
+pub mod server;
 
 use std::process::ExitCode;
 
@@ -66,56 +44,66 @@ fn dispatch(command: CliCommand) -> Result<(), Failure> {
     match command {
         CliCommand::Dev(args) => {
             log_warnings();
-            runtimes::run(|_| dev::run(args))
+            server::runtimes::run(|_| cli::dev::run(args))
         }
         CliCommand::Serve(args) => serve(args),
         CliCommand::Format(args) => {
             log_warnings();
-            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::format(&args)))
+            server::runtimes::run(|_| {
+                server::shutdown::unless_stopped_blocking(move || cli::commands::format(&args))
+            })
         }
         CliCommand::Recover(args) => {
             log_warnings();
-            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::recover(&args)))
+            server::runtimes::run(|_| {
+                server::shutdown::unless_stopped_blocking(move || cli::commands::recover(&args))
+            })
         }
         CliCommand::Backup(args) => {
             log_warnings();
-            runtimes::run(|_| shutdown::unless_stopped(commands::backup(&args)))
+            server::runtimes::run(|_| {
+                server::shutdown::unless_stopped(cli::commands::backup(&args))
+            })
         }
         CliCommand::Restore(args) => {
             log_warnings();
-            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::restore(&args)))
+            server::runtimes::run(|_| {
+                server::shutdown::unless_stopped_blocking(move || cli::commands::restore(&args))
+            })
         }
-        CliCommand::Token => commands::token(),
-        CliCommand::Log(LogCommand::Verify(place)) => commands::verify_log(&place.path),
-        CliCommand::Log(LogCommand::Dump(place)) => commands::dump_log(&place.path),
-        CliCommand::Snapshot(SnapshotCommand::Dump(place)) => commands::dump_snapshot(&place.path),
-        CliCommand::Openapi => commands::print(rest::openapi_json().trim_end()),
+        CliCommand::Token => cli::commands::token(),
+        CliCommand::Log(LogCommand::Verify(place)) => cli::commands::verify_log(&place.path),
+        CliCommand::Log(LogCommand::Dump(place)) => cli::commands::dump_log(&place.path),
+        CliCommand::Snapshot(SnapshotCommand::Dump(place)) => {
+            cli::commands::dump_snapshot(&place.path)
+        }
+        CliCommand::Openapi => cli::commands::print(rest::openapi_json().trim_end()),
     }
 }
 
 /// For commands that say themselves what they do.
 fn log_warnings() {
-    logging::install(&LogConfig {
+    cli::logging::install(&LogConfig {
         format: LogFormat::Human,
         level: "warn".to_owned(),
     });
-    logging::tell_ignored(&Sources::of_process(None, Vec::new()));
+    cli::logging::tell_ignored(&Sources::of_process(None, Vec::new()));
 }
 
 fn serve(args: ServeArgs) -> Result<(), Failure> {
     let sources = Sources::of_process(args.config, args.keys.0);
     let config = config::load(&sources)?;
-    logging::install(&config.log);
-    logging::tell_ignored(&sources);
-    limits::raise_open_files();
+    cli::logging::install(&config.log);
+    cli::logging::tell_ignored(&sources);
+    net::limits::raise_open_files();
     let ServeArgs {
         bootstrap,
         stop_when_stdin_closes,
         ..
     } = args;
-    let options = node::ServeOptions {
+    let options = server::ServeOptions {
         bootstrap,
         stop_when_stdin_closes,
     };
-    runtimes::run(|clients| node::serve(config, sources, options, clients))
+    server::runtimes::run(|clients| server::serve(config, sources, options, clients))
 }

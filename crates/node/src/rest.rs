@@ -7,6 +7,7 @@
 //! `controller_port`, `forward` and `connector` (requests that another node answers), `java` (everything for `compat.dmq-java`).
 
 mod admission;
+pub mod auth;
 mod batch;
 mod body;
 mod brokers;
@@ -63,17 +64,17 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
+use self::auth::{Accounts, AdminAuth, Gate};
 use self::forward::Forwarder;
 pub use self::forward::Forwarding;
 pub use self::java::Java;
 pub use self::router::Surface;
 pub use self::secure::NodeTls;
 use self::state::{App, AppParts};
-use crate::auth::{Accounts, AdminAuth, Gate};
-use crate::complaints::Complaints;
-use crate::handle::Handle;
-use crate::listener::Listener;
 use crate::metrics::Metrics;
+use crate::net::listener::Listener;
+use crate::net::rejection_log::Complaints;
+use crate::runtime::handle::Handle;
 
 /// What the interface is told from outside.
 #[derive(Clone)]
@@ -118,7 +119,7 @@ impl Rest {
         let has_controller_port = settings.forwarding.controller_port.is_some();
         let connections = server::connections_max(
             Surface::Full,
-            crate::limits::open_files(),
+            crate::net::limits::open_files(),
             has_controller_port,
         );
         let streams = Arc::new(changes::Streams::new(connections));
@@ -195,7 +196,7 @@ impl Rest {
             open: Arc::clone(&self.connections),
         };
         let shared = self.app.forwarder.controller_port().is_some();
-        let places = server::connections_max(surface, crate::limits::open_files(), shared);
+        let places = server::connections_max(surface, crate::net::limits::open_files(), shared);
         let serving = server::serve(listener.into(), server, places, stop);
         tokio::select! {
             ended = serving => ended,

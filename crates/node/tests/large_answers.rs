@@ -9,12 +9,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use dmq_log::SnapshotInfo;
 use dmq_metadata::{Image, Incarnation, LogIndex, Term};
-use dmq_node::changes::ChangeLog;
-use dmq_node::handle::{CommandRequest, Handle, HandleError, Member, SnapshotFile};
 use dmq_node::metrics::Metrics;
-use dmq_node::peers::PeerBook;
+use dmq_node::peer::PeerBook;
 use dmq_node::rest::{Forwarding, Rest, Settings, Surface};
-use dmq_node::status::{PublishedStatus, StatusView};
+use dmq_node::runtime::change_buffer::ChangeLog;
+use dmq_node::runtime::handle::{CommandRequest, Handle, HandleError, Member, SnapshotFile};
+use dmq_node::runtime::status::{PublishedStatus, StatusView};
 use dmq_raft::EntryId;
 use dmq_replica::{
     CommittedWrite, HashNote, Heartbeat, HeartbeatAnswer, InitializeRequest, MemberIdentity,
@@ -117,7 +117,7 @@ async fn served(
     let handle = Handle::new(Arc::new(member), status.subscribe());
     let settings = Settings {
         admin_token_file: None,
-        accounts: dmq_node::auth::Accounts::default(),
+        accounts: dmq_node::rest::auth::Accounts::default(),
         wrong_tokens_per_second: 20,
         tls: dmq_node::rest::NodeTls::default(),
         idle_timeout: Duration::from_mins(1),

@@ -3,7 +3,7 @@
 use dmq_api::peer as proto;
 use dmq_metadata::{ClusterId, FeatureLevel, Incarnation};
 use dmq_node::identity::NodeIdentity;
-use dmq_node::peers::{
+use dmq_node::peer::{
     Addressee, check_address, check_hello, inputs_of, member_from_proto, message_from_proto,
     message_to_proto, report_from_proto, report_to_proto,
 };

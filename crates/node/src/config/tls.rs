@@ -4,7 +4,7 @@ use dmq_settings::{Setting, table};
 
 use super::values::Values;
 use super::{ConfigError, TlsConfig};
-use crate::tls::{TlsFile, TlsFiles};
+use crate::net::tls::{TlsFile, TlsFiles};
 
 /// How peers speak to each other; `None`: plain text.
 pub(super) fn peers(values: &Values<'_>) -> Result<Option<TlsConfig>, ConfigError> {

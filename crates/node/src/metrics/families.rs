@@ -12,7 +12,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use crate::status::{alarm_name, healthy_voters, last_contact};
+use crate::runtime::status::{alarm_name, healthy_voters, last_contact};
 
 type Number = Gauge<u64, AtomicU64>;
 

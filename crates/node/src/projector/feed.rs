@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use dmq_replica::{DriverInput, FeedInput, ProjectorFeed};
 use tokio::sync::Notify;
 
-use crate::queue::Sender;
+use crate::runtime::queue::Sender;
 
 /// The applier's end. Dropping it ends the projector.
 pub struct FeedInlet(Arc<Shared>);

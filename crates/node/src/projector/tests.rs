@@ -16,7 +16,7 @@ use dmq_store::{Audit, Batch, Checkpoint, Found};
 use tempfile::TempDir;
 
 use super::*;
-use crate::queue::{self, Receiver};
+use crate::runtime::queue::{self, Receiver};
 
 /// What the projector deals with, and what it tells.
 struct World {

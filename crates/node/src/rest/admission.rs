@@ -10,11 +10,11 @@ use dmq_metadata::Principal;
 use http::request::Parts;
 use http::{HeaderValue, Method};
 
+use super::auth::{AuthError, Caller, ClientCertificate, Credentials, Role};
 use super::error::ApiError;
 use super::extract::PeerAddr;
 use super::router::is_for_admins;
 use super::state::App;
-use crate::auth::{AuthError, Caller, ClientCertificate, Credentials, Role};
 
 /// Routes that brokers use, with the method of each.
 const BROKER_ROUTES: [(&str, &str); 6] = [

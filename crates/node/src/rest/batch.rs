@@ -16,7 +16,7 @@ use super::openapi::{IdempotencyKey, NotDone};
 use super::operation::{self, Item};
 use super::router::Routes;
 use super::submit::submit_or_try;
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

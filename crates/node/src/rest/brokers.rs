@@ -20,6 +20,7 @@ use dmq_replica::{Heartbeat, HeartbeatAnswer};
 use serde::Deserialize;
 use utoipa_axum::routes;
 
+use super::auth::Caller;
 use super::error::{ApiError, required};
 use super::extract::{Json, NoBody, Params, Path, Write};
 use super::openapi::{IdempotencyKey, NotCurrent, NotDone, RuleBroken};
@@ -27,8 +28,7 @@ use super::router::Routes;
 use super::submit::submit;
 use super::topics::freshness;
 use super::{convert, respond};
-use crate::auth::Caller;
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -28,8 +28,8 @@ use super::openapi::NotCurrent;
 use super::respond;
 use super::router::Routes;
 use super::state::App;
-use crate::changes::{LoggedRow, Next};
-use crate::handle::Handle;
+use crate::runtime::change_buffer::{LoggedRow, Next};
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -22,8 +22,8 @@ use super::large::{self, Gone, Pieces};
 use super::openapi::WholeOrCompact;
 use super::router::Routes;
 use super::{convert, respond};
-use crate::handle::Handle;
-use crate::status::{PublishedStatus, has_confirmed, last_contact};
+use crate::runtime::handle::Handle;
+use crate::runtime::status::{PublishedStatus, has_confirmed, last_contact};
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

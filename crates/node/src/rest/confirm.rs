@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use dmq_replica::{ReadRequest, RequestError};
 
-use crate::handle::{Handle, HandleError};
-use crate::status::PublishedStatus;
+use crate::runtime::handle::{Handle, HandleError};
+use crate::runtime::status::PublishedStatus;
 
 /// The status after this read. If the read is linearizable, a majority has confirmed the controller since the call
 /// began: the term is the same before and after the read, so that no other node led in between.

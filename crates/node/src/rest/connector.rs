@@ -19,7 +19,7 @@ use tokio_rustls::client::TlsStream;
 use tower::{Service, ServiceExt as _};
 
 use super::secure::{HttpTls, Stream};
-use crate::tls::{PortTls, is_plain_text, nodes_named};
+use crate::net::tls::{PortTls, is_plain_text, nodes_named};
 
 /// A handshake is done within this time, or the next address is tried.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);

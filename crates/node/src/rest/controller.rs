@@ -10,8 +10,8 @@ use super::error::ApiError;
 use super::extract::Params;
 use super::router::Routes;
 use super::{confirm, convert, respond};
-use crate::handle::Handle;
-use crate::status::PublishedStatus;
+use crate::runtime::handle::Handle;
+use crate::runtime::status::PublishedStatus;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -25,7 +25,7 @@ use super::extract::query_pairs;
 use super::forward::{Sent, Whole};
 use super::state::App;
 use super::{body, confirm};
-use crate::status::PublishedStatus;
+use crate::runtime::status::PublishedStatus;
 
 /// Pause before the next look for a controller.
 const PAUSE: Duration = Duration::from_millis(50);

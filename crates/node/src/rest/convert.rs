@@ -15,7 +15,7 @@ use dmq_metadata::{
 use dmq_raft::Role;
 use dmq_replica::Status;
 
-use crate::status::alarm_name;
+use crate::runtime::status::alarm_name;
 
 /// A topic with the partitions that the image has.
 pub(super) fn topic(image: &Image, topic: &Topic) -> TopicResponse {

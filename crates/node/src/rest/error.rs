@@ -12,7 +12,7 @@ use http::header::{CONNECTION, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, HeaderValue, StatusCode};
 
 use super::convert;
-use crate::handle::{Handle, HandleError};
+use crate::runtime::handle::{Handle, HandleError};
 
 /// An error on its way to a client.
 #[derive(Debug)]

@@ -24,7 +24,7 @@ use super::error::ApiError;
 use super::extract::Params;
 use super::router::Routes;
 use super::{convert, respond};
-use crate::status::PublishedStatus;
+use crate::runtime::status::PublishedStatus;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

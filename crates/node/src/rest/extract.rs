@@ -12,10 +12,10 @@ use http::header::{CONTENT_TYPE, IF_MATCH};
 use http::request::Parts;
 use serde::de::DeserializeOwned;
 
+use super::auth::Caller;
 use super::error::ApiError;
 use super::{admission, body, json, value};
-use crate::auth::Caller;
-use crate::handle::CommandRequest;
+use crate::runtime::handle::CommandRequest;
 
 /// Longest wait that a client may ask for.
 const TIMEOUT_MAX_MS: u64 = 60_000;

@@ -17,7 +17,7 @@ use super::respond;
 use super::router::Routes;
 use super::submit::submit_or_try;
 use super::topics::freshness;
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

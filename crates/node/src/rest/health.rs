@@ -12,8 +12,8 @@ use http::header::CONTENT_TYPE;
 use super::error::ApiError;
 use super::respond;
 use super::state::App;
-use crate::handle::Handle;
 use crate::metrics;
+use crate::runtime::handle::Handle;
 
 /// A node whose event loop does not answer within this time is not live.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);

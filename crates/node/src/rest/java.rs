@@ -27,14 +27,14 @@ use tokio::sync::watch;
 use tower::ServiceExt;
 
 use self::files::{Services, UnusableFile};
+use super::auth::{ClientCertificate, bearer};
 use super::extract::PeerAddr;
 use super::router::{Surface, observe};
 use super::state::App;
 use super::{cluster, controller_port};
-use crate::auth::{ClientCertificate, bearer};
 use crate::config::JavaConfig;
-use crate::follow::follow;
-use crate::handle::Handle;
+use crate::config::file_watcher::follow;
+use crate::runtime::handle::Handle;
 
 /// The files of the Java services, as far as they are in use.
 #[derive(Clone)]

@@ -16,7 +16,7 @@ use super::openapi::{NotAdmitted, RuleBroken};
 use super::quorum::{to_voter, to_voters};
 use super::router::Routes;
 use super::{convert, respond};
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -15,15 +15,15 @@ use dmq_metadata::{
 use serde::Deserialize;
 use utoipa_axum::routes;
 
+use super::convert;
 use super::error::{ApiError, required};
 use super::extract::{Params, Path, Write};
 use super::openapi::{IdempotencyKey, IfMatch, NotCurrent, NotDone, RuleBroken};
-use super::respond::foreign_reply;
+use super::respond::{self, foreign_reply};
 use super::router::Routes;
 use super::submit::submit;
 use super::topics::{find, freshness, topic_ref};
-use super::{convert, respond};
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -8,7 +8,7 @@ use dmq_metadata::LogIndex;
 use dmq_replica::{ReadRequest, View};
 
 use super::error::ApiError;
-use crate::handle::{Handle, HandleError};
+use crate::runtime::handle::{Handle, HandleError};
 
 /// A state is dropped when no page has used it for this long.
 const IDLE_MAX: Duration = Duration::from_mins(1);

@@ -16,8 +16,8 @@ use super::error::ApiError;
 use super::extract::Params;
 use super::router::Routes;
 use super::{confirm, respond};
-use crate::handle::Handle;
-use crate::status::{has_confirmed, last_contact};
+use crate::runtime::handle::Handle;
+use crate::runtime::status::{has_confirmed, last_contact};
 
 /// A member learns of a commit with the next message of its controller, and writes go on meanwhile. A probe that did not
 /// wait would find every busy member behind.

@@ -26,10 +26,10 @@ use super::router::Routes;
 use super::state::App;
 use super::topics::freshness;
 use super::{body, confirm, controller_port, convert, respond};
-use crate::handle::{Handle, HandleError};
+use crate::controller::registration;
 use crate::identity::parse_incarnation;
-use crate::registrar;
-use crate::status::{PublishedStatus, last_contact};
+use crate::runtime::handle::{Handle, HandleError};
+use crate::runtime::status::{PublishedStatus, last_contact};
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {
@@ -135,7 +135,7 @@ fn quorum(status: &PublishedStatus, image: &Image) -> QuorumResponse {
 
 /// Without a registration, a follower has a member's levels from the controller, and may have no address.
 fn node(status: &PublishedStatus, image: &Image, id: MemberId) -> Option<NodeResponse> {
-    let known = registrar::known(status, image, id);
+    let known = registration::known(status, image, id);
     let registered = known.is_some() && known == ControllerRegistration::of(image, id.node);
     let (url, (lowest, highest)) = match known {
         Some(known) => (Some(known.url), (known.level_min, known.level_max)),

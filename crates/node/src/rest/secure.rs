@@ -15,12 +15,12 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
+use super::auth::ClientCertificate;
 use super::wire::document;
-use crate::auth::ClientCertificate;
 use crate::config::{Config, TlsConfig};
 use crate::identity::NodeIdentity;
-use crate::peers::PeerTls;
-use crate::tls::{HANDSHAKE, Keys, Material, PortTls, TlsFiles, Unusable, nodes_named};
+use crate::net::tls::{HANDSHAKE, Keys, Material, PortTls, TlsFiles, Unusable, nodes_named};
+use crate::peer::PeerTls;
 
 /// A handshake has this long after its first byte.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -30,9 +30,9 @@ use super::extract::PeerAddr;
 use super::router::Surface;
 use super::secure::HttpTls;
 use super::wire::Wire;
-use crate::complaints::Complaints;
-use crate::handle::Handle;
-use crate::listener::Listener;
+use crate::net::listener::Listener;
+use crate::net::rejection_log::Complaints;
+use crate::runtime::handle::Handle;
 
 /// Connections at a time; more wait in the listener's queue. 16 KiB each makes 256 MiB at the worst.
 const CONNECTIONS_MAX: usize = 16_384;

@@ -13,11 +13,11 @@ use utoipa_axum::routes;
 
 use super::error::ApiError;
 use super::extract::{Params, read_request};
-use super::large::Gone;
+use super::large::{self, Gone};
 use super::openapi::{FileContent, NotAdmitted};
 use super::router::Routes;
-use super::{convert, large, respond};
-use crate::handle::{Handle, SnapshotFile};
+use super::{convert, respond};
+use crate::runtime::handle::{Handle, SnapshotFile};
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -6,15 +6,15 @@ use axum::extract::FromRef;
 use dmq_api::rest::quorum::DiskResponse;
 use tokio::sync::watch;
 
+use super::auth::Gate;
 use super::changes::Streams;
 use super::events::EventLog;
 use super::forward::Forwarder;
 use super::java::Java;
 use super::pins::Pins;
 use super::secure::NodeTls;
-use crate::auth::Gate;
-use crate::handle::Handle;
 use crate::metrics::Metrics;
+use crate::runtime::handle::Handle;
 
 /// The state of the router. Each request clones it several times, so it is one pointer.
 #[derive(Clone)]

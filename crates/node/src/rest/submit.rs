@@ -13,8 +13,8 @@ use super::convert;
 use super::error::ApiError;
 use super::extract::Write;
 use super::respond::{self, Submitted, foreign_reply};
-use crate::handle::{CommandRequest, Handle};
-use crate::quota;
+use crate::controller::quota;
+use crate::runtime::handle::{CommandRequest, Handle};
 
 /// Proposes a command and waits for its outcome. A rejection names the index at which it was decided: that of the command's
 /// entry, or that of the state if the command may not enter the log.
@@ -139,7 +139,7 @@ pub(super) async fn try_out<T: Serialize>(
 ) -> Result<Response, ApiError> {
     let view = handle.read(linearizable(&request)).await?;
     let envelope = Envelope {
-        request_id: crate::ids::new_request_id(),
+        request_id: crate::runtime::ids::new_request_id(),
         principal: request.principal,
         idempotency: None,
         log_time: view.image.log_time(),

@@ -23,7 +23,7 @@ use super::router::Routes;
 use super::state::App;
 use super::topics::page_length;
 use super::{convert, respond};
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// Longest page of the list of partitions.
 const PARTITIONS_MAX: u32 = 10_000;

@@ -27,7 +27,7 @@ use super::router::Routes;
 use super::state::App;
 use super::submit::{submit, submit_or_try, try_out};
 use super::{convert, respond};
-use crate::handle::Handle;
+use crate::runtime::handle::Handle;
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {
@@ -139,7 +139,7 @@ fn shown_configs(body: &CreateTopicRequest) -> BTreeMap<String, String> {
 pub(super) fn to_create(body: &CreateTopicRequest) -> Result<CreateTopic, ApiError> {
     let name = required(body.topic_name.as_deref(), "topicName")?;
     let create = CreateTopic {
-        topic_id: crate::ids::new_topic_id(),
+        topic_id: crate::runtime::ids::new_topic_id(),
         name: TopicName::parse(name)?,
         layout: layout(body)?,
         configs: configs(body)?,

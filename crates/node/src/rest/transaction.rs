@@ -18,7 +18,7 @@ use http::request::Parts;
 use serde::Deserialize;
 use utoipa_axum::routes;
 
-use super::admission;
+use super::auth::Caller;
 use super::error::{ApiError, required};
 use super::extract::{NoBody, Params, Path, Write};
 use super::openapi::{IdempotencyKey, NotDone};
@@ -26,9 +26,8 @@ use super::router::Routes;
 use super::state::App;
 use super::submit::{submit, submit_or_try};
 use super::topics::topic_ref;
-use super::{operation, respond};
-use crate::auth::Caller;
-use crate::handle::{CommandRequest, Handle};
+use super::{admission, operation, respond};
+use crate::runtime::handle::{CommandRequest, Handle};
 
 /// The routes of this file.
 pub(super) fn routes() -> Vec<Routes> {

@@ -9,8 +9,8 @@ use dmq_metadata::LogIndex;
 use serde::Serialize;
 
 use super::filter::Filter;
-use crate::changes::{ChangeLog, Logged, Next};
 use crate::rest::cluster::around;
+use crate::runtime::change_buffer::{ChangeLog, Logged, Next};
 
 /// A piece ends behind the row that brings it to this size. So a reader of a large entry holds little memory.
 const PIECE_BYTES: usize = 16 * 1024;

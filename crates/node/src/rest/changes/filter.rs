@@ -4,9 +4,9 @@ use dmq_api::rest::changes::ChangedRow;
 use dmq_api::status::Code;
 use dmq_metadata::{Change, Scope, TopicName};
 
-use crate::changes::LoggedRow;
 use crate::rest::convert;
 use crate::rest::error::ApiError;
+use crate::runtime::change_buffer::LoggedRow;
 
 /// The values of the parameter `kinds`.
 const KINDS: [&str; 6] = [

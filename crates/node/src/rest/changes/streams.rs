@@ -12,9 +12,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::cursor::{Cursor, Pause};
-use crate::handle::Handle;
 use crate::rest::error::ApiError;
-use crate::status::PublishedStatus;
+use crate::runtime::handle::Handle;
+use crate::runtime::status::PublishedStatus;
 
 /// A stream without other events says how far it is this often.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);

@@ -4,8 +4,8 @@ use axum::response::{IntoResponse, Response};
 use dmq_metadata::Rejection;
 use http::{HeaderValue, StatusCode};
 
-use crate::handle::HandleError;
 use crate::rest::error::ApiError;
+use crate::runtime::handle::HandleError;
 
 /// A problem document, which the client ignores, with `X-Error-Message`, which the client prints.
 pub(super) struct JavaError(ApiError);

@@ -8,8 +8,7 @@ use dmq_settings::table::{COMPAT_SERVICES_FILE, COMPAT_USERS_FILE};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::config::authority;
-use crate::follow;
+use crate::config::{authority, file_watcher};
 
 /// Largest file, in bytes.
 const FILE_BYTES_MAX: u32 = 1 << 20;
@@ -79,7 +78,7 @@ fn read<T>(
     file: &Path,
     parse: fn(&str) -> Result<T, String>,
 ) -> Result<T, UnusableFile> {
-    let bytes = follow::read(file, FILE_BYTES_MAX).map_err(|error| error.to_string());
+    let bytes = file_watcher::read(file, FILE_BYTES_MAX).map_err(|error| error.to_string());
     let parsed = bytes.and_then(|bytes| {
         let text = std::str::from_utf8(&bytes)
             .ok()

@@ -18,11 +18,11 @@ use super::Java;
 use super::error::JavaError;
 use super::login::admit;
 use super::topics::{admitted_view, on_behalf};
-use crate::handle::Handle;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Json, Params, Path};
 use crate::rest::respond;
 use crate::rest::submit::submit;
+use crate::runtime::handle::Handle;
 
 /// Body of `find-or-create`.
 #[derive(Deserialize)]

@@ -17,7 +17,7 @@ use subtle::ConstantTimeEq;
 use super::Java;
 use super::error::JavaError;
 use super::files::{self, Services, User};
-use crate::auth::bearer;
+use crate::rest::auth::bearer;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Json, PeerAddr};
 use crate::rest::state::App;

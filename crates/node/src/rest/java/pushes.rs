@@ -13,8 +13,8 @@ use tokio::time::sleep;
 
 use super::files::{Services, StorageService};
 use super::updates;
-use crate::handle::Handle;
 use crate::rest::confirm;
+use crate::runtime::handle::Handle;
 
 /// A broker sleeps up to 5 s before it answers `CONTROLLER_CHANGED`.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);

@@ -18,12 +18,12 @@ use serde_json::{Value, json};
 use super::Java;
 use super::error::JavaError;
 use super::login::admit;
-use crate::handle::{CommandRequest, Handle};
 use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Json, Path, read_request};
 use crate::rest::submit::submit;
 use crate::rest::topics::{find, to_create};
 use crate::rest::{cluster, confirm, respond};
+use crate::runtime::handle::{CommandRequest, Handle};
 
 /// Body of a creation. The client sends null for what the user left out.
 #[derive(Deserialize)]

@@ -8,10 +8,10 @@ use dmq_metadata::{Broker, Change, Image, LogIndex, Partition, PartitionKey};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::changes::{ChangeLog, LoggedRow, Next};
 use crate::rest::cluster::named_leader;
 use crate::rest::convert;
-use crate::status::PublishedStatus;
+use crate::runtime::change_buffer::{ChangeLog, LoggedRow, Next};
+use crate::runtime::status::PublishedStatus;
 
 /// The body of a push.
 #[derive(Debug, Serialize)]

@@ -9,8 +9,8 @@ use tower::ServiceExt;
 
 use super::fake::{Got, Rig};
 use super::openapi::{described, filled};
-use crate::auth::{Accounts, Role, hash};
 use crate::rest::admission::needed;
+use crate::rest::auth::{Accounts, Role, hash};
 use crate::rest::router::{Surface, router};
 
 const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];

@@ -14,8 +14,8 @@ use tokio::sync::watch;
 
 use super::events::served;
 use super::fake::{Rig, http};
-use crate::handle::HandleError;
 use crate::rest::error::ApiError;
+use crate::runtime::handle::HandleError;
 
 /// Sends raw bytes and takes the whole answer apart: status and problem document.
 async fn raw(url: &str, bytes: &[u8]) -> (u16, Problem) {

@@ -15,8 +15,8 @@ use tokio::sync::watch;
 
 use super::events::served_as;
 use super::fake::{Rig, http, member};
-use crate::handle::HandleError;
 use crate::rest::Surface;
+use crate::runtime::handle::HandleError;
 
 const TOPIC: &str = r#"{"topicName":"orders","numPartitions":1,"replicationFactor":1}"#;
 const TRANSFER: &str = "/quorum/leader:transfer";

@@ -11,7 +11,7 @@ use dmq_raft::Configuration;
 use dmq_replica::{Membership, RequestError};
 
 use super::fake::{Got, Rig, request, request_with};
-use crate::handle::HandleError;
+use crate::runtime::handle::HandleError;
 
 /// Bad requests and how they are refused. The first lines explain the format.
 const REFUSALS: &str = include_str!("errors.txt");

@@ -32,14 +32,14 @@ use tokio::sync::watch;
 use tower::ServiceExt;
 use uuid::Uuid;
 
-use crate::auth::Accounts;
-use crate::changes::ChangeLog;
-use crate::handle::*;
 use crate::metrics::Metrics;
+use crate::rest::auth::Accounts;
 use crate::rest::extract::PeerAddr;
 use crate::rest::router::{Surface, router};
 use crate::rest::{Forwarding, Rest, Settings};
-use crate::status::{Contact, PublishedStatus};
+use crate::runtime::change_buffer::ChangeLog;
+use crate::runtime::handle::*;
+use crate::runtime::status::{Contact, PublishedStatus};
 
 /// The wall clock of every command.
 pub(super) const NOW: i64 = 1_730_000_000_000;

@@ -8,8 +8,8 @@ use dmq_replica::RequestError;
 use serde_json::json;
 
 use super::fake::{Rig, member};
-use crate::handle::HandleError;
-use crate::status::{PublishedStatus, healthy_voters};
+use crate::runtime::handle::HandleError;
+use crate::runtime::status::{PublishedStatus, healthy_voters};
 
 const PROBE: &str = "/quorum/probe/pre-restart?nodeId=3";
 

@@ -6,8 +6,8 @@ use dmq_replica::ReportRow;
 use serde_json::json;
 
 use super::fake::{Rig, member};
-use crate::handle::Member as _;
-use crate::registrar;
+use crate::controller::registration;
+use crate::runtime::handle::Member as _;
 
 fn row(id: u32, level: u32) -> ReportRow {
     ReportRow {
@@ -22,7 +22,7 @@ fn row(id: u32, level: u32) -> ReportRow {
 
 /// Commits what is due. Returns each node, and whether the node is registered now.
 fn register(rig: &Rig) -> Vec<(u32, bool)> {
-    let due = registrar::due(&rig.status.borrow(), &rig.member.view().image);
+    let due = registration::due(&rig.status.borrow(), &rig.member.view().image);
     for command in &due {
         rig.member
             .commit(Command::RegisterController(command.clone()));

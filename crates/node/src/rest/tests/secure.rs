@@ -16,11 +16,11 @@ use tokio::sync::watch;
 use super::controller_port::follows;
 use super::events::served_as;
 use super::fake::{Rig, http, member, request_with};
-use crate::auth::Accounts;
 use crate::identity::NodeIdentity;
+use crate::net::tls::files_test::{Authority, Files, authority, certificate};
 use crate::rest::Surface;
+use crate::rest::auth::Accounts;
 use crate::rest::secure::HttpTls;
-use crate::tls::files_test::{Authority, Files, authority, certificate};
 
 const TOPICS: &str = "/api/v1/metadata/topics";
 const QUORUM: &str = "/api/v1/metadata/quorum";

@@ -6,7 +6,7 @@ use dmq_api::rest::controller::{ClusterResponse, CompactClusterResponse};
 use serde_json::{Value, json};
 
 use super::fake::{NOW, Rig, member, request_with};
-use crate::handle::HandleError;
+use crate::runtime::handle::HandleError;
 use dmq_metadata::{BrokerId, Command, LogIndex, TopicLayout};
 use dmq_raft::{PeerStatus, Role};
 use dmq_replica::Ack;

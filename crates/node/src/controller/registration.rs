@@ -1,0 +1,81 @@
+//! The controller writes the address and the feature levels of each member into the log (KIP-919).
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use dmq_metadata::{
+    Command, ControllerRegistration, FeatureLevel, Image, MemberId, RegisterController,
+};
+
+use crate::runtime::handle::{CommandRequest, Handle};
+use crate::runtime::status::{PublishedStatus, has_confirmed};
+
+/// After a command that failed.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Runs until the member ends.
+pub(crate) async fn run(handle: Handle) {
+    let mut statuses = handle.watch_status();
+    while statuses.changed().await.is_ok() {
+        for register in due(&handle.status(), &handle.view().image) {
+            let node = register.node_id.0;
+            let request = CommandRequest::own(Command::RegisterController(register));
+            if let Err(error) = handle.propose(request).await {
+                tracing::info!(node, %error, "a member's registration is tried again");
+                tokio::time::sleep(PAUSE).await;
+                break;
+            }
+        }
+    }
+}
+
+/// The newest that this node knows of a member. Words from an earlier term may be older than the registration.
+pub(crate) fn known(
+    status: &PublishedStatus,
+    image: &Image,
+    member: MemberId,
+) -> Option<ControllerRegistration> {
+    let has_answered = status.progress(member).is_some_and(has_confirmed);
+    let is_current = has_answered || member == status.identity.member;
+    heard(status, member).filter(|_| is_current).or_else(|| {
+        let stored = ControllerRegistration::of(image, member.node);
+        stored.filter(|stored| stored.directory_id == member.directory)
+    })
+}
+
+/// The commands after which exactly the known members are registered. A node with a new disk is two members for a while: the
+/// observer comes last and gets the registration.
+pub(crate) fn due(status: &PublishedStatus, image: &Image) -> Vec<RegisterController> {
+    if !status.is_leader() || status.stopping || image.feature_level() < FeatureLevel::REGISTRATION
+    {
+        return Vec::new();
+    }
+    let mut wanted: BTreeMap<_, _> = image.controllers().map(|node| (node, None)).collect();
+    for member in status.members() {
+        wanted.extend(known(status, image, member).map(|known| (member.node, Some(known))));
+    }
+    wanted
+        .into_iter()
+        .filter(|(node, wanted)| *wanted != ControllerRegistration::of(image, *node))
+        .map(|(node_id, registration)| RegisterController {
+            node_id,
+            registration,
+        })
+        .filter(|register| {
+            Command::RegisterController(register.clone())
+                .check()
+                .is_ok()
+        })
+        .collect()
+}
+
+/// What the member has said since this node started.
+fn heard(status: &PublishedStatus, member: MemberId) -> Option<ControllerRegistration> {
+    let row = status.rows.iter().find(|row| row.member == member)?;
+    Some(ControllerRegistration {
+        directory_id: member.directory,
+        url: status.contacts.get(&member)?.url.clone()?,
+        level_min: row.features.0.max(FeatureLevel::MIN),
+        level_max: row.features.1,
+    })
+}

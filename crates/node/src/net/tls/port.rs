@@ -1,0 +1,202 @@
+//! The keys that a port uses now. They follow the port's files.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use dmq_api::rest::security::{TlsMode, TlsResponse, fingerprint};
+use rustls::client::Resumption;
+use rustls::server::NoServerSessionStorage;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::{ClientConfig, ServerConfig};
+
+use super::files::Contents;
+use super::validity::validity;
+use super::{Material, Members, TlsFiles, Unusable};
+use crate::config::TlsConfig;
+use crate::config::file_watcher::follow;
+use crate::identity::NodeIdentity;
+
+/// Makes the keys of one kind of port.
+type MakeKeys = fn(&TlsFiles, &NodeIdentity, &Material) -> Result<Keys, Unusable>;
+
+/// TLS on one port.
+pub(crate) struct PortTls {
+    pub(crate) config: TlsConfig,
+    pub(crate) own: NodeIdentity,
+    make: MakeKeys,
+    now: ArcSwap<Loaded>,
+}
+
+/// What was made of one version of the files.
+struct Loaded {
+    keys: Keys,
+    report: TlsResponse,
+    validity: Option<Range<u64>>,
+}
+
+/// Both sides of a handshake, made from the same files.
+pub(crate) struct Keys {
+    pub(crate) accepts: Arc<ServerConfig>,
+    /// For calls to the same port of other nodes. `None`: nodes do not call that port.
+    pub(crate) calls: Option<ClientConfig>,
+    /// Why other nodes would refuse this certificate.
+    pub(crate) fault: Option<String>,
+}
+
+impl PortTls {
+    /// Reads the files; `None`: plain text.
+    pub(crate) fn open(
+        config: Option<&TlsConfig>,
+        own: &NodeIdentity,
+        make: MakeKeys,
+    ) -> Result<Option<Arc<Self>>, Unusable> {
+        let Some(config) = config else {
+            return Ok(None);
+        };
+        let now = load(config, own, make, &config.files.read()?)?;
+        warn_of_fault(config, &now.keys);
+        Ok(Some(Arc::new(Self {
+            config: config.clone(),
+            own: own.clone(),
+            make,
+            now: ArcSwap::from_pointee(now),
+        })))
+    }
+
+    /// The settings for the next caller.
+    pub(crate) fn accepts(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.now.load().keys.accepts)
+    }
+
+    /// The settings for the next call to another node.
+    pub(crate) fn calls(&self) -> Option<ClientConfig> {
+        self.now.load().keys.calls.clone()
+    }
+
+    /// The mode, and the fingerprints in use.
+    pub(crate) fn report(&self) -> TlsResponse {
+        self.now.load().report.clone()
+    }
+
+    /// The time in which the certificate in use is valid.
+    pub(crate) fn validity(&self) -> Option<Range<u64>> {
+        self.now.load().validity.clone()
+    }
+
+    /// Uses changed files from now on, for ever. Open connections stay. `what` names the files in the log.
+    pub(crate) async fn follow(&self, what: &'static str) {
+        let files = self.config.files.clone();
+        follow(what, move || files.read(), |contents| self.take(contents)).await;
+    }
+
+    /// Uses these contents of the files for new connections.
+    pub(crate) fn take(&self, contents: &Contents) -> Result<(), Unusable> {
+        let now = load(&self.config, &self.own, self.make, contents)?;
+        let before = self.now.load();
+        // A certificate that works is not given up for one that does not. But nothing may delay the removal of an authority.
+        let still_works =
+            before.keys.fault.is_none() && before.report.authorities == now.report.authorities;
+        if let Some(fault) = now.keys.fault.as_ref().filter(|_| still_works) {
+            return Err(self.config.files.certificate.unusable(fault));
+        }
+        if before.keys.fault != now.keys.fault {
+            warn_of_fault(&self.config, &now.keys);
+        }
+        self.now.store(Arc::new(now));
+        Ok(())
+    }
+}
+
+fn warn_of_fault(config: &TlsConfig, keys: &Keys) {
+    if let Some(reason) = &keys.fault {
+        let setting = config.files.certificate.setting;
+        tracing::warn!(
+            setting,
+            reason,
+            "other nodes will refuse the certificate of this node"
+        );
+    }
+}
+
+fn load(
+    config: &TlsConfig,
+    own: &NodeIdentity,
+    make: MakeKeys,
+    contents: &Contents,
+) -> Result<Loaded, Unusable> {
+    let material = config.files.material(contents)?;
+    let keys = make(&config.files, own, &material)?;
+    let report = TlsResponse {
+        mode: if config.is_required {
+            TlsMode::Required
+        } else {
+            TlsMode::Permissive
+        },
+        certificate: material.chain.first().map(|leaf| fingerprint(leaf)),
+        authorities: material.fingerprints,
+    };
+    let validity = material.chain.first().and_then(validity);
+    Ok(Loaded {
+        keys,
+        report,
+        validity,
+    })
+}
+
+/// No session is resumed on either side: the authorities may have changed since the last connection.
+impl TlsFiles {
+    /// Checks certificates by the authorities of these files.
+    pub(crate) fn members(&self, material: &Material) -> Result<Members, Unusable> {
+        Members::new(Arc::clone(&material.authorities)).map_err(|reason| self.untrusted(reason))
+    }
+
+    /// The side that is called, for these protocols.
+    pub(crate) fn accepts(
+        &self,
+        material: &Material,
+        callers: Arc<dyn ClientCertVerifier>,
+        protocols: &[&[u8]],
+    ) -> Result<Arc<ServerConfig>, Unusable> {
+        let mut accepts = ServerConfig::builder()
+            .with_client_cert_verifier(callers)
+            .with_single_cert(material.chain.clone(), material.key.clone_key())
+            .map_err(|error| self.unfit(&error))?;
+        accepts.session_storage = Arc::new(NoServerSessionStorage {});
+        accepts.send_tls13_tickets = 0;
+        accepts.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+        Ok(Arc::new(accepts))
+    }
+
+    /// The side that calls, and shows the certificate of `own`. The caller must check the other end's names after the handshake.
+    pub(crate) fn calls(
+        &self,
+        members: Members,
+        own: Option<&Material>,
+    ) -> Result<ClientConfig, Unusable> {
+        let calls = ClientConfig::builder()
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(members));
+        let mut calls = match own {
+            Some(own) => calls
+                .with_client_auth_cert(own.chain.clone(), own.key.clone_key())
+                .map_err(|error| self.unfit(&error))?,
+            None => calls.with_no_client_auth(),
+        };
+        calls.resumption = Resumption::disabled();
+        calls.enable_sni = false;
+        Ok(calls)
+    }
+
+    /// The authorities cannot be used.
+    pub(crate) fn untrusted(&self, reason: impl std::fmt::Display) -> Unusable {
+        self.authorities
+            .as_ref()
+            .unwrap_or(&self.certificate)
+            .unusable(reason)
+    }
+
+    fn unfit(&self, error: &rustls::Error) -> Unusable {
+        self.key.unusable(format!("with the certificate: {error}"))
+    }
+}

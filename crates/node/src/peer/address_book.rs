@@ -1,0 +1,173 @@
+//! What is known of the peers: their addresses from the configuration, the rest from their handshakes.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, PoisonError, RwLock};
+
+use dmq_metadata::FeatureLevel;
+use dmq_raft::{MemberId, NodeId};
+use dmq_replica::DriverInput;
+use tokio::sync::watch;
+
+use super::connect::fallback;
+use crate::config::{NodeAddress, authority};
+
+/// What a peer said of itself when it was last heard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerInfo {
+    /// Its ids.
+    pub member: MemberId,
+    /// Its REST address, as clients are told it.
+    pub url: String,
+    /// The port that its REST interface listens on, if it has said so.
+    pub rest_port: Option<u16>,
+    /// The feature levels that its binary knows.
+    pub features: (FeatureLevel, FeatureLevel),
+    /// Whether it had a configuration when it answered the last `Hello`; `None`: it was only heard.
+    pub initialized: Option<bool>,
+}
+
+impl PeerInfo {
+    /// What the driver has to know of a peer that was met.
+    pub(super) fn features_input(&self) -> DriverInput {
+        let (member, features) = (self.member, self.features);
+        DriverInput::PeerFeatures { member, features }
+    }
+}
+
+/// The address book and the peers that were heard. Clones share it.
+#[derive(Clone, Debug)]
+pub struct PeerBook {
+    addresses: watch::Sender<Arc<BTreeMap<NodeId, NodeAddress>>>,
+    heard: Arc<RwLock<BTreeMap<NodeId, PeerInfo>>>,
+    sources: watch::Sender<BTreeMap<NodeId, IpAddr>>,
+}
+
+impl PeerBook {
+    /// A book with these addresses, in which nobody was heard yet.
+    pub fn new(nodes: &[NodeAddress]) -> Self {
+        Self {
+            addresses: watch::Sender::new(index(nodes)),
+            heard: Arc::default(),
+            sources: watch::Sender::default(),
+        }
+    }
+
+    /// Replaces the addresses; returns whether anything changed.
+    pub fn replace(&self, nodes: &[NodeAddress]) -> bool {
+        let new = index(nodes);
+        self.addresses.send_if_modified(|old| {
+            let changed = *old != new;
+            *old = new;
+            changed
+        })
+    }
+
+    /// The addresses, and every later change of them.
+    pub fn addresses(&self) -> watch::Receiver<Arc<BTreeMap<NodeId, NodeAddress>>> {
+        self.addresses.subscribe()
+    }
+
+    /// `host:port` of a node's peer listener.
+    pub fn authority(&self, node: NodeId) -> Option<String> {
+        self.addresses
+            .borrow()
+            .get(&node)
+            .map(NodeAddress::authority)
+    }
+
+    /// What the peer last said of itself.
+    pub fn heard(&self, node: NodeId) -> Option<PeerInfo> {
+        self.heard
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .get(&node)
+            .cloned()
+    }
+
+    /// Notes from where a peer called. A pod that is made anew has another address than the one that name
+    /// servers and their caches still tell for some seconds.
+    pub fn note_source(&self, node: NodeId, source: IpAddr) {
+        self.sources
+            .send_if_modified(|sources| sources.insert(node, source) != Some(source));
+    }
+
+    /// From where the peers called last, and every later change of it.
+    pub fn sources(&self) -> watch::Receiver<BTreeMap<NodeId, IpAddr>> {
+        self.sources.subscribe()
+    }
+
+    /// Notes what a peer says; a stream does not tell whether it is initialised and keeps that.
+    pub fn note(&self, mut info: PeerInfo) {
+        let mut heard = self.heard.write().unwrap_or_else(PoisonError::into_inner);
+        let before = heard
+            .get(&info.member.node)
+            .filter(|old| old.member == info.member);
+        info.initialized = info.initialized.or_else(|| before?.initialized);
+        heard.insert(info.member.node, info);
+    }
+
+    /// The REST address of a node, if it was heard.
+    pub fn url(&self, node: NodeId) -> Option<String> {
+        self.heard(node).map(|info| info.url)
+    }
+
+    /// Where this node reaches the REST interface of another one, the best way first: at the host of its peer
+    /// listener, and where it called from. One that did not tell its port is looked for where clients are sent.
+    pub fn rest_addresses(&self, node: NodeId) -> Vec<String> {
+        let Some(info) = self.heard(node) else {
+            return Vec::new();
+        };
+        let entry = self.addresses.borrow().get(&node).cloned();
+        let (Some(port), Some(entry)) = (info.rest_port, entry) else {
+            return vec![info.url];
+        };
+        let first = authority(&entry.host, port);
+        let source = self.sources.borrow().get(&node).copied();
+        let second = fallback(&first, source);
+        let url = |authority| format!("http://{authority}");
+        std::iter::once(first).chain(second).map(url).collect()
+    }
+}
+
+fn index(nodes: &[NodeAddress]) -> Arc<BTreeMap<NodeId, NodeAddress>> {
+    Arc::new(nodes.iter().map(|node| (node.id, node.clone())).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_raft::DirectoryId;
+
+    use super::*;
+
+    #[test]
+    fn a_rest_interface_is_looked_for_where_its_peers_reach_it() {
+        let node = NodeId(2);
+        let entry = NodeAddress {
+            id: node,
+            host: "meta-1.meta".to_owned(),
+            port: 9093,
+        };
+        let book = PeerBook::new(&[entry]);
+        assert_eq!(book.rest_addresses(node), Vec::<String>::new());
+        let heard = |rest_port| PeerInfo {
+            member: MemberId {
+                node,
+                directory: DirectoryId::from_u128(20),
+            },
+            url: "https://meta.example".to_owned(),
+            rest_port,
+            features: (FeatureLevel::ZERO, FeatureLevel::MAX),
+            initialized: None,
+        };
+        book.note(heard(None));
+        assert_eq!(book.rest_addresses(node), ["https://meta.example"]);
+        book.note(heard(Some(8080)));
+        assert_eq!(book.rest_addresses(node), ["http://meta-1.meta:8080"]);
+        book.note_source(node, "10.1.2.3".parse().unwrap());
+        assert_eq!(
+            book.rest_addresses(node),
+            ["http://meta-1.meta:8080", "http://10.1.2.3:8080"]
+        );
+    }
+}

@@ -1,0 +1,199 @@
+//! Getting hold of a peer: its name is looked up anew for every attempt, and where it called from is tried too.
+
+use std::error::Error;
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr};
+use std::pin::pin;
+use std::time::Duration;
+
+use dmq_api::peer::raft_client::RaftClient;
+use dmq_raft::NodeId;
+use http::Uri;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
+use tokio::net::TcpStream;
+use tonic::transport::{Channel, Endpoint};
+use tower::{ServiceExt, service_fn};
+
+use super::connection_log::LinkError;
+use super::socket::Socket;
+use super::tls::PeerTls;
+use super::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, MESSAGE_BYTES_MAX};
+
+/// The address of the book has this long for itself.
+const FALLBACK_DELAY: Duration = Duration::from_millis(100);
+
+/// Where a node is to be reached, and how.
+#[derive(Clone)]
+pub(super) struct Way {
+    /// The node that must answer there, if certificates tell.
+    pub(super) node: NodeId,
+    /// `host:port`.
+    pub(super) at: String,
+    pub(super) tls: PeerTls,
+}
+
+/// Connects. Nothing of an earlier attempt is remembered: neither the addresses of the name nor that it had none.
+pub(super) async fn dial(way: &Way) -> Result<RaftClient<Channel>, LinkError> {
+    let endpoint = Endpoint::from_shared(format!("http://{}", way.at))
+        .map_err(|error| LinkError::Connect(error.to_string()))?
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
+        .keep_alive_while_idle(true);
+    let way = way.clone();
+    let connector = service_fn(move |_: Uri| {
+        let way = way.clone();
+        async move { connect(&way).await.map(TokioIo::new) }
+    });
+    let channel = endpoint
+        .connect_with_connector(connector)
+        .await
+        .map_err(|error| cannot_connect(&error))?;
+    Ok(RaftClient::new(channel)
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX))
+}
+
+/// Opens a TLS connection, or a plain one if both sides allow that.
+async fn connect(way: &Way) -> Result<Socket, LinkError> {
+    let socket = connect_tcp(&way.at).await?;
+    match way.tls.call(socket, way.node).await? {
+        Some(socket) => Ok(socket),
+        None => connect_tcp(&way.at).await.map(Socket::plain),
+    }
+}
+
+async fn connect_tcp(authority: &str) -> Result<TcpStream, LinkError> {
+    let address = Uri::try_from(format!("http://{authority}"))
+        .map_err(|error| LinkError::Connect(error.to_string()))?;
+    let mut connector = HttpConnector::new();
+    connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
+    connector.set_nodelay(true);
+    match connector.oneshot(address).await {
+        Ok(socket) => Ok(socket.into_inner()),
+        Err(error) => Err(cannot_connect(&error)),
+    }
+}
+
+/// Where the peer called from, with the port of its address in the book; `None` if that says nothing new.
+pub(super) fn fallback(authority: &str, source: Option<IpAddr>) -> Option<String> {
+    let source = source.filter(|source| !source.is_loopback())?;
+    let port = authority.rsplit_once(':')?.1.parse().ok()?;
+    let address = SocketAddr::new(source, port).to_string();
+    (address != authority).then_some(address)
+}
+
+/// What `first` gives; `second` is tried beside it when that takes long, and after it when it fails. An error is
+/// that of `first`, which is what people can set right.
+pub(super) async fn first_of<T, E>(
+    first: impl Future<Output = Result<T, E>>,
+    second: Option<impl Future<Output = Result<T, E>>>,
+) -> Result<T, E> {
+    let Some(second) = second else {
+        return first.await;
+    };
+    let (mut first, mut second) = (pin!(first), pin!(second));
+    match tokio::time::timeout(FALLBACK_DELAY, &mut first).await {
+        Ok(Ok(found)) => return Ok(found),
+        Ok(Err(error)) => return second.await.map_err(|_| error),
+        Err(_) => {}
+    }
+    tokio::select! {
+        result = &mut first => match result {
+            Ok(found) => Ok(found),
+            Err(error) => second.await.map_err(|_| error),
+        },
+        result = &mut second => match result {
+            Ok(found) => Ok(found),
+            Err(_) => first.await,
+        },
+    }
+}
+
+/// What lies under "transport error": a peer that takes no TLS certificate of ours says so there.
+fn last_cause(status: &tonic::Status) -> String {
+    let mut cause = status.source();
+    let mut text = status.message().to_owned();
+    while let Some(error) = cause {
+        text = error.to_string();
+        cause = error.source();
+    }
+    text
+}
+
+/// The last cause says whether the peer's machine refused, or did not answer.
+fn cannot_connect(error: &(dyn Error + 'static)) -> LinkError {
+    if let Some(known) = error.downcast_ref::<LinkError>() {
+        return known.clone();
+    }
+    if let Some(cause) = error.source() {
+        return cannot_connect(cause);
+    }
+    let reason = error.to_string();
+    match error.downcast_ref::<io::Error>() {
+        Some(error) if error.kind() == ErrorKind::ConnectionRefused => LinkError::Closed(reason),
+        _ => LinkError::Connect(reason),
+    }
+}
+
+/// The answer to a call, if it comes in time.
+pub(super) async fn within<T>(
+    call: impl Future<Output = Result<T, tonic::Status>>,
+) -> Result<T, LinkError> {
+    match tokio::time::timeout(CONNECT_TIMEOUT, call).await {
+        Err(_) => Err(LinkError::Silent(CONNECT_TIMEOUT)),
+        Ok(Ok(answer)) => Ok(answer),
+        Ok(Err(status)) if status.code() == tonic::Code::FailedPrecondition => {
+            Err(LinkError::Refused(status.message().to_owned()))
+        }
+        Ok(Err(status)) => Err(LinkError::Broken(last_cause(&status))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    type Outcome = Result<u32, &'static str>;
+
+    #[test]
+    fn a_source_is_of_use_if_it_is_another_address() {
+        let source = |text: &str| Some(text.parse().unwrap());
+        let fallback = |authority: &str, text: &str| fallback(authority, source(text));
+        assert_eq!(
+            fallback("meta-0.meta:9093", "10.1.2.3").as_deref(),
+            Some("10.1.2.3:9093")
+        );
+        assert_eq!(
+            fallback("meta-0.meta:9093", "fd00::3").as_deref(),
+            Some("[fd00::3]:9093")
+        );
+        assert_eq!(fallback("10.1.2.3:9093", "10.1.2.3"), None);
+        assert_eq!(fallback("localhost:9093", "127.0.0.1"), None);
+        assert_eq!(super::fallback("meta-0.meta:9093", None), None);
+    }
+
+    #[tokio::test]
+    async fn the_second_way_is_taken_when_the_first_is_slow_or_fails() {
+        let ok = |n: u32| ready(Outcome::Ok(n));
+        let failed = |e: &'static str| ready(Outcome::Err(e));
+        assert_eq!(first_of(ok(1), Some(pending())).await, Ok(1));
+        assert_eq!(first_of(failed("no"), Some(ok(2))).await, Ok(2));
+        assert_eq!(first_of(pending(), Some(ok(2))).await, Ok(2));
+        assert_eq!(
+            first_of(failed("no"), None::<std::future::Ready<Outcome>>).await,
+            Err("no")
+        );
+        assert_eq!(
+            first_of(failed("no"), Some(failed("neither"))).await,
+            Err("no")
+        );
+        let slow = async {
+            tokio::time::sleep(FALLBACK_DELAY * 2).await;
+            Outcome::Ok(1)
+        };
+        assert_eq!(first_of(slow, Some(failed("neither"))).await, Ok(1));
+    }
+}

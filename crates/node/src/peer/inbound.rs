@@ -1,0 +1,330 @@
+//! The peer service: checks who calls, then hands what it says to the driver.
+
+use std::pin::Pin;
+use std::sync::Arc;
+
+use dmq_api::peer::{self as proto, raft_server::Raft};
+use dmq_log::FileDisk;
+use dmq_raft::{MemberId, NodeId};
+use dmq_replica::DriverInput;
+use futures::Stream;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::convert::message_from_proto;
+use super::frame::inputs_of;
+use super::handshake::{Addressee, Refusal, check_address, check_hello};
+use super::snapshot_receive::{self, Receiving};
+use super::socket::OtherEnd;
+use super::{ConvertError, PeerBook, PeerInfo};
+use crate::runtime::queue::Sender;
+use crate::runtime::threads::{PEER_QUEUE_MAX, ask};
+
+/// What the service needs of the node.
+pub struct Inbound {
+    /// Our side of every handshake.
+    pub own: Arc<Addressee>,
+    /// Where peers are noted.
+    pub book: PeerBook,
+    /// The driver's queue.
+    pub driver: Sender<DriverInput>,
+    /// Whether this node has a configuration.
+    pub initialized: Box<dyn Fn() -> bool + Send + Sync>,
+    /// The digest that this node is bound to.
+    pub pinned: Box<dyn Fn() -> Option<[u8; 32]> + Send + Sync>,
+    /// Where snapshot files go.
+    pub snapshots: Arc<Receiving<FileDisk>>,
+    /// Called with a node that was heard: it is there, so that a link to it may connect at once.
+    pub heard: Box<dyn Fn(NodeId) + Send + Sync>,
+}
+
+/// The gRPC service. Clones share the node.
+#[derive(Clone)]
+pub struct RaftService(Arc<Inbound>);
+
+impl RaftService {
+    /// What peers say gets room of its own in the driver's queue: requests of clients never crowd it out.
+    pub fn new(mut inbound: Inbound) -> Self {
+        inbound.driver = inbound.driver.with_own_room(PEER_QUEUE_MAX);
+        Self(Arc::new(inbound))
+    }
+}
+
+type Replies<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+#[tonic::async_trait]
+impl Raft for RaftService {
+    type ControlStream = Replies<proto::StreamReply>;
+    type AppendStream = Replies<proto::StreamReply>;
+    type InstallSnapshotStream = Replies<proto::SnapshotProgress>;
+
+    async fn hello(
+        &self,
+        request: Request<proto::HelloRequest>,
+    ) -> Result<Response<proto::HelloReply>, Status> {
+        let end = end_of(&request);
+        let info = check_hello(&self.0.own, request.get_ref()).map_err(refused)?;
+        check_certificate(&info, &end)?;
+        if let Some(source) = end.address {
+            self.0
+                .book
+                .note_source(info.member.node, source.ip().to_canonical());
+        }
+        self.0.note(info);
+        let reply = self
+            .0
+            .own
+            .hello_reply((self.0.initialized)(), (self.0.pinned)());
+        Ok(Response::new(reply))
+    }
+
+    async fn pin(
+        &self,
+        request: Request<proto::PinRequest>,
+    ) -> Result<Response<proto::PinReply>, Status> {
+        let end = end_of(&request);
+        let proto::PinRequest { address, digest } = request.into_inner();
+        self.0.check(address.as_ref(), &end)?;
+        let digest = digest.as_ref().try_into().map_err(|_| {
+            malformed(ConvertError::Invalid {
+                field: "digest",
+                rule: "32 bytes",
+            })
+        })?;
+        let pin = |reply| DriverInput::PinRequest(digest, reply);
+        match ask(&self.0.driver, pin).await {
+            Ok(()) => Ok(Response::new(proto::PinReply {})),
+            Err(error) if error.retriable() => Err(Status::unavailable(error.to_string())),
+            Err(error) => Err(Status::already_exists(error.to_string())),
+        }
+    }
+
+    async fn control(
+        &self,
+        request: Request<Streaming<proto::PeerFrame>>,
+    ) -> Result<Response<Self::ControlStream>, Status> {
+        let end = end_of(&request);
+        self.0.clone().receive(request.into_inner(), &end).await
+    }
+
+    async fn append(
+        &self,
+        request: Request<Streaming<proto::PeerFrame>>,
+    ) -> Result<Response<Self::AppendStream>, Status> {
+        let end = end_of(&request);
+        self.0.clone().receive(request.into_inner(), &end).await
+    }
+
+    async fn install_snapshot(
+        &self,
+        request: Request<Streaming<proto::SnapshotPart>>,
+    ) -> Result<Response<Self::InstallSnapshotStream>, Status> {
+        let end = end_of(&request);
+        let mut parts: snapshot_receive::Parts = Box::pin(request.into_inner());
+        let header = snapshot_receive::header(&mut parts).await?;
+        let from = self.0.check(header.address.as_ref(), &end)?;
+        let install = header
+            .install
+            .clone()
+            .ok_or_else(|| malformed(ConvertError::Missing("install")))?;
+        let install =
+            message_from_proto(from, self.0.own.identity.member, install).map_err(malformed)?;
+        let driver = self.0.driver.clone();
+        let hand_over = move |install| driver.push_always(DriverInput::Peer(install));
+        let progress = snapshot_receive::receive(
+            Arc::clone(&self.0.snapshots),
+            header,
+            install,
+            parts,
+            hand_over,
+        )
+        .await?;
+        Ok(Response::new(Box::pin(progress)))
+    }
+}
+
+impl Inbound {
+    /// Checks the address of a call, and that its connection is the caller's; returns the caller.
+    fn check(
+        &self,
+        address: Option<&proto::PeerAddress>,
+        end: &OtherEnd,
+    ) -> Result<MemberId, Status> {
+        let address = address.ok_or_else(|| malformed(ConvertError::Missing("address")))?;
+        let info = check_address(&self.own, address).map_err(refused)?;
+        check_certificate(&info, end)?;
+        let member = info.member;
+        self.note(info);
+        Ok(member)
+    }
+
+    fn note(&self, info: PeerInfo) {
+        let node = info.member.node;
+        // If the queue is full, the peer's reports will say the same.
+        drop(self.driver.push(info.features_input()));
+        self.book.note(info);
+        (self.heard)(node);
+    }
+
+    /// Checks the first frame, then hands over every message for as long as the stream lasts. The replies
+    /// never carry anything: reading them is what drives the stream.
+    async fn receive(
+        self: Arc<Self>,
+        mut frames: Streaming<proto::PeerFrame>,
+        end: &OtherEnd,
+    ) -> Result<Response<Replies<proto::StreamReply>>, Status> {
+        let first = frames
+            .message()
+            .await?
+            .ok_or_else(|| Status::cancelled("empty stream"))?;
+        let from = self.check(first.address.as_ref(), end)?;
+        self.deliver(from, first)?;
+        let replies = futures::stream::once(async move {
+            while let Some(frame) = frames.message().await? {
+                self.deliver(from, frame)?;
+            }
+            Err(Status::cancelled("the stream ended"))
+        });
+        Ok(Response::new(Box::pin(replies)))
+    }
+
+    /// Queues the messages of a frame for the driver. If the queue is full they are dropped, as a
+    /// network would drop them.
+    fn deliver(&self, from: MemberId, frame: proto::PeerFrame) -> Result<(), Status> {
+        let mut inputs = inputs_of(from, self.own.identity.member, frame).map_err(malformed)?;
+        self.driver.push_all(&mut inputs);
+        if !inputs.is_empty() {
+            tracing::debug!(
+                peer = from.node.0,
+                lost = inputs.len(),
+                "the driver's queue is full: messages dropped"
+            );
+        }
+        Ok(())
+    }
+}
+
+/// A caller speaks only for the nodes that its certificate names.
+fn check_certificate(info: &PeerInfo, end: &OtherEnd) -> Result<(), Status> {
+    let claimed = info.member.node;
+    match &end.nodes {
+        Some(nodes) if !nodes.contains(&claimed) => {
+            let nodes = nodes.to_vec();
+            Err(refused(Refusal::Certificate { nodes, claimed }))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// What the connection of a call tells of its other end.
+fn end_of<T>(request: &Request<T>) -> OtherEnd {
+    let known = request.extensions().get::<OtherEnd>();
+    known.cloned().unwrap_or_default()
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "shape of map_err")]
+fn refused(refusal: Refusal) -> Status {
+    Status::failed_precondition(refusal.to_string())
+}
+
+#[expect(clippy::needless_pass_by_value, reason = "shape of map_err")]
+fn malformed(error: ConvertError) -> Status {
+    Status::invalid_argument(error.to_string())
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use std::path::Path;
+
+    use dmq_log::{DataDir, FormatOptions, Identity, Incarnation, SnapshotStore};
+    use dmq_metadata::{ClusterId, FeatureLevel};
+    use dmq_raft::{DirectoryId, LogIndex, Message, MessageBody, Term};
+
+    use super::super::message_to_proto;
+    use super::*;
+    use crate::identity::NodeIdentity;
+    use crate::runtime::queue::{Receiver, bounded};
+
+    pub(in crate::peer) fn member(node: u32) -> MemberId {
+        MemberId {
+            node: NodeId(node),
+            directory: DirectoryId::from_u128(node.into()),
+        }
+    }
+
+    fn receiving(root: &Path) -> Arc<Receiving<FileDisk>> {
+        let identity = Identity {
+            cluster_id: "dmq".to_owned(),
+            incarnation: Incarnation {
+                number: 0,
+                nonce: 0,
+            },
+            node: NodeId(1),
+            directory: member(1).directory,
+        };
+        let options = FormatOptions {
+            if_empty: true,
+            segment_bytes: 1 << 20,
+        };
+        DataDir::format(&FileDisk, root, &identity, &options).unwrap();
+        let dir = DataDir::open(&FileDisk, root).unwrap();
+        Arc::new(Receiving::new(Arc::new(SnapshotStore::open(&dir).unwrap())))
+    }
+
+    pub(in crate::peer) fn addressee(node: u32) -> Addressee {
+        let identity = NodeIdentity {
+            cluster: ClusterId::parse("dmq").unwrap(),
+            incarnation: Incarnation::FIRST,
+            member: member(node),
+        };
+        Addressee {
+            identity,
+            url: String::new(),
+            rest_port: 0,
+            features: (FeatureLevel::ZERO, FeatureLevel::MAX),
+        }
+    }
+
+    /// The service of node 1, the sender that clients' requests take, and the driver's end.
+    pub(in crate::peer) fn service(
+        root: &Path,
+    ) -> (RaftService, Sender<DriverInput>, Receiver<DriverInput>) {
+        let (driver, inbox) = bounded(2);
+        let service = RaftService::new(Inbound {
+            own: Arc::new(addressee(1)),
+            book: PeerBook::new(&[]),
+            driver: driver.clone(),
+            initialized: Box::new(|| true),
+            pinned: Box::new(|| None),
+            snapshots: receiving(root),
+            heard: Box::new(|_| {}),
+        });
+        (service, driver, inbox)
+    }
+
+    #[test]
+    fn a_flood_of_requests_drops_no_message_of_a_peer() {
+        let temporary = tempfile::tempdir().unwrap();
+        let (service, clients, inbox) = service(&temporary.path().join("node-1"));
+        while clients.push(DriverInput::Campaign).is_ok() {}
+        let heartbeat = Message {
+            from: member(2),
+            to: member(1),
+            term: Term(1),
+            body: MessageBody::Heartbeat {
+                round: 1,
+                commit: LogIndex(0),
+            },
+        };
+        let frame = proto::PeerFrame {
+            messages: vec![message_to_proto(heartbeat.clone())],
+            ..Default::default()
+        };
+        service.0.deliver(member(2), frame).unwrap();
+        let mut taken = Vec::new();
+        inbox.drain_until(&mut taken, None);
+        assert!(matches!(
+            taken.last(),
+            Some(DriverInput::Peer(message)) if *message == heartbeat
+        ));
+    }
+}

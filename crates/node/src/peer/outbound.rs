@@ -1,0 +1,368 @@
+//! The connections to one peer: opened again whenever they break, drained from its [`Outbox`].
+
+use std::collections::{BTreeMap, VecDeque};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use dmq_api::peer::{self as proto, raft_client::RaftClient};
+use dmq_raft::{LogIndex, MemberId, Message, NodeId};
+use dmq_replica::DriverInput;
+use tokio::sync::Notify;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tonic::Streaming;
+use tonic::transport::Channel;
+
+use super::connect::{Way, dial, fallback, first_of, within};
+use super::connection_log::{Journal, LinkError};
+use super::handshake::check_hello_reply;
+use super::lane::Frames;
+use super::outbox::{Lane, Outbox};
+use super::{Addressee, PeerBook, PeerInfo, PeerTls, RECONNECT_PAUSE, RECONNECT_PAUSE_MAX};
+use crate::runtime::queue::Sender;
+
+/// Completes an append from the log whose entries the driver's cache did not hold; `None` when they are
+/// gone, or are not those that the core meant: it has cut its log since.
+pub type Filler =
+    Arc<dyn Fn(Message, &std::ops::RangeInclusive<LogIndex>) -> Option<Message> + Send + Sync>;
+
+/// What all links of a node share.
+#[derive(Clone)]
+pub struct LinkContext {
+    /// Our side of every handshake.
+    pub own: Arc<Addressee>,
+    /// The address book.
+    pub book: PeerBook,
+    /// The driver's queue.
+    pub driver: Sender<DriverInput>,
+    /// The log.
+    pub filler: Filler,
+    /// How peers are called.
+    pub tls: PeerTls,
+}
+
+/// The way to one peer.
+pub struct PeerLink {
+    /// What goes there.
+    pub outbox: Arc<Outbox>,
+    connection: Arc<Mutex<Option<Connection>>>,
+    wake: Arc<Notify>,
+    task: tokio::task::JoinHandle<()>,
+}
+
+/// An open connection whose peer is known.
+#[derive(Clone, Debug)]
+pub struct Connection {
+    /// Who is at the other end.
+    pub member: MemberId,
+    /// For calls and snapshots; apart from the control stream's connection.
+    pub client: RaftClient<Channel>,
+}
+
+impl PeerLink {
+    /// The connection, if there is one at the moment.
+    pub fn connection(&self) -> Option<Connection> {
+        lock(&self.connection).clone()
+    }
+
+    /// The peer was heard: it is there, try at once.
+    pub fn wake(&self) {
+        self.wake.notify_one();
+    }
+}
+
+impl Drop for PeerLink {
+    fn drop(&mut self) {
+        self.task.abort();
+        // The gRPC client polls the request streams on tasks of its own. They would keep the
+        // connections open.
+        self.outbox.close();
+    }
+}
+
+/// Starts the task that keeps the peer connected.
+pub(super) fn connect(node: NodeId, context: LinkContext) -> PeerLink {
+    let outbox = Arc::new(Outbox::default());
+    let connection = Arc::new(Mutex::new(None));
+    let wake = Arc::new(Notify::new());
+    let link = Link {
+        node,
+        context,
+        outbox: Arc::clone(&outbox),
+        connection: Arc::clone(&connection),
+        sessions: AtomicU64::new(0),
+    };
+    let task = tokio::spawn(keep_connected(link, Arc::clone(&wake)));
+    PeerLink {
+        outbox,
+        connection,
+        wake,
+        task,
+    }
+}
+
+/// A peer that has answered.
+struct Reached {
+    client: RaftClient<Channel>,
+    way: Way,
+    info: PeerInfo,
+}
+
+struct Link {
+    node: NodeId,
+    context: LinkContext,
+    outbox: Arc<Outbox>,
+    connection: Arc<Mutex<Option<Connection>>>,
+    sessions: AtomicU64,
+}
+
+async fn keep_connected(link: Link, wake: Arc<Notify>) {
+    let mut journal = Journal::default();
+    let mut pause = RECONNECT_PAUSE;
+    let mut lost = None;
+    loop {
+        let error = match Box::pin(link.session(&mut journal)).await {
+            Ok(never) => match never {},
+            Err(error) => error,
+        };
+        link.ended(&error, &mut lost);
+        if journal.failed(link.node, &error) {
+            pause = RECONNECT_PAUSE;
+        }
+        // A peer that is heard is there: try at once.
+        tokio::select! {
+            () = tokio::time::sleep(pause) => pause = (pause * 2).min(RECONNECT_PAUSE_MAX),
+            () = wake.notified() => {
+                pause = RECONNECT_PAUSE;
+                tokio::time::sleep(RECONNECT_PAUSE).await;
+            }
+        }
+    }
+}
+
+impl Link {
+    /// Connects and stays until something breaks.
+    async fn session(&self, journal: &mut Journal) -> Result<std::convert::Infallible, LinkError> {
+        let mut addresses = self.context.book.addresses();
+        let authority = self
+            .context
+            .book
+            .authority(self.node)
+            .ok_or(LinkError::NoAddress);
+        let authority = match authority {
+            Ok(authority) => authority,
+            Err(error) => {
+                // Nothing to try until the book changes.
+                let _ = tokio::time::timeout(Duration::from_secs(1), addresses.changed()).await;
+                return Err(error);
+            }
+        };
+        let mut sources = self.context.book.sources();
+        let source = sources.borrow_and_update().get(&self.node).copied();
+        let mut peer = self.reach(&authority, source).await?;
+        let mut data = dial(&peer.way).await?;
+        let member = peer.info.member;
+        self.context.driver.push_always(peer.info.features_input());
+        self.context.book.note(peer.info.clone());
+        let mut streams = Box::pin(self.open_streams(&mut peer, &mut data)).await?;
+        *lock(&self.connection) = Some(Connection {
+            member,
+            client: data,
+        });
+        journal.connected(self.node, &peer.way.at);
+        tokio::select! {
+            Some(end) = streams.join_next() => {
+                Err(end.unwrap_or_else(|error| LinkError::Broken(error.to_string())))
+            }
+            () = moved(&mut addresses, self.node, &authority) => Err(LinkError::Moved),
+            error = self.moved_away(&mut sources, source, &mut peer.client) => Err(error),
+        }
+    }
+
+    /// Whoever answers as this peer: at its address, or where it called from if it is not there.
+    async fn reach(&self, authority: &str, source: Option<IpAddr>) -> Result<Reached, LinkError> {
+        let hello = |at: String| {
+            Box::pin(async move {
+                let way = Way {
+                    node: self.node,
+                    at,
+                    tls: self.context.tls.clone(),
+                };
+                let mut client = dial(&way).await?;
+                let info = self.hello(&mut client).await?;
+                Ok(Reached { client, way, info })
+            })
+        };
+        let fallback = fallback(authority, source).map(hello);
+        first_of(hello(authority.to_owned()), fallback).await
+    }
+
+    /// Asks the peer for its identity.
+    async fn hello(&self, client: &mut RaftClient<Channel>) -> Result<PeerInfo, LinkError> {
+        let reply = within(client.hello(self.context.own.hello(self.node)))
+            .await?
+            .into_inner();
+        Ok(check_hello_reply(&self.context.own, self.node, &reply)?)
+    }
+
+    /// Opens the two message streams. Each has a task, which ends with the stream and tells why it did.
+    async fn open_streams(
+        &self,
+        peer: &mut Reached,
+        data: &mut RaftClient<Channel>,
+    ) -> Result<JoinSet<LinkError>, LinkError> {
+        let session = self.sessions.fetch_add(1, Ordering::Relaxed) + 1;
+        self.outbox.open(session);
+        let member = peer.info.member;
+        let address = Some(self.context.own.address(member));
+        let first = proto::PeerFrame {
+            address,
+            ..proto::PeerFrame::default()
+        };
+        let control_lane = self.frames(member, Lane::Control, session);
+        let append_lane = self.frames(member, Lane::Append, session);
+        let (control, append) = tokio::try_join!(
+            within(peer.client.control(control_lane.after(first.clone()))),
+            within(data.append(append_lane.after(first))),
+        )?;
+        let mut streams = JoinSet::new();
+        streams.spawn(broken(control.into_inner()));
+        streams.spawn(broken(append.into_inner()));
+        Ok(streams)
+    }
+
+    /// Ends when the peer has called from another address than before and no longer answers on this connection:
+    /// its pod is gone, without a word, and so is the machine that could have refused what we send there.
+    async fn moved_away(
+        &self,
+        sources: &mut watch::Receiver<BTreeMap<NodeId, IpAddr>>,
+        mut source: Option<IpAddr>,
+        probe: &mut RaftClient<Channel>,
+    ) -> LinkError {
+        loop {
+            let other = |now: &BTreeMap<NodeId, IpAddr>| now.get(&self.node).copied() != source;
+            match sources
+                .wait_for(other)
+                .await
+                .map(|now| now.get(&self.node).copied())
+            {
+                Ok(now) => source = now,
+                Err(_) => return std::future::pending().await,
+            }
+            if let Err(error) = self.hello(probe).await {
+                return error;
+            }
+        }
+    }
+
+    fn frames(&self, member: MemberId, lane: Lane, session: u64) -> Frames {
+        Frames {
+            outbox: Arc::clone(&self.outbox),
+            filler: Arc::clone(&self.context.filler),
+            driver: self.context.driver.clone(),
+            member,
+            lane,
+            session,
+            waiting: VecDeque::new(),
+        }
+    }
+
+    /// Tells the driver that the connection is gone. If the peer's machine refuses the next one, the process is gone, too: for
+    /// a process that lives the system takes connections, however slow the process is. `lost` is the peer whose
+    /// connection ended last.
+    fn ended(&self, error: &LinkError, lost: &mut Option<MemberId>) {
+        self.outbox.close();
+        let driver = &self.context.driver;
+        // The driver takes this lock too, so it is released before anything is sent there.
+        let connection = lock(&self.connection).take();
+        if let Some(Connection { member, .. }) = connection {
+            driver.push_always(DriverInput::Unreachable(member));
+            // The new address says nothing about the process at the old one.
+            *lost = (!matches!(error, LinkError::Moved)).then_some(member);
+        } else if matches!(error, LinkError::Closed(_))
+            && let Some(member) = *lost
+        {
+            // A late message of the dead peer cancels the report, so each refusal repeats the report.
+            driver.push_always(DriverInput::Gone(member));
+        }
+    }
+}
+
+/// Why a stream ended, as soon as it has.
+async fn broken(mut replies: Streaming<proto::StreamReply>) -> LinkError {
+    match replies.message().await {
+        Ok(_) => LinkError::Broken("closed by the peer".to_owned()),
+        Err(status) => LinkError::Broken(status.message().to_owned()),
+    }
+}
+
+/// Ends when the address book names another address for the node.
+async fn moved(
+    addresses: &mut watch::Receiver<Arc<BTreeMap<NodeId, crate::config::NodeAddress>>>,
+    node: NodeId,
+    authority: &str,
+) {
+    let other = |book: &Arc<BTreeMap<NodeId, crate::config::NodeAddress>>| {
+        book.get(&node)
+            .is_none_or(|entry| entry.authority() != authority)
+    };
+    if addresses.wait_for(other).await.is_err() {
+        std::future::pending::<()>().await;
+    }
+}
+
+fn lock(connection: &Mutex<Option<Connection>>) -> std::sync::MutexGuard<'_, Option<Connection>> {
+    connection.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Instant;
+
+    use tonic::transport::Endpoint;
+
+    use super::super::inbound::tests::{addressee, member};
+    use super::*;
+    use crate::runtime::queue::bounded;
+
+    /// The driver takes the connection's lock to send a snapshot or a pin request.
+    #[tokio::test]
+    async fn connection_is_unlocked_while_its_loss_is_reported() {
+        let (driver, inbox) = bounded(1);
+        let unused = Endpoint::from_static("http://127.0.0.1").connect_lazy();
+        let connection = Connection {
+            member: member(1),
+            client: RaftClient::new(unused),
+        };
+        let link = Link {
+            node: NodeId(1),
+            context: LinkContext {
+                own: Arc::new(addressee(2)),
+                book: PeerBook::new(&[]),
+                driver: driver.clone(),
+                filler: Arc::new(|message, _| Some(message)),
+                tls: PeerTls::default(),
+            },
+            outbox: Arc::default(),
+            connection: Arc::new(Mutex::new(Some(connection))),
+            sessions: AtomicU64::new(0),
+        };
+        let deadline = Instant::now() + Duration::from_secs(20);
+        std::thread::scope(|scope| {
+            // The iterator runs under the lock of the queue, so the report cannot be sent yet.
+            driver.push_all_always(std::iter::from_fn(|| {
+                scope.spawn(|| link.ended(&LinkError::Moved, &mut None));
+                while !link.connection.try_lock().is_ok_and(|open| open.is_none()) {
+                    assert!(Instant::now() < deadline, "the connection stays locked");
+                    std::thread::sleep(Duration::from_millis(1));
+                }
+                None
+            }));
+        });
+        let mut reports = Vec::new();
+        inbox.drain_until(&mut reports, None);
+        assert!(matches!(reports[..], [DriverInput::Unreachable(_)]));
+    }
+}

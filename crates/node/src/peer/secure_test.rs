@@ -1,0 +1,311 @@
+//! Nodes with certificates: who is taken for whom, and who is turned away before the core hears a word.
+
+use std::fs;
+use std::time::Duration;
+
+use dmq_api::peer as proto;
+use dmq_raft::NodeId;
+use rcgen::{KeyPair, date_time_ymd};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use super::PeerTls;
+use super::connect::{Way, dial};
+use super::connection_log::LinkError;
+use super::inbound::tests::addressee;
+use super::transport_test::{Callee, first, frame, heartbeat, open_stream};
+use crate::net::tls::files_test::{Files, authority, certificate};
+
+impl Files {
+    fn load(&self, id: u32, is_required: bool) -> Result<PeerTls, String> {
+        let own = addressee(id).identity;
+        PeerTls::new(Some(&self.config(is_required)), &own).map_err(|error| error.to_string())
+    }
+
+    fn required(&self, id: u32) -> PeerTls {
+        self.load(id, true).unwrap()
+    }
+
+    fn permissive(&self, id: u32) -> PeerTls {
+        self.load(id, false).unwrap()
+    }
+}
+
+fn way(callee: &Callee, tls: &PeerTls) -> Way {
+    Way {
+        node: NodeId(1),
+        at: callee.address.to_string(),
+        tls: tls.clone(),
+    }
+}
+
+/// Opens a stream as node 2 and sends one heartbeat.
+async fn call(callee: &Callee, tls: &PeerTls) -> Result<(), LinkError> {
+    let mut client = dial(&way(callee, tls)).await?;
+    let first = proto::PeerFrame {
+        address: first().address,
+        ..frame(heartbeat(1))
+    };
+    open_stream(&mut client, first).await
+}
+
+#[tokio::test]
+async fn members_with_certificates_exchange_messages() {
+    let ours = authority("ours");
+    let (one, two) = (Files::of(1, &ours), Files::of(2, &ours));
+    let callee = Callee::start(one.required(1));
+    call(&callee, &two.required(2)).await.unwrap();
+    assert_eq!(callee.heard(1).await, [heartbeat(1)]);
+}
+
+#[tokio::test]
+async fn whoever_has_no_certificate_of_a_member_is_not_heard() {
+    let (ours, theirs) = (authority("ours"), authority("theirs"));
+    let good = "dmq://dmq/node/2";
+    let mut expired = certificate(&[good]);
+    expired.not_after = date_time_ymd(2020, 1, 1);
+    let mut early = certificate(&[good]);
+    early.not_before = date_time_ymd(3000, 1, 1);
+    let one = Files::of(1, &ours);
+    let callee = Callee::start(one.required(1));
+    for (files, named) in [
+        (Files::new(&expired, &ours, &[&ours]), "an expired one"),
+        (
+            Files::new(&early, &ours, &[&ours]),
+            "one that is not valid yet",
+        ),
+        (
+            Files::new(&certificate(&[good]), &theirs, &[&ours]),
+            "another authority",
+        ),
+    ] {
+        let refused = call(&callee, &files.required(2)).await;
+        assert!(refused.is_err(), "{named}");
+    }
+    callee.heard(0).await;
+}
+
+/// A caller with its own good certificate meets a callee with a bad one.
+#[tokio::test]
+async fn nobody_is_taken_for_the_node_that_is_called() {
+    let (ours, theirs) = (authority("ours"), authority("theirs"));
+    let two = Files::of(2, &ours).required(2);
+    let stranger = Files::new(&certificate(&["dmq://dmq/node/1"]), &theirs, &[&ours]);
+    for (tls, words) in [
+        (stranger.required(1), "UnknownIssuer"),
+        (
+            Files::of(3, &ours).required(3),
+            "that of node 3, not of node 1",
+        ),
+    ] {
+        let refused = call(&Callee::start(tls), &two)
+            .await
+            .unwrap_err()
+            .to_string();
+        assert!(refused.contains(words), "{refused}");
+    }
+}
+
+/// Node 3 has a good certificate, and says that it is node 2.
+#[tokio::test]
+async fn nobody_speaks_for_another_node() {
+    let ours = authority("ours");
+    let callee = Callee::start(Files::of(1, &ours).required(1));
+    let refused = call(&callee, &Files::of(3, &ours).required(3))
+        .await
+        .unwrap_err();
+    let refused = refused.to_string();
+    assert!(
+        refused.contains("that of node 3, not of node 2"),
+        "{refused}"
+    );
+    callee.heard(0).await;
+}
+
+#[tokio::test]
+async fn a_quorum_can_change_from_plain_text_to_tls_and_back() {
+    let ours = authority("ours");
+    let (one, two) = (Files::of(1, &ours), Files::of(2, &ours));
+    let plain = PeerTls::default();
+    for (called, caller, words) in [
+        (plain.clone(), plain.clone(), None),
+        (plain.clone(), two.permissive(2), None),
+        (one.permissive(1), plain.clone(), None),
+        (one.permissive(1), two.permissive(2), None),
+        (one.permissive(1), two.required(2), None),
+        (one.required(1), two.permissive(2), None),
+        (
+            one.required(1),
+            plain.clone(),
+            Some("takes peers by TLS only"),
+        ),
+        (plain, two.required(2), Some("speaks plain text")),
+    ] {
+        let callee = Callee::start(called);
+        let result = call(&callee, &caller)
+            .await
+            .map_err(|error| error.to_string());
+        match words {
+            None => result.unwrap(),
+            Some(words) => assert!(result.clone().unwrap_err().contains(words), "{result:?}"),
+        }
+        callee.heard(words.map_or(1, |_| 0)).await;
+    }
+}
+
+/// A permissive node speaks plain text only with those who speak no TLS: a wrong certificate stays wrong.
+#[tokio::test]
+async fn permissive_is_not_lenient() {
+    let (ours, theirs) = (authority("ours"), authority("theirs"));
+    let callee = Callee::start(Files::of(1, &theirs).permissive(1));
+    let refused = call(&callee, &Files::of(2, &ours).permissive(2)).await;
+    assert!(matches!(refused, Err(LinkError::Tls(_))), "{refused:?}");
+}
+
+#[tokio::test]
+async fn changed_files_count_for_new_connections_and_open_ones_stay() {
+    let (old, new) = (authority("old"), authority("new"));
+    let (one, two) = (Files::of(1, &old), Files::of(2, &old));
+    let tls = one.required(1);
+    let callee = Callee::start(tls.clone());
+    let following = tokio::spawn(tls.follow());
+    let caller = two.required(2);
+    let mut open = dial(&way(&callee, &caller)).await.unwrap();
+
+    // Half of a change is not used, however long it lasts: this key belongs to no certificate.
+    one.write("key", &KeyPair::generate().unwrap().serialize_pem());
+    tokio::time::sleep(Duration::from_millis(2_500)).await;
+    call(&callee, &caller).await.unwrap();
+    // The new authority alone is trusted, and the old certificate with it no longer.
+    one.renew(&certificate(&["dmq://dmq/node/1"]), &old);
+    one.trust(&[&new]);
+    wait_for_refusal(&callee, &caller).await;
+    open.hello(addressee(2).hello(NodeId(1))).await.unwrap();
+    two.renew(&certificate(&["dmq://dmq/node/2"]), &new);
+    call(&callee, &two.required(2)).await.unwrap();
+    following.abort();
+}
+
+async fn wait_for_refusal(callee: &Callee, caller: &PeerTls) {
+    for _ in 0..400 {
+        if call(callee, caller).await.is_err() {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("the old authority is still trusted");
+}
+
+#[test]
+fn files_are_read_as_people_save_them_and_others_are_named() {
+    let ours = authority("ours");
+    let files = Files::of(1, &ours);
+    let text = fs::read_to_string(files.0.path().join("certificate")).unwrap();
+    files.write(
+        "certificate",
+        &format!("\u{feff}{}", text.replace('\n', "\r\n")),
+    );
+    files.load(1, true).unwrap();
+
+    let certificate_file = "`tls.peers.certificate-file`";
+    let other_cluster = certificate(&["dmq://other/node/1"]);
+    let named = |files: Files, setting: &str, words: &str| {
+        let error = files.load(1, true).err().unwrap();
+        assert!(error.contains(setting) && error.contains(words), "{error}");
+    };
+    named(
+        Files::new(&other_cluster, &ours, &[&ours]),
+        certificate_file,
+        "must name dmq://dmq/node/<node id>, and names dmq://other/node/1",
+    );
+    named(
+        Files::of(2, &ours),
+        certificate_file,
+        "that of node 2, not of node 1",
+    );
+    let broken = |file: &str, text: &str| {
+        let files = Files::of(1, &ours);
+        files.write(file, text);
+        files
+    };
+    named(
+        broken("certificate", ""),
+        certificate_file,
+        "no certificate",
+    );
+    named(
+        broken("authorities", "-----BEGIN CERTIFICATE-----\n"),
+        "`tls.peers.ca-file`",
+        "cannot be read",
+    );
+    named(
+        broken(
+            "key",
+            "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAA==\n-----END ENCRYPTED PRIVATE KEY-----",
+        ),
+        "`tls.peers.key-file`",
+        "without a password",
+    );
+    named(
+        broken("key", &KeyPair::generate().unwrap().serialize_pem()),
+        "`tls.peers.key-file`",
+        "with the certificate",
+    );
+    named(broken("key", "a\0b\0"), "`tls.peers.key-file`", "UTF-8");
+    let lost = Files::of(1, &ours);
+    fs::remove_file(lost.0.path().join("key")).unwrap();
+    named(lost, "`tls.peers.key-file`", "No such file");
+}
+
+/// A program that knows nothing of peers gets an end, not silence.
+#[tokio::test]
+async fn other_programs_are_turned_away() {
+    let ours = authority("ours");
+    let callee = Callee::start(Files::of(1, &ours).required(1));
+    for said in [
+        &b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"[..],
+        b"\x16\x03\x01\x00\x05hello",
+    ] {
+        let mut socket = TcpStream::connect(callee.address).await.unwrap();
+        socket.write_all(said).await.unwrap();
+        let mut answer = Vec::new();
+        let end = tokio::time::timeout(Duration::from_secs(10), socket.read_to_end(&mut answer));
+        drop(end.await.expect("an end"));
+    }
+    callee.heard(0).await;
+}
+
+/// Strangers fill every place that they can have, and members still come and speak.
+#[tokio::test]
+async fn strangers_take_no_place_of_a_member() {
+    let ours = authority("ours");
+    let callee = Callee::start(Files::of(1, &ours).required(1));
+    let mut strangers = Vec::new();
+    for words in [&b"PRI * HTTP/2"[..], b"GET / HT", b"\x16\x03\x01", b""] {
+        for _ in 0..300 {
+            let mut stranger = TcpStream::connect(callee.address).await.unwrap();
+            drop(stranger.write_all(words).await);
+            strangers.push(stranger);
+        }
+    }
+    call(&callee, &Files::of(2, &ours).required(2))
+        .await
+        .unwrap();
+    assert_eq!(callee.heard(1).await, [heartbeat(1)]);
+}
+
+#[tokio::test]
+async fn connections_for_grpc_have_a_limit() {
+    let callee = Callee::start(PeerTls::default());
+    let mut open = Vec::new();
+    for count in 0..=super::server::GRPC_MAX {
+        let mut caller = TcpStream::connect(callee.address).await.unwrap();
+        caller
+            .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            .await
+            .unwrap();
+        let is_served = caller.read_u8().await.is_ok();
+        assert_eq!(is_served, count < super::server::GRPC_MAX, "{count}");
+        open.push(caller);
+    }
+}

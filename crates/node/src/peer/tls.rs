@@ -1,0 +1,133 @@
+//! TLS between peers: both sides show a certificate that names the cluster and the node.
+
+use std::io;
+use std::sync::Arc;
+
+use dmq_api::rest::security::TlsResponse;
+use dmq_raft::NodeId;
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+use tokio_rustls::{TlsAcceptor, TlsConnector};
+
+use super::connection_log::LinkError;
+use super::socket::Socket;
+use super::{CONNECT_TIMEOUT, Refusal};
+use crate::config::TlsConfig;
+use crate::identity::NodeIdentity;
+use crate::net::tls::{Keys, Material, PortTls, TlsFiles, Unusable, is_plain_text, nodes_named};
+
+/// The name by which gRPC is chosen in the handshake.
+const HTTP2: &[u8] = b"h2";
+
+/// How this node speaks to its peers. Clones share it.
+#[derive(Clone, Default)]
+pub struct PeerTls(pub(crate) Option<Arc<PortTls>>);
+
+impl PeerTls {
+    /// Reads the files; `None`: plain text.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used, and the setting that names it.
+    pub fn new(config: Option<&TlsConfig>, own: &NodeIdentity) -> Result<Self, Unusable> {
+        PortTls::open(config, own, keys).map(Self)
+    }
+
+    /// The mode, and the fingerprints in use.
+    pub fn report(&self) -> TlsResponse {
+        self.0.as_deref().map(PortTls::report).unwrap_or_default()
+    }
+
+    /// Whether peers must speak TLS.
+    pub(super) fn is_required(&self) -> bool {
+        let active = self.0.as_ref();
+        active.is_some_and(|active| active.config.is_required)
+    }
+
+    /// Whether they may.
+    pub(super) fn is_possible(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Uses changed files from now on, for ever. Connections that are open stay.
+    pub async fn follow(self) {
+        let Some(active) = self.0 else { return };
+        active.follow("tls.peers").await;
+    }
+
+    /// The handshake with a caller that began one.
+    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<Socket> {
+        let active = self.0.as_ref().ok_or(io::ErrorKind::Unsupported)?;
+        let acceptor = TlsAcceptor::from(active.accepts());
+        let stream = acceptor.accept(socket).await?;
+        let session = stream.get_ref().1;
+        let leaf = session.peer_certificates().and_then(<[_]>::first);
+        let leaf = leaf.ok_or(io::ErrorKind::InvalidData)?;
+        let nodes = nodes_named(&active.own.cluster, leaf).map_err(io::Error::other)?;
+        Ok(Socket::tls(stream.into(), nodes))
+    }
+
+    /// Makes a new connection to `node` safe. `None`: the peer speaks plain text only, which is allowed.
+    ///
+    /// # Errors
+    /// When one side does not accept the certificate of the other, or the peer speaks no TLS and must.
+    pub(super) async fn call(
+        &self,
+        socket: TcpStream,
+        node: NodeId,
+    ) -> Result<Option<Socket>, LinkError> {
+        let Some(active) = &self.0 else {
+            return Ok(Some(Socket::plain(socket)));
+        };
+        let mut calls = active
+            .calls()
+            .ok_or_else(|| LinkError::Tls("no authority is trusted".to_owned()))?;
+        calls.alpn_protocols = vec![HTTP2.to_vec()];
+        // Certificates name nodes, not hosts, so this is not looked at.
+        let name =
+            ServerName::try_from("dmq").map_err(|error| LinkError::Tls(error.to_string()))?;
+        let handshake = TlsConnector::from(Arc::new(calls)).connect(name, socket);
+        let stream = match tokio::time::timeout(CONNECT_TIMEOUT, handshake).await {
+            Err(_) => return Err(LinkError::Silent(CONNECT_TIMEOUT)),
+            Ok(Ok(stream)) => stream,
+            Ok(Err(error)) if !is_plain_text(&error) => {
+                return Err(LinkError::Tls(error.to_string()));
+            }
+            Ok(Err(_)) if active.config.is_required => {
+                let text = "the peer hung up during the handshake, or speaks plain text";
+                return Err(LinkError::Tls(text.to_owned()));
+            }
+            Ok(Err(_)) => return Ok(None),
+        };
+        let leaf = stream.get_ref().1.peer_certificates();
+        let leaf = leaf
+            .and_then(<[_]>::first)
+            .map(|leaf| nodes_named(&active.own.cluster, leaf));
+        let nodes = leaf.unwrap_or_else(|| Err("no certificate".to_owned()));
+        let nodes = nodes.map_err(LinkError::Tls)?;
+        if !nodes.contains(&node) {
+            return Err(Refusal::Certificate {
+                nodes,
+                claimed: node,
+            }
+            .into());
+        }
+        Ok(Some(Socket::tls(stream.into(), nodes)))
+    }
+}
+
+fn keys(files: &TlsFiles, own: &NodeIdentity, material: &Material) -> Result<Keys, Unusable> {
+    let named = nodes_named(&own.cluster, &material.chain[0]);
+    let nodes = named.map_err(|reason| files.certificate.unusable(reason))?;
+    if !nodes.contains(&own.member.node) {
+        let claimed = own.member.node;
+        return Err(files
+            .certificate
+            .unusable(Refusal::Certificate { nodes, claimed }));
+    }
+    let members = files.members(material)?;
+    Ok(Keys {
+        fault: members.check(&material.chain).err(),
+        accepts: files.accepts(material, members.callers(), &[HTTP2])?,
+        calls: Some(files.calls(members, Some(material))?),
+    })
+}

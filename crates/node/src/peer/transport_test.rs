@@ -1,0 +1,461 @@
+//! Links and the peer server over real gRPC connections: delivery, connection loss and bad input.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use dmq_api::peer::{self as proto, raft_client::RaftClient};
+use dmq_metadata::{ClusterId, Incarnation};
+use dmq_raft::{Entry, EntryId, EntryKind, LogIndex, Message, MessageBody, NodeId, Term};
+use dmq_replica::{DriverInput, PeerMessage};
+use futures::{StreamExt, stream};
+use http_body_util::{BodyExt, StreamBody};
+use prost::Message as _;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::{self, Handle, Runtime};
+use tokio::task::JoinSet;
+use tonic::Status;
+use tonic::transport::{Channel, Endpoint};
+use tower::ServiceExt;
+
+use super::connect::{Way, dial, within};
+use super::connection_log::LinkError;
+use super::inbound::tests::{addressee, member, service};
+use super::outbound::connect;
+use super::server::{SILENT_MAX, identify};
+use super::{LinkContext, MESSAGE_BYTES_MAX, PeerBook, PeerLink, PeerTls, message_to_proto, serve};
+use crate::config::NodeAddress;
+use crate::runtime::queue::{Receiver, bounded};
+
+/// What is waited for comes in milliseconds.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// Waits for something that a task or a socket brings.
+async fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+    let begin = Instant::now();
+    loop {
+        if let Some(found) = look() {
+            return found;
+        }
+        assert!(begin.elapsed() < PATIENCE, "waited in vain for {what}");
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+/// Node 1 on a port of its own.
+pub(super) struct Callee {
+    pub(super) address: SocketAddr,
+    inbox: Receiver<DriverInput>,
+    /// Owns the listener and every connection, as a process would.
+    runtime: Option<Runtime>,
+    _root: tempfile::TempDir,
+}
+
+impl Callee {
+    pub(super) fn start(tls: PeerTls) -> Self {
+        let root = tempfile::tempdir().unwrap();
+        let (service, _, inbox) = service(&root.path().join("node-1"));
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let address = listener.local_addr().unwrap();
+        let mut builder = runtime::Builder::new_multi_thread();
+        let runtime = builder.worker_threads(1).enable_all().build().unwrap();
+        runtime.spawn(async move {
+            let listener = TcpListener::from_std(listener).unwrap().into();
+            let serving = serve(listener, service, tls, Handle::current(), pending());
+            serving.await.unwrap();
+        });
+        Self {
+            address,
+            inbox,
+            runtime: Some(runtime),
+            _root: root,
+        }
+    }
+
+    fn plain() -> Self {
+        Self::start(PeerTls::default())
+    }
+
+    /// Closes the port and all connections without a goodbye, like `kill -9`.
+    fn kill(&mut self) {
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
+    }
+
+    fn way(&self) -> Way {
+        Way {
+            node: NodeId(1),
+            at: self.address.to_string(),
+            tls: PeerTls::default(),
+        }
+    }
+
+    /// The next `count` messages.
+    pub(super) async fn heard(&self, count: usize) -> Vec<MessageBody> {
+        let mut heard = Vec::new();
+        wait_for("messages", || {
+            let mut taken = Vec::new();
+            self.inbox.drain_until(&mut taken, Some(Instant::now()));
+            heard.extend(taken.into_iter().filter_map(|input| match input {
+                DriverInput::Peer(message) => Some(message.body),
+                _ => None,
+            }));
+            (heard.len() >= count).then_some(())
+        })
+        .await;
+        assert_eq!(heard.len(), count);
+        heard
+    }
+}
+
+impl Drop for Callee {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+pub(super) fn heartbeat(round: u64) -> MessageBody {
+    let commit = LogIndex(0);
+    MessageBody::Heartbeat { round, commit }
+}
+
+/// A snapshot.
+fn offer() -> MessageBody {
+    MessageBody::InstallSnapshot {
+        seq: 1,
+        last: EntryId::new(Term(1), LogIndex(4)),
+        configuration: (LogIndex(1), dmq_raft::Configuration::of_voters([member(2)])),
+    }
+}
+
+fn append(seq: u64) -> MessageBody {
+    let prev = EntryId::new(Term(1), LogIndex(seq));
+    let entry = Entry {
+        index: prev.index.next(),
+        term: Term(1),
+        kind: EntryKind::Command,
+        payload: Bytes::from(vec![seq.to_le_bytes()[0]; 9_000]),
+    };
+    MessageBody::Append {
+        seq,
+        prev,
+        last: entry.id(),
+        entries: vec![entry],
+        commit: LogIndex(0),
+    }
+}
+
+/// What node 2 says to node 1.
+fn message(body: MessageBody) -> Message {
+    Message {
+        from: member(2),
+        to: member(1),
+        term: Term(1),
+        body,
+    }
+}
+
+pub(super) fn frame(body: MessageBody) -> proto::PeerFrame {
+    proto::PeerFrame {
+        messages: vec![message_to_proto(message(body))],
+        ..proto::PeerFrame::default()
+    }
+}
+
+/// The first frame of node 2's streams to node 1.
+pub(super) fn first() -> proto::PeerFrame {
+    proto::PeerFrame {
+        address: Some(addressee(2).address(member(1))),
+        ..proto::PeerFrame::default()
+    }
+}
+
+/// Node 2's link to `address`, and its driver's end.
+fn link(address: SocketAddr) -> (PeerLink, Receiver<DriverInput>) {
+    let (driver, inbox) = bounded(64);
+    let node = NodeAddress {
+        id: NodeId(1),
+        host: address.ip().to_string(),
+        port: address.port(),
+    };
+    let context = LinkContext {
+        own: Arc::new(addressee(2)),
+        book: PeerBook::new(&[node]),
+        driver,
+        filler: Arc::new(|message, _| Some(message)),
+        tls: PeerTls::default(),
+    };
+    (connect(NodeId(1), context), inbox)
+}
+
+async fn connected(link: &PeerLink) {
+    wait_for("the connection", || link.connection()).await;
+}
+
+#[tokio::test]
+async fn link_delivers_each_lane_in_order() {
+    let callee = Callee::plain();
+    let (link, _) = link(callee.address);
+    connected(&link).await;
+    let said: Vec<_> = (0..100).flat_map(|n| [heartbeat(n), append(n)]).collect();
+    for body in &said {
+        let said = PeerMessage::Raft(message(body.clone()));
+        assert!(link.outbox.push(said));
+    }
+    let is_append = |body: &MessageBody| matches!(body, MessageBody::Append { .. });
+    let (appends, control): (Vec<_>, Vec<_>) = said.into_iter().partition(is_append);
+    let heard = callee.heard(200).await;
+    let (heard_appends, heard_control): (Vec<_>, Vec<_>) = heard.into_iter().partition(is_append);
+    assert_eq!(heard_control, control);
+    assert_eq!(heard_appends, appends);
+}
+
+/// A TCP proxy in front of `target`. Each connection holds a clone of the `Arc`. Dropping the set
+/// cuts all connections.
+async fn proxy(target: SocketAddr) -> (SocketAddr, Arc<()>, JoinSet<()>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let open = Arc::new(());
+    let counter = Arc::downgrade(&open);
+    let mut tasks = JoinSet::new();
+    tasks.spawn(async move {
+        let mut connections = JoinSet::new();
+        loop {
+            let (mut near, _) = listener.accept().await.unwrap();
+            let counted = counter.upgrade();
+            connections.spawn(async move {
+                let mut far = TcpStream::connect(target).await.unwrap();
+                drop(copy_bidirectional(&mut near, &mut far).await);
+                drop(counted);
+            });
+        }
+    });
+    (address, open, tasks)
+}
+
+#[tokio::test]
+async fn link_closes_its_connections_when_dropped() {
+    let callee = Callee::plain();
+    let (address, open, _proxy) = proxy(callee.address).await;
+    let (link, _) = link(address);
+    connected(&link).await;
+    let connections = || Arc::strong_count(&open) - 1;
+    assert_eq!(connections(), 2, "one for each lane");
+    drop(link);
+    wait_for("closed connections", || (connections() == 0).then_some(())).await;
+}
+
+/// Waits for the next report on the connection to node 1. Returns whether its process is said to be gone.
+async fn report(inbox: &Receiver<DriverInput>) -> bool {
+    let is_gone = |input| match input {
+        DriverInput::Unreachable(peer) if peer == member(1) => Some(false),
+        DriverInput::Gone(peer) if peer == member(1) => Some(true),
+        _ => None,
+    };
+    wait_for("the report", || {
+        let mut taken = Vec::new();
+        inbox.drain_some_until(&mut taken, 1, Some(Instant::now()));
+        taken.into_iter().find_map(is_gone)
+    })
+    .await
+}
+
+#[tokio::test]
+async fn a_stream_that_breaks_is_reported() {
+    let mut callee = Callee::plain();
+    let (address, _, proxy) = proxy(callee.address).await;
+    let (cut, cut_inbox) = link(address);
+    connected(&cut).await;
+    drop(proxy);
+    assert!(!report(&cut_inbox).await);
+
+    let (stopped, stopped_inbox) = link(callee.address);
+    connected(&stopped).await;
+    callee.kill();
+    assert!(!report(&stopped_inbox).await);
+}
+
+#[tokio::test]
+async fn a_peer_is_gone_when_its_port_is_closed_and_not_when_a_stream_ends() {
+    let mut callee = Callee::plain();
+    let (link, inbox) = link(callee.address);
+    for _ in 0..3 {
+        connected(&link).await;
+        // Node 1 takes no snapshot without its file, and ends the stream.
+        link.outbox.push(PeerMessage::Raft(message(offer())));
+        assert!(!report(&inbox).await, "it lives");
+    }
+    connected(&link).await;
+    callee.kill();
+    assert!(!report(&inbox).await, "the connection comes first");
+    assert!(report(&inbox).await);
+}
+
+#[tokio::test]
+async fn each_refused_connection_repeats_that_the_peer_is_gone() {
+    let mut callee = Callee::plain();
+    let (link, inbox) = link(callee.address);
+    connected(&link).await;
+    callee.kill();
+    while !report(&inbox).await {}
+    assert!(report(&inbox).await);
+}
+
+/// Opens a control stream. Returns when the callee has accepted or rejected the first frame.
+pub(super) async fn open_stream(
+    client: &mut RaftClient<Channel>,
+    first: proto::PeerFrame,
+) -> Result<(), LinkError> {
+    let frames = stream::iter([first]).chain(stream::pending());
+    within(client.control(frames)).await.map(drop)
+}
+
+#[tokio::test]
+async fn misaddressed_stream_is_rejected_with_the_reason() {
+    let callee = Callee::plain();
+    let mut client = dial(&callee.way()).await.unwrap();
+    let mut other_cluster = addressee(2);
+    other_cluster.identity.cluster = ClusterId::parse("other").unwrap();
+    let mut other_incarnation = addressee(2);
+    other_incarnation.identity.incarnation = Incarnation {
+        number: 2,
+        nonce: 5,
+    };
+    let mut other_directory = member(1);
+    other_directory.directory = member(7).directory;
+    let cases = [
+        (other_cluster.address(member(1)), "cluster `dmq`"),
+        (other_incarnation.address(member(1)), "incarnation 1"),
+        (addressee(2).address(other_directory), "is addressed to"),
+        (addressee(2).address(member(3)), "addressed to node 3"),
+        (addressee(1).address(member(1)), "two nodes have one id"),
+    ];
+    for (address, words) in cases {
+        let first = proto::PeerFrame {
+            address: Some(address),
+            ..frame(heartbeat(1))
+        };
+        let error = open_stream(&mut client, first).await.unwrap_err();
+        assert!(matches!(error, LinkError::Refused(_)), "{error}");
+        assert!(error.to_string().contains(words), "{error}");
+    }
+    callee.heard(0).await;
+}
+
+/// The prefix of a gRPC message: uncompressed, and its length.
+fn prefix(length: usize) -> Vec<u8> {
+    [&[0][..], &u32::try_from(length).unwrap().to_be_bytes()].concat()
+}
+
+/// The frames as the body of a gRPC request.
+fn encode(frames: &[proto::PeerFrame]) -> Vec<u8> {
+    let encode = |frame: &proto::PeerFrame| [prefix(frame.encoded_len()), frame.encode_to_vec()];
+    frames.iter().flat_map(encode).flatten().collect()
+}
+
+/// Sends the chunks as the whole body of a control stream, and returns its final status.
+async fn send_body(callee: &Callee, chunks: Vec<Vec<u8>>) -> Status {
+    let endpoint = Endpoint::from_shared(format!("http://{}", callee.address)).unwrap();
+    let data = |chunk| Ok::<_, Infallible>(hyper::body::Frame::data(Bytes::from(chunk)));
+    let body = StreamBody::new(stream::iter(chunks).map(data));
+    let request = http::Request::post("/raft.v1.Raft/Control")
+        .header("content-type", "application/grpc")
+        .body(tonic::body::Body::new(body))
+        .unwrap();
+    let channel = endpoint.connect().await.unwrap();
+    let (head, body) = channel.oneshot(request).await.unwrap().into_parts();
+    if let Some(status) = Status::from_header_map(&head.headers) {
+        return status;
+    }
+    let body = body.collect().await.unwrap();
+    Status::from_header_map(body.trailers().unwrap()).unwrap()
+}
+
+#[tokio::test]
+async fn bad_frame_ends_the_stream_with_the_reason() {
+    let callee = Callee::plain();
+    let bad = [
+        (prefix(MESSAGE_BYTES_MAX + 1), "8388609 bytes"),
+        ([prefix(2), vec![0xff, 0xff]].concat(), "Protobuf"),
+        (encode(&[frame(offer())]), "with its file"),
+    ];
+    for (bad, reason) in bad {
+        let before = encode(&[first(), frame(heartbeat(1))]);
+        let after = encode(&[frame(heartbeat(2))]);
+        let status = send_body(&callee, vec![before, bad, after]).await;
+        assert!(status.message().contains(reason), "{status}");
+        assert_eq!(callee.heard(1).await, [heartbeat(1)], "{reason}");
+    }
+}
+
+#[tokio::test]
+async fn stream_without_an_address_is_rejected() {
+    let callee = Callee::plain();
+    let status = send_body(&callee, vec![encode(&[frame(heartbeat(1))])]).await;
+    assert_eq!(status.message(), "field `address` is missing");
+    let status = send_body(&callee, Vec::new()).await;
+    assert_eq!(status.message(), "empty stream");
+    callee.heard(0).await;
+}
+
+#[tokio::test]
+async fn split_frame_is_delivered_and_truncated_frame_is_not() {
+    let callee = Callee::plain();
+    let mut bytes = encode(&[first(), frame(heartbeat(1)), frame(heartbeat(2))]);
+    bytes.pop();
+    send_body(&callee, bytes.chunks(3).map(Vec::from).collect()).await;
+    assert_eq!(callee.heard(1).await, [heartbeat(1)]);
+}
+
+/// Release 9d81c96 opens a framed TCP stream if the previous process on this port offered one just
+/// before it exited. It falls back to gRPC as soon as that connection is closed.
+#[tokio::test]
+async fn framed_tcp_connection_is_closed() {
+    let callee = Callee::plain();
+    let mut socket = TcpStream::connect(callee.address).await.unwrap();
+    // That protocol has no compression flag before the length.
+    let greeting = [b"dmqpeer1", &encode(&[first()])[1..]].concat();
+    socket.write_all(&greeting).await.unwrap();
+    let mut response = Vec::new();
+    let closed = tokio::time::timeout(PATIENCE, socket.read_to_end(&mut response));
+    drop(closed.await.expect("the connection is still open"));
+    callee.heard(0).await;
+}
+
+#[tokio::test]
+async fn callers_that_say_nothing_hold_up_nobody_and_are_given_up() {
+    let callee = Callee::plain();
+    let mut silent = Vec::new();
+    for _ in 1..SILENT_MAX {
+        silent.push(TcpStream::connect(callee.address).await.unwrap());
+    }
+    let mut client = dial(&callee.way()).await.unwrap();
+    client.hello(addressee(2).hello(NodeId(1))).await.unwrap();
+    // Two more are one too many: the oldest gives way before the patience with it ends.
+    for _ in 0..2 {
+        silent.push(TcpStream::connect(callee.address).await.unwrap());
+    }
+    let turned_away = silent[0].read(&mut [0]).await;
+    assert_eq!(turned_away.unwrap_or(0), 0);
+    let patient = silent[1].try_read(&mut [0]).unwrap_err();
+    assert_eq!(patient.kind(), ErrorKind::WouldBlock);
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let _caller = TcpStream::connect(listener.local_addr().unwrap()).await;
+    let (socket, _) = listener.accept().await.unwrap();
+    let heard = identify(
+        socket,
+        Duration::from_millis(1),
+        PeerTls::default(),
+        Handle::current(),
+    )
+    .await;
+    assert_eq!(heard.unwrap_err().kind(), ErrorKind::TimedOut);
+}

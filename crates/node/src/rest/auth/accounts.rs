@@ -1,0 +1,143 @@
+//! The accounts of `auth.file` that are in use.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use dmq_api::accounts::{self, Account, FILE_BYTES_MAX};
+use dmq_api::rest::security::fingerprint;
+use sha2::{Digest, Sha256};
+use subtle::ConstantTimeEq;
+
+use crate::config::file_watcher::{self, follow};
+
+/// The accounts of a file. Clones share them; the default has no file.
+#[derive(Clone, Default)]
+pub struct Accounts(Option<Arc<Active>>);
+
+struct Active {
+    file: PathBuf,
+    now: ArcSwap<Loaded>,
+}
+
+struct Loaded {
+    accounts: Vec<Account>,
+    fingerprint: String,
+}
+
+/// Why the file cannot be used.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("`auth.file` = `{}`; {reason}", .file.display())]
+pub struct UnusableAccounts {
+    file: PathBuf,
+    reason: String,
+}
+
+impl Accounts {
+    /// Reads the file; `None`: there are no accounts.
+    ///
+    /// # Errors
+    /// Names the account and the rule that it breaks, and never a token.
+    pub fn load(file: Option<&Path>) -> Result<Self, UnusableAccounts> {
+        let Some(file) = file else {
+            return Ok(Self::default());
+        };
+        let now = ArcSwap::from_pointee(parse(file, &read(file)?)?);
+        let file = file.to_owned();
+        Ok(Self(Some(Arc::new(Active { file, now }))))
+    }
+
+    /// Whether callers need a token.
+    pub fn are_needed(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// The account of a token.
+    pub fn find(&self, token: &[u8]) -> Option<Account> {
+        // All hashes are compared, and hashes have one length: the time tells nothing about a guess.
+        let given = Sha256::digest(token);
+        let now = self.0.as_ref()?.now.load();
+        let all = now.accounts.iter().flat_map(|account| {
+            let hashes = account.hashes.iter();
+            hashes.map(move |hash| (account, hash[..].ct_eq(&given)))
+        });
+        let found = all.fold(None, |found, (account, is_equal)| {
+            if is_equal.into() {
+                Some(account)
+            } else {
+                found
+            }
+        });
+        found.cloned()
+    }
+
+    /// The accounts that fit.
+    pub fn select(&self, fits: impl Fn(&Account) -> bool) -> Vec<Account> {
+        let now = self.0.as_ref().map(|active| active.now.load());
+        let all = now.iter().flat_map(|now| &now.accounts);
+        all.filter(|account| fits(account)).cloned().collect()
+    }
+
+    /// Fingerprint of the file in use.
+    pub fn fingerprint(&self) -> Option<String> {
+        Some(self.0.as_ref()?.now.load().fingerprint.clone())
+    }
+
+    /// Uses a changed file from now on, for ever.
+    pub async fn follow(self) {
+        let Some(active) = self.0 else { return };
+        let file = active.file.clone();
+        let take = |content: &Vec<u8>| {
+            active.now.store(Arc::new(parse(&active.file, content)?));
+            Ok(())
+        };
+        follow("auth.file", move || read(&file), take).await;
+    }
+}
+
+fn read(file: &Path) -> Result<Vec<u8>, UnusableAccounts> {
+    file_watcher::read(file, FILE_BYTES_MAX).map_err(|error| UnusableAccounts {
+        file: file.to_owned(),
+        reason: error.to_string(),
+    })
+}
+
+fn parse(file: &Path, content: &[u8]) -> Result<Loaded, UnusableAccounts> {
+    let accounts = accounts::parse(content).map_err(|reason| UnusableAccounts {
+        file: file.to_owned(),
+        reason,
+    })?;
+    Ok(Loaded {
+        accounts,
+        fingerprint: fingerprint(content),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rest::auth::hash;
+
+    #[test]
+    fn an_account_is_found_by_each_of_its_tokens_only() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("accounts.yaml");
+        let (one, two) = (hash("one"), hash("two"));
+        let text = format!("accounts: [{{name: a, role: reader, tokens: [\"{one}\", \"{two}\"]}}]");
+        std::fs::write(&file, text).unwrap();
+        let accounts = Accounts::load(Some(&file)).unwrap();
+        for token in ["one", "two"] {
+            assert_eq!(
+                accounts
+                    .find(token.as_bytes())
+                    .unwrap()
+                    .principal
+                    .to_string(),
+                "a"
+            );
+        }
+        for token in ["", "three", &one] {
+            assert!(accounts.find(token.as_bytes()).is_none(), "{token}");
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! Opens the newest snapshot for a reader outside of the quorum.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use dmq_log::{Disk, SnapshotReader};
+use dmq_metadata::LogIndex;
+use dmq_replica::{DriverInput, RequestError};
+use futures::Stream;
+use futures::stream::{StreamExt, try_unfold};
+
+use super::{RunningMember, internal};
+use crate::runtime::handle::{HandleError, SnapshotFile};
+
+/// Bytes that are read at once.
+const PIECE_BYTES: usize = 256 * 1024;
+/// The first snapshot that is taken may replace a damaged one.
+const ATTEMPTS: usize = 2;
+
+/// The newest whole snapshot, which covers all that is applied now if it must be `fresh`.
+pub(super) async fn open<D: Disk>(
+    member: &RunningMember<D>,
+    fresh: bool,
+) -> Result<SnapshotFile, HandleError> {
+    let mut wanted = if fresh {
+        member.snapshot().await?.index
+    } else {
+        LogIndex(0)
+    };
+    for _ in 0..ATTEMPTS {
+        let newest = newest(member).await?;
+        if let Some(file) = newest.filter(|file| file.info.meta.last.index >= wanted) {
+            return Ok(file);
+        }
+        wanted = member.snapshot().await?.index;
+    }
+    let reason = "the new snapshot cannot be read: look at the disk, or ask another node";
+    Err(RequestError::Unavailable(reason.to_owned()).into())
+}
+
+/// The newest whole snapshot, if there is one. The driver replaces damaged ones.
+async fn newest<D: Disk>(member: &RunningMember<D>) -> Result<Option<SnapshotFile>, HandleError> {
+    let store = Arc::clone(&member.snapshots);
+    let newest = tokio::task::spawn_blocking(move || store.newest()).await;
+    let newest = newest
+        .map_err(|error| internal(&error))?
+        .map_err(|error| internal(&error))?;
+    if let Some(damaged) = newest.damaged.first() {
+        let damaged = DriverInput::SnapshotDamaged(damaged.to_string());
+        member.driver.push_always(damaged);
+    }
+    Ok(newest.reader.map(|reader| SnapshotFile {
+        info: reader.info().clone(),
+        sha256: reader.file_sha256().to_owned(),
+        content: pieces(reader).boxed(),
+    }))
+}
+
+fn pieces<D: Disk>(reader: SnapshotReader<D>) -> impl Stream<Item = Result<Bytes, String>> {
+    try_unfold((Arc::new(reader), 0), |(reader, offset)| async move {
+        let file = Arc::clone(&reader);
+        let read = tokio::task::spawn_blocking(move || file.read_raw(offset, PIECE_BYTES)).await;
+        let piece = read
+            .map_err(|error| error.to_string())?
+            .map_err(|error| error.to_string())?;
+        let next = (reader, offset + piece.len() as u64);
+        Ok((!piece.is_empty()).then_some((piece, next)))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use dmq_log::{DataDir, FileDisk, FormatOptions, Identity, SnapshotMeta, SnapshotStore};
+    use dmq_metadata::{DirectoryId, Incarnation, NodeId, Term};
+    use dmq_raft::{Configuration, EntryId};
+    use sha2::{Digest, Sha256};
+
+    use super::*;
+
+    /// A snapshot that does not compress to less than a few pieces.
+    fn written(store: &SnapshotStore<FileDisk>) -> SnapshotReader<FileDisk> {
+        let last = EntryId::new(Term(1), LogIndex(5));
+        let meta = SnapshotMeta {
+            last,
+            configuration: (LogIndex(1), Configuration::default()),
+            cluster_id: "dmq".to_owned(),
+            incarnation: Incarnation::FIRST,
+            feature_level: 1,
+            state_hash: 0,
+        };
+        let mut writer = store.create(meta).unwrap();
+        for number in 0_u32..40_000 {
+            writer.write(&Sha256::digest(number.to_le_bytes())).unwrap();
+        }
+        writer.finish(BTreeMap::new()).unwrap();
+        store.reader(last).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_file_that_is_removed_is_read_to_its_end() {
+        let folder = tempfile::tempdir().unwrap();
+        let root = folder.path().join("node-1");
+        let identity = Identity {
+            cluster_id: "dmq".to_owned(),
+            incarnation: Incarnation::FIRST,
+            node: NodeId(1),
+            directory: DirectoryId::from_u128(1),
+        };
+        let options = FormatOptions {
+            segment_bytes: 16 << 10,
+            ..FormatOptions::default()
+        };
+        DataDir::format(&FileDisk, &root, &identity, &options).unwrap();
+        let store = SnapshotStore::open(&DataDir::open(&FileDisk, &root).unwrap()).unwrap();
+        let reader = written(&store);
+        let sha256 = reader.file_sha256().to_owned();
+
+        let mut pieces = std::pin::pin!(pieces(reader));
+        let mut found = Sha256::new();
+        found.update(pieces.next().await.unwrap().unwrap());
+        let file = dmq_log::snapshot_files(&FileDisk, &root).unwrap().remove(0);
+        std::fs::remove_file(file).unwrap();
+        let mut more = 0;
+        while let Some(piece) = pieces.next().await {
+            found.update(piece.unwrap());
+            more += 1;
+        }
+        assert!(more > 2, "{more} pieces");
+        assert_eq!(format!("{:x}", found.finalize()), sha256);
+    }
+}

@@ -1,0 +1,257 @@
+//! The applier's thread: applies committed entries and publishes the view.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
+
+use arc_swap::ArcSwap;
+use dmq_log::{CommitNote, Disk};
+use dmq_metadata::{FeatureLevel, LogIndex, StateHash};
+use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, View};
+
+use super::Threads;
+use super::commit_note::{NotedWork, Work};
+use crate::exit::Failure;
+use crate::metrics::Metrics;
+use crate::projector::FeedInlet;
+use crate::runtime::change_buffer::ChangeLog;
+use crate::runtime::queue::{self, Receiver, Sender};
+
+/// State hashes that are kept for `GET /state-hash?index=`: one for every entry, 40 bytes each.
+const HASHES_KEPT: usize = 8_192;
+
+/// The hashes of the newest entries.
+#[derive(Debug, Default)]
+pub struct HashRing(Mutex<VecDeque<(LogIndex, StateHash, FeatureLevel)>>);
+
+impl HashRing {
+    /// Begins with the state that the node starts with, so a user can check the hash that `restore` printed.
+    pub fn starting_at(view: &View) -> Self {
+        let image = &view.image;
+        let first = (view.last.index, image.state_hash(), image.feature_level());
+        Self(Mutex::new(VecDeque::from([first])))
+    }
+
+    /// The hash after the entry at `index`, if it is kept.
+    pub fn at(&self, index: LogIndex) -> Option<(StateHash, FeatureLevel)> {
+        let ring = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let position = ring
+            .binary_search_by_key(&index, |(index, ..)| *index)
+            .ok()?;
+        ring.get(position).map(|(_, hash, level)| (*hash, *level))
+    }
+
+    fn note(&self, feed: &FeedInput) {
+        let mut ring = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        match feed {
+            FeedInput::Changes { sets, .. } => {
+                ring.extend(
+                    sets.iter()
+                        .map(|set| (set.id.index, set.state_hash, set.feature_level)),
+                );
+                let surplus = ring.len().saturating_sub(HASHES_KEPT);
+                ring.drain(..surplus);
+            }
+            FeedInput::Replaced(_) => ring.clear(),
+            FeedInput::Start(_) | FeedInput::Durable(_) | FeedInput::Stored(_) => {}
+        }
+    }
+}
+
+/// Where the applier's outputs go.
+pub struct ApplierPorts {
+    /// The published view.
+    pub view: Arc<ArcSwap<View>>,
+    /// The kept hashes.
+    pub hashes: Arc<HashRing>,
+    /// The kept changes.
+    pub changes: Arc<ChangeLog>,
+    /// To the projector feed.
+    pub feed: FeedInlet,
+    /// To the driver.
+    pub driver: Sender<DriverInput>,
+    /// Where batches are counted.
+    pub metrics: Arc<Metrics>,
+}
+
+/// Starts the thread and its deputy.
+pub fn spawn<D: Disk>(
+    threads: &mut Threads,
+    applier: Applier<D>,
+    note: CommitNote<D>,
+    ports: ApplierPorts,
+) -> Result<Sender<ApplierInput>, Failure> {
+    let (sender, inbox) = queue::bounded(0);
+    let inbox = Arc::new(inbox);
+    let applying = Applying {
+        applier,
+        inbox: Arc::clone(&inbox),
+        batch: Vec::new(),
+        ports,
+    };
+    let work = NotedWork::start(threads, applying)?;
+    let queue = sender.clone();
+    let close = move || queue.close();
+    threads.start("applier", close, move || run(&work, &inbox, &note))?;
+    Ok(sender)
+}
+
+fn run<D: Disk>(work: &NotedWork<impl Work>, inbox: &Receiver<ApplierInput>, note: &CommitNote<D>) {
+    while inbox.wait_until(None) && work.run(|last| note.write(last)).is_some() {}
+    // After an orderly stop, the note outlives a loss of power.
+    note.sync();
+}
+
+struct Applying<D: Disk> {
+    applier: Applier<D>,
+    inbox: Arc<Receiver<ApplierInput>>,
+    /// Empty between two pieces; kept for its memory.
+    batch: Vec<ApplierInput>,
+    ports: ApplierPorts,
+}
+
+impl<D: Disk> Work for Applying<D> {
+    fn next(&mut self) -> Option<ApplierOutput> {
+        let started = Instant::now();
+        if !self.inbox.drain_until(&mut self.batch, Some(started)) {
+            return None;
+        }
+        for input in self.batch.drain(..) {
+            self.applier.push(input);
+        }
+        let output = self.applier.work()?;
+        count(&output, started, &self.ports.metrics);
+        Some(output)
+    }
+
+    fn hand_on(&mut self, output: ApplierOutput) {
+        hand_on(output, &self.ports);
+    }
+}
+
+fn count(output: &ApplierOutput, started: Instant, metrics: &Metrics) {
+    for input in &output.driver {
+        match input {
+            DriverInput::Applied(batch) => {
+                metrics
+                    .apply
+                    .observe_batch(started.elapsed(), batch.entries.len());
+                metrics.controller.observe_applied();
+            }
+            DriverInput::ApplierStopped(_) => {
+                metrics.apply.errors.inc();
+            }
+            _ => {}
+        }
+    }
+}
+
+/// The published view is still the one before these entries.
+fn note_changes(feed: &FeedInput, ports: &ApplierPorts) {
+    match feed {
+        FeedInput::Changes { sets, view } => {
+            let entries = sets.iter().map(|set| (set.id.index, &set.changes));
+            ports
+                .changes
+                .note(&ports.view.load().image, &view.image, entries);
+        }
+        FeedInput::Replaced(view) => ports.changes.restart(view.last.index),
+        FeedInput::Start(_) | FeedInput::Durable(_) | FeedInput::Stored(_) => {}
+    }
+}
+
+/// The order matters. Hashes and changes come first, so a reader of the view finds them. The view comes before the answers, so a client
+/// finds its own write.
+fn hand_on(output: ApplierOutput, ports: &ApplierPorts) {
+    if let Some(feed) = &output.feed {
+        ports.hashes.note(feed);
+        note_changes(feed, ports);
+    }
+    // The old view is freed after the answers.
+    let _old_view = output.view.map(|view| ports.view.swap(Arc::new(view)));
+    if let Some(feed) = output.feed {
+        ports.feed.push(feed);
+    }
+    if !output.driver.is_empty() {
+        ports.driver.push_all_always(output.driver);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_metadata::{Changes, ClusterId, Image, LogTime};
+    use dmq_raft::{Configuration, EntryId, Term};
+    use dmq_replica::{ChangeSet, ProjectorFeed};
+
+    use super::*;
+
+    /// Entries of the test: their hashes are all kept.
+    const ENTRIES: u64 = 4_000;
+
+    fn applied(image: &mut Image, index: u64) -> ApplierOutput {
+        dmq_metadata::advance(image, LogIndex(index)).unwrap();
+        let configuration = (LogIndex(1), Arc::new(Configuration::default()));
+        let id = EntryId {
+            index: LogIndex(index),
+            term: Term(1),
+        };
+        let view = View {
+            image: image.clone(),
+            last: id,
+            configuration: configuration.clone(),
+        };
+        let set = ChangeSet {
+            id,
+            changes: Changes::default(),
+            configuration,
+            state_hash: image.state_hash(),
+            feature_level: image.feature_level(),
+            log_time: LogTime(0),
+            size_bytes: 0,
+        };
+        ApplierOutput {
+            note: None,
+            view: Some(view.clone()),
+            feed: Some(FeedInput::Changes {
+                sets: vec![set],
+                view,
+            }),
+            driver: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn whoever_sees_an_index_finds_its_hash() {
+        let mut image = Image::new(ClusterId::parse("dmq").unwrap());
+        let first = View {
+            image: image.clone(),
+            last: EntryId::ZERO,
+            configuration: (LogIndex(0), Arc::default()),
+        };
+        let driver = queue::bounded(1).0;
+        let feed = ProjectorFeed::new(first.clone());
+        let (feed, _projector) = crate::projector::feed(feed, driver.clone());
+        let ports = ApplierPorts {
+            view: Arc::new(ArcSwap::from_pointee(first)),
+            hashes: Arc::default(),
+            changes: Arc::new(ChangeLog::new(LogIndex(0), 1)),
+            feed,
+            driver,
+            metrics: Arc::new(Metrics::new()),
+        };
+        let (view, hashes) = (Arc::clone(&ports.view), Arc::clone(&ports.hashes));
+        let reader = std::thread::spawn(move || {
+            loop {
+                let seen = view.load().image.index();
+                let kept = seen.0 == 0 || hashes.at(seen).is_some();
+                if !kept || seen.0 == ENTRIES {
+                    return kept;
+                }
+            }
+        });
+        for index in 1..=ENTRIES {
+            hand_on(applied(&mut image, index), &ports);
+        }
+        assert!(reader.join().unwrap(), "an index without its hash");
+    }
+}

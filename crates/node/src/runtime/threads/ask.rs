@@ -1,0 +1,74 @@
+//! The way of a request to the driver and of its answer back.
+
+use dmq_replica::{DriverInput, Reply, RequestError};
+use tokio::sync::oneshot;
+
+use crate::runtime::queue::Sender;
+
+/// Sends the request that `build` makes of its reply, and waits for the answer. It is `OVERLOADED` if the queue is full or
+/// closed. If the driver ends without an answer, it is `STOPPING`, or an unknown outcome if the request may have changed
+/// something.
+pub async fn ask<T: Send + 'static>(
+    driver: &Sender<DriverInput>,
+    build: impl FnOnce(Reply<T>) -> DriverInput,
+) -> Result<T, RequestError> {
+    let (sender, answer) = oneshot::channel();
+    // A caller that went away has no receiver any more.
+    let input = build(Reply::new(move |result| drop(sender.send(result))));
+    let gone = without_answer(&input);
+    let pushed = driver.push_quietly(input);
+    if let Some(wake_up) = pushed.map_err(|_| RequestError::Overloaded)? {
+        // The other requests that have arrived go first. Otherwise the first request is a group of its own, with a sync on every node.
+        tokio::task::yield_now().await;
+        drop(wake_up);
+    }
+    answer.await.unwrap_or(Err(gone))
+}
+
+/// What is known of a request that the driver took along and never answered.
+const fn without_answer(input: &DriverInput) -> RequestError {
+    match input {
+        DriverInput::Propose(..)
+        | DriverInput::Initialize(..)
+        | DriverInput::Transfer(..)
+        | DriverInput::ChangeMembership(..) => RequestError::OutcomeUnknown,
+        _ => RequestError::Stopping,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Debug;
+
+    use dmq_raft::{LogIndex, MembershipChange, NodeId};
+    use dmq_replica::{MembershipRequest, TransferRequest};
+
+    use super::*;
+
+    async fn asked<T: Debug + Send + 'static>(
+        build: impl FnOnce(Reply<T>) -> DriverInput,
+    ) -> RequestError {
+        let (driver, queue) = crate::runtime::queue::bounded(8);
+        let ends = async {
+            let mut taken = Vec::new();
+            queue.drain_until(&mut taken, Some(std::time::Instant::now()));
+            assert_eq!(taken.len(), 1, "the driver took the request");
+        };
+        let (answer, ()) = tokio::join!(biased; ask(&driver, build), ends);
+        answer.unwrap_err()
+    }
+
+    #[tokio::test]
+    async fn a_driver_that_ends_leaves_open_what_may_have_happened_and_nothing_else() {
+        let transfer = |reply| DriverInput::Transfer(TransferRequest::default(), reply);
+        assert_eq!(asked(transfer).await, RequestError::OutcomeUnknown);
+        let change = MembershipRequest {
+            change: MembershipChange::RemoveLearner(NodeId(4)),
+            expected: LogIndex(1),
+        };
+        let change = |reply| DriverInput::ChangeMembership(change, reply);
+        assert_eq!(asked(change).await, RequestError::OutcomeUnknown);
+        let snapshot = asked(DriverInput::TakeSnapshot).await;
+        assert_eq!(snapshot, RequestError::Stopping);
+    }
+}

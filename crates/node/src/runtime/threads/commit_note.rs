@@ -1,0 +1,274 @@
+//! The applier's thread writes the commit note before it hands a result on. A disk may block that write for minutes, so a
+//! second thread, the deputy, then applies the entries. No answer waits long for the note.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use dmq_raft::EntryId;
+use dmq_replica::ApplierOutput;
+
+use super::Threads;
+use crate::exit::Failure;
+use crate::runtime::queue::Receiver;
+
+/// The deputy looks this often, and takes over if the note has taken this long. A write into the page cache takes microseconds.
+const PATIENCE: Duration = Duration::from_millis(20);
+/// A deputy that has taken over looks for entries this often. Only the applier's thread may wait on the queue.
+const DEPUTY_PAUSE: Duration = Duration::from_millis(1);
+
+/// The work that the two threads share.
+pub(super) trait Work: Send + 'static {
+    /// Does one piece. `None`: no work waits.
+    fn next(&mut self) -> Option<ApplierOutput>;
+
+    /// Makes the result of a piece known.
+    fn hand_on(&mut self, output: ApplierOutput);
+}
+
+/// Work whose results wait for the commit note. A panic in the work poisons the lock, which ends both threads.
+pub(super) struct NotedWork<W> {
+    state: Mutex<State<W>>,
+    /// When the current write of a note began. It has a lock of its own, so a busy deputy sees the end of the write at once.
+    write_began: Mutex<Option<Instant>>,
+}
+
+struct State<W> {
+    work: W,
+    /// The result that waits for its note.
+    held: Option<ApplierOutput>,
+    /// The entry for the next note.
+    unnoted: Option<EntryId>,
+}
+
+impl<W: Work> NotedWork<W> {
+    /// Starts the deputy's thread.
+    pub(super) fn start(threads: &mut Threads, work: W) -> Result<Arc<Self>, Failure> {
+        let noted = Arc::new(Self::new(work));
+        let shared = Arc::clone(&noted);
+        threads.with_queue("applier-deputy", move |end| shared.run_deputy(end))?;
+        Ok(noted)
+    }
+
+    /// For the applier's thread: does all the work that waits. `None`: the deputy has panicked.
+    pub(super) fn run(&self, write_note: impl Fn(EntryId)) -> Option<()> {
+        let mut state = self.state.lock().ok()?;
+        while state.hold_next() {
+            while let Some(last) = state.unnoted.take() {
+                drop(state);
+                *self.write_began() = Some(Instant::now());
+                write_note(last);
+                *self.write_began() = None;
+                state = self.state.lock().ok()?;
+            }
+            state.release();
+        }
+        Some(())
+    }
+
+    const fn new(work: W) -> Self {
+        let (held, unnoted) = (None, None);
+        Self {
+            state: Mutex::new(State {
+                work,
+                held,
+                unnoted,
+            }),
+            write_began: Mutex::new(None),
+        }
+    }
+
+    /// Runs until `end` is closed.
+    fn run_deputy(&self, end: &Receiver<()>) {
+        while let Some(pause) = self.deputize(Instant::now())
+            && end.wait_until(Some(Instant::now() + pause))
+        {}
+    }
+
+    /// Does one piece if the note is late. Returns the pause before the next call, or `None` after a panic in the work.
+    fn deputize(&self, now: Instant) -> Option<Duration> {
+        // This lock comes first: the applier's thread must take it after a late write, and then finds what the deputy has left.
+        let mut state = self.state.lock().ok()?;
+        let began = self.write_began().unwrap_or(now);
+        let patience = PATIENCE.saturating_sub(now.saturating_duration_since(began));
+        if !patience.is_zero() {
+            return Some(patience);
+        }
+        state.release();
+        if !state.hold_next() {
+            return Some(DEPUTY_PAUSE);
+        }
+        state.release();
+        Some(Duration::ZERO)
+    }
+
+    fn write_began(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.write_began
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<W: Work> State<W> {
+    /// `false`: no work waits.
+    fn hold_next(&mut self) -> bool {
+        let Some(output) = self.work.next() else {
+            return false;
+        };
+        self.unnoted = output.note.or(self.unnoted);
+        self.held = Some(output);
+        true
+    }
+
+    fn release(&mut self) {
+        if let Some(output) = self.held.take() {
+            self.work.hand_on(output);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+    use std::sync::mpsc;
+
+    use dmq_raft::{LogIndex, Term};
+
+    use self::Event::{HandedOn, Noted};
+    use super::*;
+
+    /// The index of an entry that makes the work panic.
+    const DEFECT: u64 = 0;
+    const HUNG_AFTER: Duration = Duration::from_mins(5);
+
+    #[derive(Debug, PartialEq, Eq)]
+    enum Event {
+        Noted(u64),
+        HandedOn(u64),
+    }
+
+    struct Entries {
+        committed: mpsc::Receiver<u64>,
+        report: mpsc::Sender<Event>,
+    }
+
+    impl Work for Entries {
+        fn next(&mut self) -> Option<ApplierOutput> {
+            let index = self.committed.try_recv().ok()?;
+            assert_ne!(index, DEFECT);
+            Some(ApplierOutput {
+                note: Some(EntryId::new(Term(1), LogIndex(index))),
+                ..ApplierOutput::default()
+            })
+        }
+
+        fn hand_on(&mut self, output: ApplierOutput) {
+            let index = output.note.unwrap().index.0;
+            self.report.send(HandedOn(index)).unwrap();
+        }
+    }
+
+    /// The test's side of [`Entries`].
+    struct Script {
+        commit: mpsc::Sender<u64>,
+        report: mpsc::Sender<Event>,
+        events: mpsc::Receiver<Event>,
+    }
+
+    impl Script {
+        fn of(indexes: &[u64]) -> (Self, Entries) {
+            let ((commit, committed), (report, events)) = (mpsc::channel(), mpsc::channel());
+            for index in indexes {
+                commit.send(*index).unwrap();
+            }
+            let entries = Entries {
+                committed,
+                report: report.clone(),
+            };
+            (
+                Self {
+                    commit,
+                    report,
+                    events,
+                },
+                entries,
+            )
+        }
+
+        fn note(&self, last: EntryId) {
+            self.report.send(Noted(last.index.0)).unwrap();
+        }
+
+        fn events(&self) -> Vec<Event> {
+            self.events.try_iter().collect()
+        }
+    }
+
+    fn too_late() -> Instant {
+        Instant::now() + PATIENCE
+    }
+
+    #[test]
+    fn a_result_waits_for_a_note_that_is_in_time() {
+        let (script, entries) = Script::of(&[1, 2]);
+        let work = NotedWork::new(entries);
+        assert_eq!(work.deputize(too_late()), Some(PATIENCE));
+        let write = |last| {
+            let began = work.write_began().unwrap();
+            assert_eq!(work.deputize(began + PATIENCE / 2), Some(PATIENCE / 2));
+            script.note(last);
+        };
+        work.run(write).unwrap();
+        assert_eq!(
+            script.events(),
+            [Noted(1), HandedOn(1), Noted(2), HandedOn(2)]
+        );
+    }
+
+    #[test]
+    fn a_disk_that_does_not_answer_holds_up_no_result() {
+        let (script, entries) = Script::of(&[1]);
+        let mut threads = Threads::new(tokio::sync::mpsc::unbounded_channel().0);
+        let work = NotedWork::start(&mut threads, entries).unwrap();
+        let write = |last: EntryId| {
+            if last.index.0 == 1 {
+                for index in 1..=100 {
+                    assert_eq!(script.events.recv_timeout(HUNG_AFTER), Ok(HandedOn(index)));
+                    script.commit.send(index + 1).unwrap();
+                }
+            }
+            script.note(last);
+        };
+        work.run(write).unwrap();
+        threads.stop();
+        assert!(script.events().contains(&Noted(101)));
+    }
+
+    #[test]
+    fn results_wait_for_their_notes_again_after_a_late_write() {
+        let (script, entries) = Script::of(&[1, 2, 3]);
+        let work = NotedWork::new(entries);
+        let write = |last: EntryId| {
+            let began = work.write_began().unwrap();
+            work.deputize(if last.index.0 == 1 { too_late() } else { began })
+                .unwrap();
+            script.note(last);
+        };
+        work.run(write).unwrap();
+        let events = script.events();
+        assert_eq!(events[..2], [HandedOn(1), HandedOn(2)]);
+        assert_eq!(events[2..], [Noted(1), Noted(2), Noted(3), HandedOn(3)]);
+        assert_eq!(work.deputize(too_late()), Some(PATIENCE));
+    }
+
+    #[test]
+    fn a_panic_of_the_deputy_ends_the_applier() {
+        let (script, entries) = Script::of(&[1, DEFECT, 3]);
+        let work = NotedWork::new(entries);
+        let write = |_| {
+            catch_unwind(AssertUnwindSafe(|| work.deputize(too_late()))).unwrap_err();
+        };
+        assert_eq!(work.run(write), None);
+        assert_eq!(work.deputize(too_late()), None);
+        assert_eq!(script.events(), [HandedOn(1)]);
+    }
+}

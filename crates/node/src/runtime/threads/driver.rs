@@ -1,0 +1,254 @@
+//! The thread that owns the driver. Each turn drains the queue and dispatches the outputs. It does
+//! no I/O, no apply and no SQL.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use dmq_raft::{LogIndex, MemberId};
+use dmq_replica::{
+    Answer, ApplierInput, Driver, DriverInput, DriverOutput, HeldImage, LogInput, PeerMessage,
+};
+use tokio::sync::watch;
+
+use super::commit_times::CommitTimes;
+use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
+use crate::config::TICK;
+use crate::exit::Failure;
+use crate::runtime::driver_outputs::{self, NodeShell};
+use crate::runtime::queue::{Receiver, Sender};
+
+/// Where the driver's outputs go. Every port returns at once.
+pub(crate) struct DriverPorts {
+    /// To the log writer.
+    pub log: Sender<LogInput>,
+    /// To the applier.
+    pub applier: Sender<ApplierInput>,
+    /// To the snapshot thread.
+    pub snapshots: Sender<HeldImage>,
+    /// To the projector feed: entries up to here are durable on this node.
+    pub durable: watch::Sender<LogIndex>,
+    /// Everything else.
+    pub shell: NodeShell,
+    /// The sign of life that `/livez` reads.
+    pub beat: Arc<Beat>,
+}
+
+/// When the driver last made a turn, for `/livez`.
+#[derive(Debug)]
+pub struct Beat {
+    started: Instant,
+    last_ms: AtomicU64,
+}
+
+impl Default for Beat {
+    fn default() -> Self {
+        Self {
+            started: Instant::now(),
+            last_ms: AtomicU64::new(0),
+        }
+    }
+}
+
+impl Beat {
+    /// Something turned.
+    pub fn touch(&self) {
+        let now = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
+        self.last_ms.store(now, Ordering::Relaxed);
+    }
+
+    /// Time since then.
+    pub fn age(&self) -> Duration {
+        let last = Duration::from_millis(self.last_ms.load(Ordering::Relaxed));
+        self.started.elapsed().saturating_sub(last)
+    }
+}
+
+/// Starts the thread. It takes its work from `inbox`.
+pub(crate) fn spawn(
+    threads: &mut Threads,
+    driver: Driver,
+    inbox: Receiver<DriverInput>,
+    ports: DriverPorts,
+    election_timeout: Duration,
+) -> Result<(), Failure> {
+    let ticks = dmq_replica::ticks(TICK, election_timeout);
+    let clock = Clock {
+        next: Instant::now() + TICK,
+        catch_up_ticks_max: u32::try_from(ticks).unwrap_or(u32::MAX) / CATCH_UP_TICKS_DIVISOR,
+    };
+    let queue = ports.shell.driver.clone();
+    let thread = DriverThread {
+        driver,
+        ports,
+        clock,
+        commit_times: CommitTimes::default(),
+        exiting: false,
+    };
+    let run = move || thread.run(&inbox);
+    threads.start("driver", move || queue.close(), run)
+}
+
+struct DriverThread {
+    driver: Driver,
+    ports: DriverPorts,
+    clock: Clock,
+    commit_times: CommitTimes,
+    /// The driver has said `Exit`.
+    exiting: bool,
+}
+
+impl DriverThread {
+    /// Runs until the driver exits or the queue is closed.
+    fn run(mut self, inbox: &Receiver<DriverInput>) {
+        let mut batch = Vec::new();
+        while !self.exiting {
+            let idle_since = Instant::now();
+            if !inbox.drain_some_until(&mut batch, TURN_INPUTS_MAX, Some(self.clock.next)) {
+                return;
+            }
+            let began = Instant::now();
+            if let Some(wait) = inbox.longest_wait() {
+                let queue = &self.ports.shell.metrics.raft.queue;
+                queue.observe(wait.as_secs_f64());
+            }
+            self.turn(&mut batch);
+            let is_gathering = self.driver.pacing().groups_in_flight > 0;
+            inbox.sleep_through(is_gathering.then_some(is_command));
+            let (waited, worked) = (began.duration_since(idle_since), began.elapsed());
+            self.ports.shell.metrics.raft.observe_turn(waited, worked);
+        }
+    }
+
+    /// What arrived comes before the ticks: it happened earlier.
+    fn turn(&mut self, batch: &mut Vec<DriverInput>) {
+        let ticks = self.clock.elapsed();
+        let ticking = (0..ticks).map(|_| DriverInput::Tick);
+        let output = self.driver.turn(&mut batch.drain(..).chain(ticking));
+        self.carry_out(output, ticks);
+        self.ports.beat.touch();
+    }
+
+    /// In the order of the fields.
+    fn carry_out(&mut self, output: DriverOutput, ticks: u32) {
+        self.write(output.log, ticks);
+        if let Some(index) = output.durable {
+            self.ports.durable.send_replace(index);
+        }
+        for (to, message) in output.send {
+            self.send(to, message);
+        }
+        for message in output.send_snapshots {
+            self.ports.shell.send_snapshot(message);
+        }
+        self.apply(output.applier);
+        let ports = &self.ports;
+        if let Some(image) = output.write_snapshot {
+            ports.snapshots.push_always(image);
+        }
+        for digest in output.pins {
+            ports.shell.pin(digest);
+        }
+        for (to, digest) in output.request_pins {
+            ports.shell.request_pin(to, digest);
+        }
+        output.alarms.into_iter().for_each(driver_outputs::tell);
+        if let Some(event) = &output.event {
+            ports.shell.event(event);
+        }
+        if output.status {
+            self.ports.shell.status(self.driver.status());
+        }
+        output.answers.into_iter().for_each(Answer::give);
+        if let Some(reason) = output.exit {
+            self.exiting = true;
+            self.ports.shell.exit(reason);
+        }
+    }
+
+    fn write(&mut self, mut log: Vec<LogInput>, ticks: u32) {
+        let now = Instant::now();
+        for input in &log {
+            if let LogInput::Persist(persist) = input {
+                self.commit_times.handed_over(persist, now);
+            }
+        }
+        log.extend(idle_tick(ticks, &self.ports.log));
+        if !log.is_empty() {
+            self.ports.log.push_all_always(log);
+        }
+    }
+
+    fn apply(&mut self, inputs: Vec<ApplierInput>) {
+        let now = Instant::now();
+        for input in &inputs {
+            if let ApplierInput::Apply(entries) = input {
+                for took in self.commit_times.committed(*entries.range.end(), now) {
+                    let commit = &self.ports.shell.metrics.raft.commit;
+                    commit.observe(took.as_secs_f64());
+                }
+            }
+        }
+        if !inputs.is_empty() {
+            self.ports.applier.push_all_always(inputs);
+        }
+    }
+
+    /// A peer that takes no messages is reported to the core in the next turn. A report may be lost.
+    fn send(&self, to: MemberId, message: PeerMessage) {
+        let may_be_lost = matches!(message, PeerMessage::Report(_));
+        if !self.ports.shell.send(to, message) && !may_be_lost {
+            let unreachable = DriverInput::Unreachable(to);
+            self.ports.shell.driver.push_always(unreachable);
+        }
+    }
+}
+
+const fn is_command(input: &DriverInput) -> bool {
+    matches!(input, DriverInput::Propose(..))
+}
+
+/// A tick for the log writer, which counts idle time. One that has work waiting is not idle, and one whose disk hangs would
+/// let them pile up.
+fn idle_tick(ticks: u32, log: &Sender<LogInput>) -> Option<LogInput> {
+    (ticks > 0 && log.is_empty()).then_some(LogInput::Tick)
+}
+
+/// Counts the ticks that went by.
+struct Clock {
+    next: Instant,
+    /// Most ticks that one turn makes up for after a pause.
+    catch_up_ticks_max: u32,
+}
+
+impl Clock {
+    fn elapsed(&mut self) -> u32 {
+        let now = Instant::now();
+        let Some(late) = now.checked_duration_since(self.next) else {
+            return 0;
+        };
+        let ticks = 1 + u32::try_from(late.as_nanos() / TICK.as_nanos()).unwrap_or(u32::MAX - 1);
+        if ticks > self.catch_up_ticks_max {
+            self.next = now + TICK;
+            return self.catch_up_ticks_max.max(1);
+        }
+        self.next += TICK * ticks;
+        ticks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::queue;
+
+    #[test]
+    fn ticks_do_not_pile_up_before_a_log_writer_that_hangs() {
+        let (log, inbox) = queue::bounded(1);
+        for _ in 0..1_000 {
+            log.push_all_always(idle_tick(1, &log));
+        }
+        assert_eq!(log.len(), 1);
+        drop(inbox);
+    }
+}

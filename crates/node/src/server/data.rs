@@ -1,0 +1,168 @@
+//! Opens what a node has on disk: directory, log, newest snapshot, image.
+
+use dmq_log::{DataDir, DataDirError, FileDisk, LogOptions};
+use dmq_metadata::{ClusterId, Incarnation};
+use dmq_replica::{Member, StartError};
+
+use super::settings::settings;
+use super::stale_database;
+use crate::cli::commands::format_directory;
+use crate::config::{Config, node_dir};
+use crate::exit::{Exit, Failure};
+use crate::identity::NodeIdentity;
+
+/// The cluster id of a quorum that `--bootstrap` makes, unless the configuration names one.
+const CLUSTER_ID_DEFAULT: &str = "dmq";
+
+/// A node's data, recovered.
+pub(super) struct Opened {
+    /// The locked directory.
+    pub(super) data_dir: DataDir<FileDisk>,
+    /// What it says of us.
+    pub(super) identity: NodeIdentity,
+    /// The parts of the member.
+    pub(super) member: Member<FileDisk>,
+}
+
+impl Opened {
+    /// Whether the node has no configuration: it never was a member, or is about to become one of the first.
+    pub(super) fn is_unborn(&self) -> bool {
+        self.member.reader.last().index.0 == 0
+    }
+
+    /// Whether it has not even agreed to the first voters of a quorum.
+    pub(super) fn is_untouched(&self) -> bool {
+        self.is_unborn() && self.data_dir.pinned().ok().flatten().is_none()
+    }
+}
+
+/// Opens the directory, on a thread that may block; with `bootstrap` an empty one is formatted first.
+pub(super) async fn open(config: &Config, bootstrap: bool) -> Result<Opened, Failure> {
+    let config = config.clone();
+    tokio::task::spawn_blocking(move || open_blocking(&config, bootstrap))
+        .await
+        .map_err(|error| Failure::new(Exit::Defect, error))?
+}
+
+fn open_blocking(config: &Config, bootstrap: bool) -> Result<Opened, Failure> {
+    let disk = FileDisk;
+    let root = node_dir(&config.raft.log_dir, config.node_id);
+    let found = DataDir::open(&disk, &root);
+    let is_formatted = found.is_ok();
+    let data_dir = match found {
+        Err(DataDirError::NotFormatted { .. }) if bootstrap => {
+            let cluster = new_cluster(config)?;
+            stale_database::check(config, &cluster)?;
+            format_new(config, &cluster)?;
+            DataDir::open(&disk, &root).map_err(refused)?
+        }
+        opened => opened.map_err(refused)?,
+    };
+    let identity = identity_of(config, &data_dir)?;
+    let settings = settings(config, identity.member, random());
+    let member = Member::open(&data_dir, settings, LogOptions::default()).map_err(not_opened)?;
+    report(&member);
+    let opened = Opened {
+        data_dir,
+        identity,
+        member,
+    };
+    if bootstrap && is_formatted && opened.is_unborn() {
+        stale_database::check(config, &opened.identity.cluster)?;
+    }
+    Ok(opened)
+}
+
+/// The cluster that `--bootstrap` begins.
+fn new_cluster(config: &Config) -> Result<ClusterId, Failure> {
+    match &config.cluster_id {
+        Some(cluster) => Ok(cluster.clone()),
+        None => ClusterId::parse(CLUSTER_ID_DEFAULT)
+            .map_err(|error| Failure::new(Exit::Usage, error.message)),
+    }
+}
+
+fn format_new(config: &Config, cluster: &ClusterId) -> Result<(), Failure> {
+    let root = node_dir(&config.raft.log_dir, config.node_id);
+    format_directory(&root, cluster, Incarnation::FIRST, config.node_id, false)?;
+    tracing::info!(directory = %root.display(), %cluster, "formatted a new data directory");
+    Ok(())
+}
+
+/// The directory decides who we are; a configuration that says otherwise is refused.
+fn identity_of(config: &Config, data_dir: &DataDir<FileDisk>) -> Result<NodeIdentity, Failure> {
+    let found = data_dir.identity();
+    if let Some(expected) = &config.cluster_id
+        && expected.as_str() != found.cluster_id
+    {
+        return Err(foreign(
+            "dmq.kraft.cluster.id",
+            expected,
+            data_dir,
+            &found.cluster_id,
+        ));
+    }
+    if config.node_id != found.node {
+        return Err(foreign(
+            "dmq.kraft.node-id",
+            &config.node_id,
+            data_dir,
+            &found.node,
+        ));
+    }
+    let cluster = ClusterId::parse(&found.cluster_id)
+        .map_err(|error| Failure::new(Exit::DataDirectory, error.message))?;
+    Ok(NodeIdentity {
+        cluster,
+        incarnation: found.incarnation,
+        member: found.member(),
+    })
+}
+
+fn foreign(
+    key: &str,
+    expected: &dyn std::fmt::Display,
+    data_dir: &DataDir<FileDisk>,
+    found: &dyn std::fmt::Display,
+) -> Failure {
+    let path = data_dir.path().display();
+    let rule = "must be that of the data directory";
+    let message =
+        format!("`{key}` = `{expected}`; the rule: {rule}, and {path} belongs to `{found}`");
+    Failure::new(Exit::DataDirectory, message)
+}
+
+fn report(member: &Member<FileDisk>) {
+    for damaged in &member.damaged_snapshots {
+        tracing::error!(%damaged, "a snapshot is damaged; an older one is used");
+    }
+    tracing::info!(
+        first = member.reader.start().index.0 + 1,
+        last = member.reader.last().index.0,
+        image = member.view.last.index.0,
+        "recovered the log"
+    );
+}
+
+fn refused(error: DataDirError) -> Failure {
+    Failure::new(Exit::DataDirectory, error)
+}
+
+fn not_opened(error: StartError) -> Failure {
+    let exit = match &error {
+        StartError::Config(_) => Exit::Usage,
+        StartError::Directory(_)
+        | StartError::Log(_)
+        | StartError::Write(_)
+        | StartError::Snapshot(_)
+        | StartError::ClusterId(_)
+        | StartError::MissingSnapshot { .. }
+        | StartError::OtherHistory { .. } => Exit::DataDirectory,
+    };
+    Failure::new(exit, error)
+}
+
+/// Differs at every start: elections must not be timed alike on all nodes.
+fn random() -> u64 {
+    rand::random()
+}

@@ -1,0 +1,253 @@
+//! The parts of a running member, and what they share.
+
+use std::sync::Arc;
+
+use dmq_log::{DataDir, FileDisk, LogReader, SnapshotStore};
+use dmq_metadata::{FeatureLevel, LogIndex};
+use dmq_raft::Role;
+use dmq_replica::{DriverInput, ExitReason, Member, MemberIdentity, Status};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+
+use super::data::Opened;
+use super::housekeeping;
+use crate::config::Config;
+use crate::exit::{Exit, Failure};
+use crate::metrics::Metrics;
+use crate::peer::{Addressee, Inbound, LinkContext, Links, PeerBook, RaftService, Receiving};
+use crate::projector::{self, ProjectorContext};
+use crate::rest::NodeTls;
+use crate::runtime::driver_outputs::NodeShell;
+use crate::runtime::handle::Handle;
+use crate::runtime::member::RunningMember;
+use crate::runtime::queue::{self, Receiver, Sender};
+use crate::runtime::status::StatusView;
+use crate::runtime::threads::{
+    self, ApplierPorts, DRIVER_QUEUE_MAX, DriverPorts, Ended, SnapshotWork, Threads,
+};
+
+/// A running member.
+pub(super) struct Parts {
+    /// What REST uses.
+    pub(super) handle: Handle,
+    /// Counted by all.
+    pub(super) metrics: Arc<Metrics>,
+    /// Our side of every peer call.
+    pub(super) own: Arc<Addressee>,
+    /// TLS on the ports.
+    pub(super) tls: NodeTls,
+    /// The address book.
+    pub(super) book: PeerBook,
+    /// The ways to the peers.
+    pub(super) links: Arc<Links>,
+    /// The driver's queue.
+    pub(super) driver: Sender<DriverInput>,
+    /// What the node's data lies in.
+    pub(super) data_dir: DataDir<FileDisk>,
+    /// It had no configuration when it was opened.
+    pub(super) unborn: bool,
+    snapshots: Arc<SnapshotStore<FileDisk>>,
+    threads: Threads,
+    tasks: Vec<JoinHandle<()>>,
+    ends: mpsc::UnboundedReceiver<Ended>,
+    told: mpsc::UnboundedReceiver<ExitReason>,
+}
+
+impl Parts {
+    /// Starts every part of the member.
+    pub(super) fn start(config: &Config, opened: Opened) -> Result<Self, Failure> {
+        let unborn = opened.is_unborn();
+        let Opened {
+            data_dir,
+            identity,
+            member,
+        } = opened;
+        let tls =
+            NodeTls::new(config, &identity).map_err(|error| Failure::new(Exit::Usage, error))?;
+        let (driver, inbox) = queue::bounded(DRIVER_QUEUE_MAX);
+        let (ends, ended) = mpsc::unbounded_channel();
+        let (exits, told) = mpsc::unbounded_channel();
+        let book = PeerBook::new(&config.nodes);
+        let url = config.server.advertised_url.clone();
+        let mut view = StatusView::new(url.clone(), book.clone());
+        let not_started = Status::new(MemberIdentity {
+            cluster_id: identity.cluster.to_string(),
+            incarnation: identity.incarnation,
+            member: identity.member,
+        });
+        let published = watch::Sender::new(Arc::new(view.update(not_started)));
+        let status = published.subscribe();
+        let running = RunningMember::new(&member, driver.clone(), status.clone(), config);
+        let running = Arc::new(running);
+        let shell = NodeShell {
+            links: Arc::new(Links::default()),
+            own: Arc::new(Addressee {
+                identity,
+                url,
+                rest_port: config.server.port,
+                features: (FeatureLevel::ZERO, FeatureLevel::MAX),
+            }),
+            data_dir: data_dir.clone(),
+            snapshots: Arc::clone(&running.snapshots),
+            driver: driver.clone(),
+            runtime: tokio::runtime::Handle::current(),
+            view,
+            published,
+            snapshot_index: watch::Sender::new(LogIndex(0)),
+            demand: running.demand.clone(),
+            metrics: Arc::clone(&running.metrics),
+            exits,
+        };
+        let mut parts = Self {
+            handle: Handle::new(running.clone(), status),
+            metrics: Arc::clone(&running.metrics),
+            own: Arc::clone(&shell.own),
+            tls,
+            book,
+            links: Arc::clone(&shell.links),
+            driver,
+            data_dir,
+            unborn,
+            snapshots: Arc::clone(&running.snapshots),
+            threads: Threads::new(ends.clone()),
+            tasks: Vec::new(),
+            ends: ended,
+            told,
+        };
+        parts.connect(config, member, inbox, &running, shell, ends)?;
+        Ok(parts)
+    }
+
+    /// Starts the tasks and threads. Each gets the queues of those that it feeds, so the driver comes last.
+    fn connect(
+        &mut self,
+        config: &Config,
+        member: Member<FileDisk>,
+        inbox: Receiver<DriverInput>,
+        running: &RunningMember<FileDisk>,
+        shell: NodeShell,
+        ends: mpsc::UnboundedSender<Ended>,
+    ) -> Result<(), Failure> {
+        let durable = watch::Sender::new(member.reader.last().index);
+        let projector = self.projector(config, &member, &shell, durable.subscribe(), ends);
+        let (feed, changes) = projector::feed(member.feed, self.driver.clone());
+        self.tasks = vec![
+            projector::spawn(projector, changes),
+            self.follow_peers(member.reader),
+        ];
+        let (threads, driver, metrics) = (&mut self.threads, &self.driver, &self.metrics);
+        let log = threads::spawn_log_writer(
+            threads,
+            member.writer,
+            driver.clone(),
+            Arc::clone(&running.log_beat),
+            Arc::clone(metrics),
+        )?;
+        let ports = ApplierPorts {
+            view: Arc::clone(&running.view),
+            hashes: Arc::clone(&running.hashes),
+            changes: Arc::clone(&running.changes),
+            feed,
+            driver: driver.clone(),
+            metrics: Arc::clone(metrics),
+        };
+        let applier = threads::spawn_applier(threads, member.applier, member.note.clone(), ports)?;
+        let work = SnapshotWork {
+            store: Arc::clone(&self.snapshots),
+            identity: self.data_dir.identity().clone(),
+            driver: driver.clone(),
+            metrics: Arc::clone(metrics),
+        };
+        let snapshots = threads::spawn_snapshots(threads, work)?;
+        housekeeping::spawn(threads, member.spares, member.note)?;
+        let ports = DriverPorts {
+            log,
+            applier,
+            snapshots,
+            durable,
+            shell,
+            beat: Arc::clone(&running.driver_beat),
+        };
+        let election_timeout = config.raft.election_timeout;
+        threads::spawn_driver(threads, member.driver, inbox, ports, election_timeout)
+    }
+
+    fn projector(
+        &self,
+        config: &Config,
+        member: &Member<FileDisk>,
+        shell: &NodeShell,
+        durable: watch::Receiver<LogIndex>,
+        ends: mpsc::UnboundedSender<Ended>,
+    ) -> ProjectorContext<FileDisk> {
+        let identity = &self.own.identity;
+        ProjectorContext {
+            owner: dmq_store::Owner {
+                cluster_id: identity.cluster.clone(),
+                incarnation: identity.incarnation,
+                node: identity.member.node,
+                directory: identity.member.directory,
+            },
+            url: config.store_url.clone(),
+            credentials: config.store_credentials.clone(),
+            directory: config.node_dir(),
+            reader: member.reader.clone(),
+            changes_after: member.image_from,
+            snapshot_index: shell.snapshot_index.subscribe(),
+            demand: shell.demand.clone(),
+            durable,
+            metrics: Arc::clone(&self.metrics),
+            lost_entries: Box::new(move |reason| {
+                drop(ends.send(Ended::LostEntries(reason.to_string())));
+            }),
+        }
+    }
+
+    fn follow_peers(&self, reader: LogReader<FileDisk>) -> JoinHandle<()> {
+        let context = LinkContext {
+            own: Arc::clone(&self.own),
+            book: self.book.clone(),
+            driver: self.driver.clone(),
+            filler: Arc::new(move |message, range| dmq_replica::fill(&reader, message, range)),
+            tls: self.tls.peers.clone(),
+        };
+        tokio::spawn(Arc::clone(&self.links).follow(context))
+    }
+
+    /// The service that takes the peers' calls.
+    pub(super) fn service(&self) -> RaftService {
+        let status = self.handle.watch_status();
+        let data_dir = self.data_dir.clone();
+        let links = Arc::clone(&self.links);
+        RaftService::new(Inbound {
+            own: Arc::clone(&self.own),
+            book: self.book.clone(),
+            driver: self.driver.clone(),
+            initialized: Box::new(move || status.borrow().role != Role::Uninitialized),
+            pinned: Box::new(move || data_dir.pinned().ok().flatten()),
+            snapshots: Arc::new(Receiving::new(Arc::clone(&self.snapshots))),
+            heard: Box::new(move |node| links.wake(node)),
+        })
+    }
+
+    /// Waits until a part or the driver ends the node. What the driver says goes first: the threads end
+    /// because of it.
+    pub(super) async fn ended(&mut self) -> Ended {
+        tokio::select! {
+            biased;
+            Some(reason) = self.told.recv() => Ended::Told(reason),
+            Some(ended) = self.ends.recv() => self.told.try_recv().map_or(ended, Ended::Told),
+        }
+    }
+
+    /// Ends the parts. A log that failed is left alone.
+    pub(super) fn stop(self, ended: &Ended) {
+        self.links.clear();
+        self.tasks.iter().for_each(JoinHandle::abort);
+        if matches!(ended, Ended::Told(ExitReason::Stopped)) {
+            self.threads.stop();
+        } else {
+            self.driver.close();
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! The ports of a node, bound before anything else so that a port in use is the first thing said.
+
+use crate::config::{Bind, Config};
+use crate::exit::Failure;
+use crate::net::listener::{Bound, Listener};
+
+/// A node's ports: [`Bound`] while it opens its data, then with a [`Listener`] each.
+pub(super) struct Ports<T> {
+    /// REST.
+    pub(super) rest: T,
+    /// What is passed on to the controller, if it has a port.
+    pub(super) controller: Option<T>,
+    /// gRPC.
+    pub(super) peers: T,
+    /// Health and metrics, if they have a port of their own.
+    pub(super) management: Option<T>,
+}
+
+impl Ports<Bound> {
+    /// Binds all ports of the configuration.
+    pub(super) fn bind(config: &Config) -> Result<Self, Failure> {
+        let host = config.server.host;
+        let own_port = "own port in dmq.kraft.cluster.nodes";
+        Ok(Self {
+            rest: bind(host, config.server.port, "server.port")?,
+            peers: bind(host, config.own().port, own_port)?,
+            controller: bind_if(
+                host,
+                config.server.controller_port,
+                "server.controller-port",
+            )?,
+            management: bind_if(host, config.management_port, "management.port")?,
+        })
+    }
+
+    /// Takes calls on all of them.
+    pub(super) fn listen(self) -> Result<Ports<Listener>, Failure> {
+        Ok(Ports {
+            rest: listen(self.rest)?,
+            peers: listen(self.peers)?,
+            controller: self.controller.map(listen).transpose()?,
+            management: self.management.map(listen).transpose()?,
+        })
+    }
+}
+
+fn bind_if(host: Bind, port: Option<u16>, key: &str) -> Result<Option<Bound>, Failure> {
+    port.map(|port| bind(host, port, key)).transpose()
+}
+
+fn bind(host: Bind, port: u16, key: &str) -> Result<Bound, Failure> {
+    Bound::bind(host, port).map_err(|error| {
+        Failure::failed(format!(
+            "`{key}` = `{port}`: cannot listen on {host} ({error})"
+        ))
+    })
+}
+
+fn listen(bound: Bound) -> Result<Listener, Failure> {
+    let port = bound.port();
+    bound.listen().map_err(|error| {
+        Failure::failed(format!(
+            "port {port} was taken by another program while this node started ({error})"
+        ))
+    })
+}
