@@ -1,57 +1,20 @@
 //! The REST interface of a node (DESIGN section 7).
 //!
-//! Reading order: `router` (which route leads where), `openapi` (how routes are described), one file per group of
-//! routes (`topics`, `partitions`, `batch`, `transaction`, `brokers`, `configs`, `changes`, `controller`, `cluster`, `quorum`, `snapshots`, `events`, `probes`, `features`,
-//! `summary`, `health`, `page`), `submit` (what all writes share), `admission` (who may use it), `extract`, `body`, `json`, `value` and `misfit` (what is
-//! taken from a request), `respond`, `large` and `error` (what leaves), `server`, `secure` and `wire` (connections),
-//! `controller_port`, `forward` and `connector` (requests that another node answers), `java` (everything for `compat.dmq-java`).
+//! Reading order: `router` (which route leads where), `routes` (the handlers), `extract` (request
+//! parsing and validation), [`auth`] (who may use a route), `error`, `openapi` (how routes are
+//! described), `http` (connections, forwarding and responses), `java` (`compat.dmq-java`).
 
-mod admission;
 pub mod auth;
-mod batch;
-mod body;
-mod brokers;
-mod changes;
-mod cluster;
-mod configs;
-mod confirm;
-mod connector;
-mod controller;
-mod controller_port;
-mod convert;
-mod disk;
 mod error;
-mod events;
 mod extract;
-mod features;
-mod forward;
 #[doc(hidden)]
 pub mod fuzzing;
-mod health;
+mod http;
 mod java;
-mod json;
-mod large;
-mod membership;
-mod misfit;
 mod openapi;
-mod operation;
-mod page;
-mod partitions;
-mod pins;
-mod probes;
-mod quorum;
-mod respond;
 mod router;
-mod secure;
-mod server;
-mod snapshots;
+mod routes;
 mod state;
-mod submit;
-mod summary;
-mod topics;
-mod transaction;
-mod value;
-mod wire;
 
 #[cfg(test)]
 mod tests;
@@ -65,11 +28,11 @@ use std::time::Duration;
 use tokio::sync::watch;
 
 use self::auth::{Accounts, AdminAuth, Gate};
-use self::forward::Forwarder;
-pub use self::forward::Forwarding;
+use self::http::forward::Forwarder;
+pub use self::http::forward::Forwarding;
+pub use self::http::tls::NodeTls;
 pub use self::java::Java;
 pub use self::router::Surface;
-pub use self::secure::NodeTls;
 use self::state::{App, AppParts};
 use crate::metrics::Metrics;
 use crate::net::listener::Listener;
@@ -113,16 +76,16 @@ impl Rest {
     /// Must be called within a tokio runtime: a task records the quorum's events until the sender of the
     /// status is gone.
     pub fn new(handle: Handle, metrics: Arc<Metrics>, settings: Settings) -> Self {
-        let events = Arc::new(events::EventLog::new(&handle.status()));
+        let events = Arc::new(routes::events::EventLog::new(&handle.status()));
         tokio::spawn(Arc::clone(&events).follow(handle.watch_status()));
         tokio::spawn(settings.accounts.clone().follow());
         let has_controller_port = settings.forwarding.controller_port.is_some();
-        let connections = server::connections_max(
+        let connections = http::server::connections_max(
             Surface::Full,
             crate::net::limits::open_files(),
             has_controller_port,
         );
-        let streams = Arc::new(changes::Streams::new(connections));
+        let streams = Arc::new(routes::changes::Streams::new(connections));
         tokio::spawn(Arc::clone(&streams).follow(handle.watch_status()));
         let java = settings.java.map(Arc::new);
         if let Some(java) = &java {
@@ -140,7 +103,7 @@ impl Rest {
                 gate,
                 events,
                 streams,
-                pins: pins::Pins::start(),
+                pins: routes::pagination::Pins::start(),
                 java,
                 forwarder: Arc::new(Forwarder::new(
                     settings.forwarding,
@@ -148,7 +111,7 @@ impl Rest {
                 )),
                 tls: settings.tls,
                 metrics,
-                disk: disk::follow(settings.directory),
+                disk: routes::disk::follow(settings.directory),
                 has_page: settings.has_page,
             })),
             idle_timeout: settings.idle_timeout,
@@ -175,7 +138,7 @@ impl Rest {
         let closing = {
             let (app, mut stop) = (self.app.clone(), stop.clone());
             async move {
-                server::told_to(&mut stop).await;
+                http::server::told_to(&mut stop).await;
                 app.events.close();
                 app.streams.close();
                 std::future::pending::<io::Result<()>>().await
@@ -186,7 +149,7 @@ impl Rest {
             Surface::Controller => ("the controller port", &self.app.tls.server),
             Surface::Management => ("the management port", &self.app.tls.management),
         };
-        let server = server::Shared {
+        let server = http::server::Shared {
             tls: tls.clone(),
             complaints: Arc::new(Complaints::new(name)),
             router: router::router(self.app.clone(), surface),
@@ -196,8 +159,9 @@ impl Rest {
             open: Arc::clone(&self.connections),
         };
         let shared = self.app.forwarder.controller_port().is_some();
-        let places = server::connections_max(surface, crate::net::limits::open_files(), shared);
-        let serving = server::serve(listener.into(), server, places, stop);
+        let places =
+            http::server::connections_max(surface, crate::net::limits::open_files(), shared);
+        let serving = http::server::serve(listener.into(), server, places, stop);
         tokio::select! {
             ended = serving => ended,
             never = closing => never,

@@ -2,6 +2,7 @@
 //! administrator or a caller on this machine, and all other routes are open.
 
 mod accounts;
+pub(super) mod admission;
 mod guesses;
 
 use std::net::{IpAddr, SocketAddr};

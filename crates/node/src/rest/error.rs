@@ -11,7 +11,7 @@ use dmq_replica::{RequestError, View};
 use http::header::{CONNECTION, CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use http::{HeaderName, HeaderValue, StatusCode};
 
-use super::convert;
+use super::routes::convert;
 use crate::runtime::handle::{Handle, HandleError};
 
 /// An error on its way to a client.

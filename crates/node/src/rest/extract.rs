@@ -1,5 +1,10 @@
 //! What handlers take from a request. No check here needs metadata.
 
+pub(super) mod body;
+mod decode_error;
+pub(super) mod json;
+mod value;
+
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -12,10 +17,10 @@ use http::header::{CONTENT_TYPE, IF_MATCH};
 use http::request::Parts;
 use serde::de::DeserializeOwned;
 
-use super::auth::Caller;
+use super::auth::{Caller, admission};
 use super::error::ApiError;
-use super::{admission, body, json, value};
 use crate::runtime::handle::CommandRequest;
+use {body, json, value};
 
 /// Longest wait that a client may ask for.
 const TIMEOUT_MAX_MS: u64 = 60_000;

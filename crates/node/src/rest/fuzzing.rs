@@ -16,7 +16,7 @@ use dmq_api::rest::transaction::TransactionRequest;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::json;
+use super::extract::json;
 
 /// Reads one kind of body: how it looks when written again, or the refusal.
 pub type ReadBody = fn(&[u8]) -> Result<Vec<u8>, String>;

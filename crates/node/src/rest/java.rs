@@ -29,9 +29,10 @@ use tower::ServiceExt;
 use self::files::{Services, UnusableFile};
 use super::auth::{ClientCertificate, bearer};
 use super::extract::PeerAddr;
+use super::http::controller_port;
 use super::router::{Surface, observe};
+use super::routes::cluster;
 use super::state::App;
-use super::{cluster, controller_port};
 use crate::config::JavaConfig;
 use crate::config::file_watcher::follow;
 use crate::runtime::handle::Handle;
@@ -100,7 +101,8 @@ pub(super) fn router(app: App, java: Arc<Java>, surface: Surface, native: Router
         ("/cluster", on_surface(get(cluster::get_cluster))),
         (
             "/brokers",
-            on_surface(get(super::brokers::list_brokers)).merge(passed_on(post(brokers::register))),
+            on_surface(get(super::routes::brokers::list_brokers))
+                .merge(passed_on(post(brokers::register))),
         ),
         ("/heartbeat/{id}", passed_on(post(brokers::heartbeat))),
         (

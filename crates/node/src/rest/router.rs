@@ -15,14 +15,16 @@ use utoipa::openapi::OpenApi as Document;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
+use super::auth::admission;
 use super::error::ApiError;
+use super::http::controller_port;
+use super::java;
 use super::openapi::{Description, describe_errors};
-use super::state::App;
-use super::{
-    admission, batch, brokers, changes, cluster, configs, controller, controller_port, events,
-    features, health, java, membership, page, partitions, probes, quorum, snapshots, summary,
-    topics, transaction,
+use super::routes::{
+    batch, brokers, changes, cluster, configs, controller, events, features, health, membership,
+    partitions, probes, quorum, snapshots, summary, topics, transaction, ui,
 };
+use super::state::App;
 use crate::metrics::RouteMetrics;
 
 /// Which routes a listener serves.
@@ -74,7 +76,7 @@ pub(super) fn router(app: App, surface: Surface) -> Router {
     }
     if app.has_page && matches!(surface, Surface::Full | Surface::Api) {
         // The page is for people: the description leaves it out.
-        router = router.merge(page::routes());
+        router = router.merge(ui::routes());
     }
     let router = router
         .fallback(no_such_path)

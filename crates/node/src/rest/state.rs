@@ -7,12 +7,12 @@ use dmq_api::rest::quorum::DiskResponse;
 use tokio::sync::watch;
 
 use super::auth::Gate;
-use super::changes::Streams;
-use super::events::EventLog;
-use super::forward::Forwarder;
+use super::http::forward::Forwarder;
+use super::http::tls::NodeTls;
 use super::java::Java;
-use super::pins::Pins;
-use super::secure::NodeTls;
+use super::routes::changes::Streams;
+use super::routes::events::EventLog;
+use super::routes::pagination::Pins;
 use crate::metrics::Metrics;
 use crate::runtime::handle::Handle;
 

@@ -13,7 +13,7 @@ mod members;
 mod openapi;
 mod probes;
 mod registration;
-mod secure;
 mod shapes;
 mod snapshots;
 mod summary;
+mod tls;

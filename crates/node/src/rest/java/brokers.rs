@@ -14,11 +14,12 @@ use serde_json::json;
 use super::Java;
 use super::files::StorageService;
 use crate::rest::auth::Caller;
-use crate::rest::brokers::{BrokerPath, plain_heartbeat, register_broker};
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Params, Path, Write};
+use crate::rest::http::respond;
+use crate::rest::routes::brokers::{BrokerPath, plain_heartbeat, register_broker};
+use crate::rest::routes::{confirm, controller};
 use crate::rest::state::App;
-use crate::rest::{confirm, controller, respond};
 use crate::runtime::handle::{Handle, HandleError};
 
 /// `GET /controller`. The client would take a null for an address, so a node without one refuses.

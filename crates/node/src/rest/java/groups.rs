@@ -20,8 +20,8 @@ use super::login::admit;
 use super::topics::{admitted_view, on_behalf};
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Json, Params, Path};
-use crate::rest::respond;
-use crate::rest::submit::submit;
+use crate::rest::http::respond;
+use crate::rest::routes::submit::submit;
 use crate::runtime::handle::Handle;
 
 /// Body of `find-or-create`.
@@ -120,7 +120,7 @@ async fn remove(
     id: String,
     leader: Option<BrokerId>,
 ) -> Result<Response, JavaError> {
-    crate::rest::confirm::led(handle).await?;
+    crate::rest::routes::confirm::led(handle).await?;
     if handle.view().image.group(&id).is_some() {
         let command = Command::DeleteGroup(DeleteGroup { id, leader });
         let done = submit(handle, on_behalf(Principal::anonymous(), command)).await;

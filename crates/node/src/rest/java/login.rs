@@ -20,8 +20,9 @@ use super::files::{self, Services, User};
 use crate::rest::auth::bearer;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Json, PeerAddr};
+use crate::rest::http::respond;
+use crate::rest::routes::convert;
 use crate::rest::state::App;
-use crate::rest::{convert, respond};
 
 const ISSUER: &str = "dmq-cluster";
 const AUDIENCE: &str = "dmq-clients";

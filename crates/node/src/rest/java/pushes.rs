@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use super::files::{Services, StorageService};
 use super::updates;
-use crate::rest::confirm;
+use crate::rest::routes::confirm;
 use crate::runtime::handle::Handle;
 
 /// A broker sleeps up to 5 s before it answers `CONTROLLER_CHANGED`.

@@ -20,9 +20,10 @@ use super::error::JavaError;
 use super::login::admit;
 use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Json, Path, read_request};
-use crate::rest::submit::submit;
-use crate::rest::topics::{find, to_create};
-use crate::rest::{cluster, confirm, respond};
+use crate::rest::http::respond;
+use crate::rest::routes::submit::submit;
+use crate::rest::routes::topics::{find, to_create};
+use crate::rest::routes::{cluster, confirm};
 use crate::runtime::handle::{CommandRequest, Handle};
 
 /// Body of a creation. The client sends null for what the user left out.

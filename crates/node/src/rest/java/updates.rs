@@ -8,8 +8,8 @@ use dmq_metadata::{Broker, Change, Image, LogIndex, Partition, PartitionKey};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::rest::cluster::named_leader;
-use crate::rest::convert;
+use crate::rest::routes::cluster::named_leader;
+use crate::rest::routes::convert;
 use crate::runtime::change_buffer::{ChangeLog, LoggedRow, Next};
 use crate::runtime::status::PublishedStatus;
 

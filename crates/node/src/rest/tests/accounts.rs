@@ -9,7 +9,7 @@ use tower::ServiceExt;
 
 use super::fake::{Got, Rig};
 use super::openapi::{described, filled};
-use crate::rest::admission::needed;
+use crate::rest::auth::admission::needed;
 use crate::rest::auth::{Accounts, Role, hash};
 use crate::rest::router::{Surface, router};
 

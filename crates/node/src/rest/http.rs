@@ -1,0 +1,10 @@
+//! The HTTP server, forwarding to other nodes, and how responses are written.
+
+mod connector;
+pub(super) mod controller_port;
+pub(super) mod forward;
+mod parse_errors;
+pub(super) mod respond;
+pub(super) mod server;
+pub(super) mod streaming;
+pub(super) mod tls;

@@ -1,0 +1,172 @@
+//! The controller port: every request of the API is answered by the present controller, whichever node is asked.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::{MatchedPath, Request, State};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use dmq_api::problem::Problem;
+use dmq_api::rest::PREFIX;
+use dmq_api::rest::header::FORWARDED_BY;
+use dmq_api::status::Code;
+use dmq_metadata::NodeId;
+use dmq_replica::RequestError;
+use http::StatusCode;
+use http::header::CONNECTION;
+use http::request::Parts;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::forward::{Sent, Whole};
+use crate::rest::auth::admission::{admit, needed};
+use crate::rest::error::ApiError;
+use crate::rest::extract::{body, query_pairs};
+use crate::rest::routes::confirm;
+use crate::rest::state::App;
+use crate::runtime::status::PublishedStatus;
+
+/// Pause before the next look for a controller.
+const PAUSE: Duration = Duration::from_millis(50);
+/// A replaced controller has this long to answer the requests that it was sent.
+const LAST_WORDS: Duration = Duration::from_secs(3);
+/// Longest wait for the head of an answer: more than any route takes.
+const ANSWER_MAX: Duration = Duration::from_secs(130);
+/// Largest problem document that is read.
+const PROBLEM_BYTES_MAX: usize = 64 * 1024;
+
+/// Only the controller answers a request for metadata that another node passed on.
+pub(in crate::rest) fn only_here(app: &App, request: &Request) -> Result<(), ApiError> {
+    if request.headers().contains_key(FORWARDED_BY) && request.uri().path().starts_with(PREFIX) {
+        confirm::leading(&app.handle.status())?;
+    }
+    Ok(())
+}
+
+/// Layer of the controller port: the controller answers, whether it is this node or another one.
+pub(in crate::rest) async fn pass_on(
+    State(app): State<App>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let answer = answer(&app, request, &next).await;
+    answer.unwrap_or_else(IntoResponse::into_response)
+}
+
+/// The outcome of one attempt.
+enum Attempt {
+    /// The answer.
+    Done(Response),
+    /// Nothing was done, and the next controller may do it. If there is none, this is the answer.
+    NotDone(Response),
+}
+
+async fn answer(app: &App, request: Request, next: &Next) -> Result<Response, ApiError> {
+    let (mut parts, content) = request.into_parts();
+    let path = parts.extensions.get::<MatchedPath>();
+    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
+        // The controller may see this request come from its own machine: only a token proves who sent it.
+        admit(&mut parts, false, needed, app).await?;
+    }
+    by_controller(app, Request::from_parts(parts, content), next).await
+}
+
+/// Gets the controller's answer to an admitted request. Repeats a request that certainly had no effect, for as long as an election takes.
+pub(in crate::rest) async fn by_controller(
+    app: &App,
+    request: Request,
+    next: &Next,
+) -> Result<Response, ApiError> {
+    let (mut parts, content) = request.into_parts();
+    let body = body::read(&parts.headers, content).await?;
+    let _held = app.forwarder.hold(&body)?;
+    let own = app.handle.status().node();
+    let may_pass_on = parts.headers.insert(FORWARDED_BY, own.0.into()).is_none();
+    let ends = Instant::now() + patience(app, &parts);
+    let request = Whole { parts, body };
+    loop {
+        let leader = app.handle.status().leader_node();
+        let attempt = match leader.filter(|leader| may_pass_on && *leader != own) {
+            Some(leader) => ask(app, leader, &request).await,
+            None => judge(next.clone().run(request.request()).await).await,
+        };
+        match attempt {
+            Attempt::Done(answer) => return Ok(answer),
+            Attempt::NotDone(answer) if !may_pass_on || Instant::now() >= ends => {
+                return Ok(answer);
+            }
+            Attempt::NotDone(_) => tokio::time::sleep(PAUSE).await,
+        }
+    }
+}
+
+/// How long a request waits for a controller: at most its own `timeoutMs`.
+fn patience(app: &App, parts: &Parts) -> Duration {
+    let pairs = query_pairs(parts);
+    let given = pairs.iter().find(|(name, _)| name == "timeoutMs");
+    let given = given.and_then(|(_, value)| value.parse().ok());
+    let election = app.forwarder.election();
+    given.map_or(election, |given| Duration::from_millis(given).min(election))
+}
+
+/// Sends a request to the controller and waits until it answers or can no longer do so.
+pub(in crate::rest) async fn send(app: &App, controller: NodeId, request: &Whole) -> Sent {
+    tokio::select! {
+        sent = app.forwarder.send(app.handle.status().node(), controller, request) => sent,
+        () = given_up(app.handle.watch_status(), controller) => {
+            Sent::Unanswered(format!("node {controller} did not answer in time"))
+        }
+    }
+}
+
+/// Lets the controller answer.
+async fn ask(app: &App, controller: NodeId, request: &Whole) -> Attempt {
+    match send(app, controller, request).await {
+        Sent::Answered(answer) => judge(answer).await,
+        Sent::Unanswered(reason) if !request.parts.method.is_safe() => {
+            Attempt::Done(ApiError::from(RequestError::Undecided(reason)).into_response())
+        }
+        Sent::Not(reason) | Sent::Unanswered(reason) => {
+            Attempt::NotDone(ApiError::from(RequestError::Unavailable(reason)).into_response())
+        }
+    }
+}
+
+/// Ends when `asked` will not answer any more.
+async fn given_up(mut status: watch::Receiver<Arc<PublishedStatus>>, asked: NodeId) {
+    let replaced = async {
+        let other = |status: &Arc<PublishedStatus>| {
+            let leader = status.leader_node();
+            leader.is_some_and(|leader| leader != asked)
+        };
+        if status.wait_for(other).await.is_err() {
+            std::future::pending::<()>().await;
+        }
+        tokio::time::sleep(LAST_WORDS).await;
+    };
+    // Either way, the wait is over.
+    let _ = tokio::time::timeout(ANSWER_MAX, replaced).await;
+}
+
+/// Separates answers from refusals of a node that is not the controller.
+async fn judge(answer: Response) -> Attempt {
+    if answer.status() != StatusCode::SERVICE_UNAVAILABLE {
+        return Attempt::Done(answer);
+    }
+    let (mut parts, content) = answer.into_parts();
+    let Ok(bytes) = axum::body::to_bytes(content, PROBLEM_BYTES_MAX).await else {
+        let reason = "the controller's refusal broke off".to_owned();
+        return Attempt::Done(ApiError::from(RequestError::Unavailable(reason)).into_response());
+    };
+    let problem = serde_json::from_slice::<Problem>(&bytes).ok();
+    let code = problem.and_then(|problem| Code::from_name(&problem.code));
+    parts.headers.remove(CONNECTION);
+    let answer = Response::from_parts(parts, Body::from(bytes));
+    if code.is_some_and(Code::asks_elsewhere) {
+        // This port asks the next node, so that its client need not.
+        Attempt::NotDone(answer)
+    } else {
+        Attempt::Done(answer)
+    }
+}

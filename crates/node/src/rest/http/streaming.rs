@@ -1,0 +1,304 @@
+//! Answers that memory should not hold as a whole: written piece by piece, as fast as their readers take them.
+
+use std::io::{self, BufWriter, Write};
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::Response;
+use bytes::Bytes;
+use dmq_replica::RequestError;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use futures::Stream;
+use http::header::{ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, VARY};
+use http::{HeaderMap, HeaderValue};
+use serde::Serialize;
+use tokio::sync::{Semaphore, mpsc};
+
+use crate::rest::error::ApiError;
+
+/// Bytes that are sent at once. Besides, an answer holds one piece that waits and what the HTTP library buffers.
+const PIECE_BYTES: usize = 64 * 1024;
+/// A reader that takes no piece for this long is dropped: its answer keeps an old state in memory.
+const TAKEN_WITHIN: Duration = Duration::from_secs(30);
+/// After this many values, other requests have their turn.
+const VALUES_PER_TURN: usize = 128;
+/// Large answers that are under way at a time.
+const ANSWERS_MAX: usize = 64;
+
+/// The places of large answers.
+static PLACES: Semaphore = Semaphore::const_new(ANSWERS_MAX);
+
+/// The reader is gone, or too slow.
+#[derive(Debug)]
+pub(in crate::rest) struct Gone;
+
+/// A document or a file on its way to its reader.
+pub(in crate::rest) struct Pieces {
+    written: Encoder,
+    values: usize,
+    reader: mpsc::Sender<Piece>,
+    patience: Duration,
+}
+
+/// An answer without `End` broke off, and its reader is told so.
+enum Piece {
+    Data(Bytes),
+    End,
+}
+
+/// Compression is fed with whole pieces: each call of it costs more than the few bytes of a number.
+enum Encoder {
+    Plain(Vec<u8>),
+    Gzip(BufWriter<GzEncoder<Vec<u8>>>),
+}
+
+/// 200 with the JSON document that `write` puts into the pieces; compressed if the request asks for that.
+pub(in crate::rest) fn json<F>(
+    headers: &HeaderMap,
+    write: impl FnOnce(Pieces) -> F,
+) -> Result<Response, ApiError>
+where
+    F: Future<Output = Result<Pieces, Gone>> + Send + 'static,
+{
+    json_within(TAKEN_WITHIN, headers, write)
+}
+
+/// The same for readers that take each piece within `patience`.
+fn json_within<F>(
+    patience: Duration,
+    headers: &HeaderMap,
+    write: impl FnOnce(Pieces) -> F,
+) -> Result<Response, ApiError>
+where
+    F: Future<Output = Result<Pieces, Gone>> + Send + 'static,
+{
+    let gzip = accepts_gzip(headers);
+    let mut response = streamed(patience, gzip, write)?;
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    headers.insert(VARY, HeaderValue::from_static("accept-encoding"));
+    if gzip {
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    Ok(response)
+}
+
+/// 200 with the bytes that `write` puts into the pieces.
+pub(in crate::rest) fn file<F>(write: impl FnOnce(Pieces) -> F) -> Result<Response, ApiError>
+where
+    F: Future<Output = Result<Pieces, Gone>> + Send + 'static,
+{
+    streamed(TAKEN_WITHIN, false, write)
+}
+
+fn streamed<F>(
+    patience: Duration,
+    gzip: bool,
+    write: impl FnOnce(Pieces) -> F,
+) -> Result<Response, ApiError>
+where
+    F: Future<Output = Result<Pieces, Gone>> + Send + 'static,
+{
+    let place = PLACES
+        .try_acquire()
+        .map_err(|_| ApiError::from(RequestError::Overloaded))?;
+    let (reader, pieces) = mpsc::channel(1);
+    let writing = write(Pieces {
+        written: Encoder::new(gzip),
+        values: 0,
+        reader,
+        patience,
+    });
+    tokio::spawn(async move {
+        if let Ok(pieces) = writing.await {
+            // It does not matter if the reader is gone now.
+            let _ = pieces.finish().await;
+        }
+        drop(place);
+    });
+    Ok(Response::new(Body::from_stream(body(pieces))))
+}
+
+/// Whether the request names `gzip`, and not as unwanted (`q=0`).
+fn accepts_gzip(headers: &HeaderMap) -> bool {
+    let mut codings = headers
+        .get_all(ACCEPT_ENCODING)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|list| list.split(','));
+    let is_wanted_gzip = |coding: &str| {
+        let mut parts = coding.split(';').map(str::trim);
+        let name = parts.next().unwrap_or_default();
+        let is_gzip = name.eq_ignore_ascii_case("gzip") || name.eq_ignore_ascii_case("x-gzip");
+        let weight = parts.find_map(|part| part.strip_prefix("q=")?.parse::<f32>().ok());
+        is_gzip && weight.is_none_or(|weight| weight > 0.0)
+    };
+    codings.any(is_wanted_gzip)
+}
+
+impl Pieces {
+    /// Appends the JSON of a value.
+    pub(in crate::rest) async fn value<T: Serialize + Sync>(
+        &mut self,
+        value: &T,
+    ) -> Result<(), Gone> {
+        if let Err(error) = serde_json::to_writer(&mut self.written, value) {
+            tracing::error!(%error, "a large answer cannot be written");
+            return Err(Gone);
+        }
+        self.values += 1;
+        if self.values.is_multiple_of(VALUES_PER_TURN) {
+            tokio::task::yield_now().await;
+        }
+        self.send_full().await
+    }
+
+    /// Sends bytes as they are.
+    pub(in crate::rest) async fn bytes(&mut self, bytes: Bytes) -> Result<(), Gone> {
+        self.send(Piece::Data(bytes)).await
+    }
+
+    /// Appends JSON that was written before.
+    pub(in crate::rest) async fn text(&mut self, text: &str) -> Result<(), Gone> {
+        self.written.write_all(text.as_bytes()).map_err(|_| Gone)?;
+        self.send_full().await
+    }
+
+    /// Appends values with commas between them.
+    pub(in crate::rest) async fn list<T: Serialize + Sync + Send>(
+        &mut self,
+        values: impl Iterator<Item = T> + Send,
+    ) -> Result<(), Gone> {
+        let mut comma = "";
+        for value in values {
+            self.text(comma).await?;
+            self.value(&value).await?;
+            comma = ",";
+        }
+        Ok(())
+    }
+
+    async fn send_full(&mut self) -> Result<(), Gone> {
+        if self.written.buffer().len() < PIECE_BYTES {
+            return Ok(());
+        }
+        let piece = std::mem::take(self.written.buffer());
+        self.send(Piece::Data(piece.into())).await
+    }
+
+    async fn send(&self, piece: Piece) -> Result<(), Gone> {
+        let sent = self.reader.send_timeout(piece, self.patience).await;
+        sent.map_err(|_| Gone)
+    }
+
+    async fn finish(mut self) -> Result<(), Gone> {
+        let written = std::mem::replace(&mut self.written, Encoder::Plain(Vec::new()));
+        let last = written.finish().map_err(|_| Gone)?;
+        self.send(Piece::Data(last.into())).await?;
+        self.send(Piece::End).await
+    }
+}
+
+impl Encoder {
+    fn new(gzip: bool) -> Self {
+        if gzip {
+            let encoder = GzEncoder::new(Vec::new(), Compression::fast());
+            Self::Gzip(BufWriter::with_capacity(PIECE_BYTES, encoder))
+        } else {
+            Self::Plain(Vec::new())
+        }
+    }
+
+    /// What can be sent already.
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        match self {
+            Self::Plain(buffer) => buffer,
+            Self::Gzip(encoder) => encoder.get_mut().get_mut(),
+        }
+    }
+
+    /// All that is left.
+    fn finish(self) -> io::Result<Vec<u8>> {
+        match self {
+            Self::Plain(buffer) => Ok(buffer),
+            Self::Gzip(encoder) => encoder
+                .into_inner()
+                .map_err(io::IntoInnerError::into_error)?
+                .finish(),
+        }
+    }
+}
+
+impl Write for Encoder {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match self {
+            Self::Plain(buffer) => buffer.write(bytes),
+            Self::Gzip(encoder) => encoder.write(bytes),
+        }
+    }
+
+    /// Nothing is held back that a reader waits for: flushing would only make a compressed answer longer.
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The pieces as a body. If they are not complete, the body ends in an error.
+fn body(pieces: mpsc::Receiver<Piece>) -> impl Stream<Item = io::Result<Bytes>> {
+    futures::stream::unfold(Some(pieces), |pieces| async {
+        let mut pieces = pieces?;
+        match pieces.recv().await {
+            Some(Piece::Data(data)) => Some((Ok(data), Some(pieces))),
+            Some(Piece::End) => None,
+            None => Some((Err(io::Error::other("the answer was given up")), None)),
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt;
+
+    use super::*;
+
+    fn asking(accepted: &str) -> HeaderMap {
+        HeaderMap::from_iter([(ACCEPT_ENCODING, HeaderValue::from_str(accepted).unwrap())])
+    }
+
+    #[test]
+    fn only_requests_that_take_gzip_get_it() {
+        for wanted in ["gzip", "deflate, GZIP;q=0.5", "br,gzip ; q=1"] {
+            assert!(accepts_gzip(&asking(wanted)), "{wanted}");
+        }
+        for unwanted in ["", "identity", "gzip;q=0", "br, gzip; q=0.0", "*"] {
+            assert!(!accepts_gzip(&asking(unwanted)), "{unwanted}");
+        }
+        assert!(!accepts_gzip(&HeaderMap::new()));
+    }
+
+    #[tokio::test]
+    async fn an_answer_that_was_not_written_to_its_end_breaks_off() {
+        let broken = json(&HeaderMap::new(), async |mut pieces: Pieces| {
+            pieces.text("[1,").await?;
+            Err(Gone)
+        });
+        assert!(broken.unwrap().into_body().collect().await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_reader_that_takes_nothing_is_given_up() {
+        let patience = Duration::from_millis(1);
+        let endless = json_within(patience, &HeaderMap::new(), async |mut pieces: Pieces| {
+            let value = "x".repeat(PIECE_BYTES);
+            loop {
+                pieces.value(&value).await?;
+            }
+        });
+        let mut body = endless.unwrap().into_body();
+        while body.frame().await.unwrap().is_ok() {
+            tokio::time::sleep(patience * 10).await;
+        }
+    }
+}

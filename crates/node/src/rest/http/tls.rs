@@ -1,0 +1,220 @@
+//! TLS on the ports that speak HTTP. The first byte of a connection tells TLS from plain text.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_api::accounts::certificate_name;
+use dmq_api::rest::security::TlsResponse;
+use dmq_api::status::Code;
+use rustls::pki_types::CertificateDer;
+use rustls::server::WebPkiClientVerifier;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use tokio_rustls::TlsAcceptor;
+
+use super::parse_errors::document;
+use crate::config::{Config, TlsConfig};
+use crate::identity::NodeIdentity;
+use crate::net::tls::{HANDSHAKE, Keys, Material, PortTls, TlsFiles, Unusable, nodes_named};
+use crate::peer::PeerTls;
+use crate::rest::auth::ClientCertificate;
+
+/// A handshake has this long after its first byte.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A refused caller has this long to read the reason.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Bytes of a refused caller that are read and dropped. Unread bytes would reset the connection before the reason arrives.
+const REFUSED_BYTES_MAX: u64 = 1 << 20;
+/// The names of the protocols in a handshake.
+const PROTOCOLS: [&[u8]; 2] = [b"http/1.1", b"http/1.0"];
+
+/// TLS on all ports of a node. Clones share it; the default is plain text.
+#[derive(Clone, Default)]
+pub struct NodeTls {
+    /// The port for peers.
+    pub peers: PeerTls,
+    pub(in crate::rest) server: HttpTls,
+    pub(in crate::rest) management: HttpTls,
+}
+
+/// TLS on one port that speaks HTTP.
+#[derive(Clone, Default)]
+pub(in crate::rest) struct HttpTls(pub(super) Option<Arc<PortTls>>);
+
+/// A connection in plain text or by TLS.
+pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+impl NodeTls {
+    /// Reads the files of all ports.
+    ///
+    /// # Errors
+    /// Names the file that cannot be used, and the setting that names it.
+    pub fn new(config: &Config, own: &NodeIdentity) -> Result<Self, Unusable> {
+        Ok(Self {
+            peers: PeerTls::new(config.peer_tls.as_ref(), own)?,
+            server: HttpTls::server(config.server_tls.as_ref(), own)?,
+            management: HttpTls::management(config.management_tls.as_ref(), own)?,
+        })
+    }
+
+    /// The ports with TLS, and the time in which the certificate of each is valid.
+    pub(in crate::rest) fn validities(&self) -> impl Iterator<Item = (&'static str, Range<u64>)> {
+        let ports = [
+            ("peers", &self.peers.0),
+            ("server", &self.server.0),
+            ("management", &self.management.0),
+        ];
+        ports
+            .into_iter()
+            .filter_map(|(name, tls)| Some((name, tls.as_ref()?.validity()?)))
+    }
+
+    /// Uses changed files from now on, for ever. Open connections stay.
+    pub async fn follow(self) {
+        tokio::join!(
+            self.peers.follow(),
+            self.server.follow("tls.server"),
+            self.management.follow("tls.management")
+        );
+    }
+}
+
+impl HttpTls {
+    pub(in crate::rest) fn server(
+        config: Option<&TlsConfig>,
+        own: &NodeIdentity,
+    ) -> Result<Self, Unusable> {
+        PortTls::open(config, own, server_keys).map(Self)
+    }
+
+    pub(in crate::rest) fn management(
+        config: Option<&TlsConfig>,
+        own: &NodeIdentity,
+    ) -> Result<Self, Unusable> {
+        PortTls::open(config, own, management_keys).map(Self)
+    }
+
+    /// The mode, and the fingerprints in use.
+    pub(in crate::rest) fn report(&self) -> TlsResponse {
+        self.0.as_deref().map(PortTls::report).unwrap_or_default()
+    }
+
+    /// Makes a new connection ready for requests. A pool may open it `idle` before its first request.
+    ///
+    /// # Errors
+    /// Why the caller was turned away.
+    pub(in crate::rest) async fn accept(
+        &self,
+        socket: TcpStream,
+        idle: Duration,
+    ) -> io::Result<(Box<dyn Stream>, Option<ClientCertificate>)> {
+        let mut first = [0];
+        if timeout(idle, socket.peek(&mut first)).await?? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        let port = match (&self.0, first[0] == HANDSHAKE) {
+            (Some(port), true) => port,
+            (None, true) => {
+                return Err(refuse(
+                    socket,
+                    Code::MalformedRequest,
+                    "this port has no TLS: use http://",
+                )
+                .await);
+            }
+            (Some(port), false) if port.config.is_required => {
+                return Err(refuse(
+                    socket,
+                    Code::TlsRequired,
+                    "this port takes only TLS: use https://",
+                )
+                .await);
+            }
+            (_, false) => return Ok((Box::new(socket), None)),
+        };
+        let handshake = TlsAcceptor::from(port.accepts()).accept(socket);
+        let stream = timeout(HANDSHAKE_TIMEOUT.min(idle), Box::pin(handshake)).await??;
+        let leaf = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .and_then(<[_]>::first);
+        let certificate = leaf.and_then(|leaf| client_certificate(&port.own, leaf));
+        Ok((Box::new(stream), certificate))
+    }
+
+    async fn follow(self, what: &'static str) {
+        if let Some(port) = self.0 {
+            port.follow(what).await;
+        }
+    }
+}
+
+/// Tells a caller in plain text why it is refused, and returns the same reason.
+async fn refuse(mut socket: TcpStream, code: Code, reason: &'static str) -> io::Error {
+    let telling = async {
+        socket.write_all(&document(code, reason)).await?;
+        socket.shutdown().await?;
+        tokio::io::copy(&mut socket.take(REFUSED_BYTES_MAX), &mut tokio::io::sink()).await
+    };
+    // A caller that has gone needs no reason.
+    drop(timeout(REFUSAL_TIMEOUT, telling).await);
+    io::Error::other(reason)
+}
+
+fn client_certificate(own: &NodeIdentity, leaf: &CertificateDer<'_>) -> Option<ClientCertificate> {
+    let parsed = webpki::EndEntityCert::try_from(leaf).ok()?;
+    let names = parsed.valid_uri_names().chain(parsed.valid_dns_names());
+    // A name with a space would count as two.
+    let names: Vec<String> = names
+        .filter(|name| name.bytes().all(|byte| byte.is_ascii_graphic()))
+        .map(certificate_name)
+        .collect();
+    Some(ClientCertificate {
+        names: names.join(" ").into(),
+        is_of_node: nodes_named(&own.cluster, leaf).is_ok(),
+    })
+}
+
+/// A client may show a certificate. This node shows its own to the controller only if the controller would take it as a node's.
+fn server_keys(
+    files: &TlsFiles,
+    own: &NodeIdentity,
+    material: &Material,
+) -> Result<Keys, Unusable> {
+    let members = files.members(material)?;
+    let callers = WebPkiClientVerifier::builder(Arc::clone(&material.authorities));
+    let callers = callers
+        .allow_unauthenticated()
+        .build()
+        .map_err(|error| files.untrusted(error))?;
+    let is_of_node = nodes_named(&own.cluster, &material.chain[0]).is_ok()
+        && members.check(&material.chain).is_ok();
+    Ok(Keys {
+        fault: members.check_as_server(&material.chain).err(),
+        accepts: files.accepts(material, callers, &PROTOCOLS)?,
+        calls: Some(files.calls(members, is_of_node.then_some(material))?),
+    })
+}
+
+/// With authorities, a caller must show a certificate.
+fn management_keys(
+    files: &TlsFiles,
+    _own: &NodeIdentity,
+    material: &Material,
+) -> Result<Keys, Unusable> {
+    let callers = match files.authorities {
+        Some(_) => files.members(material)?.callers(),
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
+    Ok(Keys {
+        accepts: files.accepts(material, callers, &PROTOCOLS)?,
+        calls: None,
+        fault: None,
+    })
+}

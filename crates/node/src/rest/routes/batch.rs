@@ -1,0 +1,175 @@
+//! Many operations in one request and one log entry: topics, in-sync replicas, elections, reassignments.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::batch::{
+    AlterPartitionsRequest, BatchResponse, CancelReassignmentsRequest, ElectionsRequest, IsrItem,
+    ReassignRequest, TopicsBatchRequest,
+};
+use dmq_api::rest::query::TryWriteQuery;
+use dmq_metadata::{Batch, Command, Outcome, Reply};
+use utoipa_axum::routes;
+
+use super::operation::{self, Item};
+use super::submit::submit_or_try;
+use crate::rest::error::ApiError;
+use crate::rest::extract::Write;
+use crate::rest::openapi::{IdempotencyKey, NotDone};
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(batch_topics),
+        routes!(alter_partitions),
+        routes!(elect_leaders),
+        routes!(reassign, cancel_reassignments),
+    ]
+}
+
+const REASSIGNMENTS: &str = "/reassignments";
+
+/// Creates, deletes, grows and changes many topics.
+#[utoipa::path(
+    post, path = "/topics:batch", tag = "topics", operation_id = "batchTopics",
+    request_body = TopicsBatchRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses((status = 200, description = "One result for each item", body = BatchResponse), NotDone)
+)]
+async fn batch_topics(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, TopicsBatchRequest>,
+) -> Result<Response, ApiError> {
+    run(
+        &handle,
+        &write,
+        "operations",
+        &write.body.operations,
+        operation::any,
+    )
+    .await
+}
+
+/// A broker reports the in-sync replicas of many partitions.
+#[utoipa::path(
+    post, path = "/partitions:alter", tag = "partitions", operation_id = "alterPartitions",
+    request_body = AlterPartitionsRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses((status = 200, description = "One result for each item", body = BatchResponse), NotDone)
+)]
+async fn alter_partitions(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, AlterPartitionsRequest>,
+) -> Result<Response, ApiError> {
+    write.caller.check_broker(write.body.broker_id)?;
+    let report = |item: &IsrItem| operation::report_isr(&write.body, item);
+    run(
+        &handle,
+        &write,
+        "partitions",
+        &write.body.partitions,
+        report,
+    )
+    .await
+}
+
+/// Elects the leaders of many partitions.
+#[utoipa::path(
+    post, path = "/elections", tag = "partitions", operation_id = "electLeaders",
+    request_body = ElectionsRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses((status = 200, description = "One result for each item", body = BatchResponse), NotDone)
+)]
+async fn elect_leaders(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, ElectionsRequest>,
+) -> Result<Response, ApiError> {
+    run(
+        &handle,
+        &write,
+        "partitions",
+        &write.body.partitions,
+        operation::elect,
+    )
+    .await
+}
+
+/// Moves partitions to other brokers. A move ends when its new replicas are in sync.
+#[utoipa::path(
+    put, path = REASSIGNMENTS, tag = "partitions", operation_id = "reassignPartitions",
+    request_body = ReassignRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses((status = 200, description = "One result for each item", body = BatchResponse), NotDone)
+)]
+async fn reassign(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, ReassignRequest>,
+) -> Result<Response, ApiError> {
+    run(
+        &handle,
+        &write,
+        "partitions",
+        &write.body.partitions,
+        operation::reassign,
+    )
+    .await
+}
+
+/// Returns moving partitions to their original replicas.
+#[utoipa::path(
+    delete, path = REASSIGNMENTS, tag = "partitions", operation_id = "cancelReassignments",
+    request_body = CancelReassignmentsRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses((status = 200, description = "One result for each item", body = BatchResponse), NotDone)
+)]
+async fn cancel_reassignments(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, CancelReassignmentsRequest>,
+) -> Result<Response, ApiError> {
+    run(
+        &handle,
+        &write,
+        "partitions",
+        &write.body.partitions,
+        operation::cancel,
+    )
+    .await
+}
+
+/// Only items without a fault of their own enter the log.
+async fn run<B: Sync, T: Sync>(
+    handle: &Handle,
+    write: &Write<TryWriteQuery, B>,
+    field: &str,
+    given: &[T],
+    item: impl Fn(&T) -> Item,
+) -> Result<Response, ApiError> {
+    operation::check_length(field, given.len(), 1)?;
+    let items: Vec<Item> = given.iter().map(item).collect();
+    let operations = items
+        .iter()
+        .filter_map(|item| item.operation.as_ref().ok())
+        .cloned()
+        .collect();
+    let is_trial = write.query.validate_only == Some(true);
+    let show = |reply: &Reply| match reply {
+        Reply::BatchDone(done) => response(&items, &done.outcomes, is_trial),
+        _ => None,
+    };
+    submit_or_try(handle, write, Command::Batch(Batch { operations }), show).await
+}
+
+fn response(items: &[Item], outcomes: &[Outcome], is_trial: bool) -> Option<BatchResponse> {
+    let mut outcomes = outcomes.iter();
+    let result = |item: &Item| match &item.operation {
+        Ok(_) => Some(operation::result(&item.topic, outcomes.next()?, is_trial)),
+        Err(error) => Some(operation::failure(&item.topic, error)),
+    };
+    let results: Vec<_> = items.iter().map(result).collect::<Option<_>>()?;
+    let failed = results
+        .iter()
+        .map(|result| u32::from(result.error.is_some()))
+        .sum();
+    Some(BatchResponse { failed, results })
+}

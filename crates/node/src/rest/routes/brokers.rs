@@ -1,0 +1,315 @@
+//! Brokers: register, list, heartbeat, unregister, producer ids.
+
+use std::collections::BTreeSet;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::brokers::{
+    BrokerFeaturesBody, BrokerResponse, HeartbeatRequest, HeartbeatResponse, ListenerBody,
+    PlainHeartbeatResponse, ProducerIdsRequest, ProducerIdsResponse, RegisterBrokerRequest,
+};
+use dmq_api::rest::query::{ReadQuery, WriteQuery};
+use dmq_metadata::{
+    AllocateProducerIds, BrokerEpoch, BrokerFeatures, BrokerId, BrokerIncarnation, ClusterId,
+    Command, FeatureLevel, FlagName, Host, Image, Listener, ListenerName, LogIndex,
+    PRODUCER_ID_BLOCK, Rack, RegisterBroker, Rejection, RejectionCode, Reply, SecurityProtocol,
+    UnregisterBroker,
+};
+use dmq_raft::EntryId;
+use dmq_replica::{Heartbeat, HeartbeatAnswer};
+use serde::Deserialize;
+use utoipa_axum::routes;
+
+use super::convert;
+use super::submit::submit;
+use super::topics::freshness;
+use crate::rest::auth::Caller;
+use crate::rest::error::{ApiError, required};
+use crate::rest::extract::{Json, NoBody, Params, Path, Write};
+use crate::rest::http::respond;
+use crate::rest::openapi::{IdempotencyKey, NotCurrent, NotDone, RuleBroken};
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(register_broker, list_brokers),
+        routes!(get_broker, unregister_broker),
+        routes!(heartbeat),
+        routes!(plain_heartbeat),
+        routes!(allocate_producer_ids),
+    ]
+}
+
+const BROKERS: &str = "/brokers";
+const BROKER: &str = "/brokers/{id}";
+
+/// The broker in a path.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Path)]
+pub(in crate::rest) struct BrokerPath {
+    /// Number of the broker
+    pub(in crate::rest) id: u32,
+}
+
+/// Registers a broker, or the same run of it again.
+#[utoipa::path(
+    post, path = BROKERS, tag = "brokers", operation_id = "registerBroker",
+    request_body = RegisterBrokerRequest,
+    params(WriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "The registration", body = BrokerResponse),
+        (status = 409, description = "Another run of this broker is alive, or it belongs to another cluster"),
+        RuleBroken,
+        NotDone,
+    )
+)]
+pub(in crate::rest) async fn register_broker(
+    State(handle): State<Handle>,
+    write: Write<WriteQuery, RegisterBrokerRequest>,
+) -> Result<Response, ApiError> {
+    let register = to_register(&write.body)?;
+    write.caller.check_broker(register.broker_id.0)?;
+    check_number(&handle.view().image, register.broker_id)?;
+    let command = Command::RegisterBroker(register);
+    let done = submit(&handle, write.command(command)?).await?;
+    done.answer(|reply| match reply {
+        Reply::BrokerRegistered(broker) => Some(convert::broker(broker)),
+        _ => None,
+    })
+}
+
+/// Earlier releases took numbers past the range. Those brokers must be able to register again.
+fn check_number(image: &Image, id: BrokerId) -> Result<(), ApiError> {
+    if i32::try_from(id.0).is_ok() || image.broker(id).is_some() {
+        return Ok(());
+    }
+    Err(ApiError::invalid("id", id, "0 to 2147483647"))
+}
+
+fn to_register(body: &RegisterBrokerRequest) -> Result<RegisterBroker, ApiError> {
+    let host = required(body.host.as_deref(), "host")?;
+    let listeners = body.listeners.iter().flatten().map(to_listener);
+    let mut listeners: Vec<Listener> = listeners.collect::<Result<_, _>>()?;
+    listeners.sort_by(|one, other| one.name.cmp(&other.name));
+    Ok(RegisterBroker {
+        broker_id: BrokerId(required(body.id, "id")?),
+        cluster_id: body
+            .cluster_id
+            .as_deref()
+            .map(ClusterId::parse)
+            .transpose()?,
+        incarnation: body.incarnation_id.map(BrokerIncarnation),
+        host: Host::parse(host)?,
+        port: required(body.port, "port")?,
+        rack: body.rack.as_deref().map(Rack::parse).transpose()?,
+        listeners,
+        features: body.features.as_ref().map(to_features).transpose()?,
+        previous_epoch: body.previous_broker_epoch.map(BrokerEpoch),
+    })
+}
+
+fn to_listener(body: &ListenerBody) -> Result<Listener, Rejection> {
+    let protocol = body.security_protocol.as_deref().unwrap_or("PLAINTEXT");
+    Ok(Listener {
+        name: ListenerName::parse(&body.name)?,
+        host: Host::parse(&body.host).map_err(|refusal| refusal.within("listeners"))?,
+        port: body.port,
+        security_protocol: SecurityProtocol::parse(protocol)?,
+    })
+}
+
+fn to_features(body: &BrokerFeaturesBody) -> Result<BrokerFeatures, Rejection> {
+    let flags = body
+        .flags
+        .iter()
+        .flatten()
+        .map(|flag| FlagName::parse(flag));
+    let flags: Result<BTreeSet<FlagName>, _> = flags.collect();
+    // A level that no answer could show is no limit.
+    let level_max = body.supported_max.filter(|max| i32::try_from(*max).is_ok());
+    Ok(BrokerFeatures {
+        level_min: FeatureLevel(body.supported_min.unwrap_or(0)),
+        level_max: FeatureLevel(level_max.unwrap_or(u32::MAX)),
+        flags: Vec::from_iter(flags.map_err(|refusal| refusal.within("features"))?),
+    })
+}
+
+/// Gives a broker a block of ids for idempotent producers.
+#[utoipa::path(
+    post, path = "/producer-ids", tag = "brokers", operation_id = "allocateProducerIds",
+    request_body = ProducerIdsRequest,
+    params(WriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "The block", body = ProducerIdsResponse),
+        (status = 404, description = "Not registered"),
+        (status = 409, description = "The broker epoch is stale"),
+        NotDone,
+    )
+)]
+async fn allocate_producer_ids(
+    State(handle): State<Handle>,
+    write: Write<WriteQuery, ProducerIdsRequest>,
+) -> Result<Response, ApiError> {
+    write.caller.check_broker(write.body.broker_id)?;
+    let command = Command::AllocateProducerIds(AllocateProducerIds {
+        broker_id: BrokerId(write.body.broker_id),
+        epoch: BrokerEpoch(write.body.broker_epoch),
+    });
+    let done = submit(&handle, write.command(command)?).await?;
+    done.answer(|reply| match reply {
+        Reply::ProducerIdsAllocated(first) => Some(ProducerIdsResponse {
+            producer_id_start: *first,
+            producer_id_len: PRODUCER_ID_BLOCK,
+        }),
+        _ => None,
+    })
+}
+
+/// All registered brokers by number.
+#[utoipa::path(
+    get, path = BROKERS, tag = "brokers", operation_id = "listBrokers",
+    params(ReadQuery),
+    responses(
+        (status = 200, description = "The brokers", body = [BrokerResponse]),
+        NotCurrent,
+    )
+)]
+pub(in crate::rest) async fn list_brokers(
+    State(handle): State<Handle>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let view = handle.read(freshness(&query)?).await?;
+    let brokers: Vec<BrokerResponse> = view
+        .image
+        .brokers()
+        .map(|broker| convert::broker(broker))
+        .collect();
+    respond::viewed(&view, &brokers)
+}
+
+/// One broker.
+#[utoipa::path(
+    get, path = BROKER, tag = "brokers", operation_id = "getBroker",
+    params(BrokerPath, ReadQuery),
+    responses(
+        (status = 200, description = "The broker", body = BrokerResponse),
+        (status = 404, description = "No such broker"),
+        NotCurrent,
+    )
+)]
+pub(super) async fn get_broker(
+    State(handle): State<Handle>,
+    Path(path): Path<BrokerPath>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let view = handle.read(freshness(&query)?).await?;
+    match view.image.broker(BrokerId(path.id)) {
+        Some(broker) => respond::viewed(&view, &convert::broker(broker)),
+        None => Err(unknown_broker(path.id).not_found_in(&view, &handle)),
+    }
+}
+
+fn unknown_broker(id: u32) -> ApiError {
+    let (code, rule) = (RejectionCode::BrokerIdNotRegistered, "no such broker");
+    ApiError::from(Rejection::new(code, "id", id, rule))
+}
+
+/// Forgets a broker that will not come back. Its partitions move to their other replicas.
+#[utoipa::path(
+    delete, path = BROKER, tag = "brokers", operation_id = "unregisterBroker",
+    params(BrokerPath, WriteQuery, IdempotencyKey),
+    responses(
+        (status = 204, description = "Unregistered"),
+        (status = 404, description = "No such broker"),
+        (status = 422, description = "The feature level in force is below 3"),
+        NotDone,
+    )
+)]
+pub(super) async fn unregister_broker(
+    State(handle): State<Handle>,
+    Path(path): Path<BrokerPath>,
+    write: Write<WriteQuery, NoBody>,
+) -> Result<Response, ApiError> {
+    let NoBody {} = write.body;
+    let command = Command::UnregisterBroker(UnregisterBroker {
+        broker_id: BrokerId(path.id),
+    });
+    let done = submit(&handle, write.command(command)?).await?;
+    Ok(respond::deleted(&done))
+}
+
+/// Takes the heartbeat of a broker. Only the controller does so.
+#[utoipa::path(
+    post, path = "/brokers/{id}/heartbeat", tag = "brokers", operation_id = "heartbeat",
+    request_body = HeartbeatRequest,
+    params(BrokerPath),
+    responses(
+        (status = 200, description = "What the broker is to do", body = HeartbeatResponse),
+        (status = 404, description = "Not registered"),
+        (status = 409, description = "The broker epoch is stale"),
+        (status = 503, description = "Ask the controller or try again"),
+    )
+)]
+pub(in crate::rest) async fn heartbeat(
+    State(handle): State<Handle>,
+    caller: Caller,
+    Path(path): Path<BrokerPath>,
+    Json(body): Json<HeartbeatRequest>,
+) -> Result<Response, ApiError> {
+    caller.check_broker(path.id)?;
+    let epoch = required(body.broker_epoch, "brokerEpoch")?;
+    let heartbeat = Heartbeat {
+        broker: BrokerId(path.id),
+        epoch: Some(BrokerEpoch(epoch)),
+        seen: body.current_metadata_index.map(LogIndex),
+        want_fence: body.want_fence.unwrap_or(false),
+        want_shut_down: body.want_shut_down.unwrap_or(false),
+    };
+    let answer = handle.heartbeat(heartbeat).await?;
+    let body = HeartbeatResponse {
+        is_caught_up: answer.caught_up,
+        is_fenced: answer.fenced,
+        should_shut_down: answer.should_shut_down,
+    };
+    stamped(&answer, &body)
+}
+
+/// Takes the heartbeat of a broker without a body. The content type does not matter.
+#[utoipa::path(
+    post, path = "/heartbeat/{id}", tag = "brokers", operation_id = "plainHeartbeat",
+    params(BrokerPath),
+    responses(
+        (status = 200, description = "The heartbeat has arrived", body = PlainHeartbeatResponse),
+        (status = 404, description = "Not registered"),
+        (status = 503, description = "Ask the controller or try again"),
+    )
+)]
+pub(in crate::rest) async fn plain_heartbeat(
+    State(handle): State<Handle>,
+    caller: Caller,
+    Path(path): Path<BrokerPath>,
+) -> Result<Response, ApiError> {
+    caller.check_broker(path.id)?;
+    let heartbeat = Heartbeat {
+        broker: BrokerId(path.id),
+        epoch: None,
+        seen: None,
+        want_fence: false,
+        want_shut_down: false,
+    };
+    let answer = handle.heartbeat(heartbeat).await?;
+    let body = PlainHeartbeatResponse {
+        success: true,
+        metadata_version: answer.applied.index.0,
+        message: "Heartbeat received".to_owned(),
+        timestamp: convert::now_ms(),
+    };
+    stamped(&answer, &body)
+}
+
+fn stamped<T: serde::Serialize>(answer: &HeartbeatAnswer, body: &T) -> Result<Response, ApiError> {
+    let EntryId { index, term } = answer.applied;
+    respond::json(body).map(|response| respond::stamped(response, index, term))
+}

@@ -1,0 +1,148 @@
+//! The metadata as a stream of changes, and the snapshot that a reader begins with.
+
+mod cursor;
+mod filter;
+mod streams;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::changes::{ChangeEvent, ChangesQuery, EventKind, StateQuery};
+use dmq_api::status::Code;
+use dmq_metadata::LogIndex;
+use dmq_replica::View;
+use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
+use http::{HeaderMap, HeaderValue};
+use utoipa_axum::routes;
+
+use self::cursor::{Cursor, Format, compacted, event};
+use self::filter::Filter;
+pub(in crate::rest) use self::streams::Streams;
+use super::cluster::around;
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Params, read_request};
+use crate::rest::http::respond;
+use crate::rest::http::streaming::{self, Gone, Pieces};
+use crate::rest::openapi::NotCurrent;
+use crate::rest::router::Routes;
+use crate::rest::state::App;
+use crate::runtime::change_buffer::{LoggedRow, Next};
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![routes!(get_changes), routes!(get_snapshot)]
+}
+
+/// What the log's entries changed, in order and without gaps: one JSON object a line, or server-sent events if the request accepts
+/// `text/event-stream`. `Last-Event-ID` replaces `from`.
+#[utoipa::path(
+    get, path = "/changes", tag = "changes", operation_id = "getChanges",
+    params(ChangesQuery),
+    responses(
+        (status = 200, description = "The events", content(
+            (ChangeEvent = "application/x-ndjson"),
+            (ChangeEvent = "text/event-stream"),
+        )),
+        (status = 410, description = "This node no longer keeps that index: begin with `GET /snapshot`"),
+        (status = 503, description = "This node does not know the present state yet, or too many streams are open"),
+    )
+)]
+async fn get_changes(
+    State(app): State<App>,
+    headers: HeaderMap,
+    Params(query): Params<ChangesQuery>,
+) -> Result<Response, ApiError> {
+    let filter = Filter::new(query.kinds.as_deref(), query.topic.as_deref(), query.prefix)?;
+    let resumed = last_event(&headers)?.map(|index| index.saturating_add(1));
+    let last = app.handle.read(read_request(None, None, None)?).await?.last;
+    let from = resumed
+        .or(query.from)
+        .map_or(last.index.next(), |from| LogIndex(from.max(1)));
+    // Events repeat this position, and their index is described as a signed number.
+    if i64::try_from(from.0).is_err() {
+        let rule = format!("at most {}", i64::MAX);
+        return Err(ApiError::invalid("from", from, &rule));
+    }
+    if let Next::Compacted(after) = app.handle.changes().next(from) {
+        return Err(ApiError::from(compacted(from, after)).at(last.index, last.term));
+    }
+    let accepts = |value: &HeaderValue| {
+        value
+            .to_str()
+            .is_ok_and(|text| text.contains(Format::Events.media_type()))
+    };
+    let format = if headers.get_all(ACCEPT).iter().any(accepts) {
+        Format::Events
+    } else {
+        Format::Lines
+    };
+    let until = (query.follow != Some(true)).then_some(last.index);
+    let pieces = app
+        .streams
+        .open(app.handle.clone(), Cursor::new(from, until, filter, format))?;
+    let mut response = Response::new(Body::from_stream(pieces));
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(format.media_type()));
+    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    // Some proxies would hold events back in a buffer.
+    headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
+    Ok(respond::stamped(response, last.index, last.term))
+}
+
+fn last_event(headers: &HeaderMap) -> Result<Option<u64>, ApiError> {
+    let Some(value) = headers.get("last-event-id") else {
+        return Ok(None);
+    };
+    let text = String::from_utf8_lossy(value.as_bytes());
+    let refusal = |_| ApiError::of_field(Code::InvalidHeader, "Last-Event-ID", &text, "an index");
+    text.parse().map(Some).map_err(refusal)
+}
+
+/// All rows at one index, in the form of the stream. The stream goes on from the next index.
+#[utoipa::path(
+    get, path = "/snapshot", tag = "changes", operation_id = "getSnapshot",
+    params(StateQuery),
+    responses((status = 200, description = "One event of the type `snapshot`", body = ChangeEvent), NotCurrent)
+)]
+async fn get_snapshot(
+    State(handle): State<Handle>,
+    headers: HeaderMap,
+    Params(query): Params<StateQuery>,
+) -> Result<Response, ApiError> {
+    let filter = Filter::new(query.kinds.as_deref(), query.topic.as_deref(), query.prefix)?;
+    let view = handle
+        .read(read_request(
+            query.consistency,
+            query.min_index,
+            query.timeout_ms,
+        )?)
+        .await?;
+    let last = view.last;
+    let response = streaming::json(&headers, |pieces| write_snapshot(pieces, view, filter))?;
+    Ok(respond::stamped(response, last.index, last.term))
+}
+
+async fn write_snapshot(
+    mut pieces: Pieces,
+    view: Arc<View>,
+    filter: Filter,
+) -> Result<Pieces, Gone> {
+    let [head, tail] = around("changes", &event(EventKind::Snapshot, view.last.index));
+    pieces.text(&head).await?;
+    let mut comma = "";
+    for row in LoggedRow::all_of(&view.image) {
+        let Some(shown) = filter.show(&row) else {
+            // A narrow filter passes many rows without a write.
+            tokio::task::coop::consume_budget().await;
+            continue;
+        };
+        pieces.text(std::mem::replace(&mut comma, ",")).await?;
+        pieces.value(&shown).await?;
+    }
+    pieces.text(&tail).await?;
+    pieces.text("\n").await?;
+    Ok(pieces)
+}

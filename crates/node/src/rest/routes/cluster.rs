@@ -1,0 +1,262 @@
+//! All metadata in one document, in the shape that brokers pull.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::brokers::BrokerStatus;
+use dmq_api::rest::controller::{
+    ClusterBroker, ClusterPartition, ClusterResponse, ClusterTopic, ClusterTopicConfig,
+    CompactClusterResponse, ControllerInfo, MetadataNode, ReplicaBroker,
+};
+use dmq_api::rest::query::ClusterQuery;
+use dmq_metadata::{Broker, BrokerId, Image, MemberId, Partition, Topic};
+use dmq_replica::View;
+use http::HeaderMap;
+use serde::Serialize;
+use utoipa_axum::routes;
+
+use super::convert;
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Params, read_request};
+use crate::rest::http::respond;
+use crate::rest::http::streaming::{self, Gone, Pieces};
+use crate::rest::openapi::WholeOrCompact;
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+use crate::runtime::status::{PublishedStatus, has_confirmed, last_contact};
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![routes!(get_cluster)]
+}
+
+/// A member is healthy if it answered the controller within this time.
+const HEALTHY_WITHIN_MS: u128 = 10_000;
+
+/// All brokers, topics and partitions, and the quorum. Sent while it is written, and compressed for requests that
+/// accept `gzip`; an answer that breaks off is not complete.
+#[utoipa::path(
+    get, path = "/cluster", tag = "cluster", operation_id = "getCluster",
+    params(ClusterQuery),
+    responses(
+        (status = 200, description = "The metadata; with `compact` a `CompactClusterResponse`", body = inline(WholeOrCompact)),
+        (status = 503, description = "This node does not know the present state yet, or too many of these answers are under way: ask another one, or try again"),
+        (status = 504, description = "minIndex was not applied in time"),
+    )
+)]
+pub(in crate::rest) async fn get_cluster(
+    State(handle): State<Handle>,
+    headers: HeaderMap,
+    Params(query): Params<ClusterQuery>,
+) -> Result<Response, ApiError> {
+    let read = read_request(query.consistency, query.min_index, query.timeout_ms)?;
+    let view = handle.read(read).await?;
+    let (index, term) = (view.last.index, view.last.term);
+    let response = if query.compact == Some(true) {
+        streaming::json(&headers, |pieces| write_compact(pieces, view))
+    } else {
+        let frame = cluster(&view.image, &handle.status(), convert::now_ms());
+        streaming::json(&headers, |pieces| write(pieces, view, frame))
+    };
+    response.map(|response| respond::stamped(response, index, term))
+}
+
+/// Writes the whole document. `frame` is the document without brokers and topics.
+async fn write(
+    mut pieces: Pieces,
+    view: Arc<View>,
+    frame: ClusterResponse,
+) -> Result<Pieces, Gone> {
+    let image = &view.image;
+    let [head, tail] = around("brokers", &frame);
+    let [middle, tail] = around_text("topics", &tail);
+    pieces.text(&head).await?;
+    pieces.list(image.brokers().map(|row| broker(row))).await?;
+    pieces.text(&middle).await?;
+    for (number, row) in image.topics_by_name(None).enumerate() {
+        let partitions = image.partitions_of(row.id);
+        let partitions = partitions.filter_map(|partition| self::partition(image, row, partition));
+        write_topic(&mut pieces, number, &topic(image, row), partitions).await?;
+    }
+    pieces.text(&tail).await?;
+    pieces.text("\n").await?;
+    Ok(pieces)
+}
+
+async fn write_compact(mut pieces: Pieces, view: Arc<View>) -> Result<Pieces, Gone> {
+    let image = &view.image;
+    let frame = CompactClusterResponse {
+        version: image.index().0,
+        cluster_id: image.cluster_id().to_string(),
+        total_partitions: image.counts().partitions as u64,
+        brokers: Vec::new(),
+        topics: Vec::new(),
+    };
+    let [head, tail] = around("brokers", &frame);
+    let [middle, tail] = around_text("topics", &tail);
+    pieces.text(&head).await?;
+    pieces
+        .list(image.brokers().map(|row| convert::broker(row)))
+        .await?;
+    pieces.text(&middle).await?;
+    for (number, row) in image.topics_by_name(None).enumerate() {
+        let partitions = image
+            .partitions_of(row.id)
+            .map(|row| convert::partition(row));
+        write_topic(
+            &mut pieces,
+            number,
+            &convert::topic_alone(image, row),
+            partitions,
+        )
+        .await?;
+    }
+    pieces.text(&tail).await?;
+    pieces.text("\n").await?;
+    Ok(pieces)
+}
+
+/// Writes one topic of the list. `alone` is the topic without its partitions, which may be very many.
+async fn write_topic<T: Serialize + Sync + Send>(
+    pieces: &mut Pieces,
+    number: usize,
+    alone: &(impl Serialize + Sync),
+    partitions: impl Iterator<Item = T> + Send,
+) -> Result<(), Gone> {
+    let [head, tail] = around("partitions", alone);
+    pieces.text(if number == 0 { "" } else { "," }).await?;
+    pieces.text(&head).await?;
+    pieces.list(partitions).await?;
+    pieces.text(&tail).await
+}
+
+/// Splits the JSON of a document at its empty list: the text before the items, and the text after them.
+pub(super) fn around<T: Serialize>(list: &str, document: &T) -> [String; 2] {
+    // Structs of strings, numbers and lists cannot fail to become JSON.
+    around_text(list, &serde_json::to_string(document).unwrap_or_default())
+}
+
+fn around_text(list: &str, json: &str) -> [String; 2] {
+    let (head, tail) = json
+        .split_once(&format!("\"{list}\":[]"))
+        .unwrap_or((json, ""));
+    [format!("{head}\"{list}\":["), format!("]{tail}")]
+}
+
+/// The document of an image and a status at a time, without brokers and topics.
+fn cluster(image: &Image, status: &PublishedStatus, now: i64) -> ClusterResponse {
+    let controller_id = status.leader_node().map(|leader| leader.0);
+    ClusterResponse {
+        version: image.index().0,
+        cluster_id: image.cluster_id().to_string(),
+        brokers: Vec::new(),
+        topics: Vec::new(),
+        timestamp: now,
+        controller_leader_id: controller_id,
+        total_partitions: image.counts().partitions as u64,
+        controller_info: ControllerInfo {
+            controller_id,
+            controller_url: status.leader_url.clone(),
+            controller_term: status.term.0,
+            timestamp: now,
+        },
+        active_metadata_nodes: status
+            .members()
+            .map(|member| node(status, member, now))
+            .collect(),
+    }
+}
+
+fn broker(broker: &Broker) -> ClusterBroker {
+    ClusterBroker {
+        broker: convert::broker(broker),
+        alive: !broker.fenced,
+    }
+}
+
+/// A topic without its partitions.
+fn topic(image: &Image, topic: &Topic) -> ClusterTopic {
+    ClusterTopic {
+        topic_name: topic.name.to_string(),
+        partition_count: topic.partition_count,
+        replication_factor: topic.replication_factor,
+        created_at: topic.created_at.0,
+        partitions: Vec::new(),
+        config: config(image, topic),
+    }
+}
+
+/// Brokers fail on a partition without a leader. An offline partition therefore names its first in-sync replica.
+pub(in crate::rest) fn named_leader(partition: &Partition) -> Option<BrokerId> {
+    partition.leader.or_else(|| partition.isr.first().copied())
+}
+
+fn partition(image: &Image, topic: &Topic, partition: &Partition) -> Option<ClusterPartition> {
+    let leader = named_leader(partition)?;
+    let replicas = |ids: &[BrokerId]| ids.iter().map(|&id| replica(image, id)).collect();
+    Some(ClusterPartition {
+        topic_name: topic.name.to_string(),
+        partition_id: partition.partition_id.0,
+        leader: replica(image, leader),
+        leader_epoch: partition.leader_epoch.0,
+        replicas: replicas(&partition.replicas),
+        isr: replicas(&partition.isr),
+        start_offset: 0,
+        end_offset: 0,
+    })
+}
+
+pub(in crate::rest) fn replica(image: &Image, id: BrokerId) -> ReplicaBroker {
+    let broker = image.broker(id);
+    let online = image.is_active(id);
+    ReplicaBroker {
+        broker_id: id.0,
+        host: broker.map(|broker| broker.host.to_string()),
+        port: broker.map(|broker| broker.port),
+        status: if online {
+            BrokerStatus::Online
+        } else {
+            BrokerStatus::Offline
+        },
+        address: broker.map(|broker| broker.address()),
+    }
+}
+
+/// Values were checked when they were set. An unreadable number counts as "no limit", which does the least harm.
+pub(in crate::rest) fn config(image: &Image, topic: &Topic) -> ClusterTopicConfig {
+    let text = |name| image.topic_setting(topic, name).unwrap_or_default();
+    let number = |name| text(name).parse().unwrap_or(-1);
+    ClusterTopicConfig {
+        retention_ms: number("retention.ms"),
+        retention_bytes: number("retention.bytes"),
+        segment_bytes: number("segment.bytes"),
+        compression_type: text("compression.type").to_owned(),
+        min_insync_replicas: i64::from(image.min_insync_replicas(topic.id)),
+    }
+}
+
+fn node(status: &PublishedStatus, member: MemberId, now: i64) -> MetadataNode {
+    let is_self = member.node == status.node();
+    let progress = status.progress(member);
+    let silence = if is_self {
+        Some(0)
+    } else {
+        let confirmed = progress.filter(|progress| has_confirmed(*progress));
+        let contact = confirmed.and_then(last_contact);
+        contact.map(|contact| contact.as_millis())
+    };
+    let is_known = is_self || progress.is_some();
+    let contact = status.contacts.get(&member);
+    MetadataNode {
+        id: member.node.0,
+        url: if is_self {
+            Some(status.url.clone())
+        } else {
+            contact.and_then(|contact| contact.url.clone())
+        },
+        is_leader: status.leader_node() == Some(member.node),
+        healthy: is_known.then(|| silence.is_some_and(|silence| silence <= HEALTHY_WITHIN_MS)),
+        last_seen: silence.and_then(|silence| now.checked_sub(i64::try_from(silence).ok()?)),
+    }
+}

@@ -1,0 +1,246 @@
+//! Settings of topics, brokers and users: describe, alter.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::configs::{
+    AlterConfigsRequest, AlterConfigsResponse, ConfigResponse, ConfigSource, ConfigSynonym,
+    ConfigsResponse,
+};
+use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
+use dmq_api::status::Code;
+use dmq_metadata::{
+    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, DescribedConfig, Reply, Scope,
+};
+use serde::Deserialize;
+use utoipa_axum::routes;
+
+use super::submit::submit_or_try;
+use super::topics::{find, freshness, topic_ref};
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Params, Path, Write};
+use crate::rest::http::respond;
+use crate::rest::openapi::{IdempotencyKey, NotAdmitted, NotCurrent, NotDone};
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(get_configs, alter_configs),
+        routes!(get_user_configs, alter_user_configs),
+    ]
+}
+
+const CONFIGS: &str = "/configs/{type}/{name}";
+/// Users have a route of their own, because only administrators change quotas.
+const USER_CONFIGS: &str = "/configs/users/{name}";
+
+type Alter = Write<TryWriteQuery, AlterConfigsRequest>;
+
+/// The owner of settings in a path.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Path)]
+struct ResourcePath {
+    /// `topics` or `brokers`
+    #[serde(rename = "type")]
+    #[param(example = "topics")]
+    kind: String,
+    /// The topic, the number of the broker, or `default` for all brokers
+    #[param(example = "orders")]
+    name: String,
+}
+
+/// The user in a path.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Path)]
+struct UserPath {
+    /// Name of the account, or `default` for all users
+    name: String,
+}
+
+/// Every setting of a topic or a broker, with its source.
+#[utoipa::path(
+    get, path = CONFIGS, tag = "configs", operation_id = "getConfigs",
+    params(ResourcePath, ReadQuery),
+    responses(
+        (status = 200, description = "The settings", body = ConfigsResponse),
+        (status = 404, description = "No such topic"),
+        NotCurrent,
+    )
+)]
+async fn get_configs(
+    State(handle): State<Handle>,
+    Path(path): Path<ResourcePath>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    describe(&handle, &path.resource()?, &query).await
+}
+
+/// Sets, deletes, appends to and subtracts from settings of a topic or a broker.
+#[utoipa::path(
+    patch, path = CONFIGS, tag = "configs", operation_id = "alterConfigs",
+    request_body = AlterConfigsRequest,
+    params(ResourcePath, TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "Done", body = AlterConfigsResponse),
+        (status = 404, description = "No such topic"),
+        NotDone,
+    )
+)]
+async fn alter_configs(
+    State(handle): State<Handle>,
+    Path(path): Path<ResourcePath>,
+    write: Alter,
+) -> Result<Response, ApiError> {
+    alter(&handle, path.resource()?, write).await
+}
+
+/// The quota of a user, with its source.
+#[utoipa::path(
+    get, path = USER_CONFIGS, tag = "configs", operation_id = "getUserConfigs",
+    params(UserPath, ReadQuery),
+    responses((status = 200, description = "The settings", body = ConfigsResponse), NotCurrent)
+)]
+async fn get_user_configs(
+    State(handle): State<Handle>,
+    Path(path): Path<UserPath>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    describe(&handle, &scope("users", &path.name)?, &query).await
+}
+
+/// Sets or deletes the quota of a user.
+#[utoipa::path(
+    patch, path = USER_CONFIGS, tag = "configs", operation_id = "alterUserConfigs",
+    request_body = AlterConfigsRequest, security(("adminToken" = [])),
+    params(UserPath, TryWriteQuery, IdempotencyKey),
+    responses((status = 200, description = "Done", body = AlterConfigsResponse), NotAdmitted, NotDone)
+)]
+async fn alter_user_configs(
+    State(handle): State<Handle>,
+    Path(path): Path<UserPath>,
+    write: Alter,
+) -> Result<Response, ApiError> {
+    alter(&handle, scope("users", &path.name)?, write).await
+}
+
+impl ResourcePath {
+    fn resource(&self) -> Result<ConfigResource, ApiError> {
+        match self.kind.to_ascii_lowercase().as_str() {
+            "topics" | "topic" => topic_ref(&self.name).map(ConfigResource::Topic),
+            "brokers" | "broker" => scope("brokers", &self.name.to_ascii_lowercase()),
+            _ => Err(ApiError::of_field(
+                Code::InvalidParameter,
+                "type",
+                &self.kind,
+                "topics, brokers or users",
+            )),
+        }
+    }
+}
+
+fn scope(kind: &str, name: &str) -> Result<ConfigResource, ApiError> {
+    Ok(ConfigResource::Scope(Scope::parse(&format!(
+        "{kind}/{name}"
+    ))?))
+}
+
+async fn alter(
+    handle: &Handle,
+    resource: ConfigResource,
+    mut write: Alter,
+) -> Result<Response, ApiError> {
+    let edits = to_alter(resource, &write.body);
+    let fingerprint = edits.fingerprint();
+    let command = Command::AlterConfigs(edits);
+    if let Some(idempotency) = &mut write.idempotency {
+        idempotency.fingerprint = fingerprint;
+    }
+    let show = |reply: &Reply| match reply {
+        Reply::ConfigsAltered(changed) => Some(AlterConfigsResponse { changed: *changed }),
+        _ => None,
+    };
+    submit_or_try(handle, &write, command, show).await
+}
+
+/// The command for the edits of a body.
+pub(super) fn to_alter(resource: ConfigResource, body: &AlterConfigsRequest) -> AlterConfigs {
+    let edit = |action, name: &str, value| ConfigEdit {
+        name: name.trim().to_owned(),
+        action,
+        value,
+    };
+    let deletions = body.delete.iter().flatten();
+    let mut edits: Vec<_> = deletions
+        .map(|name| edit(ConfigAction::Delete, name, String::new()))
+        .collect();
+    let with_values = [
+        (ConfigAction::Set, &body.set),
+        (ConfigAction::Append, &body.append),
+        (ConfigAction::Subtract, &body.subtract),
+    ];
+    for (action, values) in with_values {
+        edits.extend(
+            values
+                .iter()
+                .flatten()
+                .map(|(name, value)| edit(action, name, value.to_string())),
+        );
+    }
+    AlterConfigs { resource, edits }
+}
+
+async fn describe(
+    handle: &Handle,
+    resource: &ConfigResource,
+    query: &ReadQuery,
+) -> Result<Response, ApiError> {
+    let view = handle.read(freshness(query)?).await?;
+    let image = &view.image;
+    let (own, described) = match resource {
+        ConfigResource::Topic(topic) => {
+            let topic = find(image, topic).map_err(|error| error.not_found_in(&view, handle))?;
+            (ConfigSource::Topic, image.describe_topic(topic))
+        }
+        ConfigResource::Scope(scope @ Scope::User(_)) => {
+            (ConfigSource::User, image.describe(scope))
+        }
+        ConfigResource::Scope(scope) => (ConfigSource::Broker, image.describe(scope)),
+    };
+    let configs = described
+        .iter()
+        .filter_map(|config| shown(config, own))
+        .collect();
+    respond::viewed(&view, &ConfigsResponse { configs })
+}
+
+/// `own` is the source of a value that the resource has itself.
+fn shown(config: &DescribedConfig<'_>, own: ConfigSource) -> Option<ConfigResponse> {
+    use dmq_metadata::ConfigSource::{BuiltIn, Defaults, Own};
+    let spec = &config.spec;
+    let synonym = |(source, value): &(_, Option<&str>)| {
+        let (name, source) = match source {
+            Own => (spec.name, own),
+            Defaults if own == ConfigSource::Topic => {
+                (spec.broker_name, ConfigSource::ClusterDefault)
+            }
+            Defaults => (spec.name, ConfigSource::ClusterDefault),
+            BuiltIn => (spec.name, ConfigSource::Default),
+        };
+        ConfigSynonym {
+            name: name.to_owned(),
+            value: value.map(str::to_owned),
+            source,
+        }
+    };
+    let synonyms: Vec<ConfigSynonym> = config.values.iter().map(synonym).collect();
+    let in_force = synonyms.first()?.clone();
+    Some(ConfigResponse {
+        name: spec.name.to_owned(),
+        value: in_force.value,
+        source: in_force.source,
+        kind: spec.kind.type_name().to_owned(),
+        sensitive: spec.is_sensitive(),
+        synonyms,
+    })
+}

@@ -1,0 +1,70 @@
+//! Who leads: from this node's own view, on every node.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::controller::ControllerResponse;
+use dmq_api::rest::query::{ControllerQuery, Require};
+use utoipa_axum::routes;
+
+use super::{confirm, convert};
+use crate::rest::error::ApiError;
+use crate::rest::extract::Params;
+use crate::rest::http::respond;
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+use crate::runtime::status::PublishedStatus;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![routes!(get_controller)]
+}
+
+/// Who the controller is, as far as this node knows. Answers 200 on every node, unless `require` says otherwise.
+#[utoipa::path(
+    get, path = "/controller", tag = "quorum", operation_id = "getController",
+    params(ControllerQuery),
+    responses(
+        (status = 200, description = "The controller, and what this node is doing", body = ControllerResponse),
+        (status = 503, description = "The controller is required, and this node is not it"),
+    )
+)]
+pub(in crate::rest) async fn get_controller(
+    State(handle): State<Handle>,
+    Params(query): Params<ControllerQuery>,
+) -> Result<Response, ApiError> {
+    let status = handle.status();
+    if query.require == Some(Require::Leader) {
+        confirm::leading(&status)?;
+    }
+    let response = respond::json(&controller(&status, convert::now_ms()))?;
+    Ok(respond::stamped(
+        response,
+        status.applied.index,
+        status.term,
+    ))
+}
+
+/// The controller as this status shows it at a time.
+pub(in crate::rest) fn controller(status: &PublishedStatus, now: i64) -> ControllerResponse {
+    let leader_id = status.leader_node().map(|leader| leader.0);
+    ControllerResponse {
+        is_leader: status.is_leader(),
+        leader_id,
+        leader_url: status.leader_url.clone(),
+        term: status.term.0,
+        state: convert::state(status.role),
+        node_id: status.node().0,
+        cluster_id: status.identity.cluster_id.clone(),
+        incarnation: status.identity.incarnation.to_string(),
+        commit_index: status.commit.0,
+        applied_index: status.applied.index.0,
+        projected_index: status.projected.0,
+        feature_level: status.feature_level.0,
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        alarms: convert::alarms(status),
+        controller_id: leader_id,
+        controller_url: status.leader_url.clone(),
+        controller_term: status.term.0,
+        timestamp: now,
+    }
+}

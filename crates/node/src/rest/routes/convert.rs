@@ -1,0 +1,182 @@
+//! From rows of the metadata to JSON bodies.
+
+use std::collections::BTreeMap;
+
+use dmq_api::rest::brokers::{BrokerFeaturesBody, BrokerResponse, BrokerStatus, ListenerBody};
+use dmq_api::rest::controller::NodeState;
+use dmq_api::rest::membership::Membership;
+use dmq_api::rest::quorum::{SnapshotResponse, VoterBody};
+use dmq_api::rest::topics::{PartitionResponse, RecoveryState, TopicResponse, TopicSummary};
+use dmq_log::SnapshotInfo;
+use dmq_metadata::{
+    Broker, BrokerFeatures, BrokerId, Image, LeaderRecovery, Listener, MemberId, Partition,
+    StateHash, Topic, TopicConfigs,
+};
+use dmq_raft::Role;
+use dmq_replica::Status;
+
+use crate::runtime::status::alarm_name;
+
+/// A topic with the partitions that the image has.
+pub(in crate::rest) fn topic(image: &Image, topic: &Topic) -> TopicResponse {
+    let partitions = image.partitions_of(topic.id);
+    TopicResponse {
+        partitions: partitions.map(|row| partition(row)).collect(),
+        ..topic_alone(image, topic)
+    }
+}
+
+/// A topic without its partitions.
+pub(super) fn topic_alone(image: &Image, topic: &Topic) -> TopicResponse {
+    TopicResponse {
+        topic_name: topic.name.to_string(),
+        topic_id: topic.id.0,
+        num_partitions: topic.partition_count,
+        replication_factor: topic.replication_factor,
+        created_at: topic.created_at.0,
+        created_index: topic.created_index.0,
+        min_insync_replicas: image.min_insync_replicas(topic.id),
+        configs: configs(&topic.configs),
+        partitions: Vec::new(),
+    }
+}
+
+/// The settings that a topic has itself.
+pub(super) fn configs(configs: &TopicConfigs) -> BTreeMap<String, String> {
+    configs
+        .iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
+}
+
+/// A line of the list of topics.
+pub(super) fn topic_summary(topic: &Topic) -> TopicSummary {
+    TopicSummary {
+        topic_name: topic.name.to_string(),
+        topic_id: topic.id.0,
+        num_partitions: topic.partition_count,
+        replication_factor: topic.replication_factor,
+    }
+}
+
+/// A partition.
+pub(in crate::rest) fn partition(partition: &Partition) -> PartitionResponse {
+    let moving = partition.reassignment.as_ref();
+    PartitionResponse {
+        partition_id: partition.partition_id.0,
+        leader_id: partition.leader.map(|leader| leader.0),
+        leader_epoch: partition.leader_epoch.0,
+        partition_epoch: partition.partition_epoch.0,
+        replicas: ids(&partition.replicas),
+        isr: ids(&partition.isr),
+        leader_recovery_state: match partition.recovery {
+            LeaderRecovery::Recovered => RecoveryState::Recovered,
+            LeaderRecovery::Recovering => RecoveryState::Recovering,
+        },
+        adding_replicas: moving
+            .map(|moving| ids(&moving.adding()))
+            .unwrap_or_default(),
+        removing_replicas: moving
+            .map(|moving| ids(&moving.removing()))
+            .unwrap_or_default(),
+    }
+}
+
+pub(in crate::rest) fn ids(brokers: &[BrokerId]) -> Vec<u32> {
+    brokers.iter().map(|broker| broker.0).collect()
+}
+
+/// A broker.
+pub(in crate::rest) fn broker(broker: &Broker) -> BrokerResponse {
+    BrokerResponse {
+        id: broker.id.0,
+        host: broker.host.to_string(),
+        port: broker.port,
+        rack: broker.rack.as_ref().map(ToString::to_string),
+        status: if broker.fenced {
+            BrokerStatus::Offline
+        } else {
+            BrokerStatus::Online
+        },
+        address: broker.address(),
+        registered_at: broker.registered_at.0,
+        broker_epoch: broker.epoch.0,
+        incarnation_id: broker.incarnation.map(|incarnation| incarnation.0),
+        fenced: broker.fenced,
+        shutting_down: broker.shutdown_index.is_some(),
+        listeners: broker.listeners.iter().map(listener).collect(),
+        features: broker.features.as_ref().map(features),
+    }
+}
+
+fn listener(listener: &Listener) -> ListenerBody {
+    ListenerBody {
+        name: listener.name.to_string(),
+        host: listener.host.to_string(),
+        port: listener.port,
+        security_protocol: Some(listener.security_protocol.to_string()),
+    }
+}
+
+fn features(features: &BrokerFeatures) -> BrokerFeaturesBody {
+    BrokerFeaturesBody {
+        supported_min: Some(features.level_min.0).filter(|level| *level > 0),
+        supported_max: Some(features.level_max.0).filter(|level| *level < u32::MAX),
+        flags: Some(features.flags.iter().map(ToString::to_string).collect()),
+    }
+}
+
+/// A node's role.
+pub(in crate::rest) const fn state(role: Role) -> NodeState {
+    match role {
+        Role::Uninitialized => NodeState::Uninitialized,
+        Role::Learner => NodeState::Observer,
+        Role::Follower => NodeState::Follower,
+        Role::PreCandidate => NodeState::PreCandidate,
+        Role::Candidate => NodeState::Candidate,
+        Role::Leader => NodeState::Leader,
+    }
+}
+
+/// The names of the standing alarms.
+pub(super) fn alarms(status: &Status) -> Vec<String> {
+    let kinds = status.alarms.keys();
+    kinds.map(|kind| alarm_name(*kind).to_owned()).collect()
+}
+
+/// A snapshot.
+pub(in crate::rest) fn snapshot(snapshot: &SnapshotInfo) -> SnapshotResponse {
+    SnapshotResponse {
+        index: snapshot.meta.last.index.0,
+        term: snapshot.meta.last.term.0,
+        size_bytes: snapshot.file_bytes,
+        state_hash: StateHash(snapshot.meta.state_hash).to_string(),
+        feature_level: snapshot.meta.feature_level,
+    }
+}
+
+/// A voter.
+pub(super) const fn voter(voter: &MemberId) -> VoterBody {
+    VoterBody {
+        id: voter.node.0,
+        directory_id: voter.directory.0,
+    }
+}
+
+/// A configuration.
+pub(in crate::rest) fn membership(members: &dmq_replica::Membership) -> Membership {
+    let configuration = &members.configuration;
+    Membership {
+        membership_index: members.index.0,
+        voters: configuration.voters.iter().map(voter).collect(),
+        observers: configuration.learners.iter().map(voter).collect(),
+    }
+}
+
+/// Milliseconds since 1970-01-01 UTC by this node's clock, for people.
+pub(in crate::rest) fn now_ms() -> i64 {
+    let since_epoch = std::time::SystemTime::now()
+        .duration_since(std::time::SystemTime::UNIX_EPOCH)
+        .unwrap_or_default();
+    i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,176 @@
+//! Feature level, feature flags and state hash.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest, StateHashResponse};
+use dmq_api::rest::query::{ReadQuery, StateHashQuery, TryWriteQuery};
+use dmq_metadata::{Command, FeatureLevel, FlagName, Image, LogIndex, MemberId, Reply, SetFlags};
+use dmq_replica::{RequestError, Status};
+use utoipa_axum::routes;
+
+use super::submit::submit_or_try;
+use super::topics::freshness;
+use crate::rest::error::{ApiError, required};
+use crate::rest::extract::{Params, Write, timeout};
+use crate::rest::http::respond;
+use crate::rest::openapi::{IdempotencyKey, NotAdmitted, NotCurrent, NotDone};
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![routes!(get_features, set_features), routes!(get_state_hash)]
+}
+
+const FEATURES: &str = "/features";
+
+/// The feature level and flags in force, and the levels that this node supports.
+#[utoipa::path(
+    get, path = FEATURES, tag = "cluster", operation_id = "getFeatures",
+    params(ReadQuery),
+    responses(
+        (status = 200, description = "The levels", body = FeaturesResponse),
+        NotCurrent,
+    )
+)]
+pub(super) async fn get_features(
+    State(handle): State<Handle>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let view = handle.read(freshness(&query)?).await?;
+    respond::viewed(&view, &features(&view.image))
+}
+
+fn features(image: &Image) -> FeaturesResponse {
+    FeaturesResponse {
+        feature_level: image.feature_level().0,
+        flags: image.flags().map(str::to_owned).collect(),
+        supported_min: FeatureLevel::MIN.0,
+        supported_max: FeatureLevel::MAX.0,
+    }
+}
+
+/// Raises the feature level, or switches feature flags.
+#[utoipa::path(
+    put, path = FEATURES, tag = "cluster", operation_id = "setFeatures",
+    request_body = SetFeaturesRequest, security(("adminToken" = [])),
+    params(TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "The levels", body = FeaturesResponse),
+        NotAdmitted,
+        (status = 409, description = "The level is lower than the one in force, or a broker lacks support"),
+        (status = 422, description = "The level is not supported"),
+        NotDone,
+    )
+)]
+pub(super) async fn set_features(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, SetFeaturesRequest>,
+) -> Result<Response, ApiError> {
+    match (write.body.feature_level, &write.body.flags) {
+        (Some(level), Some(_)) => {
+            let rule = "one request sets the level or flags, not both";
+            Err(ApiError::invalid("featureLevel", level, rule))
+        }
+        (None, Some(flags)) => set_flags(&handle, &write, to_flags(flags)?).await,
+        (level, None) => {
+            set_level(
+                &handle,
+                &write,
+                FeatureLevel(required(level, "featureLevel")?),
+            )
+            .await
+        }
+    }
+}
+
+type SetFeatures = Write<TryWriteQuery, SetFeaturesRequest>;
+
+async fn set_level(
+    handle: &Handle,
+    write: &SetFeatures,
+    level: FeatureLevel,
+) -> Result<Response, ApiError> {
+    let show = |reply: &Reply| match reply {
+        Reply::FeatureLevelSet(level) => Some(FeaturesResponse {
+            feature_level: level.0,
+            ..features(&handle.view().image)
+        }),
+        _ => None,
+    };
+    let answer = submit_or_try(handle, write, Command::SetFeatureLevel(level), show).await?;
+    if write.query.validate_only == Some(true) {
+        check_voters(&handle.status(), level)?;
+    }
+    Ok(answer)
+}
+
+/// The driver holds a real request back until every voter supports the level. A trial run does not pass the driver.
+fn check_voters(status: &Status, level: FeatureLevel) -> Result<(), RequestError> {
+    let lacks = |voter: &&MemberId| match status.rows.iter().find(|row| row.member == **voter) {
+        Some(row) => row.features.1 < level,
+        None => status.is_leader() && **voter != status.identity.member,
+    };
+    match status.configuration.1.all_voters().find(lacks) {
+        Some(voter) if level > status.feature_level => Err(RequestError::Unavailable(format!(
+            "not every voter supports feature level {level} yet; it waits for node {}",
+            voter.node
+        ))),
+        _ => Ok(()),
+    }
+}
+
+async fn set_flags(
+    handle: &Handle,
+    write: &SetFeatures,
+    set: SetFlags,
+) -> Result<Response, ApiError> {
+    let command = Command::SetFlags(set.clone());
+    let show = |_: &Reply| {
+        let mut shown = features(&handle.view().image);
+        let mut flags = BTreeSet::from_iter(std::mem::take(&mut shown.flags));
+        flags.extend(set.on.iter().map(ToString::to_string));
+        flags.retain(|flag| set.off.iter().all(|off| off.as_str() != flag));
+        shown.flags.extend(flags);
+        Some(shown)
+    };
+    submit_or_try(handle, write, command, show).await
+}
+
+fn to_flags(flags: &BTreeMap<String, bool>) -> Result<SetFlags, ApiError> {
+    let mut set = SetFlags::default();
+    for (name, is_on) in flags {
+        let list = if *is_on { &mut set.on } else { &mut set.off };
+        list.push(FlagName::parse(name)?);
+    }
+    Ok(set)
+}
+
+/// The hash of the state at an index: equal on all nodes.
+#[utoipa::path(
+    get, path = "/state-hash", tag = "cluster", operation_id = "getStateHash",
+    params(StateHashQuery),
+    responses(
+        (status = 200, description = "The hash", body = StateHashResponse),
+        (status = 410, description = "The hash at that index is not kept"),
+        (status = 503, description = "This node does not know the present state yet: ask another one, or try again"),
+        (status = 504, description = "The index was not applied in time"),
+    )
+)]
+pub(super) async fn get_state_hash(
+    State(handle): State<Handle>,
+    Params(query): Params<StateHashQuery>,
+) -> Result<Response, ApiError> {
+    let timeout = timeout(query.timeout_ms)?;
+    let hash = handle
+        .state_hash(query.index.map(LogIndex), timeout)
+        .await?;
+    respond::json(&StateHashResponse {
+        index: hash.index.0,
+        state_hash: hash.hash.to_string(),
+        feature_level: hash.level.0,
+        node_id: handle.status().node().0,
+    })
+}

@@ -1,0 +1,83 @@
+//! States that a node keeps for the next pages of a list, so that all pages show one index.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use dmq_metadata::LogIndex;
+use dmq_replica::{ReadRequest, View};
+
+use crate::rest::error::ApiError;
+use crate::runtime::handle::{Handle, HandleError};
+
+/// A state is dropped when no page has used it for this long.
+const IDLE_MAX: Duration = Duration::from_mins(1);
+/// Between two looks for such states.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// Most states. Each keeps the rows in memory that have changed since.
+const PINS_MAX: usize = 64;
+
+type Pinned = BTreeMap<LogIndex, (Arc<View>, Instant)>;
+
+/// The kept states by index, each with its last use.
+#[derive(Debug, Default)]
+pub(in crate::rest) struct Pins(Mutex<Pinned>);
+
+impl Pins {
+    /// No states yet. A task drops idle ones for as long as the result lives.
+    pub(in crate::rest) fn start() -> Arc<Self> {
+        let pins = Arc::<Self>::default();
+        let weak = Arc::downgrade(&pins);
+        tokio::spawn(async move {
+            while let Some(pins) = weak.upgrade() {
+                pins.pinned()
+                    .retain(|_, (_, used)| used.elapsed() < IDLE_MAX);
+                drop(pins);
+                tokio::time::sleep(SWEEP_INTERVAL).await;
+            }
+        });
+        pins
+    }
+
+    /// The state for a page with these parameters.
+    pub(in crate::rest) async fn view(
+        &self,
+        handle: &Handle,
+        freshness: ReadRequest,
+        pin: Option<bool>,
+        at_index: Option<u64>,
+    ) -> Result<Arc<View>, ApiError> {
+        let wanted = at_index.map(LogIndex);
+        let kept = wanted.and_then(|index| Some(Arc::clone(&self.pinned().get(&index)?.0)));
+        let view = match kept {
+            Some(view) => view,
+            None => handle.read(freshness).await?,
+        };
+        if let Some(wanted) = wanted.filter(|index| *index != view.last.index) {
+            let detail = "ask the node that answered the first page, or begin again with pin=true"
+                .to_owned();
+            return Err(HandleError::Compacted { wanted, detail }.into());
+        }
+        if pin == Some(true) || wanted.is_some() {
+            self.keep(&view);
+        }
+        Ok(view)
+    }
+
+    /// The state that was unused for longest makes room.
+    fn keep(&self, view: &Arc<View>) {
+        let mut pinned = self.pinned();
+        pinned.insert(view.last.index, (Arc::clone(view), Instant::now()));
+        let oldest = pinned
+            .iter()
+            .min_by_key(|(_, (_, used))| *used)
+            .map(|(index, _)| *index);
+        if let Some(index) = oldest.filter(|_| pinned.len() > PINS_MAX) {
+            pinned.remove(&index);
+        }
+    }
+
+    fn pinned(&self) -> MutexGuard<'_, Pinned> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

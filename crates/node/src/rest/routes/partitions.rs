@@ -1,0 +1,233 @@
+//! Partitions: describe, report in-sync replicas, elect a leader.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::problem::Problem;
+use dmq_api::rest::query::{ReadQuery, WriteQuery};
+use dmq_api::rest::topics::{
+    ElectLeaderRequest, ElectionType, PartitionResponse, RecoveryState, UpdatePartitionRequest,
+};
+use dmq_api::status::Code;
+use dmq_metadata::{
+    BrokerEpoch, BrokerId, Command, Election, IsrMember, LeaderEpoch, LeaderRecovery,
+    PartitionEpoch, PartitionId, Rejection, RejectionCode, TopicRef, UpdateLeader, UpdatePartition,
+};
+use serde::Deserialize;
+use utoipa_axum::routes;
+
+use super::convert;
+use super::submit::submit;
+use super::topics::{find, freshness, topic_ref};
+use crate::rest::error::{ApiError, required};
+use crate::rest::extract::{Params, Path, Write};
+use crate::rest::http::respond::{self, foreign_reply};
+use crate::rest::openapi::{IdempotencyKey, IfMatch, NotCurrent, NotDone, RuleBroken};
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(get_partition, update_partition),
+        routes!(elect_leader),
+    ]
+}
+
+const PARTITION: &str = "/topics/{topic}/partitions/{partition}";
+
+/// The partition in a path.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Path)]
+pub(super) struct PartitionPath {
+    /// Name, or `id:` and the topic's UUID
+    topic: String,
+    /// Number of the partition
+    partition: u32,
+}
+
+/// One partition. Its `ETag` is the partition epoch.
+#[utoipa::path(
+    get, path = PARTITION, tag = "partitions", operation_id = "getPartition",
+    params(PartitionPath, ReadQuery),
+    responses(
+        (status = 200, description = "The partition", body = PartitionResponse),
+        (status = 404, description = "No such topic or partition"),
+        NotCurrent,
+    )
+)]
+pub(super) async fn get_partition(
+    State(handle): State<Handle>,
+    Path(path): Path<PartitionPath>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let reference = topic_ref(&path.topic)?;
+    let view = handle.read(freshness(&query)?).await?;
+    let found = find(&view.image, &reference).and_then(|topic| {
+        let partition = view.image.partition(topic.id, PartitionId(path.partition));
+        partition.ok_or_else(|| unknown_partition(path.partition))
+    });
+    let partition = found.map_err(|error| error.not_found_in(&view, &handle))?;
+    let response = respond::viewed(&view, &convert::partition(partition))?;
+    Ok(respond::tagged(response, partition.partition_epoch.0))
+}
+
+fn unknown_partition(number: u32) -> ApiError {
+    let (code, rule) = (RejectionCode::UnknownTopicOrPartition, "no such partition");
+    ApiError::from(Rejection::new(code, "partition", number, rule))
+}
+
+/// A partition's leader reports the in-sync replicas (Kafka's `AlterPartition`).
+#[utoipa::path(
+    patch, path = PARTITION, tag = "partitions", operation_id = "updatePartition",
+    request_body = UpdatePartitionRequest,
+    params(PartitionPath, WriteQuery, IfMatch, IdempotencyKey),
+    responses(
+        (status = 200, description = "The partition as it is now", body = PartitionResponse),
+        (status = 404, description = "No such topic or partition"),
+        (status = 409, description = "An epoch is stale"),
+        (status = 412, description = "If-Match is not met"),
+        RuleBroken,
+        NotDone,
+    )
+)]
+pub(super) async fn update_partition(
+    State(handle): State<Handle>,
+    Path(path): Path<PartitionPath>,
+    write: Write<WriteQuery, UpdatePartitionRequest>,
+) -> Result<Response, ApiError> {
+    let update = to_update(topic_ref(&path.topic)?, path.partition, &write)?;
+    write.caller.check_broker(update.broker_id.0)?;
+    change(&handle, &write, Command::UpdatePartition(update)).await
+}
+
+/// Changes one partition and answers with the partition as it is then.
+async fn change<B>(
+    handle: &Handle,
+    write: &Write<WriteQuery, B>,
+    command: Command,
+) -> Result<Response, ApiError> {
+    let request = write.command(command)?;
+    let done = submit(handle, request)
+        .await
+        .map_err(|error| conditional(error, write.if_match))?;
+    let partition = done.reply.partition().ok_or_else(foreign_reply)?;
+    let response = respond::committed(&done, &convert::partition(partition))?;
+    Ok(respond::tagged(response, partition.partition_epoch.0))
+}
+
+fn to_update(
+    topic: TopicRef,
+    partition: u32,
+    write: &Write<WriteQuery, UpdatePartitionRequest>,
+) -> Result<UpdatePartition, ApiError> {
+    let body = &write.body;
+    Ok(UpdatePartition {
+        topic,
+        partition_id: PartitionId(partition),
+        broker_id: BrokerId(required(body.broker_id, "brokerId")?),
+        broker_epoch: BrokerEpoch(required(body.broker_epoch, "brokerEpoch")?),
+        leader_epoch: LeaderEpoch(required(body.leader_epoch, "leaderEpoch")?),
+        partition_epoch: PartitionEpoch(partition_epoch(body.partition_epoch, write.if_match)?),
+        new_isr: isr(
+            required(body.isr.as_ref(), "isr")?,
+            body.isr_epochs.as_deref(),
+        )?,
+        recovery: recovery(body.leader_recovery_state),
+    })
+}
+
+pub(super) fn recovery(state: Option<RecoveryState>) -> LeaderRecovery {
+    match state.unwrap_or_default() {
+        RecoveryState::Recovered => LeaderRecovery::Recovered,
+        RecoveryState::Recovering => LeaderRecovery::Recovering,
+    }
+}
+
+/// The epoch may come in the body, as `If-Match`, or as both if they agree.
+fn partition_epoch(in_body: Option<u32>, if_match: Option<u32>) -> Result<u32, ApiError> {
+    match (in_body, if_match) {
+        (Some(body), Some(header)) if body != header => {
+            let rule = format!("If-Match is '{header}', and both mean the same");
+            Err(ApiError::invalid("partitionEpoch", body, &rule))
+        }
+        (body, header) => required(header.or(body), "partitionEpoch"),
+    }
+}
+
+pub(super) fn isr(brokers: &[u32], epochs: Option<&[u64]>) -> Result<Vec<IsrMember>, ApiError> {
+    let Some(epochs) = epochs else {
+        return Ok(brokers.iter().map(|&id| member(id, None)).collect());
+    };
+    if epochs.len() != brokers.len() {
+        let rule = "as many entries as isr";
+        return Err(ApiError::invalid("isrEpochs", epochs.len(), rule));
+    }
+    Ok(brokers
+        .iter()
+        .zip(epochs)
+        .map(|(&id, &epoch)| member(id, Some(epoch)))
+        .collect())
+}
+
+fn member(id: u32, epoch: Option<u64>) -> IsrMember {
+    IsrMember {
+        broker_id: BrokerId(id),
+        broker_epoch: epoch.map(BrokerEpoch),
+    }
+}
+
+/// Elects a leader for one partition.
+#[utoipa::path(
+    post, path = "/topics/{topic}/partitions/{partition}/leader", tag = "partitions", operation_id = "electLeader",
+    request_body = ElectLeaderRequest,
+    params(PartitionPath, WriteQuery, IfMatch, IdempotencyKey),
+    responses(
+        (status = 200, description = "The partition as it is now", body = PartitionResponse),
+        (status = 404, description = "No such topic or partition"),
+        (status = 409, description = "Leads already, cannot lead, or a stale epoch"),
+        (status = 412, description = "If-Match is not met"),
+        RuleBroken,
+        NotDone,
+    )
+)]
+pub(super) async fn elect_leader(
+    State(handle): State<Handle>,
+    Path(path): Path<PartitionPath>,
+    write: Write<WriteQuery, ElectLeaderRequest>,
+) -> Result<Response, ApiError> {
+    let command = Command::UpdateLeader(UpdateLeader {
+        topic: topic_ref(&path.topic)?,
+        partition_id: PartitionId(path.partition),
+        election: election(write.body.kind, write.body.broker_id)?,
+        leader_epoch: write.body.leader_epoch.map(LeaderEpoch),
+        partition_epoch: write.if_match.map(PartitionEpoch),
+    });
+    change(&handle, &write, command).await
+}
+
+pub(super) fn election(
+    kind: Option<ElectionType>,
+    broker: Option<u32>,
+) -> Result<Election, ApiError> {
+    match (kind, broker) {
+        (Some(ElectionType::Preferred), None) => Ok(Election::Preferred),
+        (Some(ElectionType::Unclean), None) => Ok(Election::Unclean),
+        (None, Some(broker)) => Ok(Election::Designated(BrokerId(broker))),
+        (None, None) | (Some(_), Some(_)) => {
+            let text = "exactly one of type and brokerId says who is to lead";
+            Err(ApiError::from(
+                Problem::new(Code::InvalidRequest, text).with_field("type"),
+            ))
+        }
+    }
+}
+
+/// A partition epoch that came as `If-Match` and is not the one in force is a condition that is not met.
+fn conditional(error: ApiError, if_match: Option<u32>) -> ApiError {
+    let about_epoch = matches!(error.code(), "INVALID_UPDATE_VERSION" | "NEWER_STATE_KNOWN")
+        && error.field() == Some("partitionEpoch");
+    if if_match.is_some() && about_epoch {
+        return error.recast(Code::PreconditionFailed, "If-Match");
+    }
+    error
+}

@@ -1,0 +1,177 @@
+//! Probes around a restart: may this member be stopped, has it caught up again?
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::query::{PostRestartQuery, PreRestartQuery};
+use dmq_api::rest::quorum::{PostRestartResponse, PreRestartResponse};
+use dmq_metadata::{LogIndex, MemberId, NodeId};
+use dmq_replica::{ReadRequest, Status};
+use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX, majority};
+use utoipa_axum::routes;
+
+use super::confirm;
+use crate::rest::error::ApiError;
+use crate::rest::extract::Params;
+use crate::rest::http::respond;
+use crate::rest::router::Routes;
+use crate::runtime::handle::Handle;
+use crate::runtime::status::{has_confirmed, last_contact};
+
+/// A member learns of a commit with the next message of its controller, and writes go on meanwhile. A probe that did not
+/// wait would find every busy member behind.
+const APPLY_WAIT: Duration = Duration::from_millis(500);
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![routes!(probe_pre_restart), routes!(probe_post_restart)]
+}
+
+/// Would stopping a member leave a majority that is caught up? Only the controller can tell.
+#[utoipa::path(
+    get, path = "/quorum/probe/pre-restart", tag = "quorum", operation_id = "probePreRestart",
+    params(PreRestartQuery),
+    responses(
+        (status = 200, description = "The verdict", body = PreRestartResponse),
+        (status = 422, description = "Not a member"),
+        (status = 503, description = "Not the controller, or no majority confirms it: ask the controller, with nodeId"),
+    )
+)]
+pub(super) async fn probe_pre_restart(
+    State(handle): State<Handle>,
+    Params(query): Params<PreRestartQuery>,
+) -> Result<Response, ApiError> {
+    let status = confirm::led(&handle).await?;
+    let node = query.node_id.map_or(status.node(), NodeId);
+    respond::json(&pre_restart(&status, node)?)
+}
+
+/// The verdict on stopping `node`, as the controller's status shows it.
+fn pre_restart(status: &Status, node: NodeId) -> Result<PreRestartResponse, ApiError> {
+    if !status.members().any(|member| member.node == node) {
+        let rule = "not a member of the quorum";
+        return Err(ApiError::invalid("nodeId", node, rule));
+    }
+    let (_, members) = &status.configuration;
+    let sets = [
+        (&members.voters, "voters"),
+        (&members.outgoing, "outgoing voters"),
+    ];
+    let short = sets
+        .into_iter()
+        .find_map(|(set, what)| shortage(status, set, node, what));
+    let others = members.voters.iter().filter(|voter| voter.node != node);
+    let successors = others.filter(|voter| why_not(status, **voter).is_none());
+    Ok(PreRestartResponse {
+        node_id: node.0,
+        safe: short.is_none(),
+        reason: short,
+        is_leader: status.node() == node,
+        successors: successors.map(|voter| voter.node.0).collect(),
+        majority: u32::try_from(majority(members.voters.len())).unwrap_or(u32::MAX),
+        commit_index: status.commit.0,
+    })
+}
+
+/// Why a voter set without `node` would have no majority that is caught up; `None` if it would, or if `node` is not in
+/// the set. While one set replaces another, both need a majority.
+fn shortage(status: &Status, set: &BTreeSet<MemberId>, node: NodeId, what: &str) -> Option<String> {
+    let staying: Vec<&MemberId> = set.iter().filter(|voter| voter.node != node).collect();
+    if staying.len() == set.len() {
+        return None;
+    }
+    let missing: Vec<String> = staying
+        .iter()
+        .filter_map(|voter| Some(format!("{} {}", voter.node, why_not(status, **voter)?)))
+        .collect();
+    let (left, needed) = (staying.len() - missing.len(), majority(set.len()));
+    if left >= needed {
+        return None;
+    }
+    let all = set.len();
+    let text = format!("{left} of {all} {what} would stay and be caught up, {needed} are needed");
+    if missing.is_empty() {
+        return Some(text);
+    }
+    Some(format!("{text}; voter {}", missing.join(", voter ")))
+}
+
+/// Why a voter could not take over now. The text follows the voter's id.
+fn why_not(status: &Status, voter: MemberId) -> Option<String> {
+    if voter.node == status.node() {
+        return status.stopping.then(|| "is stopping".to_owned());
+    }
+    let Some(progress) = status.progress(voter) else {
+        return Some("is not known to the controller".to_owned());
+    };
+    let lag = status.last.index.0.saturating_sub(progress.matched.0);
+    match last_contact(progress) {
+        None => Some("has not answered this controller yet".to_owned()),
+        Some(silent) if silent.as_millis() > CONTACT_MAX_MS.into() => {
+            Some(format!("is silent for {} ms", silent.as_millis()))
+        }
+        Some(_) if progress.stopping => Some("is stopping".to_owned()),
+        Some(_) if progress.in_snapshot => Some("is being sent a snapshot".to_owned()),
+        Some(_) if !has_confirmed(progress) => Some("has confirmed no entry yet".to_owned()),
+        Some(_) if lag > LAG_MAX => Some(format!("is {lag} entries behind")),
+        Some(_) => None,
+    }
+}
+
+/// Has this node caught up since it was started?
+#[utoipa::path(
+    get, path = "/quorum/probe/post-restart", tag = "quorum", operation_id = "probePostRestart",
+    params(PostRestartQuery),
+    responses((status = 200, description = "The verdict", body = PostRestartResponse))
+)]
+pub(super) async fn probe_post_restart(
+    State(handle): State<Handle>,
+    Params(query): Params<PostRestartQuery>,
+) -> Result<Response, ApiError> {
+    let wanted = LogIndex(query.index.unwrap_or(0));
+    let applied = applied(&handle, wanted).await;
+    respond::json(&post_restart(&handle.status(), wanted, applied))
+}
+
+/// What the node has applied; waits a little for `wanted`.
+async fn applied(handle: &Handle, wanted: LogIndex) -> LogIndex {
+    let published = handle.status().applied.index;
+    if published >= wanted {
+        return published;
+    }
+    let read = ReadRequest {
+        linearizable: false,
+        min_index: Some(wanted),
+        wait: Some(APPLY_WAIT),
+    };
+    match handle.read(read).await {
+        Ok(view) => view.last.index,
+        Err(_) => handle.status().applied.index,
+    }
+}
+
+fn post_restart(status: &Status, wanted: LogIndex, applied: LogIndex) -> PostRestartResponse {
+    let reason = if status.stopping {
+        Some("the node is stopping".to_owned())
+    } else if status.leader.is_none() {
+        Some("the node knows no controller".to_owned())
+    } else if !status.ready {
+        Some("the node has not reached what was committed when it started".to_owned())
+    } else if applied < wanted {
+        Some(format!(
+            "index {wanted} is not applied, the node is at {applied}"
+        ))
+    } else {
+        None
+    };
+    PostRestartResponse {
+        node_id: status.node().0,
+        caught_up: reason.is_none(),
+        reason,
+        applied_index: applied.0,
+        leader_id: status.leader_node().map(|leader| leader.0),
+        term: status.term.0,
+    }
+}

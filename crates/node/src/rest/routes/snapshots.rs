@@ -1,0 +1,141 @@
+//! Snapshots: list them, take one, fetch one as a file.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::header;
+use dmq_api::rest::query::{Consistency, SnapshotQuery};
+use dmq_api::rest::quorum::{SnapshotList, SnapshotResponse};
+use dmq_api::status::Code;
+use futures::StreamExt;
+use http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
+use http::{HeaderName, HeaderValue};
+use utoipa_axum::routes;
+
+use super::convert;
+use crate::rest::error::ApiError;
+use crate::rest::extract::{Params, read_request};
+use crate::rest::http::respond;
+use crate::rest::http::streaming::{self, Gone};
+use crate::rest::openapi::{FileContent, NotAdmitted};
+use crate::rest::router::Routes;
+use crate::runtime::handle::{Handle, SnapshotFile};
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(list_snapshots, take_snapshot),
+        routes!(get_latest_snapshot),
+    ]
+}
+
+const SNAPSHOTS: &str = "/quorum/snapshots";
+
+/// The durable snapshots of this node, newest first.
+#[utoipa::path(
+    get, path = SNAPSHOTS, tag = "quorum", operation_id = "listSnapshots",
+    responses((status = 200, description = "The snapshots", body = SnapshotList))
+)]
+pub(super) async fn list_snapshots(State(handle): State<Handle>) -> Result<Response, ApiError> {
+    let snapshots = handle.snapshots().await?;
+    respond::json(&SnapshotList {
+        snapshots: snapshots.iter().map(convert::snapshot).collect(),
+    })
+}
+
+/// Writes a snapshot of this node's state and answers when it is durable.
+#[utoipa::path(
+    post, path = SNAPSHOTS, tag = "quorum", operation_id = "takeSnapshot",
+    security(("adminToken" = [])),
+    responses(
+        (status = 200, description = "The snapshot", body = SnapshotResponse),
+        NotAdmitted,
+        (status = 503, description = "Not possible now"),
+    )
+)]
+pub(super) async fn take_snapshot(State(handle): State<Handle>) -> Result<Response, ApiError> {
+    let taken = handle.take_snapshot().await?;
+    let response = respond::json(&convert::snapshot(&taken))?;
+    let last = taken.meta.last;
+    Ok(respond::stamped(response, last.index, last.term))
+}
+
+/// The newest snapshot of this node as a file, which is a backup. A node that has none takes one first.
+#[utoipa::path(
+    get, path = "/quorum/snapshots/latest", tag = "quorum", operation_id = "getLatestSnapshot",
+    params(SnapshotQuery),
+    security(("adminToken" = [])),
+    responses(
+        (status = 200, description = "The file", body = inline(FileContent), content_type = "application/octet-stream", headers(
+            ("x-metadata-index" = u64, description = "Last index that it covers"),
+            ("x-metadata-term" = u64, description = "Term of the entry there"),
+            ("x-metadata-cluster-id" = String, description = "The cluster"),
+            ("x-metadata-incarnation" = String, description = "The log history"),
+            ("x-metadata-feature-level" = u32, description = "Feature level of the state"),
+            ("x-metadata-sha256" = String, description = "SHA-256 of the file, 64 hex digits"),
+        )),
+        NotAdmitted,
+        (status = 503, description = "Not possible now"),
+    )
+)]
+pub(super) async fn get_latest_snapshot(
+    State(handle): State<Handle>,
+    Params(query): Params<SnapshotQuery>,
+) -> Result<Response, ApiError> {
+    let fresh = query.fresh == Some(true);
+    if fresh {
+        handle
+            .read(read_request(Some(Consistency::Linearizable), None, None)?)
+            .await?;
+    }
+    let file = handle.snapshot_file(fresh).await?;
+    let headers = headers(&file)?;
+    let mut content = file.content;
+    let mut response = streaming::file(async move |mut pieces| {
+        while let Some(piece) = content.next().await {
+            let piece = piece.map_err(|error| {
+                tracing::error!(error, "a snapshot cannot be read to its end");
+                Gone
+            })?;
+            pieces.bytes(piece).await?;
+        }
+        Ok(pieces)
+    })?;
+    response.headers_mut().extend(headers);
+    let last = file.info.meta.last;
+    Ok(respond::stamped(response, last.index, last.term))
+}
+
+/// What the file says of itself, and its length: so a reader knows that it has all.
+fn headers(file: &SnapshotFile) -> Result<Vec<(HeaderName, HeaderValue)>, ApiError> {
+    let meta = &file.info.meta;
+    let name = format!("{}-{}.snap", meta.cluster_id, meta.last.index);
+    let texts = [
+        (CONTENT_TYPE, "application/octet-stream".to_owned()),
+        (CACHE_CONTROL, "no-store".to_owned()),
+        (CONTENT_LENGTH, file.info.file_bytes.to_string()),
+        (
+            CONTENT_DISPOSITION,
+            format!("attachment; filename=\"{name}\""),
+        ),
+        (
+            HeaderName::from_static(header::METADATA_CLUSTER_ID),
+            meta.cluster_id.clone(),
+        ),
+        (
+            HeaderName::from_static(header::METADATA_INCARNATION),
+            meta.incarnation.to_string(),
+        ),
+        (
+            HeaderName::from_static(header::METADATA_FEATURE_LEVEL),
+            meta.feature_level.to_string(),
+        ),
+        (
+            HeaderName::from_static(header::METADATA_SHA256),
+            file.sha256.clone(),
+        ),
+    ];
+    let value = |(name, text): (HeaderName, String)| Ok((name, HeaderValue::try_from(text)?));
+    let values: Result<_, http::header::InvalidHeaderValue> =
+        texts.into_iter().map(value).collect();
+    values.map_err(|error| ApiError::new(Code::Internal, error.to_string()))
+}

@@ -1,0 +1,154 @@
+//! Hands a command to the member and turns its outcome into an answer.
+
+use std::time::Instant;
+
+use axum::response::Response;
+use dmq_api::rest::query::TryWriteQuery;
+use dmq_api::status::Code;
+use dmq_metadata::{Command, DedupKey, Envelope, FeatureLevel, Reply, WallTime};
+use dmq_replica::{CommittedWrite, ReadRequest};
+use serde::Serialize;
+
+use super::convert;
+use crate::controller::quota;
+use crate::rest::error::ApiError;
+use crate::rest::extract::Write;
+use crate::rest::http::respond::{self, Submitted, foreign_reply};
+use crate::runtime::handle::{CommandRequest, Handle};
+
+/// Proposes a command and waits for its outcome. A rejection names the index at which it was decided: that of the command's
+/// entry, or that of the state if the command may not enter the log.
+pub(in crate::rest) async fn submit(
+    handle: &Handle,
+    request: CommandRequest,
+) -> Result<Submitted, ApiError> {
+    check_level(handle, &request).await?;
+    let cost = charge(handle, &request)?;
+    let user = request.principal.clone();
+    let item_costs = match &request.command {
+        Command::Batch(batch) if cost > 0 => quota::costs(&handle.view().image, &batch.operations),
+        _ => Vec::new(),
+    };
+    let done = propose(handle, request).await;
+    let unspent = match done.as_ref().map(|done| &done.reply) {
+        Ok(Reply::BatchDone(batch)) => quota::of_rejected(&item_costs, &batch.outcomes),
+        Err(error) if !error.problem().outcome_unknown => cost,
+        _ => 0,
+    };
+    if unspent > 0 {
+        handle.quotas().refund(&user, unspent.min(cost));
+    }
+    done
+}
+
+/// Takes the cost of a command from the user's quota, and returns it. A repeated request is free.
+fn charge(handle: &Handle, request: &CommandRequest) -> Result<u32, ApiError> {
+    let (view, user) = (handle.view(), &request.principal);
+    let Some(rate) = quota::rate(&view.image, user).filter(|_| handle.status().is_leader()) else {
+        return Ok(0);
+    };
+    let is_repeated = request.idempotency.as_ref().is_some_and(|given| {
+        let key = DedupKey {
+            principal: user.clone(),
+            key: given.key.clone(),
+        };
+        view.image
+            .dedup(&key)
+            .is_some_and(|entry| !entry.is_expired(handle.status().log_time))
+    });
+    let cost = quota::cost(&view.image, &request.command);
+    if is_repeated || cost == 0 {
+        return Ok(0);
+    }
+    handle
+        .quotas()
+        .charge(user, rate, cost, Instant::now())
+        .map_err(|wait| {
+            let seconds = wait.as_secs() + 1;
+            let detail = format!(
+                "`{user}` has {} {rate} and has used it up for {seconds} s",
+                quota::RATE
+            );
+            ApiError::new(Code::ThrottlingQuotaExceeded, detail).retry_after(seconds)
+        })?;
+    Ok(cost)
+}
+
+async fn propose(handle: &Handle, request: CommandRequest) -> Result<Submitted, ApiError> {
+    let has_key = request.idempotency.is_some();
+    let CommittedWrite {
+        id,
+        outcome,
+        projected,
+    } = handle.propose(request).await?;
+    let (index, term) = (id.index, id.term);
+    match outcome {
+        Ok(reply) => Ok(Submitted {
+            index,
+            term,
+            projected,
+            reply,
+        }),
+        Err(rejection) => {
+            let error = ApiError::from(rejection).at(index, term);
+            Err(if has_key { error.kept() } else { error })
+        }
+    }
+}
+
+/// Refuses a command that the feature level in force does not know. Levels never fall, so only a refusal needs a confirmed
+/// view. The first level comes by itself: the controller waits for it.
+async fn check_level(handle: &Handle, request: &CommandRequest) -> Result<(), ApiError> {
+    let level = handle.view().image.feature_level();
+    if level == FeatureLevel::ZERO || request.command.check_level(level).is_ok() {
+        return Ok(());
+    }
+    let view = handle.read(linearizable(request)).await?;
+    let checked = request.command.check_level(view.image.feature_level());
+    checked.map_err(|rejection| ApiError::from(rejection).at(view.last.index, view.last.term))
+}
+
+/// A read with the time that a command has.
+pub(super) fn linearizable(request: &CommandRequest) -> ReadRequest {
+    ReadRequest {
+        linearizable: true,
+        min_index: None,
+        wait: request.timeout,
+    }
+}
+
+/// Runs a write, or only tries it if the query says so. `show` makes the body of the reply.
+pub(super) async fn submit_or_try<B: Sync, T: Serialize>(
+    handle: &Handle,
+    write: &Write<TryWriteQuery, B>,
+    command: Command,
+    show: impl FnOnce(&Reply) -> Option<T>,
+) -> Result<Response, ApiError> {
+    let request = write.command(command)?;
+    if write.query.validate_only == Some(true) {
+        return try_out(handle, request, show).await;
+    }
+    submit(handle, request).await?.answer(show)
+}
+
+/// Answers as if the command were the next entry, without writing it.
+pub(super) async fn try_out<T: Serialize>(
+    handle: &Handle,
+    request: CommandRequest,
+    show: impl FnOnce(&Reply) -> Option<T>,
+) -> Result<Response, ApiError> {
+    let view = handle.read(linearizable(&request)).await?;
+    let envelope = Envelope {
+        request_id: crate::runtime::ids::new_request_id(),
+        principal: request.principal,
+        idempotency: None,
+        log_time: view.image.log_time(),
+        wall_clock: WallTime(convert::now_ms()),
+        seed: 0,
+        command: request.command,
+    };
+    match dmq_metadata::preview(&view.image, &envelope) {
+        Ok(reply) => respond::viewed(&view, &show(&reply).ok_or_else(foreign_reply)?),
+        Err(rejection) => Err(ApiError::from(rejection).at(view.last.index, view.last.term)),
+    }
+}

@@ -1,0 +1,386 @@
+//! Topics: create, list, describe, grow, delete.
+
+use std::collections::BTreeMap;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::problem::Problem;
+use dmq_api::rest::query::{ListTopicsQuery, ReadQuery, TryWriteQuery, WriteQuery};
+use dmq_api::rest::topics::{
+    CreatePartitionsRequest, CreateTopicRequest, TopicList, TopicResponse, TopicSummary,
+};
+use dmq_api::status::Code;
+use dmq_metadata::{
+    BrokerId, Command, CreatePartitions, CreateTopic, DeleteTopic, Image, MIN_INSYNC_REPLICAS,
+    Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicId, TopicLayout, TopicName,
+    TopicRef,
+};
+use dmq_replica::ReadRequest;
+use serde::Deserialize;
+use utoipa_axum::routes;
+use uuid::Uuid;
+
+use super::convert;
+use super::submit::{submit, submit_or_try, try_out};
+use crate::rest::error::{ApiError, required};
+use crate::rest::extract::{NoBody, Params, Path, Write, read_request};
+use crate::rest::http::respond;
+use crate::rest::openapi::{IdempotencyKey, NotCurrent, NotDone, NotKept, RuleBroken};
+use crate::rest::router::Routes;
+use crate::rest::state::App;
+use crate::runtime::handle::Handle;
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(create_topic, list_topics),
+        routes!(get_topic, delete_topic),
+        routes!(create_partitions),
+    ]
+}
+
+/// Longest page of the list.
+const LIMIT_MAX: u32 = 1_000;
+/// Default page length.
+const LIMIT_DEFAULT: u32 = 100;
+
+const TOPICS: &str = "/topics";
+const TOPIC: &str = "/topics/{topic}";
+
+/// The topic in a path.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Path)]
+pub(in crate::rest) struct TopicPath {
+    /// Name, or `id:` and the topic's UUID
+    topic: String,
+}
+
+/// Creates a topic with all its partitions.
+#[utoipa::path(
+    post, path = TOPICS, tag = "topics", operation_id = "createTopic",
+    request_body = CreateTopicRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "Created", body = TopicResponse),
+        (status = 409, description = "The topic exists"),
+        RuleBroken,
+        NotDone,
+    )
+)]
+pub(super) async fn create_topic(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, CreateTopicRequest>,
+) -> Result<Response, ApiError> {
+    let create = to_create(&write.body)?;
+    let own_min = create
+        .configs
+        .own(MIN_INSYNC_REPLICAS)
+        .and_then(|value| value.parse().ok());
+    let request = write.command(Command::CreateTopic(create))?;
+    if write.query.validate_only == Some(true) {
+        let configs = shown_configs(&write.body);
+        let min_insync = own_min.unwrap_or_else(|| default_min_insync(&handle.view().image));
+        return try_out(&handle, request, |reply| {
+            would_be(reply, configs, min_insync)
+        })
+        .await;
+    }
+    let done = submit(&handle, request).await?;
+    let view = handle.view();
+    done.answer(|reply| created_body(reply, Some(&view.image)))
+}
+
+/// The topic as the image shows it. If there is no image, or the topic is deleted again already, the reply says what
+/// is known.
+fn created_body(reply: &Reply, image: Option<&Image>) -> Option<TopicResponse> {
+    let Reply::TopicCreated(topic) = reply else {
+        return None;
+    };
+    let row = image.and_then(|image| Some((image, image.topic_by_id(topic.topic_id)?)));
+    let shown = row.map(|(image, row)| convert::topic(image, row));
+    Some(shown.unwrap_or_else(|| TopicResponse {
+        topic_name: topic.name.to_string(),
+        topic_id: topic.topic_id.0,
+        num_partitions: topic.partition_count,
+        replication_factor: topic.replication_factor,
+        created_at: convert::now_ms(),
+        created_index: 0,
+        min_insync_replicas: image.map_or(1, default_min_insync),
+        configs: BTreeMap::default(),
+        partitions: Vec::new(),
+    }))
+}
+
+/// The topic that would be created. It has settings, but neither id nor index yet.
+fn would_be(
+    reply: &Reply,
+    configs: BTreeMap<String, String>,
+    min_insync_replicas: u32,
+) -> Option<TopicResponse> {
+    Some(TopicResponse {
+        topic_id: Uuid::nil(),
+        min_insync_replicas,
+        configs,
+        ..created_body(reply, None)?
+    })
+}
+
+fn default_min_insync(image: &Image) -> u32 {
+    let value = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
+    value.and_then(|value| value.parse().ok()).unwrap_or(1)
+}
+
+fn shown_configs(body: &CreateTopicRequest) -> BTreeMap<String, String> {
+    let given = body.configs.iter().flatten();
+    given
+        .map(|(name, value)| (name.clone(), value.to_string()))
+        .collect()
+}
+
+pub(in crate::rest) fn to_create(body: &CreateTopicRequest) -> Result<CreateTopic, ApiError> {
+    let name = required(body.topic_name.as_deref(), "topicName")?;
+    let create = CreateTopic {
+        topic_id: crate::runtime::ids::new_topic_id(),
+        name: TopicName::parse(name)?,
+        layout: layout(body)?,
+        configs: configs(body)?,
+    };
+    check_min_insync(&create)?;
+    Ok(create)
+}
+
+/// Refuses a topic in which no write with `acks=all` could succeed. The state machine allows it: logs of earlier
+/// versions may have such a topic.
+fn check_min_insync(create: &CreateTopic) -> Result<(), Rejection> {
+    let replicas = match &create.layout {
+        TopicLayout::Automatic {
+            replication_factor, ..
+        } => *replication_factor as usize,
+        TopicLayout::Assigned(partitions) => partitions.iter().map(Vec::len).min().unwrap_or(0),
+    };
+    // A topic without replicas is refused for that.
+    if replicas == 0 {
+        return Ok(());
+    }
+    create.configs.check_min_insync(replicas)
+}
+
+/// The brokers of each partition.
+pub(super) fn assigned(assignments: &[Vec<u32>]) -> Vec<Vec<BrokerId>> {
+    let brokers = |brokers: &Vec<u32>| brokers.iter().copied().map(BrokerId).collect();
+    assignments.iter().map(brokers).collect()
+}
+
+fn layout(body: &CreateTopicRequest) -> Result<TopicLayout, ApiError> {
+    let partitions = partition_count(body)?;
+    match (&body.assignments, partitions, body.replication_factor) {
+        (Some(assignments), None, None) => Ok(TopicLayout::Assigned(assigned(assignments))),
+        (Some(_), _, _) => {
+            let text = "assignments come instead of numPartitions and replicationFactor";
+            Err(ApiError::from(
+                Problem::new(Code::InvalidRequest, text).with_field("assignments"),
+            ))
+        }
+        (None, None, _) => Err(ApiError::missing("numPartitions")),
+        (None, _, None) => Err(ApiError::missing("replicationFactor")),
+        (None, Some(partitions), Some(replication_factor)) => Ok(TopicLayout::Automatic {
+            partitions,
+            replication_factor,
+        }),
+    }
+}
+
+fn partition_count(body: &CreateTopicRequest) -> Result<Option<u32>, ApiError> {
+    match (body.num_partitions, body.partition_count) {
+        (Some(one), Some(other)) if one != other => {
+            let rule = format!("numPartitions is '{one}', and both mean the same");
+            Err(ApiError::invalid("partitionCount", other, &rule))
+        }
+        (one, other) => Ok(one.or(other)),
+    }
+}
+
+fn configs(body: &CreateTopicRequest) -> Result<TopicConfigs, ApiError> {
+    let given = body.configs.iter().flatten();
+    let texts: Vec<(&str, String)> = given
+        .map(|(name, value)| (name.as_str(), value.to_string()))
+        .collect();
+    Ok(TopicConfigs::parse(
+        texts.iter().map(|(name, value)| (*name, value.as_str())),
+    )?)
+}
+
+/// A page of topics, in the order of their names.
+#[utoipa::path(
+    get, path = TOPICS, tag = "topics", operation_id = "listTopics",
+    params(ListTopicsQuery),
+    responses(
+        (status = 200, description = "The page", body = TopicList),
+        NotKept,
+        RuleBroken,
+        NotCurrent,
+    )
+)]
+pub(super) async fn list_topics(
+    State(app): State<App>,
+    Params(query): Params<ListTopicsQuery>,
+) -> Result<Response, ApiError> {
+    let limit = page_length(query.limit, LIMIT_MAX)?;
+    let after = query
+        .after
+        .as_deref()
+        .map(TopicName::parse)
+        .transpose()
+        .map_err(in_after)?;
+    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
+    let view = app
+        .pins
+        .view(&app.handle, freshness, query.pin, query.at_index)
+        .await?;
+    let prefix = query.prefix.as_deref().unwrap_or_default();
+    respond::viewed(&view, &page(&view.image, after.as_ref(), prefix, limit))
+}
+
+pub(super) fn page_length(given: Option<u32>, most: u32) -> Result<usize, ApiError> {
+    match given.unwrap_or(LIMIT_DEFAULT) {
+        limit if (1..=most).contains(&limit) => Ok(limit as usize),
+        limit => {
+            let rule = format!("1 to {most}");
+            Err(ApiError::invalid("limit", limit, &rule))
+        }
+    }
+}
+
+fn in_after(rejection: Rejection) -> Rejection {
+    Rejection {
+        field: Some("after".to_owned()),
+        ..rejection
+    }
+}
+
+fn page(image: &Image, after: Option<&TopicName>, prefix: &str, limit: usize) -> TopicList {
+    let mut matching = image.topics_with_prefix(prefix, after);
+    let topics: Vec<_> = matching
+        .by_ref()
+        .take(limit)
+        .map(|topic| convert::topic_summary(topic))
+        .collect();
+    let more = matching.next().is_some();
+    let next = topics
+        .last()
+        .filter(|_| more)
+        .map(|topic| topic.topic_name.clone());
+    TopicList {
+        topics,
+        next,
+        total: image.counts().topics as u64,
+    }
+}
+
+/// One topic with its partitions.
+#[utoipa::path(
+    get, path = TOPIC, tag = "topics", operation_id = "getTopic",
+    params(TopicPath, ReadQuery),
+    responses(
+        (status = 200, description = "The topic", body = TopicResponse),
+        (status = 404, description = "No such topic"),
+        NotCurrent,
+    )
+)]
+pub(super) async fn get_topic(
+    State(handle): State<Handle>,
+    Path(path): Path<TopicPath>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let reference = topic_ref(&path.topic)?;
+    let view = handle.read(freshness(&query)?).await?;
+    let topic =
+        find(&view.image, &reference).map_err(|error| error.not_found_in(&view, &handle))?;
+    respond::viewed(&view, &convert::topic(&view.image, topic))
+}
+
+/// Adds partitions to a topic.
+#[utoipa::path(
+    post, path = "/topics/{topic}/partitions", tag = "partitions", operation_id = "createPartitions",
+    request_body = CreatePartitionsRequest,
+    params(TopicPath, TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "The topic, with the replication factor of the new partitions", body = TopicSummary),
+        (status = 404, description = "No such topic"),
+        NotDone,
+    )
+)]
+async fn create_partitions(
+    State(handle): State<Handle>,
+    Path(path): Path<TopicPath>,
+    write: Write<TryWriteQuery, CreatePartitionsRequest>,
+) -> Result<Response, ApiError> {
+    let command = Command::CreatePartitions(CreatePartitions {
+        topic: topic_ref(&path.topic)?,
+        count: write.body.count,
+        assigned: write.body.assignments.as_deref().map(assigned),
+    });
+    let show = |reply: &Reply| match reply {
+        Reply::PartitionsCreated(topic) => Some(TopicSummary {
+            topic_name: topic.name.to_string(),
+            topic_id: topic.topic_id.0,
+            num_partitions: topic.partition_count,
+            replication_factor: topic.replication_factor,
+        }),
+        _ => None,
+    };
+    submit_or_try(&handle, &write, command, show).await
+}
+
+/// Deletes a topic with its partitions.
+#[utoipa::path(
+    delete, path = TOPIC, tag = "topics", operation_id = "deleteTopic",
+    params(TopicPath, WriteQuery, IdempotencyKey),
+    responses(
+        (status = 204, description = "Deleted"),
+        (status = 404, description = "No such topic"),
+        NotDone,
+    )
+)]
+pub(super) async fn delete_topic(
+    State(handle): State<Handle>,
+    Path(path): Path<TopicPath>,
+    write: Write<WriteQuery, NoBody>,
+) -> Result<Response, ApiError> {
+    let NoBody {} = write.body;
+    let command = Command::DeleteTopic(DeleteTopic {
+        topic: topic_ref(&path.topic)?,
+    });
+    let done = submit(&handle, write.command(command)?).await?;
+    Ok(respond::deleted(&done))
+}
+
+/// A topic as a path names it.
+pub(super) fn topic_ref(text: &str) -> Result<TopicRef, ApiError> {
+    let Some(id) = text.strip_prefix("id:") else {
+        return Ok(TopicRef::Name(TopicName::parse(text)?));
+    };
+    let id = Uuid::try_parse(id).map_err(|_| {
+        let rule = "id: is followed by a UUID";
+        ApiError::of_field(Code::InvalidParameter, "topic", text, rule)
+    })?;
+    Ok(TopicRef::Id(TopicId(id)))
+}
+
+/// The topic, or 404.
+pub(in crate::rest) fn find<'a>(image: &'a Image, topic: &TopicRef) -> Result<&'a Topic, ApiError> {
+    image.topic(topic).map(AsRef::as_ref).ok_or_else(|| {
+        let rule = "no such topic";
+        ApiError::from(match topic {
+            TopicRef::Name(name) => {
+                Rejection::new(RejectionCode::UnknownTopicOrPartition, "topic", name, rule)
+            }
+            TopicRef::Id(id) => Rejection::new(RejectionCode::UnknownTopicId, "topic", id, rule),
+        })
+    })
+}
+
+/// The freshness that a read asks for.
+pub(super) fn freshness(query: &ReadQuery) -> Result<ReadRequest, ApiError> {
+    read_request(query.consistency, query.min_index, query.timeout_ms)
+}

@@ -1,0 +1,226 @@
+//! Transactions, and the outcome of an earlier write.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::batch::OperationBody;
+use dmq_api::rest::query::TryWriteQuery;
+use dmq_api::rest::transaction::{
+    ComparedField, ComparisonBody, ComparisonOp, RequestResponse, TransactionRequest,
+    TransactionResponse,
+};
+use dmq_api::status::Code;
+use dmq_metadata::{
+    Batch, BrokerId, Command, Comparison, ConfigSpec, DedupKey, Operation, PartitionId, Principal,
+    Relation, Reply, Subject, Transaction,
+};
+use dmq_replica::{Ack, View};
+use http::request::Parts;
+use serde::Deserialize;
+use utoipa_axum::routes;
+
+use super::operation;
+use super::submit::{submit, submit_or_try};
+use super::topics::topic_ref;
+use crate::rest::auth::{Caller, admission};
+use crate::rest::error::{ApiError, required};
+use crate::rest::extract::{NoBody, Params, Path, Write};
+use crate::rest::http::respond;
+use crate::rest::openapi::{IdempotencyKey, NotDone};
+use crate::rest::router::Routes;
+use crate::rest::state::App;
+use crate::runtime::handle::{CommandRequest, Handle};
+
+/// The routes of this file.
+pub(in crate::rest) fn routes() -> Vec<Routes> {
+    vec![routes!(transact), routes!(get_request)]
+}
+
+/// Compares, and then runs `then` or `else`. If an operation is refused, nothing happens, and its refusal is the answer.
+#[utoipa::path(
+    post, path = "/txn", tag = "topics", operation_id = "transact",
+    request_body = TransactionRequest,
+    params(TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "One branch ran", body = TransactionResponse),
+        (status = 404, description = "An operation names no topic or partition"),
+        (status = 409, description = "An operation contradicts the state"),
+        NotDone,
+    )
+)]
+async fn transact(
+    State(handle): State<Handle>,
+    write: Write<TryWriteQuery, TransactionRequest>,
+) -> Result<Response, ApiError> {
+    let body = &write.body;
+    let compare = each("compare", body.compare.as_deref(), to_comparison)?;
+    let (then_topics, then) = branch("then", body.then.as_deref())?;
+    let (else_topics, otherwise) = branch("else", body.otherwise.as_deref())?;
+    let is_trial = write.query.validate_only == Some(true);
+    let show = |reply: &Reply| {
+        let Reply::TransactionDone(done) = reply else {
+            return None;
+        };
+        let topics = if done.holds {
+            &then_topics
+        } else {
+            &else_topics
+        };
+        let results = topics.iter().zip(&done.outcomes);
+        Some(TransactionResponse {
+            succeeded: done.holds,
+            results: results
+                .map(|(topic, outcome)| operation::result(topic, outcome, is_trial))
+                .collect(),
+        })
+    };
+    let command = Command::Transaction(Transaction {
+        compare,
+        then,
+        otherwise,
+    });
+    submit_or_try(&handle, &write, command, show).await
+}
+
+/// The topics as the operations name them, and the operations.
+fn branch(
+    field: &str,
+    bodies: Option<&[OperationBody]>,
+) -> Result<(Vec<String>, Vec<Operation>), ApiError> {
+    let pairs = each(field, bodies, |body| {
+        let item = operation::any(body);
+        Ok((item.topic, item.operation?))
+    })?;
+    Ok(pairs.into_iter().unzip())
+}
+
+/// Converts every item of a list. A refusal names the item.
+fn each<B, T>(
+    field: &str,
+    bodies: Option<&[B]>,
+    convert: impl Fn(&B) -> Result<T, ApiError>,
+) -> Result<Vec<T>, ApiError> {
+    let bodies = bodies.unwrap_or_default();
+    operation::check_length(field, bodies.len(), 0)?;
+    let named = |(position, body)| {
+        convert(body).map_err(|error| error.within(&format!("{field}[{position}]")))
+    };
+    bodies.iter().enumerate().map(named).collect()
+}
+
+fn to_comparison(body: &ComparisonBody) -> Result<Comparison, ApiError> {
+    let subject = to_subject(body)?;
+    let given = body.value.to_string();
+    let value = if let Subject::Setting(_, name) = &subject {
+        ConfigSpec::find(None, name)?.canonical("value", &given)?
+    } else {
+        let number = given.trim().parse::<i128>();
+        number
+            .map_err(|_| ApiError::invalid("value", &given, "a whole number"))?
+            .to_string()
+    };
+    let relation = match body.op.unwrap_or_default() {
+        ComparisonOp::Equal => Relation::Equal,
+        ComparisonOp::NotEqual => Relation::NotEqual,
+        ComparisonOp::Less => Relation::Less,
+        ComparisonOp::Greater => Relation::Greater,
+    };
+    Ok(Comparison {
+        subject,
+        relation,
+        value,
+    })
+}
+
+fn to_subject(body: &ComparisonBody) -> Result<Subject, ApiError> {
+    let topic = || topic_ref(required(body.topic_name.as_deref(), "topicName")?);
+    let partition = || required(body.partition_id, "partitionId").map(PartitionId);
+    Ok(match body.field {
+        ComparedField::CreatedIndex => Subject::CreatedIndex(topic()?),
+        ComparedField::NumPartitions => Subject::PartitionCount(topic()?),
+        ComparedField::Config => {
+            let spec = ConfigSpec::find(None, required(body.name.as_deref(), "name")?)?;
+            Subject::Setting(topic()?, spec.name.to_owned())
+        }
+        ComparedField::LeaderId => Subject::Leader(topic()?, partition()?),
+        ComparedField::LeaderEpoch => Subject::LeaderEpoch(topic()?, partition()?),
+        ComparedField::PartitionEpoch => Subject::PartitionEpoch(topic()?, partition()?),
+        ComparedField::BrokerEpoch => {
+            Subject::BrokerEpoch(BrokerId(required(body.broker_id, "brokerId")?))
+        }
+    })
+}
+
+/// The request in a path.
+#[derive(Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Path)]
+struct RequestPath {
+    /// The `Idempotency-Key` of the write
+    id: String,
+}
+
+/// What became of a write of the caller within the last five minutes. Only the controller can say that there was none.
+#[utoipa::path(
+    get, path = "/requests/{id}", tag = "cluster", operation_id = "getRequest",
+    params(RequestPath),
+    responses(
+        (status = 200, description = "The write is in the log", body = RequestResponse),
+        (status = 404, description = "The write has not happened, or is older than five minutes"),
+        NotDone,
+    )
+)]
+async fn get_request(
+    State(app): State<App>,
+    caller: Caller,
+    Path(path): Path<RequestPath>,
+    parts: Parts,
+    Params(NoBody {}): Params<NoBody>,
+) -> Result<Response, ApiError> {
+    let key = dmq_metadata::IdempotencyKey::parse(&path.id)?;
+    let names = admission::names_of(&parts, &app).await;
+    let find = |view: &View| names.iter().find_map(|name| remembered(view, name, &key));
+    let handle = &app.handle;
+    let mut view = handle.view();
+    if find(&view).is_none() {
+        // The write may be in a queue, or in the log and not committed. An empty entry behind it settles both.
+        let barrier = CommandRequest {
+            command: Command::Batch(Batch::default()),
+            principal: caller.principal.clone(),
+            idempotency: None,
+            ack: Ack::Applied,
+            timeout: None,
+        };
+        submit(handle, barrier).await?;
+        view = handle.view();
+    }
+    let Some(found) = find(&view) else {
+        let rule = format!(
+            "no write of `{}` with this key is remembered",
+            caller.principal
+        );
+        let error = ApiError::of_field(Code::UnknownRequest, "id", &path.id, &rule);
+        return Err(error.at(view.last.index, view.last.term));
+    };
+    respond::viewed(&view, &found)
+}
+
+fn remembered(
+    view: &View,
+    name: &Principal,
+    key: &dmq_metadata::IdempotencyKey,
+) -> Option<RequestResponse> {
+    let key = &DedupKey {
+        principal: name.clone(),
+        key: key.clone(),
+    };
+    let entry = view
+        .image
+        .dedup(key)
+        .filter(|entry| !entry.is_expired(view.image.log_time()))?;
+    let error = entry.outcome.clone().err();
+    Some(RequestResponse {
+        id: key.key.to_string(),
+        index: entry.index.0,
+        applied: error.is_none(),
+        error: error.map(|rejection| ApiError::from(rejection).kept().problem().clone()),
+    })
+}

@@ -1,0 +1,397 @@
+//! TLS on the ports that speak HTTP, and accounts by certificate, over real connections.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
+use dmq_api::rest::security::fingerprint;
+use dmq_metadata::{ClusterId, Incarnation};
+use rcgen::date_time_ymd;
+use rustls::version::{TLS12, TLS13};
+use rustls::{ClientConfig, SupportedProtocolVersion};
+use serde_json::Value;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+use super::controller_port::follows;
+use super::events::served_as;
+use super::fake::{Rig, http, member, request_with};
+use crate::identity::NodeIdentity;
+use crate::net::tls::files_test::{Authority, Files, authority, certificate};
+use crate::rest::Surface;
+use crate::rest::auth::Accounts;
+use crate::rest::http::tls::HttpTls;
+
+const TOPICS: &str = "/api/v1/metadata/topics";
+const QUORUM: &str = "/api/v1/metadata/quorum";
+const NODE: [&str; 2] = ["127.0.0.1", "dmq://dmq/node/1"];
+const ACCOUNTS: &str = "accounts:
+- {name: shop, role: writer, certificates: [shop.example]}
+- {name: board, role: reader, certificates: ['spiffe://example/board']}";
+
+/// One port of a node.
+struct Served {
+    rig: Rig,
+    plain: String,
+    secure: String,
+    _stop: watch::Sender<bool>,
+}
+
+fn files(names: &[&str], by: &Authority) -> Files {
+    Files::new(&certificate(names), by, &[by])
+}
+
+fn identity() -> NodeIdentity {
+    NodeIdentity {
+        cluster: ClusterId::parse("dmq").unwrap(),
+        incarnation: Incarnation::FIRST,
+        member: member(1),
+    }
+}
+
+/// `is_required`: `None` is plain text. The node has accounts if `files` has them.
+fn rig(files: &Files, is_required: Option<bool>, peers: &[&str]) -> Rig {
+    let config = is_required.map(|is_required| files.config(is_required));
+    let accounts = Some(files.0.path().join("accounts")).filter(|file| file.exists());
+    Rig::with_settings(peers, |settings| {
+        settings.tls.server = HttpTls::server(config.as_ref(), &identity()).unwrap();
+        settings.accounts = Accounts::load(accounts.as_deref()).unwrap();
+        settings.forwarding.election = Duration::ZERO;
+    })
+}
+
+async fn serve(rig: Rig, surface: Surface) -> Served {
+    let (plain, stop) = served_as(&rig, surface).await;
+    Served {
+        rig,
+        secure: plain.replace("http:", "https:"),
+        plain,
+        _stop: stop,
+    }
+}
+
+/// The controller port of a node that follows `controller`.
+async fn follower(files: &Files, is_required: Option<bool>, controller: &Served) -> Served {
+    let rig = rig(files, is_required, &[&controller.plain]);
+    follows(&rig, Some(2));
+    serve(rig, Surface::Controller).await
+}
+
+/// Trusts the authorities of `files`, and shows their certificate if `shows` says so.
+fn client_of(
+    files: &Files,
+    shows: bool,
+    version: &'static SupportedProtocolVersion,
+) -> reqwest::Client {
+    let files = files.config(true).files;
+    let material = files.material(&files.read().unwrap()).unwrap();
+    let tls = ClientConfig::builder_with_protocol_versions(&[version])
+        .with_root_certificates(material.authorities);
+    let tls = if shows {
+        tls.with_client_auth_cert(material.chain, material.key)
+            .unwrap()
+    } else {
+        tls.with_no_client_auth()
+    };
+    dmq_api::client::http_builder()
+        .tls_backend_preconfigured(tls)
+        .build()
+        .unwrap()
+}
+
+fn anonymous(files: &Files) -> reqwest::Client {
+    client_of(files, false, &TLS13)
+}
+
+fn showing(files: &Files) -> reqwest::Client {
+    client_of(files, true, &TLS13)
+}
+
+/// Status and body of the answer; status 0 without one.
+async fn answer(request: reqwest::RequestBuilder) -> (u16, String) {
+    match request.send().await {
+        Ok(answer) => (answer.status().as_u16(), answer.text().await.unwrap()),
+        Err(error) => (0, format!("{error:?}")),
+    }
+}
+
+async fn get(client: &reqwest::Client, base: &str, path: &str) -> (u16, String) {
+    answer(client.get(format!("{base}{path}"))).await
+}
+
+#[tokio::test]
+async fn each_mode_takes_what_it_says_in_both_versions() {
+    let node = files(&NODE, &authority("ours"));
+    for (is_required, plain, secure) in [
+        (None, 200, 0),
+        (Some(false), 200, 200),
+        (Some(true), 400, 200),
+    ] {
+        let port = serve(rig(&node, is_required, &[]), Surface::Full).await;
+        let (status, text) = get(&http(), &port.plain, TOPICS).await;
+        assert_eq!(
+            (status, text.contains("use https://")),
+            (plain, plain == 400),
+            "{text}"
+        );
+        for version in [&TLS12, &TLS13] {
+            let got = get(&client_of(&node, false, version), &port.secure, TOPICS).await;
+            assert_eq!(got.0, secure, "{is_required:?}: {got:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_a_valid_certificate_of_one_account_stands_for_it() {
+    let (ours, theirs) = (authority("ours"), authority("theirs"));
+    let node = files(&NODE, &ours);
+    node.write("accounts", ACCOUNTS);
+    let port = serve(rig(&node, Some(true), &[]), Surface::Full).await;
+    let now = date_time_ymd(1970, 1, 1) + SystemTime::UNIX_EPOCH.elapsed().unwrap();
+    let good = certificate(&["Shop.Example"]);
+    let (mut expired, mut early) = (good.clone(), good.clone());
+    expired.not_after = now - Duration::from_hours(1);
+    early.not_before = now + Duration::from_hours(1);
+    for (params, by, status) in [
+        (good.clone(), &ours, 200),
+        (good, &theirs, 0),
+        (expired, &ours, 0),
+        (early, &ours, 0),
+        (certificate(&["other.example"]), &ours, 401),
+        (certificate(&["a:b shop.example"]), &ours, 401),
+        (certificate(&["*.example.org"]), &ours, 401),
+        (
+            certificate(&["shop.example", "spiffe://example/board"]),
+            &ours,
+            401,
+        ),
+    ] {
+        let got = get(
+            &showing(&Files::new(&params, by, &[&ours])),
+            &port.secure,
+            TOPICS,
+        )
+        .await;
+        assert_eq!(got.0, status, "{params:?}: {got:?}");
+    }
+    assert_eq!(get(&anonymous(&node), &port.secure, TOPICS).await.0, 401);
+}
+
+#[tokio::test]
+async fn the_controller_learns_the_account_from_a_node_and_from_no_client() {
+    let ours = authority("ours");
+    let (node, nameless) = (files(&NODE, &ours), files(&NODE[..1], &ours));
+    node.write("accounts", ACCOUNTS);
+    nameless.write("accounts", ACCOUNTS);
+    let controller = serve(rig(&node, Some(true), &[]), Surface::Full).await;
+    let port = follower(&node, Some(true), &controller).await;
+    let delete =
+        |client: &reqwest::Client, at: &Served| client.delete(format!("{}{TOPICS}/t", at.secure));
+    let (shop, board) = (
+        showing(&files(&["shop.example"], &ours)),
+        showing(&files(&["spiffe://example/board"], &ours)),
+    );
+    for (client, status) in [(&board, 403), (&anonymous(&node), 401)] {
+        for at in [&controller, &port] {
+            let forged = delete(client, at)
+                .header(FORWARDED_FOR, "shop.example")
+                .header(FORWARDED_BY, "3");
+            assert_eq!(answer(forged).await.0, status);
+        }
+    }
+    let got = answer(delete(&shop, &port).header(FORWARDED_FOR, "spiffe://example/board")).await;
+    assert_eq!(got.0, 404, "{got:?}");
+    let proposer = controller.rig.member.proposed.lock().unwrap()[0]
+        .principal
+        .to_string();
+    assert_eq!(proposer, "shop");
+    // While accounts are being switched on or off, a node has none.
+    let open = follower(&files(&NODE, &ours), Some(true), &controller).await;
+    for (client, status) in [(&shop, 404), (&board, 403), (&anonymous(&node), 401)] {
+        assert_eq!(
+            answer(delete(client, &open).header(FORWARDED_FOR, "shop.example"))
+                .await
+                .0,
+            status
+        );
+    }
+    let unable = follower(&nameless, Some(true), &controller).await;
+    let got = answer(delete(&shop, &unable)).await;
+    assert!(got.0 == 401 && got.1.contains("names the node"), "{got:?}");
+}
+
+#[tokio::test]
+async fn requests_are_passed_on_between_neighbouring_modes_and_never_to_a_stranger() {
+    let ours = authority("ours");
+    let (node, misnamed) = (files(&NODE, &ours), files(&["dmq://other/node/2"], &ours));
+    let foreign = Files::new(&certificate(&NODE), &authority("theirs"), &[&ours]);
+    for (from, to, its_files, status) in [
+        (None, Some(false), &node, 200),
+        (Some(false), None, &node, 200),
+        (Some(false), Some(true), &node, 200),
+        (Some(true), Some(false), &node, 200),
+        (Some(true), None, &node, 503),
+        (Some(false), Some(false), &misnamed, 503),
+        (Some(false), Some(false), &foreign, 503),
+    ] {
+        let controller = serve(rig(its_files, to, &[]), Surface::Full).await;
+        let port = follower(&node, from, &controller).await;
+        let base = if from.is_some() {
+            &port.secure
+        } else {
+            &port.plain
+        };
+        let got = get(&anonymous(&node), base, TOPICS).await;
+        assert_eq!(got.0, status, "{from:?} to {to:?}: {got:?}");
+    }
+}
+
+#[tokio::test]
+async fn changed_files_are_reported_and_count_for_new_connections_only() {
+    let (old, new) = (authority("old"), authority("new"));
+    let (node, caller) = (files(&NODE, &old), files(&["shop.example"], &old));
+    let port = serve(rig(&node, Some(true), &[]), Surface::Full).await;
+    tokio::spawn(port.rig.rest.app.tls.clone().follow());
+    // It trusts only the old authority, so every later answer shows that its connection stayed.
+    let kept = showing(&caller);
+    let loaded = async || {
+        let quorum: Value =
+            serde_json::from_str(&get(&kept, &port.secure, QUORUM).await.1).unwrap();
+        quorum["security"]["server"].clone()
+    };
+    let before = loaded().await;
+    node.renew(&certificate(&NODE), &new);
+    node.trust(&[&new]);
+    let began = Instant::now();
+    while loaded().await["authorities"][0] != fingerprint(new.der()) {
+        assert!(
+            began.elapsed().as_secs() < 60,
+            "the files are not read again"
+        );
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    assert_ne!(loaded().await["certificate"], before["certificate"]);
+    caller.trust(&[&new]);
+    assert_eq!(get(&anonymous(&caller), &port.secure, TOPICS).await.0, 200);
+    assert_eq!(
+        get(&showing(&caller), &port.secure, TOPICS).await.0,
+        0,
+        "its authority was dropped"
+    );
+}
+
+#[test]
+fn a_certificate_that_works_is_not_given_up_for_one_that_does_not() {
+    let (ours, theirs) = (authority("ours"), authority("theirs"));
+    let node = files(&NODE, &ours);
+    let config = node.config(true);
+    let port = HttpTls::server(Some(&config), &identity())
+        .unwrap()
+        .0
+        .unwrap();
+    let (before, mut expired) = (port.report(), certificate(&NODE));
+    expired.not_after = date_time_ymd(2020, 1, 1);
+    for (params, by, words) in [
+        (expired, &ours, "has expired"),
+        (certificate(&NODE), &theirs, "not in the port's ca-file"),
+    ] {
+        node.renew(&params, by);
+        let error = port.take(&config.files.read().unwrap()).unwrap_err();
+        assert!(error.reason.contains(words), "{error}");
+        assert_eq!(port.report(), before);
+    }
+    node.write(
+        "authorities",
+        &format!("\u{feff}{}\u{feff}{}", ours.pem(), theirs.pem()),
+    );
+    port.take(&config.files.read().unwrap()).unwrap();
+    assert_ne!(port.report().certificate, before.certificate);
+}
+
+#[tokio::test]
+async fn the_management_port_asks_for_a_certificate_only_with_authorities() {
+    let node = files(&NODE, &authority("ours"));
+    for (has_authorities, status) in [(false, 200), (true, 0)] {
+        let mut config = node.config(true);
+        config.files.authorities.take_if(|_| !has_authorities);
+        let tls = HttpTls::management(Some(&config), &identity()).unwrap();
+        let rig = Rig::with_settings(&[], |settings| settings.tls.management = tls);
+        let port = serve(rig, Surface::Management).await;
+        assert_eq!(
+            get(&anonymous(&node), &port.secure, "/metrics").await.0,
+            status
+        );
+        assert_eq!(get(&showing(&node), &port.secure, "/metrics").await.0, 200);
+        assert_eq!(get(&http(), &port.plain, "/metrics").await.0, 400);
+    }
+}
+
+#[tokio::test]
+async fn silence_half_a_handshake_and_half_a_head_lose_their_connections() {
+    let mut rig = rig(&files(&NODE, &authority("ours")), Some(false), &[]);
+    rig.rest.idle_timeout = Duration::from_millis(50);
+    let port = serve(rig, Surface::Full).await;
+    for words in [&b""[..], b"\x16\x03\x01", b"GET / HTTP/1.1\r\nhost"] {
+        let mut caller = TcpStream::connect(port.plain.trim_start_matches("http://"))
+            .await
+            .unwrap();
+        caller.write_all(words).await.unwrap();
+        // The limit only ends a hung test.
+        let ended =
+            tokio::time::timeout(Duration::from_mins(1), caller.read_to_end(&mut Vec::new())).await;
+        assert!(ended.is_ok(), "{words:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_caller_beyond_the_limit_of_connections_waits_for_a_place() {
+    let port = serve(Rig::new(), Surface::Management).await;
+    let ask = async || {
+        let mut caller = TcpStream::connect(port.plain.trim_start_matches("http://"))
+            .await
+            .unwrap();
+        caller
+            .write_all(b"GET /livez HTTP/1.1\r\nhost: a\r\n\r\n")
+            .await
+            .unwrap();
+        caller
+    };
+    let mut callers = Vec::new();
+    for _ in 0..70 {
+        callers.push(ask().await);
+    }
+    for next in 0..70 {
+        if next >= 64 {
+            assert_eq!(port.rig.rest.connections(), 64);
+            callers[next - 64].shutdown().await.unwrap();
+        }
+        callers[next].read_u8().await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn guessing_is_slowed_and_a_known_token_stays_welcome() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "s3cret").unwrap();
+    let rig = Rig::with_settings(&[], |settings| {
+        settings.admin_token_file = Some(file.path().to_owned());
+        settings.wrong_tokens_per_second = 1;
+    });
+    let send = async |token: &str| {
+        rig.send(request_with(
+            "PUT",
+            "/features",
+            "{}",
+            &[("authorization", &format!("Bearer {token}"))],
+        ))
+        .await
+    };
+    let admitted = send("s3cret").await.status;
+    assert_eq!(admitted, 422);
+    let mut statuses = std::collections::BTreeSet::new();
+    for guess in 0..50 {
+        statuses.insert(send(&guess.to_string()).await.status.as_u16());
+        assert_eq!(send("s3cret").await.status, admitted);
+    }
+    assert_eq!(statuses, [401, 429].into());
+}
