@@ -6,14 +6,8 @@ mod environment;
 mod error;
 pub(crate) mod file_watcher;
 mod identity;
-#[cfg(test)]
-mod identity_test;
 mod level;
 mod load;
-#[cfg(test)]
-mod load_test;
-#[cfg(test)]
-mod manual_test;
 mod paths;
 mod sources;
 mod tls;
@@ -208,3 +202,6 @@ pub fn authority(host: &str, port: u16) -> String {
 fn own_entry(nodes: &[NodeAddress], id: NodeId) -> Option<&NodeAddress> {
     nodes.iter().find(|node| node.id == id)
 }
+
+#[cfg(test)]
+mod tests;

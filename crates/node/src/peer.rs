@@ -10,8 +10,6 @@ mod address_book;
 mod connect;
 mod connection_log;
 mod convert;
-#[cfg(test)]
-mod convert_test;
 mod frame;
 mod handshake;
 mod inbound;
@@ -21,15 +19,13 @@ mod outbound;
 mod outbox;
 pub mod pins;
 mod report;
-#[cfg(test)]
-mod secure_test;
 mod server;
 mod snapshot_receive;
 pub mod snapshot_send;
 mod socket;
-mod tls;
 #[cfg(test)]
-mod transport_test;
+mod tests;
+mod tls;
 
 use std::time::Duration;
 

@@ -134,3 +134,6 @@ pub(super) fn refused_node_id(values: &Values<'_>, id: NodeId, rule: String) -> 
         _ => values.invalid(NODE_ID, id.0, rule),
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -195,3 +195,6 @@ pub(super) fn display(value: &Value) -> String {
         other => other.to_string(),
     }
 }
+
+#[cfg(test)]
+mod tests;

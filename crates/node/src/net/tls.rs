@@ -3,7 +3,7 @@
 mod certificates;
 mod files;
 #[cfg(test)]
-pub(crate) mod files_test;
+pub(crate) mod fixture;
 mod port;
 mod validity;
 

@@ -322,3 +322,6 @@ fn install_from_proto(install: &proto::InstallSnapshot) -> Result<MessageBody, C
         ),
     })
 }
+
+#[cfg(test)]
+mod tests;

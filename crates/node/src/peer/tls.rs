@@ -131,3 +131,6 @@ fn keys(files: &TlsFiles, own: &NodeIdentity, material: &Material) -> Result<Key
         calls: Some(files.calls(members, Some(material))?),
     })
 }
+
+#[cfg(test)]
+mod tests;

@@ -17,7 +17,7 @@ use super::controller_port::follows;
 use super::events::served_as;
 use super::fake::{Rig, http, member, request_with};
 use crate::identity::NodeIdentity;
-use crate::net::tls::files_test::{Authority, Files, authority, certificate};
+use crate::net::tls::fixture::{Authority, Files, authority, certificate};
 use crate::rest::Surface;
 use crate::rest::auth::Accounts;
 use crate::rest::http::tls::HttpTls;

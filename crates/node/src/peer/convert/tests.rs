@@ -5,7 +5,7 @@ use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use prost::Message as _;
 
-use super::convert::*;
+use super::*;
 use dmq_api::peer as proto;
 use dmq_raft::{
     AppendResult, Configuration, DirectoryId, Entry, EntryId, EntryKind, LogIndex, MemberId,

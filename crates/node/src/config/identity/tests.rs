@@ -1,6 +1,7 @@
 //! A node id from every source, by number or by pod; what is missing or said twice is refused by name.
 
 use super::*;
+use crate::config::load;
 
 const FILE: &str = "
 dmq:

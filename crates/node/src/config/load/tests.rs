@@ -7,6 +7,7 @@ use dmq_settings::Setting;
 use dmq_settings::table::SETTINGS;
 
 use super::*;
+use crate::config::{Bind, LogFormat};
 
 const THREE: &str = "
 dmq:

@@ -9,12 +9,12 @@ use rcgen::{KeyPair, date_time_ymd};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use super::PeerTls;
-use super::connect::{Way, dial};
-use super::connection_log::LinkError;
-use super::inbound::tests::addressee;
-use super::transport_test::{Callee, first, frame, heartbeat, open_stream};
-use crate::net::tls::files_test::{Files, authority, certificate};
+use crate::net::tls::fixture::{Files, authority, certificate};
+use crate::peer::PeerTls;
+use crate::peer::connect::{Way, dial};
+use crate::peer::connection_log::LinkError;
+use crate::peer::inbound::tests::addressee;
+use crate::peer::tests::{Callee, first, frame, heartbeat, open_stream};
 
 impl Files {
     fn load(&self, id: u32, is_required: bool) -> Result<PeerTls, String> {
@@ -298,14 +298,14 @@ async fn strangers_take_no_place_of_a_member() {
 async fn connections_for_grpc_have_a_limit() {
     let callee = Callee::start(PeerTls::default());
     let mut open = Vec::new();
-    for count in 0..=super::server::GRPC_MAX {
+    for count in 0..=crate::peer::server::GRPC_MAX {
         let mut caller = TcpStream::connect(callee.address).await.unwrap();
         caller
             .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
             .await
             .unwrap();
         let is_served = caller.read_u8().await.is_ok();
-        assert_eq!(is_served, count < super::server::GRPC_MAX, "{count}");
+        assert_eq!(is_served, count < crate::peer::server::GRPC_MAX, "{count}");
         open.push(caller);
     }
 }
