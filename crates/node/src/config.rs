@@ -8,6 +8,7 @@ pub(crate) mod file_watcher;
 mod identity;
 mod level;
 mod load;
+mod node_id;
 mod paths;
 mod sources;
 mod tls;

@@ -29,16 +29,18 @@ mod tls;
 
 use std::time::Duration;
 
-pub use address_book::{PeerBook, PeerInfo};
+pub use address_book::PeerBook;
 pub use convert::{
     ConvertError, member_from_proto, member_to_proto, message_from_proto, message_to_proto,
 };
 #[doc(hidden)]
 pub use frame::inputs_of;
+pub use handshake::PeerInfo;
 pub use handshake::{Addressee, Refusal, check_address, check_hello};
 pub use inbound::{Inbound, RaftService};
+pub use lane::Filler;
 pub use links::Links;
-pub use outbound::{Connection, Filler, LinkContext, PeerLink};
+pub use outbound::{Connection, LinkContext, PeerLink};
 pub use outbox::{Lane, Outbox};
 #[doc(hidden)]
 pub use report::{report_from_proto, report_to_proto};

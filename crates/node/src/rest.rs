@@ -32,12 +32,24 @@ use self::http::forward::Forwarder;
 pub use self::http::forward::Forwarding;
 pub use self::http::tls::NodeTls;
 pub use self::java::Java;
-pub use self::router::Surface;
 use self::state::{App, AppParts};
 use crate::metrics::Metrics;
 use crate::net::listener::Listener;
 use crate::net::rejection_log::Complaints;
 use crate::runtime::handle::Handle;
+
+/// Which routes a listener serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Surface {
+    /// Everything, on one port.
+    Full,
+    /// Everything but health and metrics: the REST port where `management.port` is set.
+    Api,
+    /// Health and metrics only: `management.port`.
+    Management,
+    /// The routes of [`Surface::Api`], answered by the present controller: `server.controller-port`.
+    Controller,
+}
 
 /// What the interface is told from outside.
 #[derive(Clone)]
@@ -76,7 +88,7 @@ impl Rest {
     /// Must be called within a tokio runtime: a task records the quorum's events until the sender of the
     /// status is gone.
     pub fn new(handle: Handle, metrics: Arc<Metrics>, settings: Settings) -> Self {
-        let events = Arc::new(routes::events::EventLog::new(&handle.status()));
+        let events = Arc::new(routes::event_log::EventLog::new(&handle.status()));
         tokio::spawn(Arc::clone(&events).follow(handle.watch_status()));
         tokio::spawn(settings.accounts.clone().follow());
         let has_controller_port = settings.forwarding.controller_port.is_some();
@@ -85,7 +97,7 @@ impl Rest {
             crate::net::limits::open_files(),
             has_controller_port,
         );
-        let streams = Arc::new(routes::changes::Streams::new(connections));
+        let streams = Arc::new(routes::changes::streams::Streams::new(connections));
         tokio::spawn(Arc::clone(&streams).follow(handle.watch_status()));
         let java = settings.java.map(Arc::new);
         if let Some(java) = &java {

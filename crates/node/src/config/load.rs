@@ -8,6 +8,7 @@ use dmq_settings::{Kind, Setting};
 use serde_json::Value;
 
 use super::sources::{Given, Sources, Table};
+use super::values::display;
 use super::{Config, ConfigError, Origin, environment, validate};
 
 /// Reads and validates the configuration.
@@ -185,14 +186,6 @@ fn unknown(path: &str, origin: Origin) -> ConfigError {
         key: path.to_owned(),
         origin,
         hint,
-    }
-}
-
-/// A value as a person would write it.
-pub(super) fn display(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        other => other.to_string(),
     }
 }
 

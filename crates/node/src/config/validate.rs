@@ -18,13 +18,13 @@ use super::sources::Table;
 use super::values::{Values, narrow};
 use super::{
     Bind, Config, ConfigError, JavaConfig, LogConfig, LogFormat, NodeAddress, RaftConfig,
-    ServerConfig, authority, identity, level, node_dir, own_entry, paths, tls,
+    ServerConfig, authority, level, node_dir, node_id, own_entry, paths, tls,
 };
 
 /// Checks every key alone, then the rules between keys.
 pub(super) fn validate(table: &Table, file: Option<PathBuf>) -> Result<Config, ConfigError> {
     let values = Values { table };
-    let node_id = identity::node_id(&values)?;
+    let node_id = node_id::node_id(&values)?;
     let nodes = values.nodes()?;
     let own = own_entry(&nodes, node_id).ok_or_else(|| own_missing(&values, node_id, &nodes))?;
     let server = server(&values, own)?;
@@ -231,7 +231,7 @@ fn log(values: &Values<'_>) -> Result<LogConfig, ConfigError> {
 fn own_missing(values: &Values<'_>, id: NodeId, nodes: &[NodeAddress]) -> ConfigError {
     let known: Vec<String> = nodes.iter().map(|node| node.id.0.to_string()).collect();
     let rule = format!("one of the ids in `{CLUSTER_NODES}`: {}", known.join(", "));
-    identity::refused_node_id(values, id, rule)
+    node_id::refused_node_id(values, id, rule)
 }
 
 /// The ports of one process must differ: two of them cannot be bound.

@@ -11,7 +11,6 @@ use dmq_settings::table::{CLUSTER_ID, CLUSTER_NODES, ID_MAX, LOG_DIR, NODE_ID};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
-use super::load::display;
 use super::sources::{Given, Table};
 use super::{ConfigError, NodeAddress, Origin, paths};
 
@@ -223,4 +222,12 @@ fn is_host(text: &str) -> bool {
 /// A number that its range check has bounded already.
 pub(super) fn narrow<T: TryFrom<u64> + Default>(number: u64) -> T {
     T::try_from(number).unwrap_or_default()
+}
+
+/// A value as a person would write it.
+pub(super) fn display(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
 }

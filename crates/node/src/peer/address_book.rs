@@ -4,36 +4,12 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use dmq_metadata::FeatureLevel;
-use dmq_raft::{MemberId, NodeId};
-use dmq_replica::DriverInput;
+use dmq_raft::NodeId;
 use tokio::sync::watch;
 
+use super::PeerInfo;
 use super::connect::fallback;
 use crate::config::{NodeAddress, authority};
-
-/// What a peer said of itself when it was last heard.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PeerInfo {
-    /// Its ids.
-    pub member: MemberId,
-    /// Its REST address, as clients are told it.
-    pub url: String,
-    /// The port that its REST interface listens on, if it has said so.
-    pub rest_port: Option<u16>,
-    /// The feature levels that its binary knows.
-    pub features: (FeatureLevel, FeatureLevel),
-    /// Whether it had a configuration when it answered the last `Hello`; `None`: it was only heard.
-    pub initialized: Option<bool>,
-}
-
-impl PeerInfo {
-    /// What the driver has to know of a peer that was met.
-    pub(super) fn features_input(&self) -> DriverInput {
-        let (member, features) = (self.member, self.features);
-        DriverInput::PeerFeatures { member, features }
-    }
-}
 
 /// The address book and the peers that were heard. Clones share it.
 #[derive(Clone, Debug)]
@@ -136,7 +112,8 @@ fn index(nodes: &[NodeAddress]) -> Arc<BTreeMap<NodeId, NodeAddress>> {
 
 #[cfg(test)]
 mod tests {
-    use dmq_raft::DirectoryId;
+    use dmq_metadata::FeatureLevel;
+    use dmq_raft::{DirectoryId, MemberId};
 
     use super::*;
 

@@ -3,8 +3,8 @@
 use dmq_api::peer as proto;
 use dmq_metadata::{FeatureLevel, Incarnation};
 use dmq_raft::{MemberId, NodeId};
+use dmq_replica::DriverInput;
 
-use super::PeerInfo;
 use super::convert::{ConvertError, member_from_proto, member_to_proto};
 use crate::identity::NodeIdentity;
 
@@ -73,6 +73,29 @@ pub enum Refusal {
 fn names(nodes: &[NodeId]) -> String {
     let names: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
     names.join(" and ")
+}
+
+/// What a peer said of itself when it was last heard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerInfo {
+    /// Its ids.
+    pub member: MemberId,
+    /// Its REST address, as clients are told it.
+    pub url: String,
+    /// The port that its REST interface listens on, if it has said so.
+    pub rest_port: Option<u16>,
+    /// The feature levels that its binary knows.
+    pub features: (FeatureLevel, FeatureLevel),
+    /// Whether it had a configuration when it answered the last `Hello`; `None`: it was only heard.
+    pub initialized: Option<bool>,
+}
+
+impl PeerInfo {
+    /// What the driver has to know of a peer that was met.
+    pub(super) fn features_input(&self) -> DriverInput {
+        let (member, features) = (self.member, self.features);
+        DriverInput::PeerFeatures { member, features }
+    }
 }
 
 /// The own side of every handshake.

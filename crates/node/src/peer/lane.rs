@@ -9,7 +9,6 @@ use dmq_raft::{Entry, LogIndex, MemberId, Message, MessageBody};
 use dmq_replica::{DriverInput, PeerMessage};
 use futures::{Stream, StreamExt, stream};
 
-use super::Filler;
 use super::convert::message_to_proto;
 use super::outbox::{Lane, Outbox};
 use super::report::report_to_proto;
@@ -17,6 +16,10 @@ use crate::runtime::queue::Sender;
 
 /// A frame is closed when its entries have reached this many bytes.
 const FRAME_BYTES: usize = 1 << 20;
+
+/// Completes an append from the log whose entries the driver's cache did not hold; `None` when they are
+/// gone, or are not those that the core meant: it has cut its log since.
+pub type Filler = Arc<dyn Fn(Message, &RangeInclusive<LogIndex>) -> Option<Message> + Send + Sync>;
 
 /// The frames of one lane for as long as a session lasts.
 pub(super) struct Frames {

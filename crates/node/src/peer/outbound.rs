@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use dmq_api::peer::{self as proto, raft_client::RaftClient};
-use dmq_raft::{LogIndex, MemberId, Message, NodeId};
+use dmq_raft::{MemberId, NodeId};
 use dmq_replica::DriverInput;
 use tokio::sync::Notify;
 use tokio::sync::watch;
@@ -18,15 +18,10 @@ use tonic::transport::Channel;
 use super::connect::{Way, dial, fallback, first_of, within};
 use super::connection_log::{Journal, LinkError};
 use super::handshake::check_hello_reply;
-use super::lane::Frames;
+use super::lane::{Filler, Frames};
 use super::outbox::{Lane, Outbox};
 use super::{Addressee, PeerBook, PeerInfo, PeerTls, RECONNECT_PAUSE, RECONNECT_PAUSE_MAX};
 use crate::runtime::queue::Sender;
-
-/// Completes an append from the log whose entries the driver's cache did not hold; `None` when they are
-/// gone, or are not those that the core meant: it has cut its log since.
-pub type Filler =
-    Arc<dyn Fn(Message, &std::ops::RangeInclusive<LogIndex>) -> Option<Message> + Send + Sync>;
 
 /// What all links of a node share.
 #[derive(Clone)]

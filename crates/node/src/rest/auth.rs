@@ -31,6 +31,10 @@ pub struct Gate {
     guesses: Mutex<Guesses>,
 }
 
+/// The other end of the connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct PeerAddr(pub(super) SocketAddr);
+
 /// What a request shows at the gate.
 #[derive(Clone, Copy)]
 pub struct Credentials<'a> {

@@ -25,10 +25,6 @@ use {body, json, value};
 /// Longest wait that a client may ask for.
 const TIMEOUT_MAX_MS: u64 = 60_000;
 
-/// The other end of the connection.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct PeerAddr(pub(super) SocketAddr);
-
 /// Parameters of the path.
 pub(super) struct Path<T>(pub(super) T);
 
@@ -311,4 +307,9 @@ fn if_match(parts: &Parts) -> Result<Option<u32>, ApiError> {
         ApiError::of_field(Code::InvalidHeader, "If-Match", text, rule)
     })?;
     Ok(Some(epoch))
+}
+
+/// The freshness that a read asks for.
+pub(super) fn freshness(query: &query::ReadQuery) -> Result<ReadRequest, ApiError> {
+    read_request(query.consistency, query.min_index, query.timeout_ms)
 }

@@ -9,30 +9,15 @@ mod files;
 mod groups;
 mod login;
 mod pushes;
+pub(super) mod router;
 mod topics;
 mod updates;
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
-use axum::middleware::{Next, from_fn_with_state};
-use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, delete, get, post};
-use axum::{Extension, Router};
-use dmq_api::rest::header::FORWARDED_FOR;
-use dmq_api::rest::{MEDIA_TYPE, PREFIX};
-use http::HeaderValue;
-use http::header::ACCEPT;
 use tokio::sync::watch;
-use tower::ServiceExt;
 
 use self::files::{Services, UnusableFile};
-use super::auth::{ClientCertificate, bearer};
-use super::extract::PeerAddr;
-use super::http::controller_port;
-use super::router::{Surface, observe};
-use super::routes::cluster;
-use super::state::App;
 use crate::config::JavaConfig;
 use crate::config::file_watcher::follow;
 use crate::runtime::handle::Handle;
@@ -78,120 +63,4 @@ impl Java {
     fn services(&self) -> Arc<Services> {
         Arc::clone(&self.services.borrow())
     }
-}
-
-/// The routes of the Java services in front of the `native` ones.
-pub(super) fn router(app: App, java: Arc<Java>, surface: Surface, native: Router) -> Router {
-    let passed_on = |methods: MethodRouter<App>| {
-        methods.route_layer(from_fn_with_state(app.clone(), by_controller))
-    };
-    let on_surface = |methods| {
-        if surface == Surface::Controller {
-            passed_on(methods)
-        } else {
-            methods
-        }
-    };
-    let counted = |path: &str, methods: MethodRouter<App>| {
-        let route = Arc::new(app.metrics.route(path));
-        methods.route_layer(from_fn_with_state(route, observe))
-    };
-    let shared = [
-        ("/controller", on_surface(get(brokers::get_controller))),
-        ("/cluster", on_surface(get(cluster::get_cluster))),
-        (
-            "/brokers",
-            on_surface(get(super::routes::brokers::list_brokers))
-                .merge(passed_on(post(brokers::register))),
-        ),
-        ("/heartbeat/{id}", passed_on(post(brokers::heartbeat))),
-        (
-            "/topics",
-            on_surface(get(topics::list).post(topics::create)),
-        ),
-        (
-            "/topics/{topic}",
-            on_surface(get(topics::describe).delete(topics::delete)),
-        ),
-    ];
-    let own = [
-        ("/api/v1/auth/login", post(login::login)),
-        ("/api/v1/auth/refresh", post(login::refresh)),
-        ("/api/v1/raft/status", on_surface(get(brokers::raft_status))),
-        (
-            "/api/v1/controller/status",
-            passed_on(get(brokers::controller_status)),
-        ),
-        (
-            "/api/v1/consumer-groups/{group}",
-            passed_on(delete(groups::delete_empty)),
-        ),
-        (
-            "/api/v1/metadata/consumer-groups",
-            on_surface(get(groups::list)),
-        ),
-        (
-            "/api/v1/metadata/consumer-groups/find-or-create",
-            passed_on(post(groups::find_or_create)),
-        ),
-        (
-            "/api/v1/metadata/consumer-groups/{group}",
-            on_surface(get(groups::describe)).merge(passed_on(delete(groups::delete))),
-        ),
-    ];
-    let mut router = Router::new();
-    for (path, methods) in shared {
-        let path = format!("{PREFIX}{path}");
-        let methods =
-            counted(&path, methods).route_layer(from_fn_with_state(native.clone(), unless_native));
-        router = router.route(&path, methods);
-    }
-    for (path, methods) in own {
-        router = router.route(path, counted(path, methods));
-    }
-    or_else(router, native)
-        .layer(Extension(java))
-        .with_state(app)
-}
-
-/// Other paths and methods go to the `native` routes.
-fn or_else(router: Router<App>, native: Router) -> Router<App> {
-    let to_native = move |request: Request| natively(native.clone(), request);
-    router
-        .fallback(to_native.clone())
-        .method_not_allowed_fallback(to_native)
-}
-
-/// Java services never send a query to these routes, our media type, or the token of an account.
-async fn unless_native(State(native): State<Router>, request: Request, next: Next) -> Response {
-    let is_ours = |value: &HeaderValue| value.to_str().is_ok_and(|text| text.contains(MEDIA_TYPE));
-    let is_native = request.uri().query().is_some()
-        || request.headers().get_all(ACCEPT).iter().any(is_ours)
-        || bearer(request.headers()).is_some_and(|token| !login::is_java_token(token));
-    if is_native {
-        natively(native, request).await
-    } else {
-        next.run(request).await
-    }
-}
-
-/// The other router must not see the path parameters that this one found.
-async fn natively(native: Router, mut request: Request) -> Response {
-    let mut found = std::mem::take(request.extensions_mut());
-    if let Some(peer) = found.remove::<PeerAddr>() {
-        request.extensions_mut().insert(peer);
-    }
-    if let Some(certificate) = found.remove::<ClientCertificate>() {
-        request.extensions_mut().insert(certificate);
-    }
-    native.oneshot(request).await.into_response()
-}
-
-/// Brokers and consumers ignore the controller's address in a refusal, so a follower passes their requests on.
-async fn by_controller(State(app): State<App>, mut request: Request, next: Next) -> Response {
-    // The controller believes this header of a node.
-    request.headers_mut().remove(FORWARDED_FOR);
-    controller_port::by_controller(&app, request, &next)
-        .await
-        .into_response()
 }

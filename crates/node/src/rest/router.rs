@@ -1,44 +1,43 @@
-//! Which route leads to which handler. Requests are counted by route.
+//! Which route leads to which handler, and which role it needs. Requests are counted by route.
 
 use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::{MatchedPath, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use dmq_api::rest::PREFIX;
 use dmq_api::status::Code;
 use http::Method;
+use http::request::Parts;
 use utoipa::OpenApi;
 use utoipa::openapi::OpenApi as Document;
-use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouter, UtoipaMethodRouterExt};
+use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
 
-use super::auth::admission;
+use super::auth::Role;
+use super::auth::admission::admit;
 use super::error::ApiError;
 use super::http::controller_port;
-use super::java;
 use super::openapi::{Description, describe_errors};
 use super::routes::{
     batch, brokers, changes, cluster, configs, controller, events, features, health, membership,
     partitions, probes, quorum, snapshots, summary, topics, transaction, ui,
 };
-use super::state::App;
+use super::state::{App, Routes};
+use super::{Surface, java};
 use crate::metrics::RouteMetrics;
 
-/// Which routes a listener serves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Surface {
-    /// Everything, on one port.
-    Full,
-    /// Everything but health and metrics: the REST port where `management.port` is set.
-    Api,
-    /// Health and metrics only: `management.port`.
-    Management,
-    /// The routes of [`Surface::Api`], answered by the present controller: `server.controller-port`.
-    Controller,
-}
+/// Routes that brokers use, with the method of each.
+const BROKER_ROUTES: [(&str, &str); 6] = [
+    ("POST", "/brokers"),
+    ("POST", "/brokers/{id}/heartbeat"),
+    ("POST", "/heartbeat/{id}"),
+    ("PATCH", "/topics/{topic}/partitions/{partition}"),
+    ("POST", "/partitions:alter"),
+    ("POST", "/producer-ids"),
+];
 
 /// The description of all routes.
 pub(super) fn document() -> &'static Document {
@@ -50,8 +49,22 @@ pub(super) fn document() -> &'static Document {
     &DOCUMENT
 }
 
+/// The role that a method of a path (as its template) needs; `None`: health and metrics are for everybody.
+fn needed(method: &Method, template: &str) -> Option<Role> {
+    let path = template.strip_prefix(PREFIX)?;
+    Some(if is_for_admins(method, template) {
+        Role::Admin
+    } else if method.is_safe() {
+        Role::Reader
+    } else if BROKER_ROUTES.contains(&(method.as_str(), path)) {
+        Role::Broker
+    } else {
+        Role::Writer
+    })
+}
+
 /// Whether the description says that a method of a path (as its template) is for admins.
-pub(super) fn is_for_admins(method: &Method, template: &str) -> bool {
+fn is_for_admins(method: &Method, template: &str) -> bool {
     let Some(path) = document().paths.paths.get(template) else {
         return false;
     };
@@ -71,7 +84,7 @@ pub(super) fn is_for_admins(method: &Method, template: &str) -> bool {
 pub(super) fn router(app: App, surface: Surface) -> Router {
     let (mut router, _) = described(surface, &|routes| guarded(&app, routes)).split_for_parts();
     if surface == Surface::Controller {
-        let layer = from_fn_with_state(app.clone(), controller_port::pass_on);
+        let layer = from_fn_with_state(app.clone(), pass_on);
         router = router.route_layer(layer);
     }
     if app.has_page && matches!(surface, Surface::Full | Surface::Api) {
@@ -83,13 +96,10 @@ pub(super) fn router(app: App, surface: Surface) -> Router {
         .method_not_allowed_fallback(no_such_method)
         .with_state(app.clone());
     match app.java.clone().filter(|_| surface != Surface::Management) {
-        Some(java) => java::router(app, java, surface, router),
+        Some(java) => java::router::router(app, java, surface, router),
         None => router,
     }
 }
-
-/// The handlers of one path, with their description.
-pub(super) type Routes = UtoipaMethodRouter<App>;
 
 /// All routes of a surface, each passed through `wrap`.
 fn described(surface: Surface, wrap: &dyn Fn(Routes) -> Routes) -> OpenApiRouter<App> {
@@ -167,7 +177,7 @@ async fn guard(
     }
     let (started, method) = (Instant::now(), request.method().clone());
     let (mut parts, body) = request.into_parts();
-    let response = match admission::check(&app, &mut parts).await {
+    let response = match check(&app, &mut parts).await {
         Ok(()) => next.run(Request::from_parts(parts, body)).await,
         Err(error) => error.into_response(),
     };
@@ -175,16 +185,30 @@ async fn guard(
     response
 }
 
-/// Counts the requests of a route that admits its callers by itself.
-pub(super) async fn observe(
-    State(metrics): State<Arc<RouteMetrics>>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let (started, method) = (Instant::now(), request.method().clone());
-    let response = next.run(request).await;
-    metrics.observe(&method, response.status(), started.elapsed());
-    response
+/// Comes before every handler: admits the caller, and notes the caller for the handler.
+async fn check(app: &App, parts: &mut Parts) -> Result<(), ApiError> {
+    let path = parts.extensions.get::<MatchedPath>();
+    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
+        let caller = admit(parts, true, needed, app).await?;
+        parts.extensions.insert(caller);
+    }
+    Ok(())
+}
+
+/// Layer of the controller port: the controller answers, whether it is this node or another one.
+async fn pass_on(State(app): State<App>, request: Request, next: Next) -> Response {
+    let answer = answer(&app, request, &next).await;
+    answer.unwrap_or_else(IntoResponse::into_response)
+}
+
+async fn answer(app: &App, request: Request, next: &Next) -> Result<Response, ApiError> {
+    let (mut parts, content) = request.into_parts();
+    let path = parts.extensions.get::<MatchedPath>();
+    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
+        // The controller may see this request come from its own machine: only a token proves who sent it.
+        admit(&mut parts, false, needed, app).await?;
+    }
+    controller_port::by_controller(app, Request::from_parts(parts, content), next).await
 }
 
 async fn no_such_path(State(app): State<App>, request: Request) -> Response {

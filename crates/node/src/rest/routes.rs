@@ -10,6 +10,7 @@ pub(super) mod confirm;
 pub(super) mod controller;
 pub(super) mod convert;
 pub(super) mod disk;
+pub(super) mod event_log;
 pub(super) mod events;
 pub(super) mod features;
 pub(super) mod health;

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use axum::extract::FromRef;
 use dmq_api::rest::quorum::DiskResponse;
 use tokio::sync::watch;
+use utoipa_axum::router::UtoipaMethodRouter;
 
 use super::auth::Gate;
 use super::http::forward::Forwarder;
 use super::http::tls::NodeTls;
 use super::java::Java;
-use super::routes::changes::Streams;
-use super::routes::events::EventLog;
+use super::routes::changes::streams::Streams;
+use super::routes::event_log::EventLog;
 use super::routes::pagination::Pins;
 use crate::metrics::Metrics;
 use crate::runtime::handle::Handle;
@@ -19,6 +20,9 @@ use crate::runtime::handle::Handle;
 /// The state of the router. Each request clones it several times, so it is one pointer.
 #[derive(Clone)]
 pub(super) struct App(pub(super) Arc<AppParts>);
+
+/// The handlers of one path, with their description.
+pub(super) type Routes = UtoipaMethodRouter<App>;
 
 /// What the handlers of all requests use.
 pub(super) struct AppParts {

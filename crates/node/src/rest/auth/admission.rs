@@ -1,54 +1,17 @@
-//! The role that each route needs, and the sender of each request.
+//! Admits the sender of a request to a role.
 
 use std::convert::Infallible;
 
-use axum::extract::{FromRequestParts, MatchedPath};
-use dmq_api::rest::PREFIX;
+use axum::extract::FromRequestParts;
 use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_api::status::Code;
 use dmq_metadata::Principal;
+use http::HeaderValue;
 use http::request::Parts;
-use http::{HeaderValue, Method};
 
-use super::{AuthError, Caller, ClientCertificate, Credentials, Role};
+use super::{AuthError, Caller, ClientCertificate, Credentials, PeerAddr, Role};
 use crate::rest::error::ApiError;
-use crate::rest::extract::PeerAddr;
-use crate::rest::router::is_for_admins;
 use crate::rest::state::App;
-
-/// Routes that brokers use, with the method of each.
-const BROKER_ROUTES: [(&str, &str); 6] = [
-    ("POST", "/brokers"),
-    ("POST", "/brokers/{id}/heartbeat"),
-    ("POST", "/heartbeat/{id}"),
-    ("PATCH", "/topics/{topic}/partitions/{partition}"),
-    ("POST", "/partitions:alter"),
-    ("POST", "/producer-ids"),
-];
-
-/// The role that a method of a path (as its template) needs; `None`: health and metrics are for everybody.
-pub(in crate::rest) fn needed(method: &Method, template: &str) -> Option<Role> {
-    let path = template.strip_prefix(PREFIX)?;
-    Some(if is_for_admins(method, template) {
-        Role::Admin
-    } else if method.is_safe() {
-        Role::Reader
-    } else if BROKER_ROUTES.contains(&(method.as_str(), path)) {
-        Role::Broker
-    } else {
-        Role::Writer
-    })
-}
-
-/// Comes before every handler: admits the caller, and notes the caller for the handler.
-pub(in crate::rest) async fn check(app: &App, parts: &mut Parts) -> Result<(), ApiError> {
-    let path = parts.extensions.get::<MatchedPath>();
-    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
-        let caller = admit(parts, true, needed, app).await?;
-        parts.extensions.insert(caller);
-    }
-    Ok(())
-}
 
 /// Admits a request or says why not. With `trusts_loopback`, a client on this machine may need no token for admin routes.
 pub(in crate::rest) async fn admit(

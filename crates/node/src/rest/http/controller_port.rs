@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{MatchedPath, Request, State};
+use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use dmq_api::problem::Problem;
@@ -20,7 +20,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::forward::{Sent, Whole};
-use crate::rest::auth::admission::{admit, needed};
 use crate::rest::error::ApiError;
 use crate::rest::extract::{body, query_pairs};
 use crate::rest::routes::confirm;
@@ -44,32 +43,12 @@ pub(in crate::rest) fn only_here(app: &App, request: &Request) -> Result<(), Api
     Ok(())
 }
 
-/// Layer of the controller port: the controller answers, whether it is this node or another one.
-pub(in crate::rest) async fn pass_on(
-    State(app): State<App>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let answer = answer(&app, request, &next).await;
-    answer.unwrap_or_else(IntoResponse::into_response)
-}
-
 /// The outcome of one attempt.
 enum Attempt {
     /// The answer.
     Done(Response),
     /// Nothing was done, and the next controller may do it. If there is none, this is the answer.
     NotDone(Response),
-}
-
-async fn answer(app: &App, request: Request, next: &Next) -> Result<Response, ApiError> {
-    let (mut parts, content) = request.into_parts();
-    let path = parts.extensions.get::<MatchedPath>();
-    if let Some(needed) = path.and_then(|path| needed(&parts.method, path.as_str())) {
-        // The controller may see this request come from its own machine: only a token proves who sent it.
-        admit(&mut parts, false, needed, app).await?;
-    }
-    by_controller(app, Request::from_parts(parts, content), next).await
 }
 
 /// Gets the controller's answer to an admitted request. Repeats a request that certainly had no effect, for as long as an election takes.

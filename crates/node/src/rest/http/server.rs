@@ -29,9 +29,9 @@ use super::parse_errors::Wire;
 use super::tls::HttpTls;
 use crate::net::listener::Listener;
 use crate::net::rejection_log::Complaints;
+use crate::rest::Surface;
+use crate::rest::auth::PeerAddr;
 use crate::rest::error::ApiError;
-use crate::rest::extract::PeerAddr;
-use crate::rest::router::Surface;
 use crate::runtime::handle::Handle;
 
 /// Connections at a time; more wait in the listener's queue. 16 KiB each makes 256 MiB at the worst.

@@ -257,6 +257,19 @@ fn body(pieces: mpsc::Receiver<Piece>) -> impl Stream<Item = io::Result<Bytes>> 
     })
 }
 
+/// Splits the JSON of a document at its empty list: the text before the items, and the text after them.
+pub(in crate::rest) fn around<T: Serialize>(list: &str, document: &T) -> [String; 2] {
+    // Structs of strings, numbers and lists cannot fail to become JSON.
+    around_text(list, &serde_json::to_string(document).unwrap_or_default())
+}
+
+pub(in crate::rest) fn around_text(list: &str, json: &str) -> [String; 2] {
+    let (head, tail) = json
+        .split_once(&format!("\"{list}\":[]"))
+        .unwrap_or((json, ""));
+    [format!("{head}\"{list}\":["), format!("]{tail}")]
+}
+
 #[cfg(test)]
 mod tests {
     use http_body_util::BodyExt;

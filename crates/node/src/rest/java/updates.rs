@@ -8,8 +8,7 @@ use dmq_metadata::{Broker, Change, Image, LogIndex, Partition, PartitionKey};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::rest::routes::cluster::named_leader;
-use crate::rest::routes::convert;
+use crate::rest::routes::convert::{self, named_leader};
 use crate::runtime::change_buffer::{ChangeLog, LoggedRow, Next};
 use crate::runtime::status::PublishedStatus;
 

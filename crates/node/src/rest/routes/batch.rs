@@ -15,7 +15,7 @@ use super::submit::submit_or_try;
 use crate::rest::error::ApiError;
 use crate::rest::extract::Write;
 use crate::rest::openapi::{IdempotencyKey, NotDone};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.

@@ -22,13 +22,12 @@ use utoipa_axum::routes;
 
 use super::convert;
 use super::submit::submit;
-use super::topics::freshness;
 use crate::rest::auth::Caller;
 use crate::rest::error::{ApiError, required};
-use crate::rest::extract::{Json, NoBody, Params, Path, Write};
+use crate::rest::extract::{Json, NoBody, Params, Path, Write, freshness};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, NotCurrent, NotDone, RuleBroken};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.

@@ -2,7 +2,7 @@
 
 mod cursor;
 mod filter;
-mod streams;
+pub(in crate::rest) mod streams;
 
 use std::sync::Arc;
 
@@ -19,15 +19,12 @@ use utoipa_axum::routes;
 
 use self::cursor::{Cursor, Format, compacted, event};
 use self::filter::Filter;
-pub(in crate::rest) use self::streams::Streams;
-use super::cluster::around;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Params, read_request};
 use crate::rest::http::respond;
-use crate::rest::http::streaming::{self, Gone, Pieces};
+use crate::rest::http::streaming::{self, Gone, Pieces, around};
 use crate::rest::openapi::NotCurrent;
-use crate::rest::router::Routes;
-use crate::rest::state::App;
+use crate::rest::state::{App, Routes};
 use crate::runtime::change_buffer::{LoggedRow, Next};
 use crate::runtime::handle::Handle;
 

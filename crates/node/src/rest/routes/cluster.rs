@@ -20,9 +20,9 @@ use super::convert;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Params, read_request};
 use crate::rest::http::respond;
-use crate::rest::http::streaming::{self, Gone, Pieces};
+use crate::rest::http::streaming::{self, Gone, Pieces, around, around_text};
 use crate::rest::openapi::WholeOrCompact;
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 use crate::runtime::status::{PublishedStatus, has_confirmed, last_contact};
 
@@ -131,19 +131,6 @@ async fn write_topic<T: Serialize + Sync + Send>(
     pieces.text(&tail).await
 }
 
-/// Splits the JSON of a document at its empty list: the text before the items, and the text after them.
-pub(super) fn around<T: Serialize>(list: &str, document: &T) -> [String; 2] {
-    // Structs of strings, numbers and lists cannot fail to become JSON.
-    around_text(list, &serde_json::to_string(document).unwrap_or_default())
-}
-
-fn around_text(list: &str, json: &str) -> [String; 2] {
-    let (head, tail) = json
-        .split_once(&format!("\"{list}\":[]"))
-        .unwrap_or((json, ""));
-    [format!("{head}\"{list}\":["), format!("]{tail}")]
-}
-
 /// The document of an image and a status at a time, without brokers and topics.
 fn cluster(image: &Image, status: &PublishedStatus, now: i64) -> ClusterResponse {
     let controller_id = status.leader_node().map(|leader| leader.0);
@@ -187,13 +174,8 @@ fn topic(image: &Image, topic: &Topic) -> ClusterTopic {
     }
 }
 
-/// Brokers fail on a partition without a leader. An offline partition therefore names its first in-sync replica.
-pub(in crate::rest) fn named_leader(partition: &Partition) -> Option<BrokerId> {
-    partition.leader.or_else(|| partition.isr.first().copied())
-}
-
 fn partition(image: &Image, topic: &Topic, partition: &Partition) -> Option<ClusterPartition> {
-    let leader = named_leader(partition)?;
+    let leader = convert::named_leader(partition)?;
     let replicas = |ids: &[BrokerId]| ids.iter().map(|&id| replica(image, id)).collect();
     Some(ClusterPartition {
         topic_name: topic.name.to_string(),

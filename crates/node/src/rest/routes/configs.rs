@@ -15,12 +15,12 @@ use serde::Deserialize;
 use utoipa_axum::routes;
 
 use super::submit::submit_or_try;
-use super::topics::{find, freshness, topic_ref};
+use super::topics::{find, topic_ref};
 use crate::rest::error::ApiError;
-use crate::rest::extract::{Params, Path, Write};
+use crate::rest::extract::{Params, Path, Write, freshness};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, NotAdmitted, NotCurrent, NotDone};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.

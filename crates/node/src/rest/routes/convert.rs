@@ -180,3 +180,8 @@ pub(in crate::rest) fn now_ms() -> i64 {
         .unwrap_or_default();
     i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX)
 }
+
+/// Brokers fail on a partition without a leader. An offline partition therefore names its first in-sync replica.
+pub(in crate::rest) fn named_leader(partition: &Partition) -> Option<BrokerId> {
+    partition.leader.or_else(|| partition.isr.first().copied())
+}

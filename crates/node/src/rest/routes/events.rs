@@ -1,168 +1,32 @@
 //! The node's own view of the quorum as a stream of events: needs no majority.
 
-use std::collections::VecDeque;
-use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
-use axum::response::sse::{Event, KeepAlive, Sse};
+use axum::response::sse::{KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
-use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::header::FORWARDED_BY;
 use dmq_api::rest::query::EventsQuery;
-use dmq_api::rest::quorum::{EventHistory, QuorumEvent, RecordedEvent};
+use dmq_api::rest::quorum::{EventHistory, RecordedEvent};
 use dmq_api::status::Code;
-use dmq_replica::Status;
-use futures::Stream;
 use http::header::{CACHE_CONTROL, HeaderName};
 use http::{HeaderMap, HeaderValue};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use utoipa_axum::routes;
 
-use super::convert;
+use super::event_log::{EventLog, FOLLOWERS_MAX};
 use crate::rest::error::ApiError;
 use crate::rest::extract::Params;
 use crate::rest::http::respond;
-use crate::rest::router::Routes;
-use crate::runtime::status::PublishedStatus;
+use crate::rest::state::Routes;
 
 /// The routes of this file.
 pub(in crate::rest) fn routes() -> Vec<Routes> {
     vec![routes!(quorum_events)]
 }
 
-/// Events that are kept: with 100 bytes each, 25 KiB.
-const KEPT_MAX: usize = 256;
 /// A stream without events sends a comment this often.
 const KEEP_ALIVE: Duration = Duration::from_secs(1);
-
-/// Streams at one time: each holds a connection for as long as its reader likes, and needs no token.
-const FOLLOWERS_MAX: usize = 256;
-
-type Follower = (watch::Receiver<Option<RecordedEvent>>, OwnedSemaphorePermit);
-
-/// The latest events, and a signal for the streams.
-#[derive(Debug)]
-pub(in crate::rest) struct EventLog {
-    kept: Mutex<Kept>,
-    latest: watch::Sender<Option<RecordedEvent>>,
-    followers: Arc<Semaphore>,
-}
-
-/// One lock guards both, so that no event comes after the end.
-#[derive(Debug, Default)]
-struct Kept {
-    events: VecDeque<RecordedEvent>,
-    closed: bool,
-}
-
-impl EventLog {
-    /// A log that begins with this status.
-    pub(in crate::rest) fn new(status: &Status) -> Self {
-        let log = Self {
-            kept: Mutex::default(),
-            latest: watch::Sender::new(None),
-            followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
-        };
-        log.record(event_of(status), convert::now_ms());
-        log
-    }
-
-    /// Records every change of `status` until its sender is gone. Then the streams end.
-    pub(in crate::rest) async fn follow(
-        self: Arc<Self>,
-        mut status: watch::Receiver<Arc<PublishedStatus>>,
-    ) {
-        loop {
-            let event = event_of(&status.borrow_and_update());
-            self.record(event, convert::now_ms());
-            if status.changed().await.is_err() {
-                break;
-            }
-        }
-    }
-
-    /// Ends all streams: for an orderly stop.
-    pub(in crate::rest) fn close(&self) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        kept.closed = true;
-        self.latest.send_replace(None);
-    }
-
-    /// Keeps an event that differs from the one before. After the end there are none: a stream that was
-    /// slow to see the end would go on.
-    fn record(&self, event: QuorumEvent, timestamp: i64) {
-        let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        let last = kept.events.back();
-        if kept.closed || last.is_some_and(|last| last.event == event) {
-            return;
-        }
-        let sequence = last.map_or(0, |last| last.sequence) + 1;
-        let recorded = RecordedEvent {
-            sequence,
-            timestamp,
-            event,
-        };
-        if kept.events.len() == KEPT_MAX {
-            kept.events.pop_front();
-        }
-        kept.events.push_back(recorded.clone());
-        self.latest.send_replace(Some(recorded));
-    }
-
-    /// A receiver of the newest event.
-    #[cfg(test)]
-    pub(in crate::rest) fn subscribe(&self) -> watch::Receiver<Option<RecordedEvent>> {
-        self.latest.subscribe()
-    }
-
-    fn history(&self) -> EventHistory {
-        let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        EventHistory {
-            events: kept.events.iter().cloned().collect(),
-        }
-    }
-
-    /// The present event, then every later one. A slow reader misses what was overtaken, never the newest.
-    /// `None`: too many follow already. `of_controller`: the stream ends when the node leads no more.
-    fn stream(
-        &self,
-        of_controller: bool,
-    ) -> Option<impl Stream<Item = Result<Event, Infallible>> + use<>> {
-        let place = Arc::clone(&self.followers).try_acquire_owned().ok()?;
-        let mut latest = self.latest.subscribe();
-        latest.mark_changed();
-        let follow = move |follower: Option<Follower>| async move {
-            let (mut latest, place) = follower?;
-            latest.changed().await.ok()?;
-            let recorded = latest.borrow_and_update().clone()?;
-            let goes_on = !of_controller || recorded.event.state == NodeState::Leader;
-            Some((Ok(to_sse(&recorded)), goes_on.then_some((latest, place))))
-        };
-        Some(futures::stream::unfold(Some((latest, place)), follow))
-    }
-}
-
-fn event_of(status: &Status) -> QuorumEvent {
-    QuorumEvent {
-        state: convert::state(status.role),
-        term: status.term.0,
-        leader_id: status.leader_node().map(|leader| leader.0),
-        membership_index: status.configuration.0.0,
-        incarnation: status.identity.incarnation.to_string(),
-        stopping: status.stopping,
-    }
-}
-
-fn to_sse(recorded: &RecordedEvent) -> Event {
-    // Numbers, texts and flags cannot fail to become JSON.
-    let data = serde_json::to_string(recorded).unwrap_or_default();
-    Event::default()
-        .id(recorded.sequence.to_string())
-        .event("quorum")
-        .data(data)
-}
 
 /// The node's own view of the quorum: the recent history, or with `follow` server-sent events named
 /// `quorum` on connect and on change, and a comment every second.
@@ -198,44 +62,4 @@ pub(super) async fn quorum_events(
     let unbuffered = HeaderName::from_static("x-accel-buffering");
     headers.insert(unbuffered, HeaderValue::from_static("no"));
     Ok(response)
-}
-
-#[cfg(test)]
-mod tests {
-    use futures::{FutureExt, StreamExt};
-
-    use super::*;
-
-    fn event(term: u64) -> QuorumEvent {
-        QuorumEvent {
-            state: NodeState::Leader,
-            term,
-            leader_id: Some(1),
-            membership_index: 1,
-            incarnation: "1".to_owned(),
-            stopping: false,
-        }
-    }
-
-    #[test]
-    fn nothing_comes_after_the_end_of_the_log() {
-        let log = EventLog {
-            kept: Mutex::default(),
-            latest: watch::Sender::new(None),
-            followers: Arc::new(Semaphore::new(1)),
-        };
-        log.record(event(1), 1);
-        let mut slow = Box::pin(log.stream(false).unwrap());
-        assert!(log.stream(false).is_none(), "its one place is taken");
-        assert!(matches!(slow.next().now_or_never(), Some(Some(Ok(_)))));
-        log.close();
-        log.record(event(2), 2);
-        assert!(matches!(slow.next().now_or_never(), Some(None)));
-        assert_eq!(log.history().events.len(), 1);
-        drop(slow);
-        assert!(
-            log.stream(false).is_some(),
-            "a reader that is gone leaves its place"
-        );
-    }
 }

@@ -11,12 +11,11 @@ use dmq_replica::{RequestError, Status};
 use utoipa_axum::routes;
 
 use super::submit::submit_or_try;
-use super::topics::freshness;
 use crate::rest::error::{ApiError, required};
-use crate::rest::extract::{Params, Write, timeout};
+use crate::rest::extract::{Params, Write, freshness, timeout};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, NotAdmitted, NotCurrent, NotDone};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.

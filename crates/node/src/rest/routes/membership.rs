@@ -16,7 +16,7 @@ use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Json, Params, Path};
 use crate::rest::http::respond;
 use crate::rest::openapi::{NotAdmitted, RuleBroken};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.

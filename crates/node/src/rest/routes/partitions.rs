@@ -17,12 +17,12 @@ use utoipa_axum::routes;
 
 use super::convert;
 use super::submit::submit;
-use super::topics::{find, freshness, topic_ref};
+use super::topics::{find, topic_ref};
 use crate::rest::error::{ApiError, required};
-use crate::rest::extract::{Params, Path, Write};
+use crate::rest::extract::{Params, Path, Write, freshness};
 use crate::rest::http::respond::{self, foreign_reply};
 use crate::rest::openapi::{IdempotencyKey, IfMatch, NotCurrent, NotDone, RuleBroken};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.

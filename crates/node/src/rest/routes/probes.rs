@@ -16,7 +16,7 @@ use super::confirm;
 use crate::rest::error::ApiError;
 use crate::rest::extract::Params;
 use crate::rest::http::respond;
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::Handle;
 use crate::runtime::status::{has_confirmed, last_contact};
 

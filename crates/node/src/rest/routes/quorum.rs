@@ -18,17 +18,15 @@ use dmq_replica::{RequestError, Status};
 use http::StatusCode;
 use utoipa_axum::routes;
 
-use super::topics::freshness;
 use super::{confirm, convert};
 use crate::controller::registration;
 use crate::identity::parse_incarnation;
 use crate::rest::error::{ApiError, required};
-use crate::rest::extract::{Json, Params, body, optional};
+use crate::rest::extract::{Json, Params, body, freshness, optional};
 use crate::rest::http::forward::{Sent, Whole};
 use crate::rest::http::{controller_port, respond};
 use crate::rest::openapi::{NotAdmitted, RuleBroken};
-use crate::rest::router::Routes;
-use crate::rest::state::App;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::{Handle, HandleError};
 use crate::runtime::status::{PublishedStatus, last_contact};
 

@@ -17,7 +17,7 @@ use crate::rest::extract::{Params, read_request};
 use crate::rest::http::respond;
 use crate::rest::http::streaming::{self, Gone};
 use crate::rest::openapi::{FileContent, NotAdmitted};
-use crate::rest::router::Routes;
+use crate::rest::state::Routes;
 use crate::runtime::handle::{Handle, SnapshotFile};
 
 /// The routes of this file.

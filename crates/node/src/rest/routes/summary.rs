@@ -22,8 +22,7 @@ use crate::rest::error::ApiError;
 use crate::rest::extract::{Params, read_request};
 use crate::rest::http::respond;
 use crate::rest::openapi::{NotCurrent, NotKept, RuleBroken};
-use crate::rest::router::Routes;
-use crate::rest::state::App;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 /// Longest page of the list of partitions.

@@ -15,7 +15,6 @@ use dmq_metadata::{
     Rejection, RejectionCode, Reply, Scope, Topic, TopicConfigs, TopicId, TopicLayout, TopicName,
     TopicRef,
 };
-use dmq_replica::ReadRequest;
 use serde::Deserialize;
 use utoipa_axum::routes;
 use uuid::Uuid;
@@ -23,11 +22,10 @@ use uuid::Uuid;
 use super::convert;
 use super::submit::{submit, submit_or_try, try_out};
 use crate::rest::error::{ApiError, required};
-use crate::rest::extract::{NoBody, Params, Path, Write, read_request};
+use crate::rest::extract::{NoBody, Params, Path, Write, freshness, read_request};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, NotCurrent, NotDone, NotKept, RuleBroken};
-use crate::rest::router::Routes;
-use crate::rest::state::App;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 /// The routes of this file.
@@ -378,9 +376,4 @@ pub(in crate::rest) fn find<'a>(image: &'a Image, topic: &TopicRef) -> Result<&'
             TopicRef::Id(id) => Rejection::new(RejectionCode::UnknownTopicId, "topic", id, rule),
         })
     })
-}
-
-/// The freshness that a read asks for.
-pub(super) fn freshness(query: &ReadQuery) -> Result<ReadRequest, ApiError> {
-    read_request(query.consistency, query.min_index, query.timeout_ms)
 }

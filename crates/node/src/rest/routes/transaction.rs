@@ -26,8 +26,7 @@ use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{NoBody, Params, Path, Write};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, NotDone};
-use crate::rest::router::Routes;
-use crate::rest::state::App;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::{CommandRequest, Handle};
 
 /// The routes of this file.

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::fake::{Got, Rig};
 use super::openapi::filled;
-use crate::rest::extract::PeerAddr;
+use crate::rest::auth::PeerAddr;
 use crate::rest::openapi_json;
 
 /// Every operation, and whether it is described as one for admins.

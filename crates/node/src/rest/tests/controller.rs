@@ -5,7 +5,7 @@ use dmq_metadata::FeatureLevel;
 use serde_json::{Value, json};
 
 use super::fake::{Got, Rig, request_with};
-use crate::rest::extract::PeerAddr;
+use crate::rest::auth::PeerAddr;
 use crate::runtime::handle::Member as _;
 
 /// Brokers 1 to 3, with epochs 2, 4 and 6, and topic `orders` on brokers 1 and 2.

@@ -33,10 +33,9 @@ use tower::ServiceExt;
 use uuid::Uuid;
 
 use crate::metrics::Metrics;
-use crate::rest::auth::Accounts;
-use crate::rest::extract::PeerAddr;
-use crate::rest::router::{Surface, router};
-use crate::rest::{Forwarding, Rest, Settings};
+use crate::rest::auth::{Accounts, PeerAddr};
+use crate::rest::router::router;
+use crate::rest::{Forwarding, Rest, Settings, Surface};
 use crate::runtime::change_buffer::ChangeLog;
 use crate::runtime::handle::*;
 use crate::runtime::status::{Contact, PublishedStatus};

@@ -9,7 +9,7 @@ use dmq_metadata::LogIndex;
 use serde::Serialize;
 
 use super::filter::Filter;
-use crate::rest::routes::cluster::around;
+use crate::rest::http::streaming::around;
 use crate::runtime::change_buffer::{ChangeLog, Logged, Next};
 
 /// A piece ends behind the row that brings it to this size. So a reader of a large entry holds little memory.

@@ -1,0 +1,47 @@
+//! The id of this node, given directly or counted from the ordinal of its pod.
+
+use dmq_metadata::NodeId;
+use dmq_settings::table::{ID_MAX, NODE_ID, NODE_ID_BASE, POD_INDEX};
+
+use super::ConfigError;
+use super::values::{Values, narrow};
+
+/// The node's id. Both ways at once are refused: one of them would be a leftover.
+pub(super) fn node_id(values: &Values<'_>) -> Result<NodeId, ConfigError> {
+    let named = values.optional(NODE_ID)?;
+    let index = values.optional(POD_INDEX)?;
+    let base = values.optional(NODE_ID_BASE)?;
+    match (named, index, base) {
+        (Some(id), None, None) => Ok(NodeId(narrow(id))),
+        (Some(id), _, _) => {
+            let rule = format!("not set together with `{POD_INDEX}` or `{NODE_ID_BASE}`");
+            Err(values.invalid(NODE_ID, id, rule))
+        }
+        (None, Some(index), base) => {
+            let base = base.unwrap_or(0);
+            match base + index + 1 {
+                id @ 1..=ID_MAX => Ok(NodeId(narrow(id))),
+                id => {
+                    let ids = NODE_ID.rule();
+                    let rule = format!("`{NODE_ID_BASE}` ({base}) + index + 1 is {ids}, not {id}");
+                    Err(values.invalid(POD_INDEX, index, rule))
+                }
+            }
+        }
+        (None, None, _) => Err(ConfigError::Missing {
+            key: NODE_ID.path,
+            rule: "a whole number from 1 to 2147483647, or `dmq.kraft.pod-index` in its place",
+        }),
+    }
+}
+
+/// An id that breaks a rule, under the key that it came from.
+pub(super) fn refused_node_id(values: &Values<'_>, id: NodeId, rule: String) -> ConfigError {
+    match values.optional(POD_INDEX) {
+        Ok(Some(index)) => {
+            let rule = format!("makes node id {}, which is {rule}", id.0);
+            values.invalid(POD_INDEX, index, rule)
+        }
+        _ => values.invalid(NODE_ID, id.0, rule),
+    }
+}
