@@ -20,9 +20,10 @@ pub mod server;
 
 use std::process::ExitCode;
 
-use cli::{Cli, CliCommand, LogCommand, ServeArgs, SnapshotCommand};
+use cli::{Cli, CliCommand, LogCommand, ServeArgs, SnapshotCommand, commands, dev, logging};
 use config::{LogConfig, LogFormat, Sources};
 use exit::{Exit, Failure};
+use server::{runtimes, shutdown};
 
 /// Runs one command of the binary; tells on standard error why it failed.
 pub fn run(cli: Cli) -> ExitCode {
@@ -44,57 +45,47 @@ fn dispatch(command: CliCommand) -> Result<(), Failure> {
     match command {
         CliCommand::Dev(args) => {
             log_warnings();
-            server::runtimes::run(|_| cli::dev::run(args))
+            runtimes::run(|_| dev::run(args))
         }
         CliCommand::Serve(args) => serve(args),
         CliCommand::Format(args) => {
             log_warnings();
-            server::runtimes::run(|_| {
-                server::shutdown::unless_stopped_blocking(move || cli::commands::format(&args))
-            })
+            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::format(&args)))
         }
         CliCommand::Recover(args) => {
             log_warnings();
-            server::runtimes::run(|_| {
-                server::shutdown::unless_stopped_blocking(move || cli::commands::recover(&args))
-            })
+            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::recover(&args)))
         }
         CliCommand::Backup(args) => {
             log_warnings();
-            server::runtimes::run(|_| {
-                server::shutdown::unless_stopped(cli::commands::backup(&args))
-            })
+            runtimes::run(|_| shutdown::unless_stopped(commands::backup(&args)))
         }
         CliCommand::Restore(args) => {
             log_warnings();
-            server::runtimes::run(|_| {
-                server::shutdown::unless_stopped_blocking(move || cli::commands::restore(&args))
-            })
+            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::restore(&args)))
         }
-        CliCommand::Token => cli::commands::token(),
-        CliCommand::Log(LogCommand::Verify(place)) => cli::commands::verify_log(&place.path),
-        CliCommand::Log(LogCommand::Dump(place)) => cli::commands::dump_log(&place.path),
-        CliCommand::Snapshot(SnapshotCommand::Dump(place)) => {
-            cli::commands::dump_snapshot(&place.path)
-        }
-        CliCommand::Openapi => cli::commands::print(rest::openapi_json().trim_end()),
+        CliCommand::Token => commands::token(),
+        CliCommand::Log(LogCommand::Verify(place)) => commands::verify_log(&place.path),
+        CliCommand::Log(LogCommand::Dump(place)) => commands::dump_log(&place.path),
+        CliCommand::Snapshot(SnapshotCommand::Dump(place)) => commands::dump_snapshot(&place.path),
+        CliCommand::Openapi => commands::print(rest::openapi_json().trim_end()),
     }
 }
 
 /// For commands that say themselves what they do.
 fn log_warnings() {
-    cli::logging::install(&LogConfig {
+    logging::install(&LogConfig {
         format: LogFormat::Human,
         level: "warn".to_owned(),
     });
-    cli::logging::tell_ignored(&Sources::of_process(None, Vec::new()));
+    logging::tell_ignored(&Sources::of_process(None, Vec::new()));
 }
 
 fn serve(args: ServeArgs) -> Result<(), Failure> {
     let sources = Sources::of_process(args.config, args.keys.0);
     let config = config::load(&sources)?;
-    cli::logging::install(&config.log);
-    cli::logging::tell_ignored(&sources);
+    logging::install(&config.log);
+    logging::tell_ignored(&sources);
     net::limits::raise_open_files();
     let ServeArgs {
         bootstrap,
@@ -105,5 +96,5 @@ fn serve(args: ServeArgs) -> Result<(), Failure> {
         bootstrap,
         stop_when_stdin_closes,
     };
-    server::runtimes::run(|clients| server::serve(config, sources, options, clients))
+    runtimes::run(|clients| server::serve(config, sources, options, clients))
 }

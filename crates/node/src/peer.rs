@@ -10,9 +10,9 @@ mod address_book;
 mod connect;
 mod connection_log;
 mod convert;
-mod frame;
 mod handshake;
 mod inbound;
+mod inputs;
 mod lane;
 mod links;
 mod outbound;
@@ -33,11 +33,10 @@ pub use address_book::PeerBook;
 pub use convert::{
     ConvertError, member_from_proto, member_to_proto, message_from_proto, message_to_proto,
 };
-#[doc(hidden)]
-pub use frame::inputs_of;
-pub use handshake::PeerInfo;
-pub use handshake::{Addressee, Refusal, check_address, check_hello};
+pub use handshake::{Addressee, PeerInfo, Refusal, check_address, check_hello};
 pub use inbound::{Inbound, RaftService};
+#[doc(hidden)]
+pub use inputs::inputs_of;
 pub use lane::Filler;
 pub use links::Links;
 pub use outbound::{Connection, LinkContext, PeerLink};

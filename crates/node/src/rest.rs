@@ -115,7 +115,7 @@ impl Rest {
                 gate,
                 events,
                 streams,
-                pins: routes::pagination::Pins::start(),
+                retained_views: routes::pagination::RetainedViews::start(),
                 java,
                 forwarder: Arc::new(Forwarder::new(
                     settings.forwarding,

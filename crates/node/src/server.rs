@@ -27,10 +27,8 @@ use crate::rest::{self, Forwarding, Java, Rest, Surface};
 use crate::runtime::queue::Sender;
 use crate::runtime::status::PublishedStatus;
 use crate::runtime::threads::Ended;
-use lifecycle;
 use parts::Parts;
 use ports::Ports;
-use shutdown;
 use shutdown::Signals;
 
 /// The stop sequence is bounded by the driver (hold, linger, flush); this is for one that is stuck.

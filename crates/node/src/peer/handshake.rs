@@ -200,7 +200,7 @@ impl Addressee {
     }
 }
 
-/// Checks the first frame of a stream or the address of a call; returns who calls.
+/// Checks the first batch of a stream or the address of a call; returns who calls.
 pub fn check_address(own: &Addressee, address: &proto::PeerAddress) -> Result<PeerInfo, Refusal> {
     own.same_history(&address.cluster_id, address.incarnation)?;
     let ours = own.identity.member;

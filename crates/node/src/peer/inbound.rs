@@ -11,8 +11,8 @@ use futures::Stream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::convert::message_from_proto;
-use super::frame::inputs_of;
 use super::handshake::{Addressee, Refusal, check_address, check_hello};
+use super::inputs::inputs_of;
 use super::snapshot_receive::{self, Receiving};
 use super::socket::OtherEnd;
 use super::{ConvertError, PeerBook, PeerInfo};
@@ -165,32 +165,32 @@ impl Inbound {
         (self.heard)(node);
     }
 
-    /// Checks the first frame, then hands over every message for as long as the stream lasts. The replies
+    /// Checks the first batch, then hands over every message for as long as the stream lasts. The replies
     /// never carry anything: reading them is what drives the stream.
     async fn receive(
         self: Arc<Self>,
-        mut frames: Streaming<proto::PeerFrame>,
+        mut batches: Streaming<proto::PeerFrame>,
         end: &OtherEnd,
     ) -> Result<Response<Replies<proto::StreamReply>>, Status> {
-        let first = frames
+        let first = batches
             .message()
             .await?
             .ok_or_else(|| Status::cancelled("empty stream"))?;
         let from = self.check(first.address.as_ref(), end)?;
         self.deliver(from, first)?;
         let replies = futures::stream::once(async move {
-            while let Some(frame) = frames.message().await? {
-                self.deliver(from, frame)?;
+            while let Some(batch) = batches.message().await? {
+                self.deliver(from, batch)?;
             }
             Err(Status::cancelled("the stream ended"))
         });
         Ok(Response::new(Box::pin(replies)))
     }
 
-    /// Queues the messages of a frame for the driver. If the queue is full they are dropped, as a
+    /// Queues the messages of a batch for the driver. If the queue is full they are dropped, as a
     /// network would drop them.
-    fn deliver(&self, from: MemberId, frame: proto::PeerFrame) -> Result<(), Status> {
-        let mut inputs = inputs_of(from, self.own.identity.member, frame).map_err(malformed)?;
+    fn deliver(&self, from: MemberId, batch: proto::PeerFrame) -> Result<(), Status> {
+        let mut inputs = inputs_of(from, self.own.identity.member, batch).map_err(malformed)?;
         self.driver.push_all(&mut inputs);
         if !inputs.is_empty() {
             tracing::debug!(
@@ -315,11 +315,11 @@ pub(super) mod tests {
                 commit: LogIndex(0),
             },
         };
-        let frame = proto::PeerFrame {
+        let batch = proto::PeerFrame {
             messages: vec![message_to_proto(heartbeat.clone())],
             ..Default::default()
         };
-        service.0.deliver(member(2), frame).unwrap();
+        service.0.deliver(member(2), batch).unwrap();
         let mut taken = Vec::new();
         inbox.drain_until(&mut taken, None);
         assert!(matches!(

@@ -1,4 +1,4 @@
-//! What waits for a peer on one lane, in the frames in which it travels.
+//! What waits for a peer on one lane, in the batches in which it travels.
 
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
@@ -14,15 +14,15 @@ use super::outbox::{Lane, Outbox};
 use super::report::report_to_proto;
 use crate::runtime::queue::Sender;
 
-/// A frame is closed when its entries have reached this many bytes.
-const FRAME_BYTES: usize = 1 << 20;
+/// A batch is closed when its entries have reached this many bytes.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// Completes an append from the log whose entries the driver's cache did not hold; `None` when they are
 /// gone, or are not those that the core meant: it has cut its log since.
 pub type Filler = Arc<dyn Fn(Message, &RangeInclusive<LogIndex>) -> Option<Message> + Send + Sync>;
 
-/// The frames of one lane for as long as a session lasts.
-pub(super) struct Frames {
+/// The batches of one lane for as long as a session lasts.
+pub(super) struct LaneBatches {
     /// Where the messages wait.
     pub(super) outbox: Arc<Outbox>,
     /// Reads entries from the log.
@@ -35,52 +35,52 @@ pub(super) struct Frames {
     pub(super) lane: Lane,
     /// Number of the connection.
     pub(super) session: u64,
-    /// Messages that were taken from the lane and are in no frame yet.
+    /// Messages that were taken from the lane and are in no batch yet.
     pub(super) waiting: VecDeque<PeerMessage>,
 }
 
-impl Frames {
-    /// The frames behind `first`, as gRPC takes them.
+impl LaneBatches {
+    /// The batches behind `first`, as gRPC takes them.
     pub(super) fn after(self, first: proto::PeerFrame) -> impl Stream<Item = proto::PeerFrame> {
-        let rest = stream::unfold(self, |mut frames| async {
-            let frame = frames.next().await?;
-            Some((frame, frames))
+        let rest = stream::unfold(self, |mut batches| async {
+            let batch = batches.next().await?;
+            Some((batch, batches))
         });
         stream::iter([first]).chain(rest)
     }
 
-    /// The next frame: what waits on the lane, up to [`FRAME_BYTES`].
+    /// The next batch: what waits on the lane, up to [`BATCH_BYTES`].
     async fn next(&mut self) -> Option<proto::PeerFrame> {
-        let mut frame = proto::PeerFrame::default();
-        while frame.messages.is_empty() && frame.rows.is_empty() {
+        let mut batch = proto::PeerFrame::default();
+        while batch.messages.is_empty() && batch.rows.is_empty() {
             if self.waiting.is_empty() {
                 self.waiting = self.outbox.take(self.lane, self.session).await?;
             }
             let mut bytes = 0;
-            while bytes < FRAME_BYTES {
+            while bytes < BATCH_BYTES {
                 let Some(message) = self.waiting.pop_front() else {
                     break;
                 };
-                bytes += self.add(&mut frame, message).await;
+                bytes += self.add(&mut batch, message).await;
             }
         }
-        Some(frame)
+        Some(batch)
     }
 
     /// Adds a message; returns the bytes of its entries. What is for another directory of the node goes
     /// nowhere: that disk does not exist any more.
-    async fn add(&self, frame: &mut proto::PeerFrame, message: PeerMessage) -> usize {
+    async fn add(&self, batch: &mut proto::PeerFrame, message: PeerMessage) -> usize {
         match message {
-            PeerMessage::Report(report) => frame.rows = report_to_proto(report),
+            PeerMessage::Report(report) => batch.rows = report_to_proto(report),
             PeerMessage::Raft(message) if message.to == self.member => {
                 let bytes = entry_bytes(&message);
-                frame.messages.push(message_to_proto(message));
+                batch.messages.push(message_to_proto(message));
                 return bytes;
             }
             PeerMessage::Fill { message, range } if message.to == self.member => {
                 if let Some(message) = self.fill(message, range).await {
                     let bytes = entry_bytes(&message);
-                    frame.messages.push(message_to_proto(message));
+                    batch.messages.push(message_to_proto(message));
                     return bytes;
                 }
                 self.driver

@@ -18,7 +18,7 @@ use tonic::transport::Channel;
 use super::connect::{Way, dial, fallback, first_of, within};
 use super::connection_log::{Journal, LinkError};
 use super::handshake::check_hello_reply;
-use super::lane::{Filler, Frames};
+use super::lane::{Filler, LaneBatches};
 use super::outbox::{Lane, Outbox};
 use super::{Addressee, PeerBook, PeerInfo, PeerTls, RECONNECT_PAUSE, RECONNECT_PAUSE_MAX};
 use crate::runtime::queue::Sender;
@@ -216,8 +216,8 @@ impl Link {
             address,
             ..proto::PeerFrame::default()
         };
-        let control_lane = self.frames(member, Lane::Control, session);
-        let append_lane = self.frames(member, Lane::Append, session);
+        let control_lane = self.batches(member, Lane::Control, session);
+        let append_lane = self.batches(member, Lane::Append, session);
         let (control, append) = tokio::try_join!(
             within(peer.client.control(control_lane.after(first.clone()))),
             within(data.append(append_lane.after(first))),
@@ -252,8 +252,8 @@ impl Link {
         }
     }
 
-    fn frames(&self, member: MemberId, lane: Lane, session: u64) -> Frames {
-        Frames {
+    fn batches(&self, member: MemberId, lane: Lane, session: u64) -> LaneBatches {
+        LaneBatches {
             outbox: Arc::clone(&self.outbox),
             filler: Arc::clone(&self.context.filler),
             driver: self.context.driver.clone(),

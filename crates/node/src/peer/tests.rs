@@ -162,14 +162,14 @@ fn message(body: MessageBody) -> Message {
     }
 }
 
-pub(super) fn frame(body: MessageBody) -> proto::PeerFrame {
+pub(super) fn batch(body: MessageBody) -> proto::PeerFrame {
     proto::PeerFrame {
         messages: vec![message_to_proto(message(body))],
         ..proto::PeerFrame::default()
     }
 }
 
-/// The first frame of node 2's streams to node 1.
+/// The first batch of node 2's streams to node 1.
 pub(super) fn first() -> proto::PeerFrame {
     proto::PeerFrame {
         address: Some(addressee(2).address(member(1))),
@@ -308,13 +308,13 @@ async fn each_refused_connection_repeats_that_the_peer_is_gone() {
     assert!(report(&inbox).await);
 }
 
-/// Opens a control stream. Returns when the callee has accepted or rejected the first frame.
+/// Opens a control stream. Returns when the callee has accepted or rejected the first batch.
 pub(super) async fn open_stream(
     client: &mut RaftClient<Channel>,
     first: proto::PeerFrame,
 ) -> Result<(), LinkError> {
-    let frames = stream::iter([first]).chain(stream::pending());
-    within(client.control(frames)).await.map(drop)
+    let batches = stream::iter([first]).chain(stream::pending());
+    within(client.control(batches)).await.map(drop)
 }
 
 #[tokio::test]
@@ -340,7 +340,7 @@ async fn misaddressed_stream_is_rejected_with_the_reason() {
     for (address, words) in cases {
         let first = proto::PeerFrame {
             address: Some(address),
-            ..frame(heartbeat(1))
+            ..batch(heartbeat(1))
         };
         let error = open_stream(&mut client, first).await.unwrap_err();
         assert!(matches!(error, LinkError::Refused(_)), "{error}");
@@ -354,10 +354,10 @@ fn prefix(length: usize) -> Vec<u8> {
     [&[0][..], &u32::try_from(length).unwrap().to_be_bytes()].concat()
 }
 
-/// The frames as the body of a gRPC request.
-fn encode(frames: &[proto::PeerFrame]) -> Vec<u8> {
-    let encode = |frame: &proto::PeerFrame| [prefix(frame.encoded_len()), frame.encode_to_vec()];
-    frames.iter().flat_map(encode).flatten().collect()
+/// The batches as the body of a gRPC request.
+fn encode(batches: &[proto::PeerFrame]) -> Vec<u8> {
+    let encode = |batch: &proto::PeerFrame| [prefix(batch.encoded_len()), batch.encode_to_vec()];
+    batches.iter().flat_map(encode).flatten().collect()
 }
 
 /// Sends the chunks as the whole body of a control stream, and returns its final status.
@@ -379,16 +379,16 @@ async fn send_body(callee: &Callee, chunks: Vec<Vec<u8>>) -> Status {
 }
 
 #[tokio::test]
-async fn bad_frame_ends_the_stream_with_the_reason() {
+async fn bad_batch_ends_the_stream_with_the_reason() {
     let callee = Callee::plain();
     let bad = [
         (prefix(MESSAGE_BYTES_MAX + 1), "8388609 bytes"),
         ([prefix(2), vec![0xff, 0xff]].concat(), "Protobuf"),
-        (encode(&[frame(offer())]), "with its file"),
+        (encode(&[batch(offer())]), "with its file"),
     ];
     for (bad, reason) in bad {
-        let before = encode(&[first(), frame(heartbeat(1))]);
-        let after = encode(&[frame(heartbeat(2))]);
+        let before = encode(&[first(), batch(heartbeat(1))]);
+        let after = encode(&[batch(heartbeat(2))]);
         let status = send_body(&callee, vec![before, bad, after]).await;
         assert!(status.message().contains(reason), "{status}");
         assert_eq!(callee.heard(1).await, [heartbeat(1)], "{reason}");
@@ -398,7 +398,7 @@ async fn bad_frame_ends_the_stream_with_the_reason() {
 #[tokio::test]
 async fn stream_without_an_address_is_rejected() {
     let callee = Callee::plain();
-    let status = send_body(&callee, vec![encode(&[frame(heartbeat(1))])]).await;
+    let status = send_body(&callee, vec![encode(&[batch(heartbeat(1))])]).await;
     assert_eq!(status.message(), "field `address` is missing");
     let status = send_body(&callee, Vec::new()).await;
     assert_eq!(status.message(), "empty stream");
@@ -406,9 +406,9 @@ async fn stream_without_an_address_is_rejected() {
 }
 
 #[tokio::test]
-async fn split_frame_is_delivered_and_truncated_frame_is_not() {
+async fn split_batch_is_delivered_and_truncated_batch_is_not() {
     let callee = Callee::plain();
-    let mut bytes = encode(&[first(), frame(heartbeat(1)), frame(heartbeat(2))]);
+    let mut bytes = encode(&[first(), batch(heartbeat(1)), batch(heartbeat(2))]);
     bytes.pop();
     send_body(&callee, bytes.chunks(3).map(Vec::from).collect()).await;
     assert_eq!(callee.heard(1).await, [heartbeat(1)]);

@@ -5,7 +5,6 @@ mod decode_error;
 pub(super) mod json;
 mod value;
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
@@ -20,7 +19,6 @@ use serde::de::DeserializeOwned;
 use super::auth::{Caller, admission};
 use super::error::ApiError;
 use crate::runtime::handle::CommandRequest;
-use {body, json, value};
 
 /// Longest wait that a client may ask for.
 const TIMEOUT_MAX_MS: u64 = 60_000;

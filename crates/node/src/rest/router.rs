@@ -50,7 +50,7 @@ pub(super) fn document() -> &'static Document {
 }
 
 /// The role that a method of a path (as its template) needs; `None`: health and metrics are for everybody.
-fn needed(method: &Method, template: &str) -> Option<Role> {
+pub(super) fn needed(method: &Method, template: &str) -> Option<Role> {
     let path = template.strip_prefix(PREFIX)?;
     Some(if is_for_admins(method, template) {
         Role::Admin

@@ -13,7 +13,7 @@ use super::http::tls::NodeTls;
 use super::java::Java;
 use super::routes::changes::streams::Streams;
 use super::routes::event_log::EventLog;
-use super::routes::pagination::Pins;
+use super::routes::pagination::RetainedViews;
 use crate::metrics::Metrics;
 use crate::runtime::handle::Handle;
 
@@ -35,7 +35,7 @@ pub(super) struct AppParts {
     /// The readers of changes.
     pub(super) streams: Arc<Streams>,
     /// States that are kept for the next pages of lists.
-    pub(super) pins: Arc<Pins>,
+    pub(super) retained_views: Arc<RetainedViews>,
     /// `compat.dmq-java`.
     pub(super) java: Option<Arc<Java>>,
     /// The way to the REST interfaces of other nodes.

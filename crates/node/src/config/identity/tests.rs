@@ -1,5 +1,7 @@
 //! A node id from every source, by number or by pod; what is missing or said twice is refused by name.
 
+use std::path::Path;
+
 use super::*;
 use crate::config::load;
 
@@ -11,7 +13,7 @@ dmq:
       nodes:
         - { id: 1, host: meta-0.meta, port: 9093 }
         - { id: 2, host: meta-1.meta, port: 9093 }
-        - { id: 102, host: spare-1.meta, port: 9093 }
+        - { id: 102, host: standby-1.meta, port: 9093 }
     raft: { log-dir: /var/lib/dmq/log }
 ";
 

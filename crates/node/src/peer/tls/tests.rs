@@ -14,7 +14,7 @@ use crate::peer::PeerTls;
 use crate::peer::connect::{Way, dial};
 use crate::peer::connection_log::LinkError;
 use crate::peer::inbound::tests::addressee;
-use crate::peer::tests::{Callee, first, frame, heartbeat, open_stream};
+use crate::peer::tests::{Callee, batch, first, heartbeat, open_stream};
 
 impl Files {
     fn load(&self, id: u32, is_required: bool) -> Result<PeerTls, String> {
@@ -44,7 +44,7 @@ async fn call(callee: &Callee, tls: &PeerTls) -> Result<(), LinkError> {
     let mut client = dial(&way(callee, tls)).await?;
     let first = proto::PeerFrame {
         address: first().address,
-        ..frame(heartbeat(1))
+        ..batch(heartbeat(1))
     };
     open_stream(&mut client, first).await
 }

@@ -42,10 +42,10 @@ pub struct NodeTls {
 
 /// TLS on one port that speaks HTTP.
 #[derive(Clone, Default)]
-pub(in crate::rest) struct HttpTls(pub(super) Option<Arc<PortTls>>);
+pub(in crate::rest) struct HttpTls(pub(in crate::rest) Option<Arc<PortTls>>);
 
 /// A connection in plain text or by TLS.
-pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(in crate::rest) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 

@@ -23,7 +23,7 @@ use crate::rest::extract::{Json, Path, read_request};
 use crate::rest::http::respond;
 use crate::rest::routes::submit::submit;
 use crate::rest::routes::topics::{find, to_create};
-use crate::rest::routes::{cluster, confirm};
+use crate::rest::routes::{cluster, confirm, convert};
 use crate::runtime::handle::{CommandRequest, Handle};
 
 /// Body of a creation. The client sends null for what the user left out.
@@ -215,7 +215,7 @@ fn partition(image: &Image, topic: &Topic, row: &Partition) -> Value {
     let nodes = |ids: &[BrokerId]| ids.iter().filter_map(node).collect::<Vec<_>>();
     json!({
         "topicName": topic.name.as_str(), "partitionId": row.partition_id.0,
-        "leader": cluster::named_leader(row).as_ref().and_then(node),
+        "leader": convert::named_leader(row).as_ref().and_then(node),
         "replicas": nodes(&row.replicas), "isr": nodes(&row.isr), "startOffset": 0, "endOffset": 0,
     })
 }

@@ -56,20 +56,20 @@ pub(in crate::rest) async fn get_cluster(
     let response = if query.compact == Some(true) {
         streaming::json(&headers, |pieces| write_compact(pieces, view))
     } else {
-        let frame = cluster(&view.image, &handle.status(), convert::now_ms());
-        streaming::json(&headers, |pieces| write(pieces, view, frame))
+        let skeleton = cluster(&view.image, &handle.status(), convert::now_ms());
+        streaming::json(&headers, |pieces| write(pieces, view, skeleton))
     };
     response.map(|response| respond::stamped(response, index, term))
 }
 
-/// Writes the whole document. `frame` is the document without brokers and topics.
+/// Writes the whole document. `skeleton` is the document without brokers and topics.
 async fn write(
     mut pieces: Pieces,
     view: Arc<View>,
-    frame: ClusterResponse,
+    skeleton: ClusterResponse,
 ) -> Result<Pieces, Gone> {
     let image = &view.image;
-    let [head, tail] = around("brokers", &frame);
+    let [head, tail] = around("brokers", &skeleton);
     let [middle, tail] = around_text("topics", &tail);
     pieces.text(&head).await?;
     pieces.list(image.brokers().map(|row| broker(row))).await?;
@@ -86,14 +86,14 @@ async fn write(
 
 async fn write_compact(mut pieces: Pieces, view: Arc<View>) -> Result<Pieces, Gone> {
     let image = &view.image;
-    let frame = CompactClusterResponse {
+    let skeleton = CompactClusterResponse {
         version: image.index().0,
         cluster_id: image.cluster_id().to_string(),
         total_partitions: image.counts().partitions as u64,
         brokers: Vec::new(),
         topics: Vec::new(),
     };
-    let [head, tail] = around("brokers", &frame);
+    let [head, tail] = around("brokers", &skeleton);
     let [middle, tail] = around_text("topics", &tail);
     pieces.text(&head).await?;
     pieces

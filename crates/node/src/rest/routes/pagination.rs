@@ -15,28 +15,29 @@ const IDLE_MAX: Duration = Duration::from_mins(1);
 /// Between two looks for such states.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// Most states. Each keeps the rows in memory that have changed since.
-const PINS_MAX: usize = 64;
+const VIEWS_MAX: usize = 64;
 
-type Pinned = BTreeMap<LogIndex, (Arc<View>, Instant)>;
+type Views = BTreeMap<LogIndex, (Arc<View>, Instant)>;
 
 /// The kept states by index, each with its last use.
 #[derive(Debug, Default)]
-pub(in crate::rest) struct Pins(Mutex<Pinned>);
+pub(in crate::rest) struct RetainedViews(Mutex<Views>);
 
-impl Pins {
+impl RetainedViews {
     /// No states yet. A task drops idle ones for as long as the result lives.
     pub(in crate::rest) fn start() -> Arc<Self> {
-        let pins = Arc::<Self>::default();
-        let weak = Arc::downgrade(&pins);
+        let retained = Arc::<Self>::default();
+        let weak = Arc::downgrade(&retained);
         tokio::spawn(async move {
-            while let Some(pins) = weak.upgrade() {
-                pins.pinned()
+            while let Some(retained) = weak.upgrade() {
+                retained
+                    .lock()
                     .retain(|_, (_, used)| used.elapsed() < IDLE_MAX);
-                drop(pins);
+                drop(retained);
                 tokio::time::sleep(SWEEP_INTERVAL).await;
             }
         });
-        pins
+        retained
     }
 
     /// The state for a page with these parameters.
@@ -48,7 +49,7 @@ impl Pins {
         at_index: Option<u64>,
     ) -> Result<Arc<View>, ApiError> {
         let wanted = at_index.map(LogIndex);
-        let kept = wanted.and_then(|index| Some(Arc::clone(&self.pinned().get(&index)?.0)));
+        let kept = wanted.and_then(|index| Some(Arc::clone(&self.lock().get(&index)?.0)));
         let view = match kept {
             Some(view) => view,
             None => handle.read(freshness).await?,
@@ -66,18 +67,18 @@ impl Pins {
 
     /// The state that was unused for longest makes room.
     fn keep(&self, view: &Arc<View>) {
-        let mut pinned = self.pinned();
-        pinned.insert(view.last.index, (Arc::clone(view), Instant::now()));
-        let oldest = pinned
+        let mut views = self.lock();
+        views.insert(view.last.index, (Arc::clone(view), Instant::now()));
+        let oldest = views
             .iter()
             .min_by_key(|(_, (_, used))| *used)
             .map(|(index, _)| *index);
-        if let Some(index) = oldest.filter(|_| pinned.len() > PINS_MAX) {
-            pinned.remove(&index);
+        if let Some(index) = oldest.filter(|_| views.len() > VIEWS_MAX) {
+            views.remove(&index);
         }
     }
 
-    fn pinned(&self) -> MutexGuard<'_, Pinned> {
+    fn lock(&self) -> MutexGuard<'_, Views> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -73,7 +73,7 @@ async fn list_partitions(
     let after = query.after.as_deref().map(position).transpose()?;
     let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
-        .pins
+        .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
     scan(view, move |image| {

@@ -232,7 +232,7 @@ pub(super) async fn list_topics(
         .map_err(in_after)?;
     let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
-        .pins
+        .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
     let prefix = query.prefix.as_deref().unwrap_or_default();

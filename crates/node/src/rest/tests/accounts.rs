@@ -10,8 +10,8 @@ use tower::ServiceExt;
 use super::fake::{Got, Rig};
 use super::openapi::{described, filled};
 use crate::rest::Surface;
-use crate::rest::auth::admission::needed;
 use crate::rest::auth::{Accounts, Role, hash};
+use crate::rest::router::needed;
 use crate::rest::router::router;
 
 const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];

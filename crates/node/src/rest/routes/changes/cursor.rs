@@ -17,7 +17,7 @@ const PIECE_BYTES: usize = 16 * 1024;
 /// A piece ends after this many rows, even if the filter took none of them.
 const PIECE_ROWS: usize = 1_024;
 
-/// How events are framed.
+/// How events are delimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
     /// One JSON object a line.
@@ -68,7 +68,7 @@ impl Format {
     }
 
     /// The texts before and behind the JSON of an event.
-    fn frame(self, index: LogIndex) -> (String, &'static str) {
+    fn delimiters(self, index: LogIndex) -> (String, &'static str) {
         match self {
             Self::Lines => (String::new(), "\n"),
             Self::Events => (format!("id: {index}\ndata: "), "\n\n"),
@@ -194,7 +194,7 @@ impl Cursor {
         if writing.tail.is_some() {
             piece.push(b',');
         } else {
-            let (before, behind) = self.format.frame(index);
+            let (before, behind) = self.format.delimiters(index);
             let [head, tail] = around("changes", &event(EventKind::Changes, index));
             piece.extend(before.bytes().chain(head.bytes()));
             writing.tail = Some(tail + behind);
@@ -203,7 +203,7 @@ impl Cursor {
     }
 
     fn write_event(&self, event: &ChangeEvent, piece: &mut Vec<u8>) {
-        let (before, behind) = self.format.frame(LogIndex(event.index));
+        let (before, behind) = self.format.delimiters(LogIndex(event.index));
         piece.extend(before.bytes());
         write_json(event, piece);
         piece.extend(behind.bytes());

@@ -1,4 +1,4 @@
-//! What a frame of a message stream says to the driver.
+//! Turns a batch of messages (`PeerFrame` in the protocol) into inputs of the driver.
 
 use dmq_api::peer as proto;
 use dmq_raft::MemberId;
@@ -8,7 +8,7 @@ use super::ConvertError;
 use super::convert::message_from_proto;
 use super::report::report_from_proto;
 
-/// The messages of a frame from `from` to `to`, and the report, if it carries one.
+/// The messages of a batch from `from` to `to`, and the report, if it carries one.
 ///
 /// # Errors
 /// If one of them is malformed, or an offer of a snapshot: that comes with its file, and a member that took it without
@@ -16,10 +16,10 @@ use super::report::report_from_proto;
 pub fn inputs_of(
     from: MemberId,
     to: MemberId,
-    frame: proto::PeerFrame,
+    batch: proto::PeerFrame,
 ) -> Result<Vec<DriverInput>, ConvertError> {
-    let mut inputs = Vec::with_capacity(frame.messages.len() + 1);
-    for message in frame.messages {
+    let mut inputs = Vec::with_capacity(batch.messages.len() + 1);
+    for message in batch.messages {
         if matches!(message.body, Some(proto::message::Body::InstallSnapshot(_))) {
             return Err(ConvertError::Invalid {
                 field: "body",
@@ -28,8 +28,8 @@ pub fn inputs_of(
         }
         inputs.push(DriverInput::Peer(message_from_proto(from, to, message)?));
     }
-    if !frame.rows.is_empty() {
-        let report = report_from_proto(from, &frame.rows)?;
+    if !batch.rows.is_empty() {
+        let report = report_from_proto(from, &batch.rows)?;
         inputs.push(DriverInput::PeerReport(report));
     }
     Ok(inputs)
@@ -52,7 +52,7 @@ mod tests {
         directory: DirectoryId::from_u128(1),
     };
 
-    fn frame(bodies: Vec<MessageBody>, rows: Vec<ReportRow>) -> proto::PeerFrame {
+    fn batch(bodies: Vec<MessageBody>, rows: Vec<ReportRow>) -> proto::PeerFrame {
         let message = |body| Message {
             from: MEMBER,
             to: MEMBER,
@@ -78,7 +78,7 @@ mod tests {
             holds_back: true,
         };
         let said = [MessageBody::Stopping, MessageBody::TimeoutNow];
-        let inputs = inputs_of(MEMBER, MEMBER, frame(said.to_vec(), vec![row])).unwrap();
+        let inputs = inputs_of(MEMBER, MEMBER, batch(said.to_vec(), vec![row])).unwrap();
         let [
             DriverInput::Peer(first),
             DriverInput::Peer(second),
@@ -98,8 +98,8 @@ mod tests {
             last: EntryId::new(Term(1), LogIndex(4)),
             configuration: (LogIndex(1), Configuration::of_voters([MEMBER])),
         };
-        let frame = frame(vec![MessageBody::TimeoutNow, offer], Vec::new());
-        let refused = inputs_of(MEMBER, MEMBER, frame).unwrap_err();
+        let batch = batch(vec![MessageBody::TimeoutNow, offer], Vec::new());
+        let refused = inputs_of(MEMBER, MEMBER, batch).unwrap_err();
         assert!(refused.to_string().contains("with its file"), "{refused}");
     }
 }
