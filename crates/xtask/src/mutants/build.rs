@@ -27,8 +27,9 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
     let wrapper = write_wrapper("rustc-mutants.sh", WRAPPER)?;
     // `--workspace` gives shared dependencies the same features as in every other build.
     let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
+    let has_unit_tests = finders.iter().any(|finder| finder.ends_with("/lib"));
     command
-        .arg("--lib")
+        .args(has_unit_tests.then_some("--lib"))
         .env("RUSTC_WORKSPACE_WRAPPER", wrapper)
         .env("DMQ_MUTANT_SOURCES", &folder);
     for package in metadata.workspace_packages() {

@@ -21,7 +21,6 @@ use clap::Args;
 use crate::generated;
 use crate::process::say;
 use mutant::Mutant;
-use program::Program;
 
 /// The page with the results.
 const PAGE: &str = "docs/mutants.md";
@@ -32,6 +31,9 @@ pub(crate) struct Options {
     /// Only this mutant; may be given more than once.
     #[arg(long)]
     only: Vec<String>,
+    /// Only the mutants that this test catches, such as `raft/scenarios`; no other test is compiled.
+    #[arg(long, value_name = "TEST", conflicts_with = "write")]
+    found_by: Option<String>,
     /// Run every program with every mutant, also after one has found it.
     #[arg(long)]
     every: bool,
@@ -42,13 +44,18 @@ pub(crate) struct Options {
 
 /// Runs the tests with each mutant, and fails if a test misses a mutant that it is known to find.
 pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
-    let (mutants, programs) = prepare()?;
+    let (mut mutants, sources) = mutant::load()?;
+    if let Some(test) = &options.found_by {
+        mutants.retain(|mutant| mutant.finder().0 == test);
+        ensure!(!mutants.is_empty(), "no mutant is found by `{test}`");
+    }
     for name in &options.only {
         let is_known = mutants.iter().any(|mutant| mutant.name == *name);
         ensure!(is_known, "no mutant `{name}`");
     }
     let wanted = |mutant: &&Mutant| options.only.is_empty() || options.only.contains(&mutant.name);
     let chosen: Vec<&Mutant> = mutants.iter().filter(wanted).collect();
+    let programs = build::programs(&mutants, sources)?;
     let outcomes = gate::run(&chosen, &mutants, &programs, options.every)?;
     if options.write {
         generated::store(PAGE, &page::page(&outcomes))?;
@@ -57,13 +64,6 @@ pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
     say(&format!("{} mutants, {bad} failures", chosen.len()));
     ensure!(bad == 0, "a test misses its mutant, or fails without one");
     Ok(())
-}
-
-/// Reads the mutants, and compiles the programs that find them.
-pub(crate) fn prepare() -> anyhow::Result<(Vec<Mutant>, Vec<Program>)> {
-    let (mutants, sources) = mutant::load()?;
-    let programs = build::programs(&mutants, sources)?;
-    Ok((mutants, programs))
 }
 
 #[cfg(test)]

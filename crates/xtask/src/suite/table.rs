@@ -91,9 +91,9 @@ pub(super) const SUITES: [Suite; 23] = [
         name: "mutants",
         about: "mutation testing: the tests must catch every mutant",
         long: Form::whole(600),
-        // The mutants of the log and of Raft's scenarios, for which only two small crates are compiled again.
+        // Only the Raft core is compiled a second time for these.
         short: Some(Form {
-            arguments: &["--found-by=log/all", "--found-by=raft/scenarios"],
+            arguments: &["--found-by=raft/scenarios"],
             ..Form::whole(120)
         }),
         shows: true,
