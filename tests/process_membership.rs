@@ -8,18 +8,18 @@ use dmq_harness::local::{
 use reqwest::Method;
 use serde_json::{Value, json};
 
-fn options(nodes: u32, spare: u32) -> QuorumOptions {
+fn options(nodes: u32, standby: u32) -> QuorumOptions {
     let options = QuorumOptions {
         nodes,
-        spare,
+        standby,
         ..QuorumOptions::default()
     };
     options.with("broker.session-timeout-ms", "3600000")
 }
 
 /// A quorum under load.
-async fn start(nodes: u32, spare: u32) -> anyhow::Result<(Quorum, Load)> {
-    let mut quorum = Quorum::start(&options(nodes, spare)).await?;
+async fn start(nodes: u32, standby: u32) -> anyhow::Result<(Quorum, Load)> {
+    let mut quorum = Quorum::start(&options(nodes, standby)).await?;
     let controller = quorum.controller().await?;
     let ports = quorum.rest_ports();
     let load = Load::start(&quorum.rest(controller)?, &ports, 4).await?;

@@ -81,7 +81,7 @@ async fn change(shell: &Shell, line: &str) -> anyhow::Result<String> {
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn dmqctl_adds_and_removes_members() -> anyhow::Result<()> {
     let options = QuorumOptions {
-        spare: 2,
+        standby: 2,
         ..one_node()
     };
     let mut quorum = Quorum::start(&options).await?;

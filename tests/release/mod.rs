@@ -110,7 +110,7 @@ pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
 pub(crate) fn options(nodes: u32, database: String) -> QuorumOptions {
     let options = QuorumOptions {
         nodes,
-        spare: 3 - nodes,
+        standby: 3 - nodes,
         stores: vec!["sqlite:".to_owned(), "sqlite:".to_owned(), database],
         ..QuorumOptions::default()
     };

@@ -17,12 +17,12 @@ const QUORUM: &str = "/api/v1/metadata/quorum";
 const FIRST: &str = "1";
 
 impl Quorum {
-    /// Writes the configuration file of every node that is not spare: all of them, and nobody else, are in its
+    /// Writes the configuration file of every node that is not on standby: all of them, and nobody else, are in its
     /// address book. Nodes that run read it again.
     pub(super) fn write_address_books(&self) -> anyhow::Result<()> {
-        let is_spare = |id: u32| self.spares.iter().any(|node| node.id == id);
+        let is_standby = |id: u32| self.standbys.iter().any(|node| node.id == id);
         let all = self.ports.iter().copied();
-        let known: Vec<(u32, u16)> = all.filter(|(id, _)| !is_spare(*id)).collect();
+        let known: Vec<(u32, u16)> = all.filter(|(id, _)| !is_standby(*id)).collect();
         let folder = self.folder();
         for &(id, _) in &known {
             let text = configuration(id, &known, &self.links, &self.options)?;
@@ -39,21 +39,21 @@ impl Quorum {
         book(&self.folder(), id)
     }
 
-    /// REST ports of all nodes, spare ones included, in the order of their ids.
+    /// REST ports of all nodes, standby ones included, in the order of their ids.
     pub fn rest_ports(&self) -> Vec<u16> {
-        let nodes = self.nodes.iter().chain(&self.spares);
+        let nodes = self.nodes.iter().chain(&self.standbys);
         let mut ports: Vec<(u32, u16)> = nodes.map(|node| (node.id, node.rest_port)).collect();
         ports.sort_unstable();
         ports.into_iter().map(|(_, port)| port).collect()
     }
 
-    /// Formats a spare node, writes it into all address books and starts it. It knows the others and belongs to
+    /// Formats a standby node, writes it into all address books and starts it. It knows the others and belongs to
     /// nothing yet.
     pub async fn add(&mut self, id: u32) -> anyhow::Result<()> {
-        let at = self.spares.iter().position(|node| node.id == id);
+        let at = self.standbys.iter().position(|node| node.id == id);
         let node = self
-            .spares
-            .remove(at.with_context(|| format!("no spare node {id}"))?);
+            .standbys
+            .remove(at.with_context(|| format!("no standby node {id}"))?);
         self.nodes.push(node);
         self.write_address_books()?;
         self.format(id, FIRST)?;

@@ -31,7 +31,7 @@ pub struct QuorumOptions {
     /// One place per node, each with an address of its own; empty for this machine's loopback interface.
     pub places: Vec<Place>,
     /// Nodes beyond `nodes` that have ports and an id, and are in nobody's address book: they may be added.
-    pub spare: u32,
+    pub standby: u32,
 }
 
 impl Default for QuorumOptions {
@@ -42,7 +42,7 @@ impl Default for QuorumOptions {
             stores: Vec::new(),
             links: false,
             places: Vec::new(),
-            spare: 0,
+            standby: 0,
         }
     }
 }
@@ -67,10 +67,10 @@ impl QuorumOptions {
 #[derive(Debug)]
 pub struct Quorum {
     pub(super) nodes: Vec<Node>,
-    pub(super) spares: Vec<Node>,
+    pub(super) standbys: Vec<Node>,
     pub(super) links: Links,
     pub(super) options: QuorumOptions,
-    /// gRPC ports by node id: the address book, but for spare nodes.
+    /// gRPC ports by node id: the address book, but for standby nodes.
     pub(super) ports: Vec<(u32, u16)>,
     folder: Option<TempDir>,
 }
@@ -105,7 +105,7 @@ impl Quorum {
     pub async fn prepare(options: &QuorumOptions) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new().prefix("dmq-test-").tempdir()?;
         let mut ports = Vec::new();
-        for id in 1..=options.nodes + options.spare {
+        for id in 1..=options.nodes + options.standby {
             let port = if options.places.is_empty() {
                 free_port()?
             } else {
@@ -123,10 +123,10 @@ impl Quorum {
             let file = book(folder.path(), id);
             nodes.push(node(id, peer_port, &file, folder.path(), options)?);
         }
-        let spares = nodes.split_off(usize::try_from(options.nodes)?);
+        let standbys = nodes.split_off(usize::try_from(options.nodes)?);
         let quorum = Self {
             nodes,
-            spares,
+            standbys,
             links,
             options: options.clone(),
             ports,
@@ -312,7 +312,7 @@ async fn is_registered(controller: &Rest) -> anyhow::Result<bool> {
 impl Drop for Quorum {
     fn drop(&mut self) {
         self.nodes.clear();
-        self.spares.clear();
+        self.standbys.clear();
         if std::env::var_os("DMQ_TEST_KEEP").is_some() {
             // `keep` only forgets to delete; the path was in the errors that the test gave.
             let _ = self.folder.take().map(TempDir::keep);
@@ -372,8 +372,8 @@ fn node(
         format!("--dmq.kraft.raft.log-dir={}", volume.display()),
         format!("--server.port={rest_port}"),
     ];
-    let is_spare = (options.nodes + 1..=options.nodes + options.spare).contains(&id);
-    if !is_spare {
+    let is_standby = (options.nodes + 1..=options.nodes + options.standby).contains(&id);
+    if !is_standby {
         arguments.push("--bootstrap".to_owned());
     }
     arguments.extend(

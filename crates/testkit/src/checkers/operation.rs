@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
-pub use self::call::{Call, Freshness, PAGE, REPLICAS, SPARE};
+pub use self::call::{Call, EXTRA_BROKER, Freshness, PAGE, REPLICAS};
 
 /// A moment of a run, in nanoseconds since its clock began. Only clients in one process share a clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use dmq_ids::Rng;
 use dmq_testkit::checkers::blackbox::{Verdict, check};
-use dmq_testkit::checkers::operation::{Call, Freshness, Operation, Outcome, SPARE};
+use dmq_testkit::checkers::operation::{Call, EXTRA_BROKER, Freshness, Operation, Outcome};
 
 use crate::generated::{PEACE, TROUBLE, run};
 
@@ -154,7 +154,7 @@ fn a_broker_that_goes_by_itself_is_found() {
         };
         let is_of_spare = |operation: &&Operation| match operation.call {
             Call::GetBroker(id, _) | Call::RegisterBroker(id, _) | Call::UnregisterBroker(id) => {
-                id == SPARE
+                id == EXTRA_BROKER
             }
             _ => false,
         };

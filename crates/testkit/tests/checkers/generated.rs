@@ -5,7 +5,7 @@ use std::sync::Arc;
 use dmq_ids::Rng;
 use dmq_metadata::TopicName;
 use dmq_testkit::checkers::operation::{
-    Call, Freshness, Operation, Outcome, REPLICAS, SPARE, UNREACHABLE,
+    Call, EXTRA_BROKER, Freshness, Operation, Outcome, REPLICAS, UNREACHABLE,
 };
 
 use crate::service::{Service, operation};
@@ -186,7 +186,11 @@ impl Generator {
     fn draw(&mut self) -> Call {
         let topic: Arc<str> = format!("t-0-{}", self.rng.below(3)).into();
         let broker = REPLICAS[self.rng.below(3)];
-        let id = if self.rng.once_in(2) { broker } else { SPARE };
+        let id = if self.rng.once_in(2) {
+            broker
+        } else {
+            EXTRA_BROKER
+        };
         self.mark += 1;
         match self.rng.below(13) {
             0 | 1 => Call::CreateTopic(topic, self.mark),

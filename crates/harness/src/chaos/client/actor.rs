@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
-use dmq_testkit::checkers::operation::{Call, Freshness, Operation, Outcome, REPLICAS, SPARE};
+use dmq_testkit::checkers::operation::{
+    Call, EXTRA_BROKER, Freshness, Operation, Outcome, REPLICAS,
+};
 use dmq_testkit::dice::Dice;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
@@ -95,12 +97,12 @@ impl Actor {
         let (topic, seen) = self.scene.topics().draw(&mut self.dice);
         match self.dice.weighted(&[36, 2, 38, 12, 6, 2, 4, 2]) {
             0 => self.draw_write(topic, seen),
-            1 => Call::RegisterBroker(self.draw_broker_or_spare(), self.scene.fresh()),
+            1 => Call::RegisterBroker(self.draw_broker_or_extra(), self.scene.fresh()),
             2 => Call::GetTopic(topic, Freshness::Linearizable),
             3 => Call::GetTopic(topic, self.local()),
             4 => self.list(Freshness::Linearizable),
             5 => self.list(Freshness::Local(0)),
-            6 => Call::GetBroker(self.draw_broker_or_spare(), Freshness::Linearizable),
+            6 => Call::GetBroker(self.draw_broker_or_extra(), Freshness::Linearizable),
             _ => Call::simple_write(self.scene.fresh(), topic),
         }
     }
@@ -145,9 +147,9 @@ impl Actor {
         REPLICAS[self.dice.below(REPLICAS.len())]
     }
 
-    fn draw_broker_or_spare(&mut self) -> u32 {
+    fn draw_broker_or_extra(&mut self) -> u32 {
         if self.dice.once_in(3) {
-            SPARE
+            EXTRA_BROKER
         } else {
             self.draw_broker()
         }

@@ -63,7 +63,7 @@ pub enum Call {
 pub const REPLICAS: [u32; 3] = [101, 102, 103];
 
 /// A broker without replicas, which comes and goes.
-pub const SPARE: u32 = 104;
+pub const EXTRA_BROKER: u32 = 104;
 
 /// Most topics in the answer to [`Call::ListTopics`].
 pub const PAGE: u32 = 50;
@@ -71,7 +71,10 @@ pub const PAGE: u32 = 50;
 impl Call {
     /// One of the writes for which a client needs to know nothing. The seed says which one.
     pub fn simple_write(seed: u64, topic: Arc<str>) -> Self {
-        let mut writes = vec![Self::UnregisterBroker(SPARE), Self::DeleteTopic(topic)];
+        let mut writes = vec![
+            Self::UnregisterBroker(EXTRA_BROKER),
+            Self::DeleteTopic(topic),
+        ];
         let chosen = Rng::new(seed).below(writes.len());
         writes.swap_remove(chosen)
     }
