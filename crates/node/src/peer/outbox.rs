@@ -110,11 +110,12 @@ impl LaneQueue {
         session: u64,
         context: &mut Context<'_>,
     ) -> Poll<Option<VecDeque<PeerMessage>>> {
-        self.waker.register(context.waker());
         let mut state = self.lock();
         if state.session != Some(session) {
             Poll::Ready(None)
         } else if state.messages.is_empty() {
+            // The lane has one waker, so only the current session may register, and under the lock.
+            self.waker.register(context.waker());
             Poll::Pending
         } else {
             Poll::Ready(Some(std::mem::take(&mut state.messages)))
@@ -147,6 +148,10 @@ fn lane_of(message: &PeerMessage) -> Lane {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::task::{Wake, Waker};
+
     use dmq_raft::{DirectoryId, LogIndex, MemberId, Message, NodeId, Term};
 
     use super::*;
@@ -247,5 +252,28 @@ mod tests {
             "an older connection"
         );
         assert_eq!(outbox.take(Lane::Append, 2).await.unwrap().len(), 1);
+    }
+
+    /// hyper may poll the request body of an ended connection after the next one has started.
+    #[test]
+    fn stale_session_does_not_steal_the_wake_up() {
+        struct Woken(AtomicBool);
+        impl Wake for Woken {
+            fn wake(self: Arc<Self>) {
+                self.0.store(true, Ordering::Relaxed);
+            }
+        }
+        let outbox = Outbox::default();
+        outbox.open(2);
+        let woken = Arc::new(Woken(AtomicBool::new(false)));
+        let waker = Waker::from(Arc::clone(&woken));
+        let live = outbox.append.poll_take(2, &mut Context::from_waker(&waker));
+        assert!(live.is_pending());
+        let stale = outbox
+            .append
+            .poll_take(1, &mut Context::from_waker(Waker::noop()));
+        assert!(matches!(stale, Poll::Ready(None)));
+        outbox.push(append(1));
+        assert!(woken.0.load(Ordering::Relaxed));
     }
 }
