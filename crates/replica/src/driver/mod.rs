@@ -56,7 +56,7 @@ mod unfit;
 mod writes;
 
 use dmq_metadata::FeatureLevel;
-use dmq_raft::{Input, Message, MessageBody, Raft};
+use dmq_raft::{Input, LogIndex, Message, MessageBody, Raft};
 
 use self::bootstrap::Bootstrap;
 use self::core::Core;
@@ -167,6 +167,11 @@ impl Driver {
             self.end_turn();
         }
         self.out.take()
+    }
+
+    /// The highest index known to be committed. The applier may get it later.
+    pub fn commit_index(&self) -> LogIndex {
+        self.core.raft.commit()
     }
 
     fn handle(&mut self, input: DriverInput) {

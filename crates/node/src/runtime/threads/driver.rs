@@ -141,8 +141,11 @@ impl DriverThread {
         for message in output.send_snapshots {
             self.ports.shell.send_snapshot(message);
         }
-        self.apply(output.applier);
+        self.observe_commits();
         let ports = &self.ports;
+        if !output.applier.is_empty() {
+            ports.applier.push_all_always(output.applier);
+        }
         if let Some(image) = output.write_snapshot {
             ports.snapshots.push_always(image);
         }
@@ -179,18 +182,11 @@ impl DriverThread {
         }
     }
 
-    fn apply(&mut self, inputs: Vec<ApplierInput>) {
-        let now = Instant::now();
-        for input in &inputs {
-            if let ApplierInput::Apply(entries) = input {
-                for took in self.commit_times.committed(*entries.range.end(), now) {
-                    let commit = &self.ports.shell.metrics.raft.commit;
-                    commit.observe(took.as_secs_f64());
-                }
-            }
-        }
-        if !inputs.is_empty() {
-            self.ports.applier.push_all_always(inputs);
+    fn observe_commits(&mut self) {
+        let (index, now) = (self.driver.commit_index(), Instant::now());
+        for took in self.commit_times.committed(index, now) {
+            let commit = &self.ports.shell.metrics.raft.commit;
+            commit.observe(took.as_secs_f64());
         }
     }
 
