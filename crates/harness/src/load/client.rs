@@ -100,7 +100,8 @@ impl Client {
             controller: None,
             backoff: None,
             backoff_max: BACKOFF_MAX_DEFAULT,
-            deadline: PATIENCE,
+            // Longer than the timeout of one attempt, so that a hung attempt is retried.
+            deadline: 2 * PATIENCE,
             meter,
         }
     }

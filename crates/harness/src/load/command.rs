@@ -1,5 +1,8 @@
 //! `dmq-load`: keeps fake brokers alive, writes until it is stopped, and counts failures instead of
 //! exiting on them.
+//!
+//! Its writes use the public client of `dmq-api`, so that the Kubernetes tests take that client
+//! through deleted pods, frozen nodes and TLS rollouts.
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -7,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use dmq_api::client::{address, http_builder, trusting};
-use dmq_api::rest::topics::PartitionResponse;
+use dmq_api::client::{Client as PublicClient, ClientError, address, http_builder, trusting};
+use dmq_api::rest::topics::{CreateTopicRequest, PartitionResponse, TopicResponse};
 use dmq_testkit::checkers::operation::REPLICAS;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -20,16 +23,14 @@ use super::client::{Client, Endpoint};
 use super::meter::{Event, Meter};
 use super::options::Options;
 use super::report::Line;
-use super::writer::Writer;
-use crate::rest::{Answer, Rest};
+use super::writer::toggle_isr;
+use crate::rest::Rest;
 
 const LINE_INTERVAL: Duration = Duration::from_millis(100);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// A frozen node keeps its connections open. A broker must try another before its session expires.
 const BROKER_TIMEOUT: Duration = Duration::from_secs(2);
-/// Longer than a node takes to report an unknown outcome.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(12);
-/// A write that is still being retried after this time counts as failed.
+/// A broker whose request is still being retried after this time registers again.
 const DEADLINE: Duration = Duration::from_secs(30);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 const RELOAD_DELAY: Duration = Duration::from_millis(50);
@@ -57,14 +58,13 @@ pub async fn run(
 ) -> anyhow::Result<()> {
     let (mut tasks, epochs) = (JoinSet::new(), Epochs::default());
     for id in REPLICAS {
-        let client = connect(options, BROKER_TIMEOUT, Arc::default())?;
+        let client = broker_client(options)?;
         tasks.spawn(run_broker(client, id, epochs.clone(), Arc::clone(&meter)));
     }
     for number in 0..options.clients {
-        let client = connect(options, WRITE_TIMEOUT, Arc::clone(&meter))?;
-        let topic = options.topic.clone();
         let task = Task {
-            writer: Writer { client, topic },
+            client: public_client(options)?,
+            topic: options.topic.clone(),
             number,
             epochs: epochs.clone(),
             meter: Arc::clone(&meter),
@@ -85,20 +85,22 @@ pub async fn run(
     }
 }
 
-fn connect(options: &Options, timeout: Duration, meter: Arc<Meter>) -> anyhow::Result<Client> {
-    // Packets to a deleted pod are dropped, so only timeouts and keepalives detect its loss.
-    let second = Duration::from_secs(1);
-    let mut builder = http_builder()
-        .timeout(timeout)
-        .connect_timeout(second)
-        .pool_idle_timeout(5 * second)
-        .tcp_keepalive(second)
-        .tcp_keepalive_interval(second)
-        .tcp_keepalive_retries(2);
-    #[cfg(target_os = "linux")]
-    {
-        builder = builder.tcp_user_timeout(3 * second);
+fn public_client(options: &Options) -> anyhow::Result<PublicClient> {
+    let mut client = PublicClient::new(options.nodes.iter().cloned())?;
+    if let Some(file) = &options.ca_file {
+        client = client.with_tls(trusting(&std::fs::read(file)?)?)?;
     }
+    if let Some(file) = &options.token_file {
+        client = client.with_token(&std::fs::read_to_string(file)?)?;
+    }
+    Ok(client)
+}
+
+fn broker_client(options: &Options) -> anyhow::Result<Client> {
+    // Packets to a deleted pod are dropped, so only a timeout detects its loss.
+    let mut builder = http_builder()
+        .timeout(BROKER_TIMEOUT)
+        .connect_timeout(Duration::from_secs(1));
     if let Some(file) = &options.ca_file {
         builder = builder.tls_backend_preconfigured(trusting(&std::fs::read(file)?)?);
     }
@@ -110,7 +112,7 @@ fn connect(options: &Options, timeout: Duration, meter: Arc<Meter>) -> anyhow::R
         let rest = Rest::with(http.clone(), address(url)?).with_token(token.clone());
         nodes.push(Endpoint { id: None, rest });
     }
-    Ok(Client::new(nodes, 0, meter).with_limits(BACKOFF_MAX, DEADLINE))
+    Ok(Client::new(nodes, 0, Arc::default()).with_limits(BACKOFF_MAX, DEADLINE))
 }
 
 /// Sends heartbeats forever, and registers again when one fails.
@@ -133,25 +135,25 @@ async fn run_broker(mut client: Client, id: u32, epochs: Epochs, meter: Arc<Mete
 
 /// One client: updates its partition, creates a topic, updates again, and deletes the topic.
 struct Task {
-    writer: Writer,
+    client: PublicClient,
+    topic: String,
     number: u32,
     epochs: Epochs,
     meter: Arc<Meter>,
 }
 
 impl Task {
-    async fn run(mut self, partitions: u32, pause: Duration) {
+    async fn run(self, partitions: u32, pause: Duration) {
         let mut epochs = self.epochs.subscribe();
         // This cannot fail, because the task holds a sender.
         let _ = epochs.wait_for(|all| all.len() == REPLICAS.len()).await;
         // All clients try to create the shared topic, and one succeeds.
-        let topic = self.writer.topic.clone();
-        loop {
-            let created = self.writer.create(&topic, partitions, REPLICAS.len()).await;
-            match created.and_then(|answer| event(answer, &["TOPIC_ALREADY_EXISTS"])) {
-                Ok(_) => break,
-                Err(error) => self.meter.record_error(&error),
-            }
+        let topic = &self.topic;
+        while let Err(error) = self
+            .create(topic, partitions, &["TOPIC_ALREADY_EXISTS"])
+            .await
+        {
+            self.meter.record_error(&error);
             sleep(BACKOFF_MAX).await;
         }
         let run = &Uuid::new_v4().simple().to_string()[..8];
@@ -170,40 +172,67 @@ impl Task {
     }
 
     async fn write(
-        &mut self,
+        &self,
         count: u64,
         name: &str,
         partition: Option<&mut PartitionResponse>,
     ) -> anyhow::Result<Event> {
-        let (writer, epochs) = (&mut self.writer, self.epochs.borrow().clone());
-        let has_leader =
-            |it: &PartitionResponse| it.leader_id.is_some_and(|id| epochs.contains_key(&id));
         match (count % 4, partition) {
-            (1, _) => event(writer.create(name, 1, REPLICAS.len()).await?, &[]),
+            (1, _) => self.create(name, 1, &[]).await,
             // There is nothing to delete if the creation failed.
-            (3, _) => event(writer.delete(name).await?, &["UNKNOWN_TOPIC_OR_PARTITION"]),
-            (_, Some(it)) if has_leader(it) => {
-                event(writer.update(it, &epochs).await?, STALE_CODES)
-            }
-            _ => Ok(Event::Stale),
+            (3, _) => event(
+                self.client.delete_topic(name).await,
+                &["UNKNOWN_TOPIC_OR_PARTITION"],
+            ),
+            (_, Some(partition)) => self.update(partition).await,
+            (_, None) => Ok(Event::Stale),
         }
     }
 
+    async fn create(&self, name: &str, partitions: u32, stale: &[&str]) -> anyhow::Result<Event> {
+        let request = CreateTopicRequest {
+            topic_name: Some(name.to_owned()),
+            num_partitions: Some(partitions),
+            replication_factor: Some(REPLICAS.len().try_into()?),
+            ..CreateTopicRequest::default()
+        };
+        event(self.client.create_topic(&request).await, stale)
+    }
+
+    async fn update(&self, partition: &mut PartitionResponse) -> anyhow::Result<Event> {
+        let Some(request) = toggle_isr(partition, &self.epochs.borrow()) else {
+            return Ok(Event::Stale);
+        };
+        let updated = self
+            .client
+            .update_partition(&self.topic, self.number, &request)
+            .await;
+        event(
+            updated.map(|response| *partition = response.body),
+            STALE_CODES,
+        )
+    }
+
     /// Returns `None` if the read fails, or if the topic has no partition for this client.
-    async fn reload(&mut self) -> Option<PartitionResponse> {
+    async fn reload(&self) -> Option<PartitionResponse> {
         sleep(RELOAD_DELAY).await;
-        let read = self.writer.partitions().await;
-        let all = read.inspect_err(|error| self.meter.record_error(error));
-        all.ok()?
-            .into_iter()
-            .find(|it| it.partition_id == self.number)
+        let path = format!("/topics/{}?consistency=linearizable", self.topic);
+        let topic = self.client.read::<TopicResponse>(&path).await;
+        let topic = topic
+            .map_err(|error| self.meter.record_error(&error.into()))
+            .ok()?;
+        let mut partitions = topic.body.partitions.into_iter();
+        partitions.find(|it| it.partition_id == self.number)
     }
 }
 
-/// Fails for a rejection, unless its code is one of `stale`.
-fn event(answer: Answer, stale: &[&str]) -> anyhow::Result<Event> {
-    if stale.contains(&answer.code()) {
-        return Ok(Event::Stale);
+/// Fails for an error, unless it is a rejection with one of the `stale` codes.
+fn event<T>(result: Result<T, ClientError>, stale: &[&str]) -> anyhow::Result<Event> {
+    match result {
+        Ok(_) => Ok(Event::Write),
+        Err(error) if error.problem().is_some_and(|it| stale.contains(&&*it.code)) => {
+            Ok(Event::Stale)
+        }
+        Err(error) => Err(error.into()),
     }
-    answer.success().map(|_| Event::Write)
 }

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use anyhow::Context as _;
-use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
+use dmq_api::rest::topics::{PartitionResponse, TopicResponse, UpdatePartitionRequest};
 use reqwest::Method;
 use serde_json::json;
 
 use super::client::{Client, Request};
 use crate::rest::Answer;
 
-/// Creates and deletes topics, and updates its partition.
+/// Creates topics, and updates its partition.
 #[derive(Debug)]
 pub(crate) struct Writer {
     pub(crate) client: Client,
@@ -34,11 +34,6 @@ impl Writer {
         self.client.call(&request.keyed()).await
     }
 
-    pub(super) async fn delete(&mut self, name: &str) -> anyhow::Result<Answer> {
-        let request = Request::new(Method::DELETE, format!("/topics/{name}"), None);
-        self.client.call(&request.keyed()).await
-    }
-
     /// Reads the partitions of the topic linearizably.
     pub(crate) async fn partitions(&mut self) -> anyhow::Result<Vec<PartitionResponse>> {
         let path = format!("/topics/{}?consistency=linearizable", self.topic);
@@ -49,26 +44,14 @@ impl Writer {
         Ok(answer.success()?.body::<TopicResponse>()?.partitions)
     }
 
-    /// Shrinks the ISR to the leader, or expands it to all replicas. On success, `partition`
-    /// becomes the new state.
+    /// Sends [`toggle_isr`]. On success, `partition` becomes the new state.
     pub(crate) async fn update(
         &mut self,
         partition: &mut PartitionResponse,
         broker_epochs: &BTreeMap<u32, u64>,
     ) -> anyhow::Result<Answer> {
-        let leader = partition.leader_id.context("the partition has no leader")?;
-        let isr = if partition.isr.len() > 1 {
-            &[leader][..]
-        } else {
-            &partition.replicas
-        };
-        let body = json!({
-            "brokerId": leader,
-            "brokerEpoch": broker_epochs.get(&leader).context("the leader is not a fake broker")?,
-            "leaderEpoch": partition.leader_epoch,
-            "partitionEpoch": partition.partition_epoch,
-            "isr": isr,
-        });
+        let body = toggle_isr(partition, broker_epochs).context("no fake broker leads")?;
+        let body = serde_json::to_value(body)?;
         let path = format!(
             "/topics/{}/partitions/{}",
             self.topic, partition.partition_id
@@ -80,4 +63,25 @@ impl Writer {
         }
         Ok(answer)
     }
+}
+
+/// Shrinks the ISR to the leader, or expands it to all replicas. `None` if no fake broker leads.
+pub(super) fn toggle_isr(
+    partition: &PartitionResponse,
+    broker_epochs: &BTreeMap<u32, u64>,
+) -> Option<UpdatePartitionRequest> {
+    let leader = partition.leader_id?;
+    let isr = if partition.isr.len() > 1 {
+        vec![leader]
+    } else {
+        partition.replicas.clone()
+    };
+    Some(UpdatePartitionRequest {
+        broker_id: Some(leader),
+        broker_epoch: Some(*broker_epochs.get(&leader)?),
+        leader_epoch: Some(partition.leader_epoch),
+        partition_epoch: Some(partition.partition_epoch),
+        isr: Some(isr),
+        ..UpdatePartitionRequest::default()
+    })
 }
