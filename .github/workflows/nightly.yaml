@@ -40,3 +40,25 @@ jobs:
           fetch-depth: 0
       - name: The binaries that ship, on Kubernetes
         run: cargo xtask test kube e2e --provider kind
+  dockerfile:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: The Dockerfile on its real base image
+        run: |
+          for image in dmq-metadata dmq-operator; do
+            docker build --target "$image" --tag "$image" .
+            docker run --rm "$image" --help
+          done
+  libfuzzer:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: Coverage-guided fuzzing
+        run: cargo xtask fuzz --minutes 30
