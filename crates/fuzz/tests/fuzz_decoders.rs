@@ -141,11 +141,15 @@ fn fuzz(
             failure_persistence: None,
             ..Config::default()
         });
+        // Shrinking repeats a failure hundreds of times, and the result has its message.
+        let hook = panic::take_hook();
+        panic::set_hook(Box::new(|_| {}));
         let result = runner.run(&strategy, |input| {
             tried.set(tried.get() + 1);
             accepted.set(accepted.get() + u64::from(target.check(&input).taken));
             Ok(())
         });
+        panic::set_hook(hook);
         let (tried, accepted) = (tried.get(), accepted.get());
         match result {
             Ok(()) if is_done(tried) => return Ok(Counts { tried, accepted }),

@@ -30,7 +30,9 @@ pub(super) const CHANGES: Target = Target {
     run: run_changes,
     seeds: seeds_of_changes,
     memory_base: 64 << 10,
-    memory_factor: 256,
+    // An empty change takes 2 bytes of input and 360 of memory, and a growing `Vec` briefly holds
+    // three times its contents.
+    memory_factor: 640,
 };
 
 /// An outcome.
