@@ -2,7 +2,7 @@
 //! ` ```sh tour `.
 //!
 //! Only what a test must not do is exchanged: ports of its own for 8080 and 9093 and those behind them, and the binary
-//! that is under test for `cargo run --`.
+//! that is under test for `cargo run --profile quick --`.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -165,7 +165,7 @@ async fn agreed(ports: Vec<u16>) -> anyhow::Result<u64> {
 #[ignore = "needs a server and curl: cargo xtask test tour"]
 async fn the_tour_works_line_by_line() -> anyhow::Result<()> {
     let line = blocks_marked("tour:dev")?.concat();
-    assert_eq!(line.trim(), "cargo run -- dev");
+    assert_eq!(line.trim(), "cargo run --profile quick -- dev");
     let mut dev = Dev::start(&[])?;
     let mut variables = dev.environment()?;
     let first_term = dev.controlled_by(&[0, 1, 2]).await?;
@@ -282,7 +282,7 @@ async fn three_terminals_with_one_file_make_a_quorum() -> anyhow::Result<()> {
     for line in blocks_marked("tour:serve")?.concat().lines() {
         let line = ports.put_into(line);
         let arguments = line
-            .strip_prefix("cargo run -- ")
+            .strip_prefix("cargo run --profile quick -- ")
             .context("another command")?;
         let mut command = Command::new(server_binary()?);
         command
