@@ -105,7 +105,7 @@ impl Load {
         .await
     }
 
-    /// How many answers each client has had: if one stands still while others move, its request hangs.
+    /// The number of responses per client. If one stalls while others advance, its request hangs.
     pub fn answers(&self) -> Vec<u64> {
         self.counts(Event::Attempt).collect()
     }

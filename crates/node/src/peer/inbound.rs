@@ -165,8 +165,8 @@ impl Inbound {
         (self.heard)(node);
     }
 
-    /// Checks the first batch, then hands over every message for as long as the stream lasts. The replies
-    /// never carry anything: reading them is what drives the stream.
+    /// Checks the first batch, then delivers every message for as long as the stream lasts. The
+    /// replies never carry anything: reading them is what drives the stream.
     async fn receive(
         self: Arc<Self>,
         mut batches: Streaming<proto::PeerFrame>,

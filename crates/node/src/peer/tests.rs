@@ -438,7 +438,7 @@ async fn callers_that_say_nothing_hold_up_nobody_and_are_given_up() {
     }
     let mut client = dial(&callee.way()).await.unwrap();
     client.hello(addressee(2).hello(NodeId(1))).await.unwrap();
-    // Two more are one too many: the oldest gives way before the patience with it ends.
+    // Two more exceed the limit by one, so the oldest is closed before its timeout.
     for _ in 0..2 {
         silent.push(TcpStream::connect(callee.address).await.unwrap());
     }
