@@ -86,7 +86,9 @@ async fn restore_deletes_no_broker_data_until_it_is_confirmed() -> anyhow::Resul
         cluster.start_brokers().await?;
         restore::restore_older_backup(cluster).await?;
         restore::broker_is_held(cluster).await?;
-        restore::confirm(cluster).await
+        restore::held_broker_is_not_fenced(cluster).await?;
+        restore::confirm(cluster).await?;
+        restore::recover_without_loss(cluster).await
     };
     cluster.test(steps).await
 }

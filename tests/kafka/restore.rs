@@ -1,4 +1,4 @@
-//! Steps that restore an older backup of one node under one running broker.
+//! Steps that restore and recover one node under one running broker.
 
 use std::fs;
 
@@ -26,6 +26,13 @@ async fn held(cluster: &mut Cluster) -> anyhow::Result<(usize, bool)> {
     let count = status["heldBrokers"].as_array().map_or(0, Vec::len);
     let seen = cluster.quorum.seen_by(1).await.unwrap_or_default();
     Ok((count, seen["alarms"].to_string().contains(ALARM)))
+}
+
+/// Waits for the log to grow. An idle controller appends at most two records per second.
+async fn wait_for_records(cluster: &mut Cluster, count: u64) -> anyhow::Result<()> {
+    let goal = cluster.end_offset().await? + count;
+    let has_grown = async |cluster: &mut Cluster| Ok(cluster.end_offset().await? >= goal);
+    cluster.until("the log has grown", has_grown).await
 }
 
 /// The backup has the topic `kept`, but not the topic `newer`.
@@ -61,16 +68,24 @@ pub(crate) async fn broker_is_held(cluster: &mut Cluster) -> anyhow::Result<()> 
     let rest = cluster.rest().await?;
     rest.post("/topics", &topic).await?.success()?;
 
-    // An idle controller appends a record as often as a broker fetches, so the broker asks many
-    // times before this offset is reached.
-    let goal = cluster.end_offset().await? + 10;
-    let has_grown = async |cluster: &mut Cluster| Ok(cluster.end_offset().await? >= goal);
-    cluster.until("the log has grown", has_grown).await?;
+    // The broker fetches as often as an idle controller appends a record.
+    wait_for_records(cluster, 10).await?;
     ensure!(held(cluster).await? == (1, true), "the hold has ended");
     let later = seen_by(&cluster.brokers[0], "later").await?;
     ensure!(later.is_empty(), "the held broker received metadata");
     cluster.expect_values("kept", "a b").await?;
     cluster.expect_values("newer", "x y").await
+}
+
+pub(crate) async fn held_broker_is_not_fenced(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("the held broker keeps its session without heartbeats");
+    cluster.brokers[0].pause()?;
+    // These take longer than the session timeout of 9 s.
+    wait_for_records(cluster, 24).await?;
+    let broker = cluster.rest().await?.get("/brokers/0").await?.success()?;
+    ensure!(broker.json["fenced"] == false, "{}", broker.json);
+    ensure!(held(cluster).await? == (1, true), "the hold has ended");
+    cluster.brokers[0].resume()
 }
 
 pub(crate) async fn confirm(cluster: &mut Cluster) -> anyhow::Result<()> {
@@ -86,4 +101,23 @@ pub(crate) async fn confirm(cluster: &mut Cluster) -> anyhow::Result<()> {
     }
     cluster.expect_values("kept", "a b c").await?;
     cluster.expect_values("later", "c").await
+}
+
+/// The survivor has every change, so the broker continues without a confirmation.
+pub(crate) async fn recover_without_loss(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("forcing a recovery that loses nothing");
+    let snapshots = cluster.snapshots_loaded(0);
+    cluster.quorum.node(1)?.kill()?;
+    let file = cluster.quorum.configuration_file(1);
+    let config = format!("--config={}", file.display());
+    let force = "--force-cluster-id=dmq";
+    run_server(cluster, &["recover", &config, "--node-id=1", force])?;
+    cluster.quorum.node(1)?.start()?;
+    let has_loaded = async |cluster: &mut Cluster| Ok(cluster.snapshots_loaded(0) > snapshots);
+    let what = "the broker has loaded the new incarnation";
+    cluster.until(what, has_loaded).await?;
+    ensure!(held(cluster).await? == (0, false), "the broker is held");
+    cluster.create("recovered", "0").await?;
+    cluster.run(&["produce", "kept", "d"]).await?;
+    cluster.expect_values("kept", "a b c d").await
 }

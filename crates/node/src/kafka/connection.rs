@@ -24,7 +24,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(10);
 /// The time for the TLS handshake, for reading a request that has started, and for writing a
 /// response.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(30);
-/// Longer requests take turns, so that memory does not grow with the number of connections.
+/// Longer requests need a permit, so that memory does not grow with the number of connections.
 const SMALL_REQUEST_BYTES: usize = 64 << 10;
 const LARGE_REQUESTS_MAX: usize = 4;
 
@@ -64,7 +64,7 @@ impl Port {
             () = wait_for_stop(&mut stop) => return Ok(()),
         };
         loop {
-            let (frame, turn) = tokio::select! {
+            let (frame, permit) = tokio::select! {
                 read = read_frame(&mut stream, &self.large_requests) => read?,
                 () = wait_for_stop(&mut stop) => return Ok(()),
             };
@@ -77,7 +77,7 @@ impl Port {
                 response = self.service.respond(request) => response.map_err(io::Error::other)?,
                 () = wait_for_stop(&mut stop), if is_fetch => return Ok(()),
             };
-            drop(turn);
+            drop(permit);
             let sent = async {
                 stream.write_all(&response).await?;
                 stream.flush().await
@@ -89,7 +89,7 @@ impl Port {
         }
     }
 
-    /// Tells TLS from plaintext by the first byte. No valid length starts like a handshake.
+    /// Detects the protocol from the first byte. No valid length starts like TLS or HTTP.
     async fn secure(&self, socket: TcpStream) -> io::Result<Box<dyn Stream>> {
         let mut first = [0];
         if socket.peek(&mut first).await? == 0 {
@@ -107,12 +107,15 @@ impl Port {
                 "the client uses plaintext, but `tls.kafka.mode` is `required`; map the controller \
                  listener to SSL in the broker's `listener.security.protocol.map`",
             )),
+            (_, false) if first[0].is_ascii_uppercase() => Err(io::Error::other(
+                "the client uses HTTP; send REST requests to `server.port` instead",
+            )),
             (_, false) => Ok(Box::new(socket)),
         }
     }
 }
 
-/// Reads a request without its length prefix. A large request comes with its turn.
+/// Reads a request without its length prefix. A large request comes with its permit.
 async fn read_frame<'a>(
     stream: &mut (impl AsyncRead + Unpin),
     large_requests: &'a Semaphore,
@@ -120,14 +123,14 @@ async fn read_frame<'a>(
     let mut prefix = [0; 4];
     timeout(IDLE_TIMEOUT, stream.read_exact(&mut prefix)).await??;
     let length = dmq_kafka::request_length(prefix).map_err(io::Error::other)?;
-    let turn = if length > SMALL_REQUEST_BYTES {
+    let permit = if length > SMALL_REQUEST_BYTES {
         Some(large_requests.acquire().await.map_err(io::Error::other)?)
     } else {
         None
     };
     let mut frame = vec![0; length];
     timeout(TRANSFER_TIMEOUT, stream.read_exact(&mut frame)).await??;
-    Ok((frame.into(), turn))
+    Ok((frame.into(), permit))
 }
 
 #[cfg(test)]
@@ -143,29 +146,29 @@ mod tests {
 
     #[tokio::test]
     async fn frames_are_split_at_their_lengths() {
-        let (turns, bytes) = (Semaphore::new(0), [framed(2), framed(3)].concat());
+        let (permits, bytes) = (Semaphore::new(0), [framed(2), framed(3)].concat());
         let mut stream = &bytes[..bytes.len() - 1];
-        let (first, _) = read_frame(&mut stream, &turns).await.unwrap();
+        let (first, _) = read_frame(&mut stream, &permits).await.unwrap();
         assert_eq!(first[..], [7, 7]);
-        let truncated = read_frame(&mut stream, &turns).await.unwrap_err();
+        let truncated = read_frame(&mut stream, &permits).await.unwrap_err();
         assert_eq!(truncated.kind(), io::ErrorKind::UnexpectedEof);
     }
 
     #[tokio::test]
     async fn oversized_frame_is_rejected_before_it_is_read() {
-        let (turns, mut stream) = (Semaphore::new(1), &b"GET / HTTP/1.1"[..]);
-        let error = read_frame(&mut stream, &turns).await.unwrap_err();
+        let (permits, mut stream) = (Semaphore::new(1), &b"GET / HTTP/1.1"[..]);
+        let error = read_frame(&mut stream, &permits).await.unwrap_err();
         assert!(error.to_string().contains("the limit is"), "{error}");
     }
 
     #[tokio::test]
-    async fn large_frame_waits_for_its_turn() {
-        let (turns, bytes) = (Semaphore::new(1), framed(SMALL_REQUEST_BYTES + 1));
+    async fn large_frame_waits_for_a_permit() {
+        let (permits, bytes) = (Semaphore::new(1), framed(SMALL_REQUEST_BYTES + 1));
         let (mut first, mut second) = (&bytes[..], &bytes[..]);
-        let (_, turn) = read_frame(&mut first, &turns).await.unwrap();
-        let mut waiting = Box::pin(read_frame(&mut second, &turns));
+        let (_, permit) = read_frame(&mut first, &permits).await.unwrap();
+        let mut waiting = Box::pin(read_frame(&mut second, &permits));
         assert!(waiting.as_mut().now_or_never().is_none());
-        drop(turn);
+        drop(permit);
         assert_eq!(waiting.await.unwrap().0.len(), SMALL_REQUEST_BYTES + 1);
     }
 }

@@ -8,7 +8,7 @@ use dmq_metadata::DirectoryId;
 use tokio::sync::Mutex;
 use tokio::task::{JoinError, spawn_blocking};
 
-use super::positions::{Fetched, Standing};
+use super::positions::{FetchState, Fetched};
 use super::quorum;
 use super::service::{Service, context};
 
@@ -88,18 +88,18 @@ impl Service {
         if broker.is_some_and(|broker| self.kafka.positions().is_foreign(broker, plan.offset)) {
             plan.hold();
         }
-        let standing = if plan.is_held() {
+        let state = if plan.is_held() {
             if context.image.is_lost_offset(plan.offset) {
-                Standing::Lost
+                FetchState::Lost
             } else {
-                Standing::Foreign
+                FetchState::Foreign
             }
         } else if !plan.is_served() {
             return plan;
         } else if plan.offset == applied.log.end_offset() {
-            Standing::CaughtUp
+            FetchState::CaughtUp
         } else {
-            Standing::Behind
+            FetchState::Behind
         };
         drop(applied);
         let mut partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
@@ -107,7 +107,7 @@ impl Service {
             let fetched = Fetched {
                 directory: DirectoryId(partition.replica_directory_id),
                 offset: plan.offset,
-                standing,
+                state,
                 at: Instant::now(),
             };
             self.kafka.positions().record(broker, fetched);

@@ -26,12 +26,14 @@ impl Service {
         let term = self.active_term().await?;
         let offset = request.current_metadata_offset;
         let read = self.kafka.applied().log.index_at(offset);
-        let is_any_held = self.kafka.is_any_held();
-        let step = heartbeat::plan(request, &self.kafka.view().image, read, is_any_held);
+        let is_frozen = self.kafka.may_be_any_held();
+        let step = heartbeat::plan(request, &self.kafka.view().image, read, is_frozen);
         let (command, heartbeat) = match step {
             Ok(Step::Renew(command, heartbeat)) => (command, heartbeat),
             Ok(Step::LetShutDown) => {
-                return Ok(BrokerHeartbeatResponse::default().with_should_shut_down(true));
+                // If no broker turns out to be held, a later heartbeat moves the leaders first.
+                let may_exit = self.kafka.is_any_held();
+                return Ok(BrokerHeartbeatResponse::default().with_should_shut_down(may_exit));
             }
             Err(failure) => {
                 // A deposed leader may be missing the latest registration.

@@ -15,9 +15,9 @@ const DISCOVERY_TIME: Duration = Duration::from_secs(5);
 /// Bounds the memory that a client can use by inventing broker IDs.
 const BROKERS_MAX: usize = 10_000;
 
-/// What the leader made of a fetch.
+/// How the leader classified a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum FetchState {
     CaughtUp,
     Behind,
     /// Held, because a recovery or restore has lost its offset.
@@ -31,7 +31,7 @@ pub(super) enum Standing {
 pub(super) struct Fetched {
     pub(super) directory: DirectoryId,
     pub(super) offset: u64,
-    pub(super) standing: Standing,
+    pub(super) state: FetchState,
     pub(super) at: Instant,
 }
 
@@ -54,8 +54,8 @@ impl Positions {
         if before.is_none() && self.brokers.len() >= BROKERS_MAX {
             return;
         }
-        let caught_up_at = match last.standing {
-            Standing::CaughtUp => Some(last.at),
+        let caught_up_at = match last.state {
+            FetchState::CaughtUp => Some(last.at),
             _ => before.and_then(|before| before.caught_up_at),
         };
         self.brokers.insert(broker, Position { last, caught_up_at });
@@ -66,10 +66,10 @@ impl Positions {
     pub(super) fn held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> Vec<(u32, u64)> {
         let held = self.iter().filter(|(_, position)| {
             let last = &position.last;
-            match last.standing {
-                Standing::CaughtUp | Standing::Behind => false,
-                Standing::Lost => is_lost(last.offset),
-                Standing::Foreign => now.duration_since(last.at) < FOREIGN_HELD_FOR,
+            match last.state {
+                FetchState::CaughtUp | FetchState::Behind => false,
+                FetchState::Lost => is_lost(last.offset),
+                FetchState::Foreign => now.duration_since(last.at) < FOREIGN_HELD_FOR,
             }
         });
         held.map(|(id, position)| (id, position.last.offset))
@@ -79,7 +79,7 @@ impl Positions {
     /// Whether the broker's log was found to be from another history, and has not changed since.
     pub(super) fn is_foreign(&self, broker: u32, offset: u64) -> bool {
         let last = self.brokers.get(&broker).map(|position| position.last);
-        last.is_some_and(|last| last.standing == Standing::Foreign && last.offset == offset)
+        last.is_some_and(|last| last.state == FetchState::Foreign && last.offset == offset)
     }
 
     /// Whether every running broker has had time to fetch from this leader.
@@ -96,8 +96,8 @@ impl Positions {
     pub(super) fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
         self.brokers.retain(|_, Position { last, .. }| {
             now.duration_since(last.at) < LISTED_FOR
-                || last.standing == Standing::Foreign
-                || (last.standing == Standing::Lost && is_lost(last.offset))
+                || last.state == FetchState::Foreign
+                || (last.state == FetchState::Lost && is_lost(last.offset))
         });
     }
 
@@ -111,11 +111,11 @@ impl Positions {
 mod tests {
     use super::*;
 
-    fn fetched(standing: Standing, at: Instant) -> Fetched {
+    fn fetched(state: FetchState, at: Instant) -> Fetched {
         Fetched {
             directory: DirectoryId::from_u128(100),
             offset: 7,
-            standing,
+            state,
             at,
         }
     }
@@ -123,8 +123,8 @@ mod tests {
     #[test]
     fn broker_with_a_lost_offset_stays_held_until_the_recovery_is_confirmed() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(Standing::Lost, start));
-        positions.record(2, fetched(Standing::Behind, start));
+        positions.record(1, fetched(FetchState::Lost, start));
+        positions.record(2, fetched(FetchState::Behind, start));
         let later = start + LISTED_FOR;
         positions.expire(|_| true, later);
         assert_eq!(positions.held(|_| true, later), [(1, 7)]);
@@ -137,7 +137,7 @@ mod tests {
     #[test]
     fn broker_from_another_history_is_held_only_while_it_fetches() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(Standing::Foreign, start));
+        positions.record(1, fetched(FetchState::Foreign, start));
         assert_eq!(positions.held(|_| false, start), [(1, 7)]);
         assert_eq!(positions.held(|_| false, start + FOREIGN_HELD_FOR), []);
     }
@@ -145,8 +145,8 @@ mod tests {
     #[test]
     fn broker_from_another_history_is_remembered_until_its_log_changes() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(Standing::Foreign, start));
-        positions.record(2, fetched(Standing::Lost, start));
+        positions.record(1, fetched(FetchState::Foreign, start));
+        positions.record(2, fetched(FetchState::Lost, start));
         assert!(!positions.is_foreign(2, 7));
         positions.expire(|_| false, start + LISTED_FOR);
         assert!(positions.is_foreign(1, 7));
@@ -165,16 +165,16 @@ mod tests {
     #[test]
     fn held_broker_is_released_when_it_starts_afresh() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(Standing::Lost, start));
-        positions.record(1, fetched(Standing::Behind, start));
+        positions.record(1, fetched(FetchState::Lost, start));
+        positions.record(1, fetched(FetchState::Behind, start));
         assert_eq!(positions.held(|_| true, start), []);
     }
 
     #[test]
     fn broker_that_falls_behind_keeps_the_time_when_it_was_caught_up() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(Standing::CaughtUp, start));
-        positions.record(1, fetched(Standing::Behind, start + LISTED_FOR));
+        positions.record(1, fetched(FetchState::CaughtUp, start));
+        positions.record(1, fetched(FetchState::Behind, start + LISTED_FOR));
         let (_, position) = positions.iter().next().unwrap();
         assert_eq!(position.caught_up_at, Some(start));
     }

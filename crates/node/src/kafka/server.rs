@@ -116,7 +116,7 @@ async fn upkeep(service: Service) {
         let view = kafka.view();
         let is_lost = |offset| view.image.is_lost_offset(offset);
         kafka.positions().expire(is_lost, Instant::now());
-        if kafka.is_any_held() {
+        if kafka.may_be_any_held() {
             service.renew_all_sessions(&view.image).await;
         }
     }
