@@ -81,13 +81,13 @@ impl Kafka {
         self.positions().held(is_lost, Instant::now())
     }
 
-    /// Whether partition leadership must stay where it is.
-    pub(crate) fn is_any_held(&self) -> bool {
+    fn is_any_held(&self) -> bool {
         !self.held_brokers().is_empty()
     }
 
-    /// Whether a broker is held, or one with a lost offset may not have found this leader yet.
-    fn may_be_any_held(&self) -> bool {
+    /// Whether partition leadership must stay where it is, because a broker is held, or one with a
+    /// lost offset may not have found this leader yet.
+    pub(crate) fn is_frozen(&self) -> bool {
         let is_complete = self.positions().is_complete(Instant::now());
         self.is_any_held() || (!is_complete && !self.view().image.lost_offsets().is_empty())
     }

@@ -19,7 +19,7 @@ impl Service {
             Requires::Nothing => None,
             Requires::Leader | Requires::NoHeldBroker => Some(self.active_term().await?),
         };
-        if call.requires() == Requires::NoHeldBroker && self.kafka.may_be_any_held() {
+        if call.requires() == Requires::NoHeldBroker && self.kafka.is_frozen() {
             let message = "partition leadership is frozen while a broker is held; run `dmqctl \
                            kafka status`";
             return Err(Failure::new(ResponseError::RequestTimedOut, message));

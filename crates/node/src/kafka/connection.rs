@@ -103,12 +103,12 @@ impl Port {
             (None, true) => Err(io::Error::other(
                 "the client uses TLS, but `tls.kafka.mode` is `disabled`",
             )),
+            (_, false) if first[0].is_ascii_uppercase() => Err(io::Error::other(
+                "the client uses HTTP; send REST requests to `server.port` instead",
+            )),
             (Some(tls), false) if tls.config.is_required => Err(io::Error::other(
                 "the client uses plaintext, but `tls.kafka.mode` is `required`; map the controller \
                  listener to SSL in the broker's `listener.security.protocol.map`",
-            )),
-            (_, false) if first[0].is_ascii_uppercase() => Err(io::Error::other(
-                "the client uses HTTP; send REST requests to `server.port` instead",
             )),
             (_, false) => Ok(Box::new(socket)),
         }

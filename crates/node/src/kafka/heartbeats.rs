@@ -26,7 +26,7 @@ impl Service {
         let term = self.active_term().await?;
         let offset = request.current_metadata_offset;
         let read = self.kafka.applied().log.index_at(offset);
-        let is_frozen = self.kafka.may_be_any_held();
+        let is_frozen = self.kafka.is_frozen();
         let step = heartbeat::plan(request, &self.kafka.view().image, read, is_frozen);
         let (command, heartbeat) = match step {
             Ok(Step::Renew(command, heartbeat)) => (command, heartbeat),

@@ -44,7 +44,7 @@ pub(super) struct Position {
 #[derive(Debug, Default)]
 pub(super) struct Positions {
     brokers: BTreeMap<u32, Position>,
-    /// When this node was last seen not to lead, or when the listener started.
+    /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Instant>,
 }
 

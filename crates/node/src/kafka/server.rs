@@ -109,14 +109,14 @@ async fn upkeep(service: Service) {
     loop {
         tokio::time::sleep(UPKEEP_INTERVAL).await;
         kafka.snapshots.drop_if_idle();
-        if !service.handle.status().is_leader() {
+        let (view, quorum) = service.state();
+        if !quorum.is_caught_up {
             kafka.positions().clear(Instant::now());
             continue;
         }
-        let view = kafka.view();
         let is_lost = |offset| view.image.is_lost_offset(offset);
         kafka.positions().expire(is_lost, Instant::now());
-        if kafka.may_be_any_held() {
+        if kafka.is_frozen() {
             service.renew_all_sessions(&view.image).await;
         }
     }
