@@ -26,8 +26,6 @@ pub(crate) struct Kafka {
     applied: RwLock<Applied>,
     /// Signalled after each change to `applied`.
     applies: watch::Sender<()>,
-    /// Signalled after each heartbeat, for the brokers that are waiting to shut down.
-    heartbeats: watch::Sender<()>,
     positions: Mutex<Positions>,
     snapshots: SnapshotCache,
 }
@@ -47,7 +45,6 @@ impl Kafka {
                 view: Arc::new(view.clone()),
             }),
             applies: watch::Sender::new(()),
-            heartbeats: watch::Sender::new(()),
             positions: Mutex::default(),
             snapshots: SnapshotCache::default(),
         }

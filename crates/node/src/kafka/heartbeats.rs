@@ -1,28 +1,18 @@
 //! Passes the heartbeats of Kafka brokers to the controller's sessions.
 
-use std::time::Duration;
-
 use dmq_kafka::Failure;
 use dmq_kafka::heartbeat::{self, Step};
 use dmq_kafka::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use dmq_metadata::{Image, liveness};
 use dmq_replica::{Heartbeat, HeartbeatOutcome};
-use tokio::time::{Instant, timeout_at};
 
 use super::service::Service;
-
-/// How long the response to a stopping broker waits for the others to report the new leaders.
-///
-/// The broker sends two heartbeats in quick succession, and then one every 2 s, which is also its
-/// request timeout. Two waits therefore cover a heartbeat from every other broker.
-const SHUTDOWN_WAIT: Duration = Duration::from_millis(1_200);
 
 impl Service {
     pub(super) async fn heartbeat(
         &self,
         request: &BrokerHeartbeatRequest,
     ) -> Result<BrokerHeartbeatResponse, Failure> {
-        let deadline = Instant::now() + SHUTDOWN_WAIT;
         let term = self.active_term().await?;
         let offset = request.current_metadata_offset;
         let read = self.kafka.applied().log.index_at(offset);
@@ -44,16 +34,7 @@ impl Service {
         if let Some(command) = command {
             self.propose(*command).await??;
         }
-        let mut heartbeats = self.kafka.heartbeats.subscribe();
-        let mut outcome = self.renew(heartbeat).await?;
-        self.kafka.heartbeats.send_replace(());
-        while heartbeat.want_shut_down
-            && !outcome.should_shut_down
-            && Instant::now() < deadline
-            && timeout_at(deadline, heartbeats.changed()).await.is_ok()
-        {
-            outcome = self.renew(heartbeat).await?;
-        }
+        let outcome = self.renew(heartbeat).await?;
         Ok(BrokerHeartbeatResponse::default()
             .with_is_caught_up(outcome.caught_up)
             .with_is_fenced(outcome.fenced)
