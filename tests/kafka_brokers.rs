@@ -14,6 +14,8 @@ mod faults;
 mod restore;
 #[path = "kafka/secure.rs"]
 mod secure;
+#[path = "kafka/soak.rs"]
+mod soak;
 
 use cluster::Cluster;
 use dmq_harness::local::{Quorum, QuorumOptions};
@@ -89,6 +91,23 @@ async fn restore_deletes_no_broker_data_until_it_is_confirmed() -> anyhow::Resul
         restore::held_broker_is_not_fenced(cluster).await?;
         restore::confirm(cluster).await?;
         restore::recover_without_loss(cluster).await
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn soak_with_random_faults_loses_no_record() -> anyhow::Result<()> {
+    let options = QuorumOptions::default()
+        .with("kafka.kept-records", faults::KEPT_RECORDS.to_string())
+        .with("kafka.super-users", "User:ANONYMOUS");
+    let cluster = Cluster::new(Quorum::start(&options.with_kafka().with_links()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        faults::start_load(cluster).await?;
+        soak::run(cluster).await?;
+        faults::finish_load(cluster).await
     };
     cluster.test(steps).await
 }

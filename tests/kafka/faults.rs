@@ -3,6 +3,7 @@
 use std::fs;
 
 use anyhow::ensure;
+use dmq_harness::kafka::Broker;
 use serde_json::json;
 
 use crate::cluster::{Cluster, Partition};
@@ -10,7 +11,7 @@ use crate::cluster::{Cluster, Partition};
 /// The value of `kafka.kept-records` that [`lag_beyond_kept_log`] requires.
 pub(crate) const KEPT_RECORDS: u32 = 200;
 
-const LOAD: &str = "load";
+pub(crate) const LOAD: &str = "load";
 const LOAD_REPLICAS: &str = "0:1:2,1:2:0,2:0:1,0:2:1,1:0:2,2:1:0";
 
 pub(crate) async fn start_load(cluster: &mut Cluster) -> anyhow::Result<()> {
@@ -169,6 +170,34 @@ pub(crate) async fn wipe_broker(cluster: &mut Cluster) -> anyhow::Result<()> {
     broker.wipe()?;
     broker.start()?;
     broker.wait_until_ready().await?;
+    recover(cluster).await
+}
+
+/// Every replica restarts uncleanly, so none is known to have all committed records.
+pub(crate) async fn kill_all_brokers(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("killing all brokers");
+    cluster.brokers.iter_mut().try_for_each(Broker::kill)?;
+    cluster.brokers.iter_mut().try_for_each(Broker::start)?;
+    for broker in &mut cluster.brokers {
+        broker.wait_until_ready().await?;
+    }
+    recover(cluster).await
+}
+
+/// The new controller must fence a broker that it has never heard from.
+pub(crate) async fn kill_controller_and_broker(
+    cluster: &mut Cluster,
+    broker: usize,
+) -> anyhow::Result<()> {
+    cluster.step(&format!("killing the controller and broker {broker}"));
+    let old = cluster.quorum.controller().await?;
+    cluster.quorum.node(old)?.kill()?;
+    cluster.brokers[broker].kill()?;
+    progress(cluster).await?;
+    cluster.quorum.node(old)?.start()?;
+    cluster.quorum.node(old)?.wait_until_ready().await?;
+    cluster.brokers[broker].start()?;
+    cluster.brokers[broker].wait_until_ready().await?;
     recover(cluster).await
 }
 
