@@ -4,6 +4,7 @@
 mod binaries;
 mod docker;
 mod dynamic;
+mod kafka;
 mod oci;
 mod ours;
 mod postgres;
@@ -37,6 +38,9 @@ pub fn all(contents: Contents) -> anyhow::Result<Vec<Archive>> {
         archives.push(postgres.map_err(|_| anyhow!("the PostgreSQL image build panicked"))??);
         anyhow::Ok(archives)
     })?;
+    if contents.with_kafka {
+        archives.push(kafka::archive(&store)?);
+    }
     archives.sort_by(|a, b| a.reference.cmp(&b.reference));
     Ok(archives)
 }

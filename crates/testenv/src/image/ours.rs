@@ -19,6 +19,7 @@ const USER: &str = "65532:65532";
 
 /// Options for building the images. The defaults are the fastest to build.
 #[derive(Debug, Clone, Copy, Default, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "independent flags")]
 pub struct Contents {
     /// Use the optimised release binaries instead of the test build.
     #[arg(long)]
@@ -29,6 +30,9 @@ pub struct Contents {
     /// Also build images of the latest release's server and operator, for upgrade tests.
     #[arg(long)]
     pub with_latest_release: bool,
+    /// Also build an image of Apache Kafka, for tests with brokers in pods.
+    #[arg(long)]
+    pub with_kafka: bool,
 }
 
 /// Describes one image. The binary is stored under the entry point's name.

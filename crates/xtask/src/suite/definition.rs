@@ -23,6 +23,8 @@ pub(super) enum Need {
     S3,
     /// A JDK, the oldest and the newest Apache Kafka, and `kcat`.
     Kafka,
+    /// Adds an image of the newest Apache Kafka to the clusters.
+    KafkaImage,
     /// Network namespaces and fault injection tools.
     Chaos,
     /// `curl`, for the commands in the documentation.

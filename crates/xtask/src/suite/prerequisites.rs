@@ -50,6 +50,7 @@ impl<'a> Prerequisites<'a> {
                     && Release::FIRST.is_in_history(),
                 with_latest_release: is_wanted(Need::LatestReleaseImages)
                     && Release::NEWEST.is_in_history(),
+                with_kafka: is_wanted(Need::KafkaImage),
             },
             provider,
             clusters_wanted: options.clusters.unwrap_or(usual),
@@ -172,8 +173,8 @@ fn satisfy(need: Need, images: image::Contents) -> anyhow::Result<Environment> {
             let points = std::env::var_os(CRASH_POINTS).unwrap_or_else(|| "all".into());
             vec![(CRASH_POINTS, points)]
         }
-        // Variables are set per cluster, and the release build only affects the images.
-        Need::Kubernetes | Need::ReleaseBuild => Environment::new(),
+        // Variables are set per cluster, and the other two only affect the images.
+        Need::Kubernetes | Need::ReleaseBuild | Need::KafkaImage => Environment::new(),
     })
 }
 

@@ -282,8 +282,9 @@ pub(super) const SUITES: [Suite; 24] = [
                 Need::Release(Release::FIRST),
                 Need::LatestReleaseImages,
                 Need::ReleaseBuild,
+                Need::KafkaImage,
             ],
-            ..Form::whole(1200)
+            ..Form::whole(1500)
         },
         short: Some(Form {
             targets: &["e2e_story", "e2e_tour", "e2e_replace"],
@@ -292,6 +293,7 @@ pub(super) const SUITES: [Suite; 24] = [
         shows_output: true,
         threads: Some(1),
         longest: &[
+            "e2e_kafka",
             "e2e_operator",
             "e2e_guides",
             "e2e_secure",
