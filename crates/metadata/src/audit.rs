@@ -1,5 +1,5 @@
 //! Audit events for the node's log: topic deletions, broker lifecycle changes, unclean elections
-//! and changes to how Kafka is served.
+//! and changes to how Kafka is served and to its ACLs, credentials and quotas.
 //!
 //! Events are derived from the rows that an entry wrote. They therefore cover batches and
 //! transactions, and rejected or deduplicated requests produce none.
@@ -15,7 +15,7 @@ use crate::ids::LogIndex;
 use crate::image::Image;
 use crate::kafka::history::LOST_OFFSETS;
 use crate::kafka::voters::ID_BASE;
-use crate::kafka::{Voter, voters_of};
+use crate::kafka::{Acl, Quota, QuotaKey, ScramUser, Voter, voters_of};
 use crate::names::Principal;
 use crate::partition::Partition;
 use crate::scope::Scope;
@@ -23,8 +23,8 @@ use crate::scope::Scope;
 /// The maximum number of subjects that an event lists by name. The rest are only counted.
 const NAMED_MAX: usize = 10;
 
-/// One action performed by a log entry. Its `Display` output is a single line that contains only
-/// validated names.
+/// One action performed by a log entry. Its `Display` output is a single line, in which names
+/// are either validated or quoted and escaped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
     pub index: LogIndex,
@@ -59,6 +59,12 @@ pub enum Action {
     KafkaFeatureSet,
     /// An administrator accepted the loss of records that Kafka brokers may have read.
     KafkaRecoveryConfirmed,
+    AclDeleted,
+    AclCreated,
+    CredentialDeleted,
+    CredentialSet,
+    QuotaRemoved,
+    QuotaSet,
 }
 
 /// Whether the command can produce events. The most frequent commands cannot, so the caller does
@@ -119,7 +125,9 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
                 add(Action::UncleanElection, 1, &|| partition_name(before, new));
             }
             _ => {
-                if let Some((action, names)) = kafka_subjects(before, row) {
+                if let Some((action, name)) = security_subject(row) {
+                    add(action, 0, &|| name.clone());
+                } else if let Some((action, names)) = kafka_subjects(before, row) {
                     for name in names {
                         add(action, 0, &|| name.clone());
                     }
@@ -128,6 +136,32 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
         }
     }
     events.into_values().collect()
+}
+
+/// Returns the action and its subject if the row is an ACL, a credential or a quota.
+fn security_subject(change: &Change) -> Option<(Action, String)> {
+    let acl = |scope: &Scope, name: &str| Acl::from_key(scope, name).map(|it| it.to_string());
+    let user =
+        |scope: &Scope, name: &str| ScramUser::from_key(scope, name).map(|it| it.to_string());
+    Some(match change {
+        Change::PutProperty(row) => match row.scope {
+            Scope::Acls => (Action::AclCreated, acl(&row.scope, &row.name)?),
+            Scope::ScramCredentials => (Action::CredentialSet, user(&row.scope, &row.name)?),
+            _ => {
+                let Quota { key, value } = Quota::from_property(row)?;
+                (Action::QuotaSet, format!("{key} to {value}"))
+            }
+        },
+        Change::DeleteProperty(key) => match key.scope {
+            Scope::Acls => (Action::AclDeleted, acl(&key.scope, &key.name)?),
+            Scope::ScramCredentials => (Action::CredentialDeleted, user(&key.scope, &key.name)?),
+            _ => {
+                let quota = QuotaKey::from_key(&key.scope, &key.name)?;
+                (Action::QuotaRemoved, quota.to_string())
+            }
+        },
+        _ => return None,
+    })
 }
 
 /// Returns the action and its subjects if the row belongs to the Kafka state.
@@ -220,6 +254,12 @@ impl fmt::Display for Event {
             Action::KafkaVotersSet => ("advertised", "Kafka voter"),
             Action::KafkaFeatureSet => ("set", "Kafka feature"),
             Action::KafkaRecoveryConfirmed => ("confirmed the loss of", "Kafka offset range"),
+            Action::AclDeleted => ("deleted", "ACL"),
+            Action::AclCreated => ("created", "ACL"),
+            Action::CredentialDeleted => ("deleted", "credential"),
+            Action::CredentialSet => ("set", "credential"),
+            Action::QuotaRemoved => ("removed", "client quota"),
+            Action::QuotaSet => ("set", "client quota"),
         };
         let (count, named) = (self.count, self.named.join(", "));
         match count - self.named.len() {
@@ -309,6 +349,38 @@ mod tests {
         let confirmed = "confirmed the loss of Kafka offset range 3 to 1099511627776 [0]";
         check(cluster, confirm(), &[confirmed]);
         check(cluster, confirm(), &[]);
+    }
+
+    #[test]
+    fn acl_credential_and_quota_events_are_single_lines_without_secrets() {
+        use crate::tests::security::{acl, alter_acls, alter_scram, credential, set_quota, user};
+        let cluster = &mut crate::kafka::tests::serving(0);
+        let acls = [acl("a\nb", "User:ann")];
+        let text = r#"ACL ALLOW READ for "User:ann" from "*" on LITERAL TOPIC "a\nb" [0]"#;
+        check(
+            cluster,
+            alter_acls(&acls, &[]),
+            &[&format!("created {text}")],
+        );
+        check(cluster, alter_acls(&acls, &[]), &[]);
+        check(
+            cluster,
+            alter_acls(&[], &acls),
+            &[&format!("deleted {text}")],
+        );
+        let text = r#"credential SCRAM-SHA-256 of "ann" [0]"#;
+        let upsert = alter_scram(&[credential("ann")], &[]);
+        check(cluster, upsert, &[&format!("set {text}")]);
+        let deletion = alter_scram(&[], &["ann"]);
+        check(cluster, deletion, &[&format!("deleted {text}")]);
+        let text = r#"client quota request_percentage of user "ann""#;
+        let quota = |value| set_quota(user("ann"), "request_percentage", value);
+        check(
+            cluster,
+            quota(Some("1.5")),
+            &[&format!("set {text} to 1.5 [0]")],
+        );
+        check(cluster, quota(None), &[&format!("removed {text} [0]")]);
     }
 
     #[test]

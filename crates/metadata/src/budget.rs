@@ -24,7 +24,10 @@ pub(crate) fn applies_to(image: &Image, command: &Command) -> bool {
         Command::CreateTopic(_)
         | Command::CreatePartitions(_)
         | Command::AlterReassignment(_)
-        | Command::FindOrCreateGroup(_) => true,
+        | Command::FindOrCreateGroup(_)
+        | Command::AlterAcls(_)
+        | Command::AlterScramCredentials(_)
+        | Command::AlterClientQuota(_) => true,
         Command::AlterConfigs(alter) => !alter.only_affects_elections(),
         // A broker must always be able to restart, even with different listeners, or be replaced.
         Command::RegisterBroker(register) => {

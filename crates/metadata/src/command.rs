@@ -2,8 +2,11 @@
 //! in `command/` with its body, validation, logic, protobuf encoding and tests.
 
 mod allocate_producer_ids;
+mod alter_acls;
 mod alter_configs;
+mod alter_quota;
 mod alter_reassignment;
+mod alter_scram;
 mod assign_directories;
 mod batch;
 mod body;
@@ -31,8 +34,11 @@ mod update_leader;
 mod update_partition;
 
 pub use self::allocate_producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK};
+pub use self::alter_acls::{ACL_CHANGES_MAX, AlterAcls};
 pub use self::alter_configs::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
+pub use self::alter_quota::{AlterClientQuota, QuotaEdit};
 pub use self::alter_reassignment::AlterReassignment;
+pub use self::alter_scram::{AlterScramCredentials, SCRAM_CHANGES_MAX};
 pub use self::assign_directories::{ASSIGNMENTS_MAX, AssignDirectories, DirectoryAssignment};
 pub use self::batch::Batch;
 pub(crate) use self::body::Body;
@@ -124,6 +130,12 @@ table::commands! { context:
     ASSIGN_DIRECTORIES since 6: AssignDirectories(assign: AssignDirectories) => assign.decide(context);
     /// Takes a broker's failed log directories offline.
     FAIL_DIRECTORIES since 6: FailDirectories(fail: FailDirectories) => fail.decide(context);
+    /// Creates and deletes Kafka ACLs.
+    ALTER_ACLS since 6: AlterAcls(alter: AlterAcls) => alter.decide(context);
+    /// Sets and deletes the SCRAM credentials of Kafka users.
+    ALTER_SCRAM_CREDENTIALS since 6: AlterScramCredentials(alter: AlterScramCredentials) => alter.decide(context);
+    /// Sets and removes the Kafka quotas of one entity.
+    ALTER_CLIENT_QUOTA since 6: AlterClientQuota(alter: AlterClientQuota) => alter.decide(context);
 }
 
 impl Command {

@@ -5,18 +5,29 @@
 //! level 6 freezes everything here, because all nodes must serve the same records at the same
 //! offsets.
 
+mod acls;
 pub(crate) mod configs;
 pub(crate) mod features;
+mod fields;
 pub(crate) mod history;
+pub mod import;
+mod quotas;
 mod registration;
+mod scram;
 pub(crate) mod span;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod voters;
 
+pub use self::acls::{
+    Acl, AclOperation, CLUSTER_RESOURCE, PatternType, Permission, ResourceType, acl_id,
+};
 pub use self::configs::{config_problems, property_value, topic_configs};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};
+pub use self::fields::NAME_LENGTH_MAX;
+pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
 pub use self::registration::{BrokerFeature, Registration};
+pub use self::scram::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, ScramUser};
 pub use self::span::{BATCH_RECORDS, Span, TopicEdit};
 pub use self::voters::{Voter, voters_of};
 

@@ -26,7 +26,11 @@ impl Property {
 
     /// Returns the value, or `None` if it is sensitive.
     pub fn visible_value(&self) -> Option<&str> {
-        let is_hidden = matches!(self.scope, Scope::Broker(_)) && is_sensitive(&self.name);
+        let is_hidden = match self.scope {
+            Scope::Broker(_) => is_sensitive(&self.name),
+            Scope::ScramCredentials => true,
+            _ => false,
+        };
         (!is_hidden).then_some(&self.value)
     }
 }
@@ -34,6 +38,7 @@ impl Property {
 impl fmt::Debug for Property {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = self.visible_value().unwrap_or("(hidden)");
-        write!(f, "Property {{ {} {}: {value:?} }}", self.scope, self.name)
+        let name = self.name.escape_debug();
+        write!(f, "Property {{ {} {name}: {value:?} }}", self.scope)
     }
 }

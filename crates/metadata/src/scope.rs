@@ -21,6 +21,12 @@ pub enum Scope {
     Group(ResourceName),
     /// A Kafka client metrics subscription.
     ClientMetrics(ResourceName),
+    /// Kafka's ACLs.
+    Acls,
+    /// Kafka's client quotas.
+    ClientQuotas,
+    /// The SCRAM credentials of Kafka users. Every value is sensitive.
+    ScramCredentials,
     /// A quorum member's registration.
     Controller(NodeId),
     /// The Kafka voters, the base of their IDs and the lost offsets.
@@ -41,7 +47,8 @@ wire_struct! { PropertyKey = PropertyKey { scope, name } }
 
 impl Scope {
     /// Parses `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `groups/NAME`,
-    /// `client-metrics/NAME`, `controllers/1`, `kafka`, `kafka-features` or `flags`.
+    /// `client-metrics/NAME`, `acls`, `client-quotas`, `scram-credentials`, `controllers/1`,
+    /// `kafka`, `kafka-features` or `flags`.
     ///
     /// # Errors
     /// Returns `INVALID_REQUEST` on field `name` or `principal`.
@@ -62,6 +69,9 @@ impl Scope {
                 Ok(id) => Ok(Self::Controller(NodeId(id))),
                 Err(_) => Err(invalid(id, "must be a node ID")),
             },
+            None if text == "acls" => Ok(Self::Acls),
+            None if text == "client-quotas" => Ok(Self::ClientQuotas),
+            None if text == "scram-credentials" => Ok(Self::ScramCredentials),
             None if text == "kafka" => Ok(Self::Kafka),
             None if text == "kafka-features" => Ok(Self::KafkaFeatures),
             None if text == "flags" => Ok(Self::Flags),
@@ -90,6 +100,9 @@ impl fmt::Display for Scope {
             Self::User(None) => write!(f, "users/{DEFAULT}"),
             Self::Group(name) => write!(f, "groups/{name}"),
             Self::ClientMetrics(name) => write!(f, "client-metrics/{name}"),
+            Self::Acls => f.write_str("acls"),
+            Self::ClientQuotas => f.write_str("client-quotas"),
+            Self::ScramCredentials => f.write_str("scram-credentials"),
             Self::Controller(id) => write!(f, "controllers/{id}"),
             Self::Kafka => f.write_str("kafka"),
             Self::KafkaFeatures => f.write_str("kafka-features"),

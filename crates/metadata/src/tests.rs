@@ -19,3 +19,4 @@ mod names;
 mod partitions;
 mod properties;
 mod released;
+pub(crate) mod security;

@@ -39,8 +39,7 @@ pub struct DescribedConfig<'a> {
 type Layer<'a> = (ConfigSource, &'a str);
 
 impl Image {
-    /// Iterates over all broker and user configs, controller registrations and feature flags,
-    /// ordered by scope and name.
+    /// Iterates over all properties, ordered by scope and name.
     pub fn properties(&self) -> impl Iterator<Item = &Arc<Property>> {
         self.properties.values()
     }
@@ -55,8 +54,18 @@ impl Image {
 
     /// Iterates over the values set directly in `scope`, in name order.
     pub fn configs_in<'a>(&'a self, scope: &Scope) -> impl Iterator<Item = &'a Property> + use<'a> {
+        self.properties_from(scope, "")
+    }
+
+    /// Iterates over the properties in `scope` in name order, skipping names that sort before
+    /// `first`.
+    pub fn properties_from<'a>(
+        &'a self,
+        scope: &Scope,
+        first: &str,
+    ) -> impl Iterator<Item = &'a Property> + use<'a> {
         let scope = scope.clone();
-        let rows = self.properties.range(scope.key("")..);
+        let rows = self.properties.range(scope.key(first)..);
         rows.map(|(_, row)| &**row)
             .take_while(move |row| row.scope == scope)
     }

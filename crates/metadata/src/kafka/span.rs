@@ -108,7 +108,13 @@ impl TopicEdit {
 /// Whether brokers are told about changes to this property.
 fn has_record(scope: &Scope, name: &str) -> bool {
     match scope {
-        Scope::Broker(_) | Scope::Group(_) | Scope::ClientMetrics(_) | Scope::KafkaFeatures => true,
+        Scope::Broker(_)
+        | Scope::Group(_)
+        | Scope::ClientMetrics(_)
+        | Scope::Acls
+        | Scope::ClientQuotas
+        | Scope::ScramCredentials
+        | Scope::KafkaFeatures => true,
         Scope::Kafka => name == VOTERS,
         Scope::User(_) | Scope::Controller(_) | Scope::Flags => false,
     }

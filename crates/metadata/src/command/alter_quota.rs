@@ -1,0 +1,100 @@
+//! `ALTER_CLIENT_QUOTA` changes the quotas of one entity, like an entry of Kafka's
+//! `AlterClientQuotas`.
+
+use std::sync::Arc;
+
+use super::body::Body;
+use super::decision::{Context, Decision, repeated};
+use crate::changes::Change;
+use crate::kafka::{Quota, QuotaEntity, QuotaKey};
+use crate::rejection::{Rejection, RejectionCode};
+#[cfg(test)]
+use crate::reply::Reply;
+#[cfg(test)]
+use crate::tests::{drawn, security};
+use crate::wire::{wire_list, wire_struct};
+
+/// A set of quota edits that is applied atomically to one entity.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterClientQuota {
+    pub entity: QuotaEntity,
+    /// At most one edit per quota.
+    pub edits: Vec<QuotaEdit>,
+}
+
+/// A change to a single quota.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct QuotaEdit {
+    pub name: String,
+    /// See [`Quota::value`]. `None` removes the quota. As in Kafka, its name is then not validated.
+    pub value: Option<String>,
+}
+
+impl Body for AlterClientQuota {
+    fn check(&self) -> Result<(), Rejection> {
+        self.entity.check()?;
+        if let Some(name) = repeated(self.edits.iter().map(|edit| &edit.name)) {
+            let rule = "the quota appears more than once in the request";
+            let code = RejectionCode::InvalidRequest;
+            return Err(Rejection::new(code, "key", name, rule));
+        }
+        for edit in &self.edits {
+            if let Some(value) = edit.value.clone() {
+                let key = self.key(edit);
+                Quota { key, value }.check()?;
+            }
+        }
+        Ok(())
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let entity = QuotaEntity {
+            client_id: Some(crate::kafka::EntityName::Default),
+            ..security::user("ann")
+        };
+        let edits = vec![
+            security::quota_edit("request_percentage", Some("12.5")),
+            security::quota_edit("producer_byte_rate", None),
+        ];
+        Some((Self { entity, edits }, Reply::KafkaUpdated(2)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let entity = security::user(drawn::one_of(rng, &["ann", "a|b"]));
+        let name = drawn::one_of(rng, &["producer_byte_rate", "request_percentage"]);
+        let value = drawn::one_of(rng, &[None, Some("100"), Some("0.5")]);
+        let edits = vec![security::quota_edit(name, value)];
+        Some(Self { entity, edits })
+    }
+}
+
+impl AlterClientQuota {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let image = context.serving_kafka()?;
+        let mut changes = Vec::new();
+        for edit in &self.edits {
+            let key = self.key(edit);
+            if image.quota(&key) == edit.value.as_deref() {
+                continue;
+            }
+            changes.push(match edit.value.clone() {
+                Some(value) => Change::PutProperty(Arc::new(Quota { key, value }.to_property())),
+                None => Change::DeleteProperty(key.key()),
+            });
+        }
+        Ok(Decision::for_kafka(changes))
+    }
+
+    fn key(&self, edit: &QuotaEdit) -> QuotaKey {
+        QuotaKey {
+            entity: self.entity.clone(),
+            name: edit.name.clone(),
+        }
+    }
+}
+
+wire_struct! { AlterClientQuota = AlterClientQuota { entity, edits } }
+wire_struct! { QuotaEdit = QuotaEdit { name, value } }
+wire_list!(QuotaEdit);

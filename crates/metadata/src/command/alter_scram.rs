@@ -1,0 +1,79 @@
+//! `ALTER_SCRAM_CREDENTIALS` sets and deletes SCRAM credentials, like Kafka's
+//! `AlterUserScramCredentials`.
+
+use std::sync::Arc;
+
+use super::body::Body;
+use super::decision::{Context, Decision, repeated};
+use crate::changes::Change;
+use crate::kafka::{ScramCredential, ScramUser};
+use crate::rejection::{Rejection, RejectionCode};
+#[cfg(test)]
+use crate::reply::Reply;
+#[cfg(test)]
+use crate::tests::{drawn, security};
+use crate::wire::wire_struct;
+
+/// The maximum number of credentials that one command sets and deletes.
+pub const SCRAM_CHANGES_MAX: usize = 10_000;
+
+/// A request to change credentials atomically. Each may appear only once.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AlterScramCredentials {
+    /// These are written even if they are unchanged, so that the reply cannot confirm a guess.
+    pub upsert: Vec<ScramCredential>,
+    /// Those that do not exist are ignored.
+    pub delete: Vec<ScramUser>,
+}
+
+impl Body for AlterScramCredentials {
+    fn check(&self) -> Result<(), Rejection> {
+        let code = RejectionCode::InvalidRequest;
+        let count = self.upsert.len() + self.delete.len();
+        if count > SCRAM_CHANGES_MAX {
+            let rule = format!("a request can change at most {SCRAM_CHANGES_MAX} credentials");
+            return Err(Rejection::new(code, "credentials", count, &rule));
+        }
+        self.upsert.iter().try_for_each(ScramCredential::check)?;
+        self.delete.iter().try_for_each(ScramUser::check)?;
+        let users = self.upsert.iter().map(|credential| &credential.user);
+        repeated(users.chain(&self.delete)).map_or(Ok(()), |user| {
+            let rule = "the credential appears more than once in the request";
+            Err(Rejection::new(code, "credentials", user, rule))
+        })
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let upsert = vec![security::credential("ann")];
+        let delete = vec![security::credential("bob").user];
+        Some((Self { upsert, delete }, Reply::KafkaUpdated(2)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let credential = security::credential(drawn::one_of(rng, &["ann", "a|b"]));
+        let mut alter = Self::default();
+        if rng.once_in(3) {
+            alter.delete.push(credential.user);
+        } else {
+            alter.upsert.push(credential);
+        }
+        Some(alter)
+    }
+}
+
+impl AlterScramCredentials {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let image = context.serving_kafka()?;
+        let keys = self.delete.iter().map(ScramUser::key);
+        let deletions = keys
+            .filter(|key| image.property(&key.scope, &key.name).is_some())
+            .map(Change::DeleteProperty);
+        let rows = self.upsert.iter().map(ScramCredential::to_property);
+        let upserts = rows.map(|row| Change::PutProperty(Arc::new(row)));
+        Ok(Decision::for_kafka(deletions.chain(upserts).collect()))
+    }
+}
+
+wire_struct! { AlterScramCredentials = AlterScramCredentials { upsert, delete } }
