@@ -632,7 +632,7 @@ fn examples_contain_no_unknown_fields() {
             assert_eq!(lost(&object, &stored, ""), [""; 0], "{}", path.display());
         }
     }
-    assert_eq!(seen, 5);
+    assert_eq!(seen, 6);
 }
 
 /// Round-trips a resource through our Rust types.

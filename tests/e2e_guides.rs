@@ -39,10 +39,11 @@ type Steps = &'static [(&'static str, Action)];
 
 /// The guides in the order in which they run. Each one continues with the quorum that the previous
 /// one left.
-const GUIDES: [(&str, Steps); 12] = [
+const GUIDES: [(&str, Steps); 13] = [
     ("install-kubernetes.md", INSTALL),
     ("platforms-kubernetes.md", PLATFORMS),
     ("gitops-kubernetes.md", GITOPS),
+    ("kafka-kubernetes.md", KAFKA),
     ("monitor.md", MONITOR),
     ("troubleshoot.md", TROUBLESHOOT),
     ("scale-kubernetes.md", SCALE),
@@ -56,6 +57,7 @@ const GUIDES: [(&str, Steps); 12] = [
 
 const BUILDS_IMAGES: Action = Skip("needs Docker and a registry or kind; see the image suite");
 const PART_OF_TOUR: Action = Skip("e2e_tour runs it");
+const NEEDS_BROKERS: Action = Skip("e2e_kafka runs it");
 const NEEDS_S3: Action = DryRun("needs a cloud account; e2e_backup uses a fake S3 server");
 const NO_PROMETHEUS_OPERATOR: &str = "the test cluster has no Prometheus Operator";
 
@@ -80,6 +82,14 @@ const GITOPS: Steps = &[
     ("health", Custom(add_health_checks)),
     ("velero-backup", Skip("the test cluster has no Velero")),
     ("velero-restore", Skip("the test cluster has no Velero")),
+];
+
+const KAFKA: Steps = &[
+    ("apply", Skip("e2e_kafka applies it with another image")),
+    ("wait", NEEDS_BROKERS),
+    ("verify", NEEDS_BROKERS),
+    ("rotate-ca", NEEDS_BROKERS),
+    ("delete", Skip("e2e_kafka deletes its namespace instead")),
 ];
 
 const MONITOR: Steps = &[

@@ -80,7 +80,7 @@ fn api_server_accepts_every_example() {
             );
         }
     }
-    assert_eq!(seen, 5);
+    assert_eq!(seen, 6);
 }
 
 #[test]

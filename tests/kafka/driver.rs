@@ -25,8 +25,14 @@ impl Driver {
     /// Starts the driver in `dir`, where it logs to `driver.log`. It compiles in the background.
     pub(crate) fn start(dir: &Path) -> anyhow::Result<Self> {
         std::fs::write(dir.join("Driver.java"), include_str!("Driver.java"))?;
-        let mut process = Command::from(Distribution::newest()?.java())
-            .arg("Driver.java")
+        let mut java = Command::from(Distribution::newest()?.java());
+        java.arg("Driver.java");
+        Self::spawn(java, dir)
+    }
+
+    /// Like [`Self::start`], with a command that runs the driver, for example in a pod.
+    pub(crate) fn spawn(mut command: Command, dir: &Path) -> anyhow::Result<Self> {
+        let mut process = command
             .current_dir(dir)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -17,6 +17,7 @@ pub use broker::Broker;
 pub use connection::Connection;
 pub use controller::Controller;
 pub use distribution::Distribution;
+pub use server::first_fault;
 
 /// The cluster ID of local quorums, and of the KRaft controller.
 pub const CLUSTER_ID: &str = "dmq";

@@ -158,7 +158,7 @@ impl Server {
 }
 
 /// Returns the first fault in `log`, with the start of its stack trace.
-fn first_fault(log: &str) -> Option<String> {
+pub fn first_fault(log: &str) -> Option<String> {
     let is_fault = |line: &str| FAULTS.iter().any(|fault| line.contains(fault));
     let lines = log.lines().skip_while(|line| !is_fault(line));
     let lines: Vec<&str> = lines.take(20).collect();
