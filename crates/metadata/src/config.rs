@@ -103,15 +103,19 @@ impl ConfigSpec {
     /// # Errors
     /// Returns `INVALID_CONFIG` if the value is invalid.
     pub fn canonical(&self, field: &str, value: &str) -> Result<String, Rejection> {
-        self.kind.canonical(value).ok_or_else(|| {
-            let rule = format!("{} must be {}", self.name, self.kind.rule());
-            let value = if self.is_sensitive() {
-                "(hidden)"
-            } else {
-                value
-            };
-            Rejection::new(RejectionCode::InvalidConfig, field, value, &rule)
-        })
+        let canonical = self.kind.canonical(value);
+        canonical.ok_or_else(|| self.invalid_value(field, value, &self.kind.rule()))
+    }
+
+    /// Builds the rejection of a value. `valid` describes the values that would be accepted.
+    fn invalid_value(&self, field: &str, value: &str, valid: &str) -> Rejection {
+        let rule = format!("{} must be {valid}", self.name);
+        let value = if self.is_sensitive() {
+            "(hidden)"
+        } else {
+            value
+        };
+        Rejection::new(RejectionCode::InvalidConfig, field, value, &rule)
     }
 
     /// Whether `name` refers to this config, ignoring dots, underscores and case.
@@ -147,10 +151,28 @@ impl TopicConfigs {
     pub fn parse<'a>(
         pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, Rejection> {
+        Self::parse_by(pairs, ConfigSpec::canonical)
+    }
+
+    /// Like [`Self::parse`], for a cluster that serves Kafka. It accepts the same values, but a
+    /// rejection states Kafka's rule.
+    ///
+    /// # Errors
+    /// Returns `INVALID_CONFIG` for the first unknown name or invalid value.
+    pub fn parse_with_kafka<'a>(
+        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Result<Self, Rejection> {
+        Self::parse_by(pairs, ConfigSpec::canonical_with_kafka)
+    }
+
+    fn parse_by<'a>(
+        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
+        canonical: impl Fn(&ConfigSpec, &str, &str) -> Result<String, Rejection>,
+    ) -> Result<Self, Rejection> {
         let mut configs = Self::default();
         for (name, value) in pairs {
             let spec = ConfigSpec::find(None, name)?;
-            configs.put(spec.name, Some(spec.canonical(name, value)?));
+            configs.put(spec.name, Some(canonical(&spec, name, value)?));
         }
         Ok(configs)
     }

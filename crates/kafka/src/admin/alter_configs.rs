@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::{
     AlterConfigs, ConfigAction, ConfigEdit, ConfigResource, Image, Operation, Scope,
 };
@@ -49,7 +50,7 @@ pub(crate) fn incremental_alter_configs(
     _version: i16,
     context: &Context<'_>,
 ) -> Plan<IncrementalAlterConfigsResponse> {
-    incremental(context.image, request, Route::Forwarded)
+    incremental(context, request, Route::Forwarded)
 }
 
 pub(crate) fn incremental_alter_configs_directly(
@@ -57,7 +58,7 @@ pub(crate) fn incremental_alter_configs_directly(
     _version: i16,
     context: &Context<'_>,
 ) -> Plan<IncrementalAlterConfigsResponse> {
-    incremental(context.image, request, Route::Direct)
+    incremental(context, request, Route::Direct)
 }
 
 pub(crate) fn alter_configs(
@@ -65,7 +66,7 @@ pub(crate) fn alter_configs(
     _version: i16,
     context: &Context<'_>,
 ) -> Plan<AlterConfigsResponse> {
-    replacing(context.image, request, Route::Forwarded)
+    replacing(context, request, Route::Forwarded)
 }
 
 pub(crate) fn alter_configs_directly(
@@ -73,11 +74,11 @@ pub(crate) fn alter_configs_directly(
     _version: i16,
     context: &Context<'_>,
 ) -> Plan<AlterConfigsResponse> {
-    replacing(context.image, request, Route::Direct)
+    replacing(context, request, Route::Direct)
 }
 
 fn incremental(
-    image: &Image,
+    context: &Context<'_>,
     request: IncrementalAlterConfigsRequest,
     route: Route,
 ) -> Plan<IncrementalAlterConfigsResponse> {
@@ -86,7 +87,7 @@ fn incremental(
         let edits = configs.map(|config| (config.name, (config.config_operation, config.value)));
         ((given.resource_type, given.resource_name), edits.collect())
     });
-    let plan = plan(image, resources.collect(), Others::Keep, route);
+    let plan = plan(context, resources.collect(), Others::Keep, route);
     plan.with_validate_only(request.validate_only)
         .map(|outcomes| {
             let results = outcomes.into_iter().map(|((kind, name), outcome)| {
@@ -102,7 +103,7 @@ fn incremental(
 }
 
 fn replacing(
-    image: &Image,
+    context: &Context<'_>,
     request: AlterConfigsRequest,
     route: Route,
 ) -> Plan<AlterConfigsResponse> {
@@ -111,7 +112,7 @@ fn replacing(
         let edits = configs.map(|config| (config.name, (SET, config.value)));
         ((given.resource_type, given.resource_name), edits.collect())
     });
-    let plan = plan(image, resources.collect(), Others::Delete, route);
+    let plan = plan(context, resources.collect(), Others::Delete, route);
     plan.with_validate_only(request.validate_only)
         .map(|outcomes| {
             let results = outcomes.into_iter().map(|((kind, name), outcome)| {
@@ -127,21 +128,21 @@ fn replacing(
 }
 
 fn plan(
-    image: &Image,
+    context: &Context<'_>,
     resources: Vec<(Key, Edits)>,
     others: Others,
     route: Route,
 ) -> Plan<Vec<(Key, Outcome)>> {
     let mut items = Vec::new();
     for ((key, edits), unique) in distinct(resources, |(key, _)| key.clone()) {
-        let operation = unique.and_then(|()| operation(image, &key, edits, others, route));
+        let operation = unique.and_then(|()| operation(context, &key, edits, others, route));
         items.push((key, operation));
     }
-    batch::plan(image, items, |_, outcomes| outcomes)
+    batch::plan(context.image, items, |_, outcomes| outcomes)
 }
 
 fn operation(
-    image: &Image,
+    context: &Context<'_>,
     (kind, name): &Key,
     mut edits: Edits,
     others: Others,
@@ -150,6 +151,13 @@ fn operation(
     if ![TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP].contains(kind) {
         let message = format!("unknown resource type {kind}");
         return Err(Failure::new(ResponseError::UnsupportedVersion, message));
+    }
+    let (image, access) = (context.image, &context.access);
+    match (*kind, others) {
+        // Loggers are rejected below. Kafka checks this right first, in incremental requests only.
+        (BROKER_LOGGER, Others::Keep) => access.require_cluster(AclOperation::ClusterAction)?,
+        (BROKER_LOGGER, Others::Delete) => {}
+        _ => resource::authorize(access, AclOperation::AlterConfigs, *kind, name)?,
     }
     let resource = resource::parse(*kind, name)?;
     if others == Others::Delete {
@@ -163,6 +171,7 @@ fn operation(
     if route == Route::Direct {
         alter.check_without_broker()?;
     }
+    alter.check_with_kafka()?;
     Ok(Operation::AlterConfigs(alter))
 }
 

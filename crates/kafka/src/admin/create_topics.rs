@@ -1,5 +1,6 @@
 //! `CreateTopics`.
 
+use dmq_metadata::kafka::{AclOperation, METADATA_TOPIC, ResourceType};
 use dmq_metadata::{
     BrokerId, CreateTopic, Image, LogIndex, Operation, PARTITIONS_PER_COMMAND_MAX, Reply, Topic,
     TopicConfigs, TopicLayout, TopicName, WallTime,
@@ -15,6 +16,7 @@ use super::describe_configs::of_topic;
 use super::{
     batch, distinct, find_topic, int32, invalid_assignment, invalid_request, replicas, status,
 };
+use crate::auth::Access;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::plan::Plan;
@@ -29,16 +31,26 @@ pub(crate) fn create_topics(
     version: i16,
     context: &Context<'_>,
 ) -> Plan<CreateTopicsResponse> {
-    let image = context.image;
-    let total = check_total(image, &request.topics);
+    let (image, access) = (context.image, &context.access);
+    let may_create_any = access.allows_cluster(AclOperation::Create);
+    let mut topics = distinct(request.topics, |topic| topic.name.clone());
+    for (topic, admitted) in &mut topics {
+        if admitted.is_ok() {
+            *admitted = admit(access, may_create_any, &topic.name);
+        }
+    }
+    let wanted = topics.iter().filter(|(_, admitted)| admitted.is_ok());
+    let total = check_total(image, wanted.map(|(topic, _)| topic));
     let mut items = Vec::new();
-    for (topic, unique) in distinct(request.topics, |topic| topic.name.clone()) {
-        let operation = total.clone().and(unique).and_then(|()| {
+    for (topic, admitted) in topics {
+        let operation = total.clone().and(admitted).and_then(|()| {
             operation(context, &topic).map_err(|failure| unless_exists(image, &topic, failure))
         });
         let configs = match &operation {
-            Ok(Operation::CreateTopic(create)) => create.configs.clone(),
-            _ => TopicConfigs::default(),
+            Ok(Operation::CreateTopic(create)) if may_describe(access, &topic.name) => {
+                Some(create.configs.clone())
+            }
+            _ => None,
         };
         items.push(((topic.name, configs), operation));
     }
@@ -53,15 +65,30 @@ pub(crate) fn create_topics(
     plan.with_validate_only(request.validate_only)
 }
 
+fn admit(access: &Access<'_>, may_create_any: bool, name: &str) -> Result<(), Failure> {
+    if name == METADATA_TOPIC {
+        let message = format!("the name {METADATA_TOPIC} is reserved for Kafka's metadata log");
+        Err(invalid_request(message))
+    } else if may_create_any {
+        Ok(())
+    } else {
+        access.require_topic(AclOperation::Create, name)
+    }
+}
+
+fn may_describe(access: &Access<'_>, name: &str) -> bool {
+    access.allows(AclOperation::DescribeConfigs, ResourceType::Topic, name)
+}
+
 /// Bounds the work of one request, with the same limit as Kafka.
-fn check_total(image: &Image, topics: &[CreatableTopic]) -> Result<(), Failure> {
+fn check_total<'a>(image: &Image, topics: impl Iterator<Item = &'a CreatableTopic>) -> Result<(), Failure> {
     let partitions = |topic: &CreatableTopic| match (topic.assignments.len(), topic.num_partitions)
     {
         (0, UNSET) => image.default_partitions() as usize,
         (0, count) => usize::try_from(count).unwrap_or(0),
         (assigned, _) => assigned,
     };
-    let total = topics.iter().map(partitions).fold(0, usize::saturating_add);
+    let total = topics.map(partitions).fold(0, usize::saturating_add);
     if total <= PARTITIONS_PER_COMMAND_MAX as usize {
         return Ok(());
     }
@@ -106,7 +133,7 @@ fn configs(topic: &CreatableTopic) -> Result<TopicConfigs, Failure> {
         };
         pairs.push((config.name.as_str(), value.as_str()));
     }
-    Ok(TopicConfigs::parse(pairs)?)
+    Ok(TopicConfigs::parse_with_kafka(pairs)?)
 }
 
 fn automatic(image: &Image, topic: &CreatableTopic) -> Result<TopicLayout, Failure> {
@@ -157,10 +184,11 @@ fn assigned(topic: &CreatableTopic) -> Result<Vec<Vec<BrokerId>>, Failure> {
     Ok(assigned)
 }
 
+/// `configs` is `None` if the client may not see them.
 fn result(
     image: &Image,
     version: i16,
-    configs: TopicConfigs,
+    configs: Option<TopicConfigs>,
     outcome: Outcome,
 ) -> CreatableTopicResult {
     let (code, message) = status(&outcome);
@@ -169,6 +197,10 @@ fn result(
         .with_error_message(message);
     let (Ok(Reply::TopicCreated(created)), DESCRIBES_TOPIC..) = (outcome, version) else {
         return result;
+    };
+    let result = result.with_topic_id(created.topic_id.0);
+    let Some(configs) = configs else {
+        return result.with_topic_config_error_code(ResponseError::TopicAuthorizationFailed.code());
     };
     // The image lacks a topic that was only validated, or that has been deleted again.
     let topic = Topic {
@@ -187,7 +219,6 @@ fn result(
             .with_config_source(config.config_source)
     });
     result
-        .with_topic_id(topic.id.0)
         .with_num_partitions(int32(topic.partition_count))
         .with_replication_factor(i16::try_from(topic.replication_factor).unwrap_or(i16::MAX))
         .with_configs(Some(configs.collect()))

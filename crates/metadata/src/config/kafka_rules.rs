@@ -70,6 +70,25 @@ impl ConfigSpec {
         self
     }
 
+    /// Like [`Self::canonical`], but a rejection offers only values that Kafka accepts too.
+    pub(crate) fn canonical_with_kafka(
+        &self,
+        field: &str,
+        value: &str,
+    ) -> Result<String, Rejection> {
+        self.kind.canonical(value).ok_or_else(|| {
+            let valid = match self.name {
+                "remote.storage.enable" => {
+                    "false, because tiered storage is not supported".to_owned()
+                }
+                "compression.gzip.level" => "from 1 to 9, or -1 for the default".to_owned(),
+                "log.retention.ms" => "an integer of at least 1, or -1 for no limit".to_owned(),
+                _ => self.for_kafka().kind.rule(),
+            };
+            self.invalid_value(field, value, &valid)
+        })
+    }
+
     /// Checks a canonical value against Kafka's rules. `field` is the name to report.
     pub(crate) fn check_for_kafka(&self, field: &str, value: &str) -> Result<(), Rejection> {
         self.for_kafka().canonical(field, value)?;

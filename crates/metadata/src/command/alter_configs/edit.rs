@@ -2,10 +2,27 @@
 
 use std::fmt;
 
-use super::{ConfigAction, ConfigEdit};
+use super::{AlterConfigs, ConfigAction, ConfigEdit};
 use crate::config::{ConfigKind, ConfigSpec, Named, may_be_sensitive};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
+
+impl AlterConfigs {
+    /// Checks the values for a cluster that serves Kafka. It rejects nothing that
+    /// [`crate::Command::check`] accepts, but states Kafka's rule, so call it first.
+    ///
+    /// # Errors
+    /// Returns `INVALID_CONFIG` for the first unknown name or invalid value.
+    pub fn check_with_kafka(&self) -> Result<(), Rejection> {
+        for edit in &self.edits {
+            let spec = ConfigSpec::find(self.resource.scope(), &edit.name)?;
+            if edit.action == ConfigAction::Set {
+                spec.canonical_with_kafka(&edit.name, &edit.value)?;
+            }
+        }
+        Ok(())
+    }
+}
 
 impl ConfigEdit {
     pub(super) fn check(&self, scope: Option<&Scope>) -> Result<Named<'_>, Rejection> {

@@ -402,3 +402,44 @@ fn brokers_receive_only_values_that_kafka_rules_accept() {
         }
     }
 }
+
+#[test]
+fn rejection_offers_only_values_that_kafka_accepts() {
+    let codecs = "one of producer, gzip, snappy, lz4, zstd, uncompressed";
+    for (owner, name, value, valid) in [
+        ("orders", "compression.type", "brotli", codecs),
+        ("orders", "segment.bytes", "1", "an integer from 1048576 to"),
+        ("orders", "compression.gzip.level", "10", "from 1 to 9"),
+        ("orders", "remote.storage.enable", "yes", "false"),
+        ("brokers/default", "compression.type", "brotli", codecs),
+        (
+            "brokers/1",
+            "log.retention.ms",
+            "-2",
+            "an integer of at least 1",
+        ),
+    ] {
+        let alter = configure(owner, Set, name, value);
+        let rejection = alter.check_with_kafka().unwrap_err();
+        let expected = format!("{name} is '{value}': {name} must be {valid}");
+        assert!(rejection.message.starts_with(&expected), "{rejection}");
+        let common = Command::AlterConfigs(alter).check().unwrap_err();
+        assert_eq!(
+            (common.code, &common.field),
+            (rejection.code, &rejection.field)
+        );
+        if owner == "orders" {
+            assert_eq!(
+                TopicConfigs::parse_with_kafka([(name, value)]),
+                Err(rejection)
+            );
+        }
+    }
+    // Only `apply` rejects these, so that each operation of a batch still has its own outcome.
+    for (owner, name, value) in BREAKING {
+        assert_eq!(
+            configure(owner, Set, name, value).check_with_kafka(),
+            Ok(())
+        );
+    }
+}

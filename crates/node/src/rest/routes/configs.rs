@@ -153,6 +153,7 @@ async fn alter(
     let edits = to_alter(resource, &write.body);
     if handle.view().image.serves_kafka() {
         edits.check_without_broker()?;
+        edits.check_with_kafka()?;
     } else {
         edits.check_without_kafka()?;
     }

@@ -145,7 +145,7 @@ pub(in crate::rest) fn to_create(
         topic_id: crate::runtime::ids::new_topic_id(),
         name: TopicName::parse(name)?,
         layout: layout(body)?,
-        configs: configs(body)?,
+        configs: configs(body, image)?,
     };
     // Kafka brokers use the lower of `min.insync.replicas` and the replica count.
     if !image.serves_kafka() {
@@ -208,14 +208,17 @@ fn partition_count(body: &CreateTopicRequest) -> Result<Option<u32>, ApiError> {
     }
 }
 
-fn configs(body: &CreateTopicRequest) -> Result<TopicConfigs, ApiError> {
+fn configs(body: &CreateTopicRequest, image: &Image) -> Result<TopicConfigs, ApiError> {
     let given = body.configs.iter().flatten();
     let texts: Vec<(&str, String)> = given
         .map(|(name, value)| (name.as_str(), value.to_string()))
         .collect();
-    Ok(TopicConfigs::parse(
-        texts.iter().map(|(name, value)| (*name, value.as_str())),
-    )?)
+    let pairs = texts.iter().map(|(name, value)| (*name, value.as_str()));
+    Ok(if image.serves_kafka() {
+        TopicConfigs::parse_with_kafka(pairs)?
+    } else {
+        TopicConfigs::parse(pairs)?
+    })
 }
 
 /// Lists topics in name order, one page at a time.
