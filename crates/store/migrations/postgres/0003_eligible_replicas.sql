@@ -28,3 +28,29 @@ CREATE OR REPLACE VIEW offline_partitions AS
 SELECT topic, partition_id, replicas, isr, eligible_leader_replicas, last_known_leader
 FROM partition_overview
 WHERE offline;
+
+-- The name of an ACL or a quota holds fields separated by |. Within a field, | is %7C and % is %25.
+CREATE VIEW acls AS
+SELECT split_part(name, '|', 1) AS resource_type,
+       split_part(name, '|', 2) AS pattern_type,
+       replace(replace(split_part(name, '|', 3), '%7C', '|'), '%25', '%') AS resource_name,
+       replace(replace(split_part(name, '|', 4), '%7C', '|'), '%25', '%') AS principal,
+       replace(replace(split_part(name, '|', 5), '%7C', '|'), '%25', '%') AS host,
+       split_part(name, '|', 6) AS operation,
+       split_part(name, '|', 7) AS permission
+FROM cluster_properties
+WHERE scope = 'acls';
+
+-- A part of an entity is empty if it is absent, * for the default, and otherwise = and a name.
+CREATE VIEW client_quotas AS
+SELECT replace(replace(substr(nullif(split_part(name, '|', 1), ''), 2), '%7C', '|'), '%25', '%') AS user_name,
+       replace(replace(substr(nullif(split_part(name, '|', 2), ''), 2), '%7C', '|'), '%25', '%') AS client_id,
+       replace(replace(substr(nullif(split_part(name, '|', 3), ''), 2), '%7C', '|'), '%25', '%') AS ip,
+       split_part(name, '|', 4) AS name,
+       -- A query's own conditions may be evaluated on the rows of other scopes too.
+       CASE WHEN scope = 'client-quotas' THEN value::double precision END AS value
+FROM cluster_properties
+WHERE scope = 'client-quotas';
+
+COMMENT ON VIEW acls IS 'DMQ Metadata: the ACLs of Kafka';
+COMMENT ON VIEW client_quotas IS 'DMQ Metadata: the client quotas of Kafka';

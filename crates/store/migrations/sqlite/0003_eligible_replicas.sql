@@ -30,3 +30,25 @@ CREATE VIEW offline_partitions AS
 SELECT topic, partition_id, replicas, isr, eligible_leader_replicas, last_known_leader
 FROM partition_overview
 WHERE offline;
+
+-- The name of an ACL or a quota holds fields separated by |. Within a field, | is %7C and % is %25.
+CREATE VIEW acls AS
+SELECT json_extract(fields, '$[0]') AS resource_type,
+       json_extract(fields, '$[1]') AS pattern_type,
+       replace(replace(json_extract(fields, '$[2]'), '%7C', '|'), '%25', '%') AS resource_name,
+       replace(replace(json_extract(fields, '$[3]'), '%7C', '|'), '%25', '%') AS principal,
+       replace(replace(json_extract(fields, '$[4]'), '%7C', '|'), '%25', '%') AS host,
+       json_extract(fields, '$[5]') AS operation,
+       json_extract(fields, '$[6]') AS permission
+FROM (SELECT scope, value, '[' || replace(json_quote(name), '|', '","') || ']' AS fields FROM cluster_properties)
+WHERE scope = 'acls';
+
+-- A part of an entity is empty if it is absent, * for the default, and otherwise = and a name.
+CREATE VIEW client_quotas AS
+SELECT replace(replace(substr(nullif(json_extract(fields, '$[0]'), ''), 2), '%7C', '|'), '%25', '%') AS user_name,
+       replace(replace(substr(nullif(json_extract(fields, '$[1]'), ''), 2), '%7C', '|'), '%25', '%') AS client_id,
+       replace(replace(substr(nullif(json_extract(fields, '$[2]'), ''), 2), '%7C', '|'), '%25', '%') AS ip,
+       json_extract(fields, '$[3]') AS name,
+       CAST(value AS REAL) AS value
+FROM (SELECT scope, value, '[' || replace(json_quote(name), '|', '","') || ']' AS fields FROM cluster_properties)
+WHERE scope = 'client-quotas';

@@ -1,22 +1,139 @@
 //! The conformance case for the columns and property scopes of a cluster that serves Kafka.
 
-use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
+use dmq_ids::Rng;
+use dmq_metadata::kafka::{
+    Acl, AclOperation, BrokerFeature, EntityName, FEATURES, NAME_LENGTH_MAX, PatternType,
+    Permission, QuotaEntity, Registration, ResourceType, ScramCredential, ScramMechanism,
+    ScramUser, Voter,
+};
 use dmq_metadata::{
-    AssignDirectories, BrokerEpoch, BrokerId, BrokerSession, Command, ConfigAction, CreateTopic,
-    DirectoryAssignment, DirectoryId, EnableKafka, FailDirectories, FeatureLevel, NodeId,
-    PartitionId, RegisterBroker, Rejection, TopicConfigs, TopicId, TopicLayout,
+    AlterAcls, AlterClientQuota, AlterScramCredentials, AssignDirectories, BrokerEpoch, BrokerId,
+    BrokerSession, Command, ConfigAction, CreateTopic, DirectoryAssignment, DirectoryId,
+    EnableKafka, FailDirectories, FeatureLevel, NodeId, PartitionId, QuotaEdit, RegisterBroker,
+    Rejection, TopicConfigs, TopicId, TopicLayout,
 };
 use uuid::Uuid;
 
 use super::Backend;
 use super::controller::{edit, history_of, registration, round_trip};
+use super::history::History;
 use crate::StoreError;
+
+/// Text that needs escaping in a property's name, in JSON, in SQL and in `COPY`.
+const HOSTILE: &str = "o'b \"\\|%7C%\t\nü😀\\";
+
+/// Queries against [`kafka_history`] and their expected results.
+pub const KAFKA_VIEW_EXPECTATIONS: [(&str, i64); 8] = [
+    ("SELECT count(*) FROM acls", 2),
+    (
+        "SELECT count(*) FROM acls WHERE resource_type = 'TRANSACTIONAL_ID' \
+         AND pattern_type = 'PREFIXED' AND resource_name = 'o''b \"\\|%7C%\t\nü😀\\' \
+         AND principal = 'User:' || resource_name AND host = resource_name \
+         AND operation = 'DESCRIBE_CONFIGS' AND permission = 'DENY'",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM acls WHERE length(resource_name) = 1024 AND length(principal) = 1024",
+        1,
+    ),
+    ("SELECT count(*) FROM client_quotas WHERE value > 0", 2),
+    (
+        "SELECT count(*) FROM client_quotas WHERE user_name = 'o''b \"\\|%7C%\t\nü😀\\' \
+         AND client_id = '' AND ip IS NULL AND name = 'request_percentage' AND value = 12.5",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM client_quotas WHERE user_name IS NULL AND client_id IS NULL \
+         AND ip = '::1' AND value = 7",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM cluster_properties WHERE scope = 'scram-credentials'",
+        1,
+    ),
+    (
+        "SELECT count(value) FROM cluster_properties WHERE scope = 'scram-credentials'",
+        0,
+    ),
+];
 
 /// Writes assigned, unassigned and failed log directories, Kafka registrations, and properties in
 /// each of Kafka's scopes.
 pub async fn kafka_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
-    let history = history_of(commands().expect("valid names"));
-    round_trip(backend, &history).await
+    round_trip(backend, &kafka_history()).await
+}
+
+/// Builds the history of a cluster that serves Kafka.
+pub fn kafka_history() -> History {
+    let mut history = history_of(commands().expect("valid names"));
+    for command in acls().into_iter().chain(quotas_and_credential()) {
+        let mut envelope = history.wrap(command);
+        // A random key may repeat an earlier one, which would reject the command.
+        envelope.idempotency = None;
+        history.append(Some(&envelope));
+    }
+    history
+}
+
+fn acls() -> Vec<Command> {
+    let acl = |name: &str, principal: &str, host: &str| Acl {
+        resource_type: ResourceType::TransactionalId,
+        pattern: PatternType::Prefixed,
+        resource_name: name.to_owned(),
+        principal: format!("User:{principal}"),
+        host: host.to_owned(),
+        operation: AclOperation::DescribeConfigs,
+        permission: Permission::Deny,
+    };
+    // PostgreSQL compresses index entries, so only random text shows that the longest key fits.
+    let (mut rng, letters) = (Rng::new(1), Vec::from_iter(('A'..='Z').chain('a'..='z')));
+    let mut random =
+        |length: usize| -> String { (0..length).filter_map(|_| rng.pick(&letters)).collect() };
+    let (name, user) = (
+        random(NAME_LENGTH_MAX),
+        random(NAME_LENGTH_MAX - "User:".len()),
+    );
+    let longest = acl(&name, &user, &random(255));
+    let deleted = acl("a", "ann", "*");
+    let create = vec![acl(HOSTILE, HOSTILE, HOSTILE), longest, deleted.clone()];
+    let alter = |create, delete| Command::AlterAcls(AlterAcls { create, delete });
+    vec![alter(create, Vec::new()), alter(Vec::new(), vec![deleted])]
+}
+
+fn quotas_and_credential() -> Vec<Command> {
+    let named = |name: &str| Some(EntityName::Named(name.to_owned()));
+    let quota = |entity, name: &str, value: &str| {
+        let (name, value) = (name.to_owned(), Some(value.to_owned()));
+        let edits = vec![QuotaEdit { name, value }];
+        Command::AlterClientQuota(AlterClientQuota { entity, edits })
+    };
+    let client = QuotaEntity {
+        user: named(HOSTILE),
+        client_id: Some(EntityName::Default),
+        ip: None,
+    };
+    let address = QuotaEntity {
+        ip: named("::1"),
+        ..QuotaEntity::default()
+    };
+    let credential = ScramCredential {
+        user: ScramUser {
+            name: HOSTILE.to_owned(),
+            mechanism: ScramMechanism::Sha512,
+        },
+        salt: vec![1; 16],
+        stored_key: vec![2; 64],
+        server_key: vec![3; 64],
+        iterations: 4_096,
+    };
+    vec![
+        quota(client, "request_percentage", "12.5"),
+        quota(address, "connection_creation_rate", "7"),
+        Command::AlterScramCredentials(AlterScramCredentials {
+            upsert: vec![credential],
+            delete: Vec::new(),
+        }),
+    ]
 }
 
 fn commands() -> Result<Vec<Command>, Rejection> {

@@ -384,6 +384,17 @@ async fn views_show_reassignments_leaders_and_under_replication() {
     }
 }
 
+#[tokio::test]
+async fn views_show_acls_and_quotas_but_no_credentials() {
+    let (database, history) = (Sqlite::new(), dmq_store::conformance::kafka_history());
+    bring_to(&mut *database.open(), &history, history.last().0)
+        .await
+        .unwrap();
+    for (query, expected) in dmq_store::conformance::KAFKA_VIEW_EXPECTATIONS {
+        assert_eq!(database.number(query), expected, "{query}");
+    }
+}
+
 /// A column missing from `columns.txt` could be dropped without being detected.
 #[tokio::test]
 async fn expected_column_list_is_complete() {
