@@ -1,9 +1,11 @@
-//! The state of the listener for Apache Kafka brokers.
+//! The state of the listener for Apache Kafka brokers, and Kafka's ACLs and quotas.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
+
+use super::query::Consistency;
 
 /// Response to `GET /kafka`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -55,4 +57,125 @@ pub struct HeldBroker {
 pub struct ConfirmRecoveryResponse {
     /// False if there was no restore or recovery to confirm.
     pub confirmed: bool,
+}
+
+/// Query parameters of `GET /kafka/acls`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct ListAclsQuery {
+    /// Read consistency. Default: `local`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    pub consistency: Option<Consistency>,
+    /// Wait until this node has applied this index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_index: Option<u64>,
+    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<u64>,
+    /// Maximum number of ACLs to return. Range: 1 to 1000. Default: 100.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u32>,
+    /// The `next` value of the previous page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+    /// Return only ACLs on this type of resource, such as `TOPIC` or `GROUP`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource_type: Option<String>,
+    /// Return only ACLs with exactly this resource name. Prefixes and `*` are not expanded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resource_name: Option<String>,
+    /// Return only ACLs with exactly this principal, such as `User:alice`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub principal: Option<String>,
+    /// Pin the current state so that later pages are consistent with this one. The pin expires
+    /// after 60 s without use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pin: Option<bool>,
+    /// Read from a pinned state. Pass the `X-Metadata-Index` of the page requested with `pin`, and
+    /// send the request to the same node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_index: Option<u64>,
+}
+
+/// A page of Kafka's ACLs, ordered by resource.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct KafkaAclList {
+    /// The ACLs on this page.
+    pub acls: Vec<KafkaAcl>,
+    /// The `after` value for the next page, or null on the last page.
+    pub next: Option<String>,
+}
+
+/// A rule that allows or denies an operation on Kafka resources.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct KafkaAcl {
+    /// `TOPIC`, `GROUP`, `CLUSTER`, `TRANSACTIONAL_ID`, `DELEGATION_TOKEN` or `USER`.
+    pub resource_type: String,
+    /// `LITERAL` or `PREFIXED`.
+    pub pattern_type: String,
+    /// The name or prefix of the resource. A literal `*` matches every name.
+    pub resource_name: String,
+    /// The principal, such as `User:alice`. `User:*` matches every user.
+    pub principal: String,
+    /// The client's address, or `*` for any.
+    pub host: String,
+    /// Kafka's name for the operation, such as `READ` or `ALL`.
+    pub operation: String,
+    /// `ALLOW` or `DENY`.
+    pub permission: String,
+}
+
+/// Query parameters of `GET /kafka/quotas`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct ListQuotasQuery {
+    /// Read consistency. Default: `local`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    pub consistency: Option<Consistency>,
+    /// Wait until this node has applied this index.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_index: Option<u64>,
+    /// Timeout in milliseconds. Range: 1 to 60000. Default: 5000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout_ms: Option<u64>,
+    /// Maximum number of quotas to return. Range: 1 to 1000. Default: 100.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u32>,
+    /// The `next` value of the previous page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub after: Option<String>,
+    /// Pin the current state so that later pages are consistent with this one. The pin expires
+    /// after 60 s without use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pin: Option<bool>,
+    /// Read from a pinned state. Pass the `X-Metadata-Index` of the page requested with `pin`, and
+    /// send the request to the same node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_index: Option<u64>,
+}
+
+/// A page of Kafka's client quotas, ordered by entity.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct KafkaQuotaList {
+    /// The quotas on this page.
+    pub quotas: Vec<KafkaQuota>,
+    /// The `after` value for the next page, or null on the last page.
+    pub next: Option<String>,
+}
+
+/// A limit that Kafka brokers enforce on clients.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct KafkaQuota {
+    /// The `user`, the `client-id`, both, or the `ip` that the quota applies to. A null name
+    /// selects the default.
+    pub entity: BTreeMap<String, Option<String>>,
+    /// Kafka's name for the quota, such as `producer_byte_rate`.
+    pub name: String,
+    /// The limit, in the quota's own unit.
+    pub value: f64,
 }

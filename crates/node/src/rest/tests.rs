@@ -14,6 +14,7 @@ mod events;
 mod eviction;
 mod fake;
 mod kafka_controller;
+mod kafka_state;
 mod key_limits;
 mod members;
 mod openapi;

@@ -1,5 +1,7 @@
 //! Routes for the state of the Kafka listener, and for confirming a recovery.
 
+mod lists;
+
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse, KafkaVoter};
@@ -22,7 +24,9 @@ use crate::runtime::handle::Handle;
 const CONFIG_PROBLEMS_MAX: usize = 100;
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
-    vec![routes!(get_kafka), routes!(confirm_recovery)]
+    let mut all = vec![routes!(get_kafka), routes!(confirm_recovery)];
+    all.extend(lists::routes());
+    all
 }
 
 /// Returns the state of the listener for Apache Kafka brokers.

@@ -112,7 +112,12 @@ fn kind_of(scope: &Scope) -> Kind {
 fn is_internal(scope: &Scope) -> bool {
     matches!(
         scope,
-        Scope::Controller(_) | Scope::Kafka | Scope::KafkaFeatures
+        Scope::Acls
+            | Scope::ClientQuotas
+            | Scope::ScramCredentials
+            | Scope::Controller(_)
+            | Scope::Kafka
+            | Scope::KafkaFeatures
     )
 }
 
@@ -181,4 +186,27 @@ fn other(change: &Change) -> Option<ChangedRow> {
         },
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_metadata::Property;
+
+    use super::*;
+
+    #[test]
+    fn acls_quotas_and_credentials_are_not_streamed() {
+        for (scope, is_streamed) in [
+            (Scope::Acls, false),
+            (Scope::ClientQuotas, false),
+            (Scope::ScramCredentials, false),
+            (Scope::User(None), true),
+        ] {
+            let deletion = Change::DeleteProperty(scope.key("name"));
+            let (name, value) = ("name".to_owned(), "value".to_owned());
+            let put = Change::PutProperty(Property { scope, name, value }.into());
+            assert_eq!(other(&put).is_some(), is_streamed, "{put:?}");
+            assert_eq!(other(&deletion).is_some(), is_streamed, "{deletion:?}");
+        }
+    }
 }

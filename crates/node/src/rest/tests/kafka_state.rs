@@ -1,0 +1,178 @@
+//! Tests the lists of Kafka's ACLs and quotas, and the config messages of a cluster with Kafka.
+
+use dmq_metadata::kafka::{
+    Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
+    ScramCredential, ScramMechanism, ScramUser, Voter,
+};
+use dmq_metadata::{
+    AlterAcls, AlterClientQuota, AlterScramCredentials, Command, DirectoryId, EnableKafka, NodeId,
+    QuotaEdit,
+};
+use serde_json::{Value, json};
+
+use super::fake::TestServer;
+
+fn serving() -> TestServer {
+    let server = TestServer::new();
+    let voters = vec![Voter {
+        node: NodeId(1),
+        directory: DirectoryId::from_u128(1_000),
+        listener: "CONTROLLER".parse().unwrap(),
+        host: "meta-1".parse().unwrap(),
+        port: 9193,
+    }];
+    let id_base = 9000;
+    server
+        .member
+        .commit(Command::EnableKafka(EnableKafka { id_base, voters }));
+    server
+}
+
+fn with_acls() -> TestServer {
+    let acl = |resource_type, name: &str, principal: &str| Acl {
+        resource_type,
+        pattern: PatternType::Literal,
+        resource_name: name.to_owned(),
+        principal: principal.to_owned(),
+        host: "*".to_owned(),
+        operation: AclOperation::Read,
+        permission: Permission::Allow,
+    };
+    let create = vec![
+        acl(ResourceType::Group, "a", "User:ann"),
+        acl(ResourceType::Topic, "a", "User:bob"),
+        acl(ResourceType::Topic, "b|ü%", "User:ann"),
+        acl(ResourceType::TransactionalId, "c", "User:bob"),
+    ];
+    let (server, delete) = (serving(), Vec::new());
+    server
+        .member
+        .commit(Command::AlterAcls(AlterAcls { create, delete }));
+    server
+}
+
+/// Returns the resource names of the ACLs that `filter` selects, reading one per page.
+async fn names(server: &TestServer, filter: &str) -> Vec<Value> {
+    let (mut names, mut after) = (Vec::new(), String::new());
+    loop {
+        let path = format!("/kafka/acls?limit=1{filter}{after}");
+        let page = server.get(&path).await.json();
+        let acls = page["acls"].as_array().unwrap();
+        names.extend(acls.iter().map(|acl| acl["resourceName"].clone()));
+        match page["next"].as_str() {
+            Some(next) => after = format!("&after={next}"),
+            None => return names,
+        }
+    }
+}
+
+#[tokio::test]
+async fn kafka_acls_are_filtered_and_paginated() {
+    let server = with_acls();
+    assert_eq!(names(&server, "").await, ["a", "a", "b|ü%", "c"]);
+    assert_eq!(names(&server, "&resourceType=TOPIC").await, ["a", "b|ü%"]);
+    assert_eq!(
+        names(&server, "&resourceType=transactional-id").await,
+        ["c"]
+    );
+    assert_eq!(names(&server, "&principal=User:bob").await, ["a", "c"]);
+    assert_eq!(
+        names(&server, "&resourceName=b%7C%C3%BC%25").await,
+        ["b|ü%"]
+    );
+    assert!(names(&server, "&resourceName=b").await.is_empty());
+    let acl = json!({
+        "resourceType": "GROUP", "patternType": "LITERAL", "resourceName": "a",
+        "principal": "User:ann", "host": "*", "operation": "READ", "permission": "ALLOW",
+    });
+    let path = "/kafka/acls?resourceName=a&principal=User:ann&limit=1";
+    assert_eq!(
+        server.get(path).await.json(),
+        json!({ "acls": [acl], "next": null })
+    );
+    for query in ["resourceType=queue", "after=orders", "limit=1001"] {
+        let got = server.get(&format!("/kafka/acls?{query}")).await;
+        got.assert_problem(422, "INVALID_REQUEST");
+    }
+}
+
+#[tokio::test]
+async fn kafka_quotas_are_listed_with_their_entities() {
+    let server = serving();
+    let entity = QuotaEntity {
+        user: Some(EntityName::Named("ann".to_owned())),
+        client_id: Some(EntityName::Default),
+        ip: None,
+    };
+    let (name, value) = ("request_percentage".to_owned(), Some("12.5".to_owned()));
+    let edits = vec![QuotaEdit { name, value }];
+    server
+        .member
+        .commit(Command::AlterClientQuota(AlterClientQuota {
+            entity,
+            edits,
+        }));
+    let entity = json!({ "user": "ann", "client-id": null });
+    let quota = json!({ "entity": entity, "name": "request_percentage", "value": 12.5 });
+    let page = server.get("/kafka/quotas").await.json();
+    assert_eq!(page, json!({ "quotas": [quota], "next": null }));
+}
+
+#[tokio::test]
+async fn kafka_credentials_are_in_no_response() {
+    let server = with_acls();
+    let upsert = vec![ScramCredential {
+        user: ScramUser {
+            name: "carol".to_owned(),
+            mechanism: ScramMechanism::Sha256,
+        },
+        salt: vec![0xab; 16],
+        stored_key: vec![0xab; 32],
+        server_key: vec![0xab; 32],
+        iterations: 4_096,
+    }];
+    let delete = Vec::new();
+    let alter = AlterScramCredentials { upsert, delete };
+    server.member.commit(Command::AlterScramCredentials(alter));
+    for (path, status) in [
+        ("/kafka", 200),
+        ("/kafka/acls", 200),
+        ("/kafka/quotas", 200),
+        ("/cluster", 200),
+        ("/configs/users/default", 200),
+        ("/configs/brokers/default", 200),
+        ("/configs/scram-credentials/default", 400),
+        ("/configs/acls/default", 400),
+    ] {
+        let got = server.get(path).await;
+        assert_eq!(got.status, status, "{path}");
+        assert!(
+            !got.text.contains("carol") && !got.text.contains("abababab"),
+            "{path}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn kafka_config_rejection_offers_only_values_that_kafka_accepts() {
+    let configs = json!({ "compression.type": "brotli" });
+    let create = json!({
+        "topicName": "a", "numPartitions": 1, "replicationFactor": 1, "configs": configs,
+    });
+    let batch = json!({ "operations": [{ "createTopic": create }] });
+    for (server, offers_none) in [(serving(), false), (TestServer::new(), true)] {
+        for (method, path, body) in [
+            ("POST", "/topics", &create),
+            ("POST", "/topics:batch", &batch),
+            (
+                "PATCH",
+                "/configs/brokers/default",
+                &json!({ "set": configs }),
+            ),
+        ] {
+            let got = server.json(method, path, &body.to_string()).await;
+            assert!(got.text.contains("must be one of"), "{got:?}");
+            assert_eq!(got.text.contains("none"), offers_none, "{got:?}");
+        }
+    }
+}
