@@ -7,8 +7,14 @@ use bytes::Bytes;
 use dmq_ids::Rng;
 use dmq_kafka::Quorum;
 use dmq_kafka::log::fake::{FakeBroker, FakeListener};
-use dmq_metadata::kafka::Voter;
-use dmq_metadata::{Command, EnableKafka, FeatureLevel, Noop, SetKafkaVoters};
+use dmq_metadata::kafka::{
+    Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
+    ScramCredential, ScramMechanism, ScramUser, Voter,
+};
+use dmq_metadata::{
+    AlterAcls, AlterClientQuota, AlterScramCredentials, Command, EnableKafka, FeatureLevel, Noop,
+    QuotaEdit, SetKafkaVoters,
+};
 use dmq_raft::{DirectoryId, NodeId, Role};
 use dmq_replica::{FeedInput, View};
 
@@ -75,9 +81,58 @@ pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Comman
         Command::EnableKafka(EnableKafka { id_base, voters })
     } else if rng.once_in(3) {
         Command::SetKafkaVoters(SetKafkaVoters { voters })
-    } else {
+    } else if rng.once_in(3) {
         Command::Noop(Noop)
+    } else {
+        security_command(rng)
     })
+}
+
+/// Sets or deletes the ACL, credential or quota of one of two users.
+fn security_command(rng: &mut Rng) -> Command {
+    let (name, is_set) = (format!("user|{}", rng.below(2)), rng.chance(600));
+    match rng.below(3) {
+        0 => {
+            let acl = Acl {
+                resource_type: ResourceType::Topic,
+                pattern: PatternType::Literal,
+                resource_name: "*".to_owned(),
+                principal: format!("User:{name}"),
+                host: "*".to_owned(),
+                operation: AclOperation::Read,
+                permission: Permission::Allow,
+            };
+            let (create, delete) = [acl].into_iter().partition(|_| is_set);
+            Command::AlterAcls(AlterAcls { create, delete })
+        }
+        1 => {
+            let mechanism = ScramMechanism::Sha256;
+            let user = ScramUser { name, mechanism };
+            let mut alter = AlterScramCredentials::default();
+            if is_set {
+                alter.upsert.push(ScramCredential {
+                    user,
+                    salt: rng.next_u64().to_be_bytes().to_vec(),
+                    stored_key: vec![1; 32],
+                    server_key: vec![2; 32],
+                    iterations: 4_096,
+                });
+            } else {
+                alter.delete.push(user);
+            }
+            Command::AlterScramCredentials(alter)
+        }
+        _ => Command::AlterClientQuota(AlterClientQuota {
+            entity: QuotaEntity {
+                user: Some(EntityName::Named(name)),
+                ..QuotaEntity::default()
+            },
+            edits: vec![QuotaEdit {
+                name: "producer_byte_rate".to_owned(),
+                value: is_set.then(|| rng.between(1, 3).to_string()),
+            }],
+        }),
+    }
 }
 
 fn quorum_of(own: NodeId, process: &Process) -> Quorum {
