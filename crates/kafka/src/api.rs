@@ -1,17 +1,26 @@
 //! The supported requests, with their versions, layouts and handlers.
 
 use bytes::Bytes;
+use dmq_metadata::kafka::AclOperation;
 use kafka_protocol::messages;
 use kafka_protocol::protocol::{self, VersionRange};
 
+use crate::auth::Rights;
 use crate::call::{Call, Requires};
 use crate::frame::{Body, FrameError, Request, Responder};
+use crate::sasl::Message;
 use crate::shape::{Field, layouts};
 use crate::{admin, brokers, versions};
 
 pub(crate) const API_VERSIONS: i16 = <messages::ApiVersionsRequest as protocol::Request>::KEY;
 /// The first version with topic IDs. Brokers from Kafka 4.0 on use 17 or later.
 const FETCH_VERSION_MIN: i16 = 13;
+
+const CLUSTER_ACTION: Rights = Rights::Cluster(AclOperation::ClusterAction);
+const CLUSTER_ALTER: Rights = Rights::Cluster(AclOperation::Alter);
+const CLUSTER_DESCRIBE: Rights = Rights::Cluster(AclOperation::Describe);
+/// What the connection needs for an `Envelope`, because the broker vouches for the client in it.
+pub(crate) const FORWARDING: Rights = CLUSTER_ACTION;
 
 type Decode = fn(Responder, Bytes) -> Result<Request, FrameError>;
 
@@ -22,6 +31,7 @@ pub(crate) struct Api {
     pub(crate) key: i16,
     pub(crate) versions: VersionRange,
     pub(crate) layout: &'static Field,
+    pub(crate) rights: Rights,
     pub(crate) requires: Requires,
     /// Whether it may arrive in an `Envelope`.
     pub(crate) is_forwardable: bool,
@@ -34,10 +44,11 @@ pub(crate) struct Api {
 
 /// Defines a request that the listener handles itself.
 macro_rules! direct {
-    ($request:ident, $layout:ident, $body:ident) => {
+    ($request:ident, $layout:ident, $rights:expr, $body:ident) => {
         Api::new::<messages::$request>(
             stringify!($request),
             &layouts::$layout,
+            $rights,
             |responder, bytes| {
                 let request = responder.body::<messages::$request>(bytes)?;
                 Ok(responder.with_body(Body::$body(Box::new(request))))
@@ -49,10 +60,11 @@ macro_rules! direct {
 /// Defines a request that `$handler` translates into a plan. If `$direct` is given, it handles the
 /// requests that no broker has forwarded.
 macro_rules! call {
-    ($request:ident, $layout:ident, $handler:expr, $direct:expr) => {
+    ($request:ident, $layout:ident, $rights:expr, $handler:expr, $direct:expr) => {
         Api::new::<messages::$request>(
             stringify!($request),
             &layouts::$layout,
+            $rights,
             |responder, bytes| {
                 let request = responder.body(bytes)?;
                 let call = if responder.is_forwarded() {
@@ -64,10 +76,11 @@ macro_rules! call {
             },
         )
     };
-    ($request:ident, $layout:ident, $handler:expr) => {
+    ($request:ident, $layout:ident, $rights:expr, $handler:expr) => {
         Api::new::<messages::$request>(
             stringify!($request),
             &layouts::$layout,
+            $rights,
             |responder, bytes| {
                 let request = responder.body(bytes)?;
                 let call = Call::new::<messages::$request>(responder, request, $handler);
@@ -77,107 +90,131 @@ macro_rules! call {
     };
 }
 
-/// Brokers offer their clients only those forwarded requests that are listed here.
-pub(crate) static APIS: [Api; 22] = [
-    direct!(FetchRequest, FETCH, Fetch).since(FETCH_VERSION_MIN),
-    direct!(FetchSnapshotRequest, FETCH_SNAPSHOT, FetchSnapshot),
-    direct!(BrokerHeartbeatRequest, BROKER_HEARTBEAT, Heartbeat),
+/// Each row gives a request, its layout, the rights that its sender needs, and its handler. Brokers
+/// offer their clients only those forwarded requests that are listed here.
+pub(crate) static APIS: [Api; 24] = [
+    direct!(FetchRequest, FETCH, CLUSTER_ACTION, Fetch).since(FETCH_VERSION_MIN),
+    direct!(FetchSnapshotRequest, FETCH_SNAPSHOT, CLUSTER_ACTION, FetchSnapshot),
+    direct!(BrokerHeartbeatRequest, BROKER_HEARTBEAT, CLUSTER_ACTION, Heartbeat),
     Api::new::<messages::EnvelopeRequest>(
         "EnvelopeRequest",
         &layouts::ENVELOPE,
+        FORWARDING,
         |responder, bytes| Request::unwrap_envelope(responder, responder.body(bytes)?),
     ),
-    call!(ApiVersionsRequest, API_VERSIONS, |_, version, context| {
+    // Version 0 is followed by tokens without Kafka's framing.
+    Api::new::<messages::SaslHandshakeRequest>(
+        "SaslHandshakeRequest",
+        &layouts::SASL,
+        Rights::Anyone,
+        |responder, bytes| {
+            let request: messages::SaslHandshakeRequest = responder.body(bytes)?;
+            Ok(responder.with_body(Body::Sasl(Message::Handshake(request.mechanism))))
+        },
+    )
+    .since(1),
+    // Every client that can talk to a controller has the flexible version.
+    Api::new::<messages::SaslAuthenticateRequest>(
+        "SaslAuthenticateRequest",
+        &layouts::SASL,
+        Rights::Anyone,
+        |responder, bytes| {
+            let request: messages::SaslAuthenticateRequest = responder.body(bytes)?;
+            Ok(responder.with_body(Body::Sasl(Message::Token(request.auth_bytes))))
+        },
+    )
+    .since(2),
+    call!(ApiVersionsRequest, API_VERSIONS, Rights::Anyone, |_, version, context| {
         versions::plan(version, context)
     })
     .requiring(Requires::Nothing),
     call!(
         BrokerRegistrationRequest,
-        BROKER_REGISTRATION,
-        |request, _, _| brokers::register(&request)
+        BROKER_REGISTRATION, CLUSTER_ACTION,
+        |request, _, context| brokers::register(&request, context)
     )
     .requiring(Requires::NoHeldBroker),
     call!(
         AlterPartitionRequest,
-        ALTER_PARTITION,
+        ALTER_PARTITION, CLUSTER_ACTION,
         |request, _, context| brokers::alter_partition(request, context)
     )
     .requiring(Requires::NoHeldBroker),
     call!(
         AssignReplicasToDirsRequest,
-        ASSIGN_REPLICAS_TO_DIRS,
+        ASSIGN_REPLICAS_TO_DIRS, CLUSTER_ACTION,
         |request, _, context| brokers::assign_directories(request, context)
     )
     .requiring(Requires::NoHeldBroker),
     call!(
         AllocateProducerIdsRequest,
-        ALLOCATE_PRODUCER_IDS,
+        ALLOCATE_PRODUCER_IDS, CLUSTER_ACTION,
         |request, _, context| brokers::allocate_producer_ids(&request, context)
     )
     .forwardable(),
-    call!(CreateTopicsRequest, CREATE_TOPICS, admin::create_topics).forwardable(),
-    call!(DeleteTopicsRequest, DELETE_TOPICS, admin::delete_topics).forwardable(),
+    call!(CreateTopicsRequest, CREATE_TOPICS, Rights::PerResource, admin::create_topics).forwardable(),
+    call!(DeleteTopicsRequest, DELETE_TOPICS, Rights::PerResource, admin::delete_topics).forwardable(),
     call!(
         CreatePartitionsRequest,
-        CREATE_PARTITIONS,
+        CREATE_PARTITIONS, Rights::PerResource,
         admin::create_partitions
     )
     .forwardable(),
-    call!(ElectLeadersRequest, ELECT_LEADERS, admin::elect_leaders).forwardable(),
+    call!(ElectLeadersRequest, ELECT_LEADERS, CLUSTER_ALTER, admin::elect_leaders).forwardable(),
     call!(
         AlterConfigsRequest,
-        ALTER_CONFIGS,
+        ALTER_CONFIGS, Rights::PerResource,
         admin::alter_configs,
         admin::alter_configs_directly
     )
     .forwardable(),
     call!(
         IncrementalAlterConfigsRequest,
-        INCREMENTAL_ALTER_CONFIGS,
+        INCREMENTAL_ALTER_CONFIGS, Rights::PerResource,
         admin::incremental_alter_configs,
         admin::incremental_alter_configs_directly
     )
     .forwardable(),
     call!(
         AlterPartitionReassignmentsRequest,
-        ALTER_PARTITION_REASSIGNMENTS,
+        ALTER_PARTITION_REASSIGNMENTS, CLUSTER_ALTER,
         admin::alter_partition_reassignments
     )
     .forwardable(),
     call!(
         ListPartitionReassignmentsRequest,
-        LIST_PARTITION_REASSIGNMENTS,
+        LIST_PARTITION_REASSIGNMENTS, CLUSTER_DESCRIBE,
         admin::list_partition_reassignments
     )
     .forwardable(),
     call!(
         UpdateFeaturesRequest,
-        UPDATE_FEATURES,
+        UPDATE_FEATURES, CLUSTER_ALTER,
         admin::update_features
     )
     .forwardable(),
     call!(
         UnregisterBrokerRequest,
-        UNREGISTER_BROKER,
+        UNREGISTER_BROKER, CLUSTER_ALTER,
         admin::unregister_broker
     )
     .forwardable(),
     call!(
         DescribeQuorumRequest,
-        DESCRIBE_QUORUM,
+        DESCRIBE_QUORUM, CLUSTER_DESCRIBE,
         admin::describe_quorum
     )
     .requiring(Requires::Nothing)
     .forwardable(),
     call!(
         DescribeConfigsRequest,
-        DESCRIBE_CONFIGS,
+        DESCRIBE_CONFIGS, Rights::PerResource,
         admin::describe_configs
     )
     .requiring(Requires::Nothing),
     call!(
         DescribeClusterRequest,
-        DESCRIBE_CLUSTER,
+        DESCRIBE_CLUSTER, CLUSTER_ALTER,
         admin::describe_cluster
     )
     .requiring(Requires::Nothing),
@@ -192,6 +229,7 @@ impl Api {
     const fn new<Q: protocol::Request>(
         name: &'static str,
         layout: &'static Field,
+        rights: Rights,
         decode: Decode,
     ) -> Self {
         Self {
@@ -199,6 +237,7 @@ impl Api {
             key: Q::KEY,
             versions: Q::VERSIONS,
             layout,
+            rights,
             requires: Requires::Leader,
             is_forwardable: false,
             decode,

@@ -10,7 +10,9 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
 
 use crate::api::{self, Api};
+use crate::auth::{self, Access};
 use crate::call::Call;
+use crate::failure::Failure;
 use crate::shape::{Reader, truncated};
 use crate::versions;
 
@@ -53,6 +55,8 @@ pub enum Body {
     Heartbeat(Box<BrokerHeartbeatRequest>),
     /// A request that is translated into commands.
     Call(Call),
+    /// Part of the exchange that a [`crate::sasl::Session`] handles.
+    Sasl(crate::sasl::Message),
     /// The request is invalid, and this frame reports why.
     Rejected(Bytes),
 }
@@ -107,12 +111,18 @@ impl Request {
         outer: Responder,
         envelope: EnvelopeRequest,
     ) -> Result<Self, FrameError> {
+        let client = auth::forwarded_client(&envelope);
         let mut bytes = envelope.request_data;
         let inner = Responder::read(&mut bytes, Some(outer.correlation_id)).and_then(|inner| {
+            let unforwardable = || FrameError::malformed("it cannot be forwarded");
             if !inner.api.is_forwardable {
-                return Err(FrameError::malformed("it cannot be forwarded"));
+                return Err(unforwardable());
             }
-            inner.decode_rest(bytes)
+            // Only a call checks the rights of the client in the envelope.
+            let Body::Call(call) = inner.decode_rest(bytes)?.body else {
+                return Err(unforwardable());
+            };
+            Ok(inner.with_body(Body::Call(call.on_behalf_of(client))))
         });
         inner.or_else(|fault| {
             let error = match fault {
@@ -180,6 +190,11 @@ impl Responder {
         self.version
     }
 
+    /// Checks the rights that the request needs as a whole. A [`Call`] does this itself.
+    pub fn authorize(self, access: &Access<'_>) -> Result<(), Failure> {
+        self.api.rights.check(access)
+    }
+
     pub(crate) fn is_forwarded(self) -> bool {
         self.envelope.is_some()
     }
@@ -198,6 +213,11 @@ impl Responder {
     /// request was not forwarded. The broker does not look for this error inside the envelope.
     pub(crate) fn redirect(self) -> Option<Encoded> {
         Some(envelope_error(self.envelope?, ResponseError::NotController))
+    }
+
+    /// Returns the frame that fails the envelope in which the request came.
+    pub(crate) fn fail_envelope(self, error: ResponseError) -> Encoded {
+        envelope_error(self.envelope.unwrap_or(self.correlation_id), error)
     }
 }
 

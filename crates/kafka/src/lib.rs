@@ -3,6 +3,7 @@
 
 mod admin;
 mod api;
+pub mod auth;
 mod brokers;
 mod call;
 mod context;
@@ -13,8 +14,10 @@ mod frame;
 pub mod log;
 mod plan;
 mod refusal;
+pub mod sasl;
 mod shape;
 pub mod snapshot;
+pub mod subject;
 mod versions;
 
 pub use brokers::heartbeat;

@@ -3,8 +3,10 @@
 
 mod calls;
 mod connection;
+mod denials;
 mod fetching;
 mod heartbeats;
+mod login;
 mod positions;
 mod quorum;
 mod server;
@@ -14,10 +16,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
 use dmq_kafka::MetadataLog;
+use dmq_kafka::auth::Policy;
 use dmq_replica::{FeedInput, View};
 use tokio::sync::watch;
 
+use self::denials::DenialLog;
 use self::fetching::SnapshotCache;
+pub(crate) use self::login::Authentication;
 use self::positions::Positions;
 pub(crate) use self::server::{connections_max, serve};
 
@@ -28,6 +33,8 @@ pub(crate) struct Kafka {
     applies: watch::Sender<()>,
     positions: Mutex<Positions>,
     snapshots: SnapshotCache,
+    policy: Policy,
+    denials: DenialLog,
 }
 
 /// The log and the view at its end. They share a lock, so that they always agree.
@@ -38,7 +45,7 @@ struct Applied {
 
 impl Kafka {
     /// Starts with an empty log that continues from `view`, and keeps about `records_max` records.
-    pub(crate) fn new(view: &View, records_max: usize) -> Self {
+    pub(crate) fn new(view: &View, records_max: usize, policy: Policy) -> Self {
         Self {
             applied: RwLock::new(Applied {
                 log: MetadataLog::new(&view.image, view.last.term, records_max),
@@ -47,7 +54,13 @@ impl Kafka {
             applies: watch::Sender::new(()),
             positions: Mutex::default(),
             snapshots: SnapshotCache::default(),
+            policy,
+            denials: DenialLog::default(),
         }
+    }
+
+    pub(crate) fn policy(&self) -> &Policy {
+        &self.policy
     }
 
     /// Records the applier's output, and wakes the fetches that are waiting for it.

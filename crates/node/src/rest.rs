@@ -131,6 +131,11 @@ impl Rest {
         }
     }
 
+    /// Returns the accounts and their rate limit, which the Kafka listener shares.
+    pub(crate) fn gate(&self) -> Arc<Gate> {
+        Arc::clone(&self.app.gate)
+    }
+
     /// Returns the number of open connections across all listeners.
     pub fn connections(&self) -> usize {
         self.connections.load(Ordering::Relaxed)

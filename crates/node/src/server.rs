@@ -19,7 +19,7 @@ use dmq_replica::{DriverInput, ExitReason};
 use tokio::runtime;
 use tokio::sync::watch;
 
-use crate::config::{Config, Sources};
+use crate::config::{Config, KafkaConfig, Sources};
 use crate::exit::{Exit, Failure};
 use crate::net::listener::Listener;
 use crate::peer::PeerTls;
@@ -153,6 +153,10 @@ async fn notify_when_drained(
 /// Warns about unprotected ports that other machines can reach.
 fn warn_of_exposure(config: &Config) {
     let address = config.server.host;
+    if config.kafka.as_ref().is_some_and(KafkaConfig::exposes_tokens) {
+        tracing::warn!(%address, "the Kafka port accepts SASL PLAIN without TLS, so tokens can be intercepted; set \
+             `tls.kafka.mode` to `required`");
+    }
     if !config.listens_beyond_loopback() {
         return;
     }
@@ -173,12 +177,12 @@ fn warn_of_exposure(config: &Config) {
         && !kafka.authenticates_clients()
     {
         let problem = if kafka.tls.as_ref().is_some_and(|tls| tls.is_required) {
-            "does not require client certificates"
+            "requires neither client certificates nor SASL"
         } else {
             "accepts plaintext"
         };
         tracing::warn!(%address, "the Kafka port {problem}, so anyone who can reach it can change topics and read \
-             sensitive configs; see docs/reference/security.md");
+             sensitive configs, unless ACLs prevent it; see docs/guides/secure-kafka.md");
     }
     if !config.peer_tls.as_ref().is_some_and(|tls| tls.is_required) {
         let peers = "TLS is not required on the peer port, so anyone who can reach it has full control; \
@@ -249,9 +253,14 @@ impl Servers {
             let serving = serve_rest(rest.clone(), listener, surface, stopped.clone());
             tasks.push(clients.spawn(serving));
         }
-        if let Some(listener) = ports.kafka {
-            let (handle, tls) = (parts.handle.clone(), parts.tls.kafka.clone());
-            tasks.push(clients.spawn(crate::kafka::serve(listener, handle, tls, stopped)));
+        if let Some((listener, kafka)) = ports.kafka.zip(config.kafka.as_ref()) {
+            let authentication = crate::kafka::Authentication {
+                tls: parts.tls.kafka.clone(),
+                mechanisms: kafka.sasl_mechanisms.clone(),
+                gate: rest.gate(),
+            };
+            let serving = crate::kafka::serve(listener, parts.handle.clone(), authentication, stopped);
+            tasks.push(clients.spawn(serving));
         }
         Self { rest, stop, tasks }
     }

@@ -151,7 +151,7 @@ settings! {
         "PEM file with the certificate's unencrypted private key; reloaded on change";
     TLS_KAFKA_CA_FILE = "tls.kafka.ca-file", Text, "",
         "PEM file with CA certificates; if set, TLS clients must present a certificate issued by \
-         one of them; required if auth.file is set; reloaded on change";
+         one of them, unless they use SASL; reloaded on change";
     STORE_URL = "store.url", Text, "sqlite:",
         "Projection database: sqlite: (a file in the data directory), sqlite:/path or \
          postgres://... (add ?sslmode=verify-full&sslrootcert=/ca.pem for TLS); {id} is replaced \
@@ -177,6 +177,14 @@ settings! {
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",
         "Number of recent metadata records kept in memory; a broker that is further behind gets \
          a snapshot; the default is reduced on nodes with little memory";
+    KAFKA_SUPER_USERS = "kafka.super-users", Text, "",
+        "Principals that ACLs do not restrict, separated by semicolons, such as \
+         User:CN=broker;User:alice; turns the authorizer on";
+    KAFKA_ALLOW_IF_NO_ACL = "kafka.allow-everyone-if-no-acl-found", OneOf(&["true", "false"]), "false",
+        "Allow every principal to use a resource that has no ACLs; turns the authorizer on";
+    KAFKA_SASL_MECHANISMS = "kafka.sasl-mechanisms", Text, "",
+        "Comma-separated list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; if set, clients without \
+         a certificate must use one of them; requires kafka.super-users";
     COMPAT_DMQ_JAVA = "compat.dmq-java", OneOf(&["true", "false"]), "false",
         "Serve unmodified DMQ Java brokers and clients";
     COMPAT_SERVICES_FILE = "compat.services-file", Text, "",

@@ -1,6 +1,7 @@
 //! Fuzzes the requests that the Kafka listener decodes, and their translation.
 
 use bytes::Bytes;
+use dmq_kafka::auth::Access;
 use dmq_kafka::messages::{self, RequestHeader, TopicName};
 use dmq_kafka::protocol::{self, Encodable as _};
 use dmq_kafka::{Body, Call, Context, Failure, Quorum, Request, ResponseError};
@@ -25,6 +26,7 @@ fn run(input: &[u8]) -> Verdict {
     };
     match &request.body {
         Body::Call(call) => check_responses(call),
+        Body::Sasl(message) => drop(message.refuse(request.responder).unwrap()),
         Body::Rejected(_) => return Verdict::refused(&"invalid request"),
         Body::Fetch(_) | Body::FetchSnapshot(_) | Body::Heartbeat(_) => {}
     }
@@ -44,6 +46,7 @@ fn check_responses(call: &Call) {
     let context = Context {
         image: &Image::new("dmq".parse().unwrap()),
         quorum: &quorum,
+        access: Access::unrestricted(),
         new_topic_id: &|| TopicId(Uuid::from_u128(1_000)),
     };
     let failure = Failure::new(ResponseError::RequestTimedOut, "timed out");
@@ -114,7 +117,10 @@ fn admin_seeds() -> Vec<Vec<u8>> {
     create.topics[0].name = name();
     create.topics[0].assignments = two();
     create.topics[0].configs = two();
-    let forwarded = encode(&create, 7).into();
+    let envelope = messages::EnvelopeRequest::default()
+        .with_request_data(encode(&create, 7).into())
+        .with_request_principal(Some(Bytes::from_static(b"\0\0\x05User\x04bob\0\0")))
+        .with_client_host_address(vec![127, 0, 0, 1].into());
     let delete = messages::DeleteTopicsRequest::default;
     let mut alter = messages::AlterConfigsRequest::default().with_resources(two());
     alter.resources[0].configs = two();
@@ -124,7 +130,7 @@ fn admin_seeds() -> Vec<Vec<u8>> {
     reassign.topics[0].partitions = two();
     let seeds = [
         both(&create),
-        both(&messages::EnvelopeRequest::default().with_request_data(forwarded)),
+        both(&envelope),
         vec![encode(&delete().with_topic_names(vec![name()]), 1)],
         vec![encode(&delete().with_topics(two()), 6)],
         both(&messages::CreatePartitionsRequest::default().with_topics(two())),

@@ -5,6 +5,7 @@
     reason = "checks report failures to the fuzzer by panicking"
 )]
 
+mod authentication;
 mod config;
 mod directory;
 mod frame;
@@ -26,7 +27,7 @@ fn length(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes()
 }
 
-pub const TARGETS: [Target; 16] = [
+pub const TARGETS: [Target; 18] = [
     frame::TARGET,
     record::TARGET,
     segment_head::TARGET,
@@ -41,6 +42,8 @@ pub const TARGETS: [Target; 16] = [
     peers::TARGET,
     rest::TARGET,
     kafka::TARGET,
+    authentication::SASL,
+    authentication::SUBJECT,
     config::FILE,
     config::NODES,
 ];

@@ -19,6 +19,9 @@ const CONFIG: Field = Struct(&[Text, Text]);
 
 pub(crate) const API_VERSIONS: Field = Struct(&[Since(3, &Text), Since(3, &Text)]);
 
+/// `SaslHandshake`, and `SaslAuthenticate` from version 2.
+pub(crate) const SASL: Field = Struct(&[Text]);
+
 /// From version 13.
 pub(crate) const FETCH: Field = Struct(&[
     Until(14, &INT32),

@@ -1,9 +1,12 @@
 //! Validation of the `kafka.*` keys.
 
+use dmq_kafka::auth::Policy;
+use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
-    AUTH_FILE, ID_MAX, KAFKA_ADVERTISED_HOST, KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME,
-    KAFKA_NODE_ID_BASE, KAFKA_PORT, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    AUTH_FILE, ID_MAX, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL, KAFKA_KEPT_RECORDS,
+    KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SUPER_USERS,
+    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -20,6 +23,9 @@ pub struct KafkaConfig {
     pub kept_records: usize,
     /// `None` for plaintext.
     pub tls: Option<TlsConfig>,
+    /// The mechanisms that clients without a certificate must use. Empty if SASL is disabled.
+    pub sasl_mechanisms: Vec<Mechanism>,
+    pub policy: Policy,
 }
 
 /// The address at which brokers reach a node's Kafka listener.
@@ -31,10 +37,17 @@ pub struct KafkaEndpoint {
 }
 
 impl KafkaConfig {
-    /// Whether every client must present a certificate from a trusted CA.
+    /// Whether every client must present a certificate from a trusted CA, or use SASL.
     pub fn authenticates_clients(&self) -> bool {
         let tls = self.tls.as_ref();
-        tls.is_some_and(|tls| tls.is_required && tls.files.authorities.is_some())
+        !self.sasl_mechanisms.is_empty()
+            || tls.is_some_and(|tls| tls.is_required && tls.files.authorities.is_some())
+    }
+
+    /// Whether a client can send an account's token over a plaintext connection.
+    pub fn exposes_tokens(&self) -> bool {
+        let requires_tls = self.tls.as_ref().is_some_and(|tls| tls.is_required);
+        self.sasl_mechanisms.contains(&Mechanism::Plain) && !requires_tls
     }
 }
 
@@ -64,33 +77,96 @@ pub(super) fn read(
         id_base: id_base(values, nodes)?,
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
         tls,
+        sasl_mechanisms: sasl_mechanisms(values)?,
+        policy: Policy {
+            super_users: super_users(values)?,
+            allow_if_no_acl: values.flag(KAFKA_ALLOW_IF_NO_ACL)?,
+        },
     };
+    if !config.sasl_mechanisms.is_empty() && config.policy.super_users.is_empty() {
+        return Err(ConfigError::Missing {
+            key: KAFKA_SUPER_USERS.path,
+            rule: "the brokers' principals, because `kafka.sasl-mechanisms` is set and every user \
+                   that can log in would otherwise have full access",
+        });
+    }
     if values.path(AUTH_FILE)?.is_some() {
-        require_client_certificates(values, &config)?;
+        require_authentication(values, &config)?;
+    } else if config.sasl_mechanisms.contains(&Mechanism::Plain) {
+        return Err(ConfigError::Missing {
+            key: AUTH_FILE.path,
+            rule: "the path of an accounts file, because `kafka.sasl-mechanisms` includes PLAIN",
+        });
     }
     Ok(Some(config))
 }
 
+/// Splits a list, ignoring spaces around its items and empty items.
+fn items(list: &str, separator: char) -> impl Iterator<Item = &str> {
+    let items = list.split(separator).map(str::trim);
+    items.filter(|item| !item.is_empty())
+}
+
+fn sasl_mechanisms(values: &Values<'_>) -> Result<Vec<Mechanism>, ConfigError> {
+    let list = values.text(KAFKA_SASL_MECHANISMS)?.unwrap_or_default();
+    let mut mechanisms = Vec::new();
+    for name in items(&list, ',') {
+        let mut all = Mechanism::ALL.into_iter();
+        let Some(mechanism) = all.find(|known| known.as_str().eq_ignore_ascii_case(name)) else {
+            let rule = "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, separated by commas";
+            return Err(values.invalid(KAFKA_SASL_MECHANISMS, name, rule));
+        };
+        if !mechanisms.contains(&mechanism) {
+            mechanisms.push(mechanism);
+        }
+    }
+    Ok(mechanisms)
+}
+
+fn super_users(values: &Values<'_>) -> Result<Vec<String>, ConfigError> {
+    let list = values.text(KAFKA_SUPER_USERS)?.unwrap_or_default();
+    let check = |user: &str| match principal_rule(user) {
+        Some(rule) => Err(values.invalid(KAFKA_SUPER_USERS, user, rule)),
+        None => Ok(user.to_owned()),
+    };
+    items(&list, ';').map(check).collect()
+}
+
+/// Returns the rule that a principal breaks. Such a principal would silently match no client.
+fn principal_rule(principal: &str) -> Option<&'static str> {
+    let (kind, name) = principal.split_once(':').unwrap_or_default();
+    let is_word = !kind.is_empty() && !kind.contains(['=', ',', ' ']);
+    if !is_word || name.is_empty() || name.starts_with(' ') {
+        Some("a principal of the form Type:name, such as User:alice or User:CN=broker")
+    } else if kind != "User" && kind.eq_ignore_ascii_case("User") {
+        Some("the type `User`, because principals are case-sensitive")
+    } else if items(name, ',')
+        .skip(1)
+        .any(|rest| rest.starts_with("User:"))
+    {
+        Some("principals that are separated by semicolons, not commas")
+    } else {
+        None
+    }
+}
+
 /// Rejects a listener that would let any client bypass the accounts.
-fn require_client_certificates(
-    values: &Values<'_>,
-    config: &KafkaConfig,
-) -> Result<(), ConfigError> {
+fn require_authentication(values: &Values<'_>, config: &KafkaConfig) -> Result<(), ConfigError> {
     if config.authenticates_clients() {
         return Ok(());
     }
     if config.tls.as_ref().is_some_and(|tls| tls.is_required) {
         return Err(ConfigError::Missing {
             key: TLS_KAFKA_CA_FILE.path,
-            rule: "the path of a PEM file, because `auth.file` is set and every client of \
-                   `kafka.port` has full access, so it must require client certificates",
+            rule: "the path of a PEM file, because `auth.file` is set, so `kafka.port` must \
+                   require client certificates or SASL (`kafka.sasl-mechanisms`)",
         });
     }
     let mode = values.text(TLS_KAFKA_MODE)?;
     let mode = mode.as_deref().unwrap_or(TLS_KAFKA_MODE.default);
     let rule = format!(
-        "`required` together with `{TLS_KAFKA_CA_FILE}`, because `{AUTH_FILE}` is set and every \
-         client of `{KAFKA_PORT}` has full access, so it must require client certificates"
+        "`required` together with `{TLS_KAFKA_CA_FILE}`, because `{AUTH_FILE}` is set, so \
+         `{KAFKA_PORT}` must require client certificates or SASL (`{KAFKA_SASL_MECHANISMS}`)"
     );
     Err(values.invalid(TLS_KAFKA_MODE, mode, rule))
 }
@@ -236,6 +312,51 @@ mod tests {
         assert_eq!(ignored_variables(&foreign), []);
         let own = load(&sources(&[("DMQ_KAFKA_PORT", "9193")], &[])).unwrap();
         assert_eq!(own.kafka.unwrap().endpoint.port, 9193);
+    }
+
+    #[test]
+    fn security_lists_ignore_spaces_and_empty_items() {
+        let flags = [
+            PORT,
+            ("kafka.super-users", " User:CN=a,O=b c ;; Group:x:y;"),
+            ("kafka.allow-everyone-if-no-acl-found", "True"),
+            ("kafka.sasl-mechanisms", "scram-sha-512 , SCRAM-SHA-512,"),
+        ];
+        let kafka = config(&flags).kafka.unwrap();
+        assert_eq!(kafka.policy.super_users, ["User:CN=a,O=b c", "Group:x:y"]);
+        assert!(kafka.policy.allow_if_no_acl && !kafka.exposes_tokens());
+        let names = kafka.sasl_mechanisms.iter().map(|it| it.as_str());
+        assert_eq!(names.collect::<Vec<_>>(), ["SCRAM-SHA-512"]);
+    }
+
+    #[test]
+    fn super_user_that_could_never_match_is_rejected() {
+        for (user, rule) in [
+            ("alice", "Type:name"),
+            ("User:", "Type:name"),
+            (":alice", "Type:name"),
+            ("User: alice", "Type:name"),
+            ("CN=a:b", "Type:name"),
+            ("user:alice", "case-sensitive"),
+            ("User:a, User:b", "semicolons"),
+        ] {
+            let list = format!("User:valid;{user}");
+            let flags = [PORT, ("kafka.super-users", list.as_str())];
+            assert_rejected(&flags, &[&format!("`{user}`"), rule]);
+        }
+    }
+
+    #[test]
+    fn sasl_requires_super_users_and_plain_requires_accounts() {
+        let unknown = [PORT, ("kafka.sasl-mechanisms", "PLAIN,GSSAPI")];
+        assert_rejected(&unknown, &["`GSSAPI`", "SCRAM-SHA-256"]);
+        let mut flags = vec![PORT, ("kafka.sasl-mechanisms", "PLAIN")];
+        assert_rejected(&flags, &["`kafka.super-users` is not set"]);
+        flags.push(("kafka.super-users", "User:broker"));
+        assert_rejected(&flags, &["`auth.file` is not set", "PLAIN"]);
+        flags.push(("auth.file", "/accounts"));
+        let kafka = config(&flags).kafka.unwrap();
+        assert!(kafka.authenticates_clients() && kafka.exposes_tokens());
     }
 
     #[test]

@@ -3,9 +3,10 @@
 
 use dmq_settings::Setting;
 use dmq_settings::table::{
-    ADMIN_TOKEN_FILE, AUTH_FILE, CLUSTER_ID, COMPAT_DMQ_JAVA, KAFKA_PORT, SETTINGS,
-    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE, TLS_MANAGEMENT_MODE, TLS_PEERS_MODE,
-    TLS_SERVER_CA_FILE, TLS_SERVER_MODE, WRONG_TOKENS_PER_SECOND,
+    ADMIN_TOKEN_FILE, AUTH_FILE, CLUSTER_ID, COMPAT_DMQ_JAVA, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
+    KAFKA_SUPER_USERS, SETTINGS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE,
+    TLS_MANAGEMENT_MODE, TLS_PEERS_MODE, TLS_SERVER_CA_FILE, TLS_SERVER_MODE,
+    WRONG_TOKENS_PER_SECOND,
 };
 
 use super::sources::Table;
@@ -21,7 +22,7 @@ const SWITCHES: [(Setting, &str); 6] = [
 ];
 
 /// The consequence of leaving a setting unset, where the default alone does not make it obvious.
-const EFFECTS: [(Setting, &str); 12] = [
+const EFFECTS: [(Setting, &str); 14] = [
     (
         CLUSTER_ID,
         "--bootstrap creates a new cluster `dmq`, and a data directory of any cluster is accepted",
@@ -51,6 +52,8 @@ const EFFECTS: [(Setting, &str); 12] = [
         "the Kafka port requires no client certificate",
     ),
     (KAFKA_PORT, "Kafka brokers are not served"),
+    (KAFKA_SUPER_USERS, "the Kafka port has no super users"),
+    (KAFKA_SASL_MECHANISMS, "the Kafka port does not use SASL"),
     (COMPAT_DMQ_JAVA, "Java brokers and clients are not served"),
 ];
 

@@ -11,10 +11,10 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::connection::Port;
+use super::login::Authentication;
 use super::service::Service;
 use crate::net::listener::Listener;
 use crate::net::slots::{Slot, Slots};
-use crate::net::tls::PortTls;
 use crate::runtime::handle::Handle;
 
 /// A broker opens about six connections.
@@ -41,7 +41,7 @@ pub(crate) fn connections_max(open_files: u64) -> usize {
 pub(crate) async fn serve(
     listener: Listener,
     handle: Handle,
-    tls: Option<Arc<PortTls>>,
+    authentication: Authentication,
     mut stop: watch::Receiver<bool>,
 ) {
     let Some(kafka) = handle.kafka().cloned() else {
@@ -50,7 +50,7 @@ pub(crate) async fn serve(
     kafka.positions().clear(Instant::now());
     let service = Service { handle, kafka };
     let upkeep = tokio::spawn(upkeep(service.clone()));
-    let port = Arc::new(Port::new(service, tls));
+    let port = Arc::new(Port::new(service, authentication));
     let mut slots = Slots::new(connections_max(crate::net::limits::open_files()));
     let mut connections = JoinSet::new();
     loop {
@@ -62,7 +62,7 @@ pub(crate) async fn serve(
         connections.spawn(async move {
             let evicted = poll_fn(|context| slot.poll_evicted(context));
             let ended = tokio::select! {
-                ended = port.serve(socket, slot.activity(), stop) => ended,
+                ended = port.serve(socket, peer.ip(), slot.activity(), stop) => ended,
                 () = evicted => Err(io::Error::other(EVICTED)),
             };
             if let Err(error) = ended {

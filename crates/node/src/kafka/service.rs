@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_kafka::auth::{Access, Client};
 use dmq_kafka::{Body, Context, Encoded, Failure, Quorum, Request, ResponseError, heartbeat};
 use dmq_metadata::Term;
 use dmq_replica::{ReadRequest, RequestError, View};
@@ -29,31 +30,46 @@ pub(super) struct Watcher {
     statuses: watch::Receiver<Arc<PublishedStatus>>,
 }
 
-pub(super) fn context<'a>(view: &'a View, quorum: &'a Quorum) -> Context<'a> {
-    Context {
-        image: &view.image,
-        quorum,
-        new_topic_id: &new_topic_id,
-    }
-}
-
 impl Service {
-    pub(super) async fn respond(&self, request: Request) -> Encoded {
+    /// Handles a request from the connection of `client`. Each handler authorises its request
+    /// against the image that it acts on.
+    pub(super) async fn respond(&self, request: Request, client: &Client) -> Encoded {
         let responder = request.responder;
         match request.body {
-            Body::Fetch(request) => self.fetch(&request, responder).await,
-            Body::FetchSnapshot(request) => responder.encode(&self.fetch_snapshot(&request).await),
+            Body::Fetch(request) => self.fetch(&request, responder, client).await,
+            Body::FetchSnapshot(request) => {
+                responder.encode(&self.fetch_snapshot(&request, responder, client).await)
+            }
             Body::Heartbeat(request) => {
-                let response = self.heartbeat(&request).await;
+                let response = self.heartbeat(&request, responder, client).await;
                 responder.encode(&response.unwrap_or_else(|failure| heartbeat::refusal(&failure)))
             }
-            Body::Call(call) => self.call(&call).await.unwrap_or_else(|failure| {
+            Body::Call(call) => self.call(&call, client).await.unwrap_or_else(|failure| {
                 let (request, reason) = (responder.name(), &failure.message);
                 tracing::debug!(request, reason, "rejected a Kafka request");
                 call.refuse(&failure)
             }),
+            Body::Sasl(message) => message.refuse(responder),
             Body::Rejected(frame) => Ok(frame),
         }
+    }
+
+    pub(super) fn context<'a>(
+        &'a self,
+        view: &'a View,
+        quorum: &'a Quorum,
+        client: &'a Client,
+    ) -> Context<'a> {
+        Context {
+            image: &view.image,
+            quorum,
+            access: self.access(view, client),
+            new_topic_id: &new_topic_id,
+        }
+    }
+
+    pub(super) fn access<'a>(&'a self, view: &'a View, client: &'a Client) -> Access<'a> {
+        Access::new(&self.kafka.policy, &view.image, client, &self.kafka.denials)
     }
 
     pub(super) fn state(&self) -> (Arc<View>, Quorum) {

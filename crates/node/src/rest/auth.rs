@@ -152,6 +152,10 @@ impl Gate {
         checked
     }
 
+    pub(crate) fn accounts(&self) -> &Accounts {
+        &self.accounts
+    }
+
     pub fn has_accounts(&self) -> bool {
         self.accounts.is_enabled()
     }

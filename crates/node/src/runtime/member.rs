@@ -84,7 +84,10 @@ impl<D: Disk> RunningMember<D> {
                 member.view.last.index,
                 config.server.kept_changes,
             )),
-            kafka: kafka.map(|kafka| Arc::new(Kafka::new(&member.view, kafka.kept_records))),
+            kafka: kafka.map(|kafka| {
+                let policy = kafka.policy.clone();
+                Arc::new(Kafka::new(&member.view, kafka.kept_records, policy))
+            }),
             snapshots: Arc::new(member.snapshots.clone()),
             metrics: Arc::default(),
             demand: Demand::default(),

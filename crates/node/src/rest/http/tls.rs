@@ -10,6 +10,7 @@ use dmq_api::rest::security::TlsResponse;
 use dmq_api::status::Code;
 use rustls::pki_types::CertificateDer;
 use rustls::server::WebPkiClientVerifier;
+use rustls::server::danger::ClientCertVerifier;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -57,6 +58,10 @@ impl NodeTls {
     /// # Errors
     /// Fails if a file is unreadable or invalid. The error names the file and its config key.
     pub fn new(config: &Config, own: &NodeIdentity) -> Result<Self, TlsFileError> {
+        let kafka_keys = match &config.kafka {
+            Some(kafka) if !kafka.sasl_mechanisms.is_empty() => kafka_sasl_keys,
+            _ => kafka_keys,
+        };
         Ok(Self {
             peers: PeerTls::new(config.peer_tls.as_ref(), own)?,
             server: HttpTls::server(config.server_tls.as_ref(), own)?,
@@ -214,14 +219,7 @@ fn server_keys(
 ) -> Result<Keys, TlsFileError> {
     let members = files.members(material)?;
     let has_ca = files.authorities.is_some();
-    let client_verifier = if has_ca {
-        WebPkiClientVerifier::builder(Arc::clone(&material.authorities))
-            .allow_unauthenticated()
-            .build()
-            .map_err(|error| files.untrusted(error))?
-    } else {
-        WebPkiClientVerifier::no_client_auth()
-    };
+    let client_verifier = optional_client_verifier(files, material)?;
     let is_node = has_ca
         && nodes_named(&own.cluster, &material.chain[0]).is_ok()
         && members.check(&material.chain).is_ok();
@@ -246,6 +244,34 @@ fn kafka_keys(
     material: &Material,
 ) -> Result<Keys, TlsFileError> {
     inbound_keys(files, material, &[])
+}
+
+/// With SASL, a client can log in instead of presenting a certificate.
+fn kafka_sasl_keys(
+    files: &TlsFiles,
+    _own: &NodeIdentity,
+    material: &Material,
+) -> Result<Keys, TlsFileError> {
+    let client_verifier = optional_client_verifier(files, material)?;
+    Ok(Keys {
+        server_config: files.server_config(material, client_verifier, &[])?,
+        client_config: None,
+        fault: None,
+    })
+}
+
+/// With a CA file, verifies the certificates of the clients that present one.
+fn optional_client_verifier(
+    files: &TlsFiles,
+    material: &Material,
+) -> Result<Arc<dyn ClientCertVerifier>, TlsFileError> {
+    if files.authorities.is_none() {
+        return Ok(WebPkiClientVerifier::no_client_auth());
+    }
+    WebPkiClientVerifier::builder(Arc::clone(&material.authorities))
+        .allow_unauthenticated()
+        .build()
+        .map_err(|error| files.untrusted(error))
 }
 
 /// Builds the TLS config for a port that nodes never connect to. With a CA file, client

@@ -1,0 +1,81 @@
+//! Provides authentication with the accounts, the image, randomness and the client's certificate.
+
+use std::io;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use dmq_kafka::sasl::{Environment, Mechanism};
+use dmq_metadata::kafka::{ScramCredential, ScramMechanism};
+use rustls::pki_types::CertificateDer;
+
+use super::Kafka;
+use crate::net::tls::PortTls;
+use crate::rest::auth::Gate;
+
+/// How the listener authenticates its clients.
+pub(crate) struct Authentication {
+    pub(crate) tls: Option<Arc<PortTls>>,
+    pub(crate) mechanisms: Vec<Mechanism>,
+    /// Shared with REST, so that both ports have one rate limit for guessed tokens.
+    pub(crate) gate: Arc<Gate>,
+}
+
+/// The environment of one connection's SASL exchange.
+pub(super) struct Login<'a> {
+    pub(super) gate: &'a Gate,
+    pub(super) kafka: &'a Kafka,
+    pub(super) address: IpAddr,
+}
+
+impl Environment for Login<'_> {
+    fn has_password(&self, user: &str, password: &str) -> bool {
+        let account = self.gate.accounts().find(password.as_bytes());
+        account.is_some_and(|account| account.principal.to_string() == user)
+    }
+
+    fn scram_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        self.kafka.view().image.scram_credential(user, mechanism)
+    }
+
+    fn first_scram_credential(&self) -> Option<ScramCredential> {
+        let view = self.kafka.view();
+        view.image.scram_credentials().next()
+    }
+
+    fn nonce(&self) -> String {
+        format!("{:032x}", rand::random::<u128>())
+    }
+
+    fn count_attempt(&self, user: &str, is_valid: bool) -> bool {
+        // No bearer token contains a NUL, so a user name cannot exempt one from the limit.
+        let key = format!("\0{user}");
+        let counted = self
+            .gate
+            .count_login(self.address, key.as_bytes(), is_valid);
+        counted.is_ok()
+    }
+}
+
+/// Returns the principal of a certificate that the TLS handshake has verified.
+pub(super) fn principal_of(certificate: &CertificateDer<'_>) -> io::Result<String> {
+    let parsed = webpki::EndEntityCert::try_from(certificate).ok();
+    let principal = parsed.and_then(|parsed| dmq_kafka::subject::principal(parsed.subject()));
+    principal.ok_or_else(|| io::Error::other("the client certificate's subject is malformed"))
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+
+    #[test]
+    fn certificate_principal_lists_the_subject_in_reverse_order() {
+        let mut name = DistinguishedName::new();
+        name.push(DnType::OrganizationName, "Shop, Inc.");
+        name.push(DnType::CommonName, "broker");
+        let mut params = CertificateParams::default();
+        params.distinguished_name = name;
+        let made = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        let principal = super::principal_of(made.der()).unwrap();
+        assert_eq!(principal, r"User:CN=broker,O=Shop\, Inc.");
+    }
+}
