@@ -2,6 +2,8 @@
 //! expensive, so each test runs many steps on one. Any metadata fault in a broker's log, and any
 //! unexpected exit of a broker or a node, fails the test.
 
+#[path = "kafka/access.rs"]
+mod access;
 #[path = "kafka/clients.rs"]
 mod clients;
 #[path = "kafka/cluster.rs"]
@@ -10,6 +12,10 @@ mod cluster;
 mod driver;
 #[path = "kafka/faults.rs"]
 mod faults;
+#[path = "kafka/forwarded.rs"]
+mod forwarded;
+#[path = "kafka/migration.rs"]
+mod migration;
 #[path = "kafka/restore.rs"]
 mod restore;
 #[path = "kafka/secure.rs"]
@@ -18,6 +24,7 @@ mod secure;
 mod soak;
 
 use cluster::Cluster;
+use dmq_harness::kafka::Distribution;
 use dmq_harness::local::{Quorum, QuorumOptions};
 
 #[tokio::test]
@@ -81,6 +88,23 @@ async fn newest_broker_uses_client_certificates_and_share_groups() -> anyhow::Re
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn secured_cluster_authenticates_brokers_and_enforces_acls() -> anyhow::Result<()> {
+    let options = QuorumOptions::default().with_kafka();
+    let cluster = Cluster::new(Quorum::prepare(&options).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        let ports = access::start(cluster).await?;
+        access::manage(cluster).await?;
+        access::rest_and_sql(cluster).await?;
+        access::scram_user_needs_an_acl(cluster, ports).await?;
+        access::forwarded_requests(cluster, ports).await?;
+        access::direct_logins(cluster).await?;
+        access::failover_and_snapshot(cluster, ports).await
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn restore_deletes_no_broker_data_until_it_is_confirmed() -> anyhow::Result<()> {
     let cluster = Cluster::new(Quorum::start(&single_node()).await?)?;
     let steps = async |cluster: &mut Cluster| {
@@ -110,6 +134,30 @@ async fn soak_with_random_faults_loses_no_record() -> anyhow::Result<()> {
         faults::finish_load(cluster).await
     };
     cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn migration_of_a_static_quorum_loses_nothing_in_either_direction() -> anyhow::Result<()> {
+    let case = migration::Case {
+        distribution: Distribution::oldest()?,
+        nodes: 3,
+        is_static: true,
+        id_bases: [100, 100, 100],
+    };
+    Box::pin(migration::round_trip(case)).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn migration_of_a_dynamic_quorum_loses_nothing_in_either_direction() -> anyhow::Result<()> {
+    let case = migration::Case {
+        distribution: Distribution::newest()?,
+        nodes: 1,
+        is_static: false,
+        id_bases: [100, 9000, 200],
+    };
+    Box::pin(migration::round_trip(case)).await
 }
 
 fn single_node() -> QuorumOptions {

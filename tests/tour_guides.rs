@@ -34,9 +34,9 @@ const GUIDES: [&str; 9] = [
     "java-brokers",
 ];
 
-/// These guides and the ones for Kubernetes are not part of the sequence. `kafka-brokers` needs
-/// Java, so the `kafka` suite covers its settings instead.
-const OTHER_GUIDES: [&str; 3] = ["kafka-brokers", "monitor", "troubleshoot"];
+/// These guides and the ones for Kubernetes are not part of the sequence. Those for Kafka need
+/// Java, so the `kafka` suite covers their settings instead.
+const OTHER_GUIDES: [&str; 5] = ["kafka-brokers", "migrate-kafka", "monitor", "secure-kafka", "troubleshoot"];
 
 /// Languages of blocks that contain no shell commands.
 const OTHER_LANGUAGES: [&str; 4] = ["json", "sql", "text", "yaml"];

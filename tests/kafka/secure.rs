@@ -10,7 +10,7 @@ use kafka_protocol::messages::ApiVersionsRequest;
 use crate::cluster::Cluster;
 
 /// Creates the certificates with the functions from the security guide.
-fn make_certificates(dir: &Path) -> anyhow::Result<()> {
+pub(crate) fn make_certificates(dir: &Path) -> anyhow::Result<()> {
     let blocks = page_blocks("docs/guides/secure.md")?;
     let block = blocks
         .iter()

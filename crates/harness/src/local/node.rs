@@ -61,6 +61,8 @@ pub struct Node {
     log: PathBuf,
     process: Option<Process>,
     paused: bool,
+    /// The bearer token of this node's REST clients, if it needs a particular one.
+    token: Option<String>,
 }
 
 impl Node {
@@ -86,6 +88,7 @@ impl Node {
             log,
             process: None,
             paused: false,
+            token: None,
         }
     }
 
@@ -236,9 +239,18 @@ impl Node {
         Ok(())
     }
 
+    /// Makes this node's REST clients send a token, which a node with accounts requires.
+    pub fn set_token(&mut self, token: &str) {
+        self.token = Some(token.to_owned());
+    }
+
     /// Returns a REST client for this node.
     pub fn rest(&self) -> anyhow::Result<Rest> {
-        Rest::at(&self.host, self.rest_port)
+        let rest = Rest::at(&self.host, self.rest_port)?;
+        Ok(match &self.token {
+            Some(token) => rest.with_token(Some(token.clone())),
+            None => rest,
+        })
     }
 
     /// Returns the node's log output across all restarts.
