@@ -67,9 +67,10 @@ pub use reader::LogReader;
 pub use record::Record;
 pub use recovery::{Recovered, RecoveryReport, TornTail};
 pub use snapshot_file::{
-    Chunks, Incoming, NewestSnapshot, SnapshotError, SnapshotInfo, SnapshotMeta, SnapshotOffer,
-    SnapshotReader, SnapshotStore, SnapshotWriter,
+    Chunks, Incoming, NewestSnapshot, SnapshotEncoder, SnapshotError, SnapshotInfo, SnapshotMeta,
+    SnapshotOffer, SnapshotReader, SnapshotStore, SnapshotWriter,
 };
 pub use spare::{SpareError, SpareMaker};
 pub use succession::{Origin, Succession};
+pub use superseded::superseded;
 pub use verify::{VerifyError, VerifyReport, Visit, snapshot_files, verify};

@@ -2,6 +2,7 @@
 //! cluster and must not serve again. An administrator can delete the file to undo this.
 
 use std::io::ErrorKind;
+use std::path::Path;
 
 use crate::data_dir::DataDir;
 use crate::disk::{self, Disk};
@@ -19,11 +20,16 @@ impl<D: Disk> DataDir<D> {
 
     /// Returns why this node yielded, or `None` if it has not.
     pub fn superseded(&self) -> Result<Option<String>, DataDirError> {
-        let path = self.path().join(SUPERSEDED);
-        match disk::read_all(self.disk(), &path) {
-            Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(DataDirError::io("read", &path, &error)),
-        }
+        superseded(self.disk(), self.path())
+    }
+}
+
+/// Returns why the node in `root` yielded, without locking its directory.
+pub fn superseded<D: Disk>(disk: &D, root: &Path) -> Result<Option<String>, DataDirError> {
+    let path = root.join(SUPERSEDED);
+    match disk::read_all(disk, &path) {
+        Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(DataDirError::io("read", &path, &error)),
     }
 }

@@ -1,18 +1,20 @@
 //! Restores from backups. A backup is a snapshot file stored outside a data directory. Like a
 //! forced recovery, a restore starts a new log history.
 
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use dmq_log::{
-    DataDir, DataDirError, Disk, FormatOptions, Identity, Incarnation, SnapshotInfo, SnapshotReader,
+    DataDir, DataDirError, Disk, FormatOptions, Identity, Incarnation, SnapshotEncoder,
+    SnapshotInfo, SnapshotMeta, SnapshotReader,
 };
-use dmq_metadata::{FeatureLevel, NodeId};
-use dmq_raft::{DirectoryId, LogIndex};
+use dmq_metadata::{FeatureLevel, Image, NodeId};
+use dmq_raft::{Configuration, DirectoryId, EntryId, LogIndex, Term};
 use sha2::{Digest as _, Sha256};
 
 use crate::recovery::{fill, next_identity, start_new_history, survey};
-use crate::snapshot::{SnapshotFailure, load};
+use crate::snapshot::{SnapshotFailure, counts, load};
 use crate::{RecoveryError, View};
 
 /// A backup that has been fully read and verified.
@@ -58,9 +60,38 @@ impl Backup {
         })
     }
 
+    /// Writes the backup of an image that was imported from KRaft, and so belongs to no quorum.
+    pub fn write_imported(image: &Image, term: Term, out: impl Write) -> io::Result<()> {
+        let meta = SnapshotMeta {
+            last: EntryId::new(term, image.index()),
+            configuration: (LogIndex(0), Configuration::default()),
+            cluster_id: image.cluster_id().to_string(),
+            incarnation: Incarnation::FIRST,
+            feature_level: image.feature_level().0,
+            state_hash: image.state_hash().0,
+        };
+        let mut encoder = SnapshotEncoder::new(out, &meta)?;
+        dmq_metadata::snapshot::write(image, |piece| encoder.write(piece))?;
+        encoder.finish(counts(image))
+    }
+
+    /// Whether [`Self::write_imported`] wrote the file. In any other first incarnation, there are
+    /// voters before there is any state.
+    pub fn is_imported(&self) -> bool {
+        let meta = &self.info.meta;
+        self.serves_kafka()
+            && meta.incarnation == Incarnation::FIRST
+            && meta.configuration.1.is_empty()
+    }
+
     /// Whether the cluster served Kafka brokers when the backup was taken.
     pub fn serves_kafka(&self) -> bool {
         self.view.image.serves_kafka()
+    }
+
+    /// Returns the state in the backup.
+    pub fn into_image(self) -> dmq_metadata::Image {
+        self.view.image
     }
 
     /// Prepares the backup for a restore on every node. All nodes derive the same incarnation from

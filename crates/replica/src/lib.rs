@@ -5,8 +5,8 @@
 //!
 //! Start with `messages`, which defines everything the parts exchange. `member` builds the parts
 //! from a data directory, and a *runtime* runs them: the `node` crate gives each part a thread, and
-//! the simulator delivers the same messages in any order that bounded queues allow. `recovery` and
-//! `backup` work offline, on a stopped member.
+//! the simulator delivers the same messages in any order that bounded queues allow. `recovery`,
+//! `backup` and `stopped` work offline, on a stopped member.
 //!
 //! ```text
 //!   requests --> Driver --Persist/Purge--> LogWriter --Persisted--> Driver
@@ -29,6 +29,7 @@ mod requests;
 mod settings;
 mod snapshot;
 mod status;
+mod stopped;
 
 pub use answer::*;
 pub use applier::{Applier, HASH_INTERVAL};
@@ -44,3 +45,4 @@ pub use requests::*;
 pub use settings::*;
 pub use snapshot::{SNAPSHOTS_KEPT, SnapshotFailure, write_snapshot};
 pub use status::*;
+pub use stopped::{Stopped, StoppedError};

@@ -247,7 +247,7 @@ fn known(restored: &Restored, noted: EntryId) -> Option<KnownCommit> {
 
 /// Checks that the latest snapshot is at or after the log's start, and in the same history. The log
 /// entry at the snapshot's index may have a different term, which means it was never committed.
-fn check_start(start: EntryId, snapshot: EntryId) -> Result<(), StartError> {
+pub(crate) fn check_start(start: EntryId, snapshot: EntryId) -> Result<(), StartError> {
     if snapshot.index < start.index {
         return Err(StartError::MissingSnapshot { start, snapshot });
     }

@@ -255,7 +255,7 @@ pub(crate) fn survey<D: Disk>(dir: &DataDir<D>) -> Result<Survey, RecoveryError>
 
 /// Returns whether the log contains `at` after this record, or `None` if the record does not affect
 /// it.
-fn contains_after(record: &Record, at: EntryId) -> Option<bool> {
+pub(crate) fn contains_after(record: &Record, at: EntryId) -> Option<bool> {
     match record {
         Record::Entry(entry) if entry.index == at.index => Some(entry.term == at.term),
         Record::Truncate(from) if *from <= at.index => Some(false),
@@ -366,7 +366,7 @@ pub(crate) fn fill<D: Disk>(successor: &DataDir<D>, view: &View) -> Result<(), R
 }
 
 /// Checks that no entries are missing at the end.
-fn check_complete(reached: EntryId, wanted: EntryId) -> Result<(), RecoveryError> {
+pub(crate) fn check_complete(reached: EntryId, wanted: EntryId) -> Result<(), RecoveryError> {
     if reached == wanted {
         return Ok(());
     }

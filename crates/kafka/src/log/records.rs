@@ -38,6 +38,8 @@ pub(crate) enum Record<'a> {
     RemoveTopic(TopicId),
     /// Level 0 disables the feature.
     FeatureLevel(&'a str, i16),
+    /// The first ID of the next block. Only an export has this record.
+    ProducerIds(i64),
     NoOp,
     BeginTransaction,
     EndTransaction,
@@ -198,6 +200,7 @@ impl Record<'_> {
                 put_string(out, name);
                 out.put_i16(*level);
             }
+            Self::ProducerIds(next) => put_producer_ids(out, *next),
             Self::NoOp => out.put_slice(&[1, 20, 0]),
             Self::BeginTransaction => out.put_slice(&[1, 23, 0]),
             Self::EndTransaction => out.put_slice(&[1, 24, 0]),
@@ -214,6 +217,14 @@ impl Record<'_> {
         }
         put_tags(out, &[]);
     }
+}
+
+fn put_producer_ids(out: &mut Vec<u8>, next: i64) {
+    out.put_slice(&[1, 15, 0]);
+    // The ID and the epoch of the broker that asked for the last block, which Kafka never uses.
+    out.put_i32(-1);
+    out.put_i64(-1);
+    out.put_i64(next);
 }
 
 fn put_voters(out: &mut Vec<u8>, voters: &[(i32, Voter)]) {

@@ -1,0 +1,206 @@
+//! The `kafka export` command: writes metadata directories that KRaft controllers start from.
+
+mod source;
+
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+
+use dmq_kafka::migrate::export::{self, Controller, Export, ExportError, PARTITION_DIRECTORY};
+use dmq_log::{Disk as _, FileDisk, random_directory_id};
+use dmq_metadata::{Image, ListenerName};
+
+use self::source::Source;
+use crate::cli::commands::print;
+use crate::cli::{path, progress};
+use crate::exit::{Exit, Failure};
+
+// The checkpoint contains credentials and sensitive configs.
+const FILE_MODE: u32 = 0o600;
+const DIRECTORY_MODE: u32 = 0o700;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ExportArgs {
+    /// Data directories (`<log-dir>/node-<id>`) of a majority of the stopped voters, or one backup
+    /// file
+    #[arg(required = true, value_name = "SOURCE", value_parser = path())]
+    pub sources: Vec<PathBuf>,
+    /// The new controllers, separated by commas
+    #[arg(
+        long,
+        required = true,
+        value_name = "ID@HOST:PORT",
+        value_delimiter = ','
+    )]
+    pub controllers: Vec<Controller>,
+    /// Name of the controllers' listener; defaults to the name that the brokers use now
+    #[arg(long, value_name = "NAME", value_parser = listener_name)]
+    pub listener_name: Option<ListenerName>,
+    /// Directory to create, with a subdirectory `controller-<id>` for each controller
+    #[arg(long, value_name = "DIR", value_parser = path())]
+    pub output: PathBuf,
+    /// Accept a backup file, by stating that no broker has seen newer metadata. Brokers delete the
+    /// topics that the backup lacks
+    #[arg(long)]
+    pub backup_is_latest: bool,
+    /// Export from fewer than a majority of the voters, or before a recovery is confirmed. Brokers
+    /// delete the topics that the exported state lacks
+    #[arg(long)]
+    pub force: bool,
+}
+
+/// Kafka ignores the case of listener names.
+fn listener_name(text: &str) -> Result<ListenerName, String> {
+    ListenerName::parse(&text.trim().to_ascii_uppercase()).map_err(|error| error.message)
+}
+
+/// Validates everything first, and then creates the output directory in one step.
+pub fn export(args: &ExportArgs) -> Result<(), Failure> {
+    if args.output.symlink_metadata().is_ok() {
+        let output = args.output.display();
+        let message = format!("{output} already exists; choose another --output");
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    let source = progress::during("1/2 reading snapshot and log", || Source::read(args))?;
+    let image = &source.image;
+    let current = image.kafka_voters().into_iter().next();
+    let current = current.ok_or_else(|| Failure::new(Exit::DataDirectory, ExportError::NoKafka))?;
+    if !source.risks.is_empty() && !args.force {
+        let message = format!(
+            "nothing was exported, because brokers delete every topic that the exported state \
+             lacks:\n  - {}\nto accept that risk, add --force",
+            source.risks.join("\n  - ")
+        );
+        return Err(Failure::new(Exit::DataDirectory, message));
+    }
+    let listener = args.listener_name.clone().unwrap_or(current.listener);
+    let mut controllers = Vec::new();
+    for controller in &args.controllers {
+        let directory = random_directory_id(&FileDisk).map_err(Failure::failed)?;
+        controllers.push((controller.clone(), directory));
+    }
+    let files = progress::during("2/2 writing the metadata directories", || {
+        let files = Export::new(image, source.term, &listener, &controllers)
+            .map_err(|error| Failure::new(Exit::Usage, error))?;
+        let written = write(&args.output, &files).map(|()| files);
+        written.map_err(|error| {
+            Failure::failed(format!("cannot write {}: {error}", args.output.display()))
+        })
+    })?;
+    print_summary(args, &source, &files)?;
+    print_settings(args, image, &listener)?;
+    print_next_steps(image)
+}
+
+fn write(output: &Path, files: &Export) -> io::Result<()> {
+    let parent = output.parent().filter(|it| !it.as_os_str().is_empty());
+    let parent = parent.unwrap_or(Path::new("."));
+    let mut staging = tempfile::Builder::new()
+        .suffix(".part")
+        .permissions(Permissions::from_mode(DIRECTORY_MODE))
+        .tempdir_in(parent)?;
+    for (id, identity) in &files.identities {
+        let root = staging.path().join(format!("controller-{id}"));
+        let partition = root.join(PARTITION_DIRECTORY);
+        DirBuilder::new()
+            .recursive(true)
+            .mode(DIRECTORY_MODE)
+            .create(&partition)?;
+        write_file(&partition, &files.checkpoint_name(), &files.checkpoint)?;
+        write_file(&root, "meta.properties", identity.as_bytes())?;
+    }
+    FileDisk.sync_dir(staging.path())?;
+    // This fails if a file, or a directory with contents, has appeared in the meantime.
+    fs::rename(staging.path(), output)?;
+    staging.disable_cleanup(true);
+    FileDisk.sync_dir(parent)
+}
+
+fn write_file(directory: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let mut file = File::options()
+        .write(true)
+        .create_new(true)
+        .mode(FILE_MODE)
+        .open(directory.join(name))?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    FileDisk.sync_dir(directory)
+}
+
+fn print_summary(args: &ExportArgs, source: &Source, files: &Export) -> Result<(), Failure> {
+    let (image, counts) = (&source.image, source.image.counts());
+    print(format_args!(
+        "{}: exported cluster {} from {}",
+        args.output.display(),
+        image.cluster_id(),
+        source.path.display()
+    ))?;
+    print(format_args!(
+        "  topics: {}, partitions: {} ({} offline, {} being reassigned), brokers: {}",
+        counts.topics,
+        counts.partitions,
+        counts.offline_partitions,
+        image.moving_partitions().count(),
+        image.brokers().count()
+    ))?;
+    print(format_args!(
+        "  ACLs: {}, SCRAM credentials: {}, quotas: {}",
+        image.acls().count(),
+        image.scram_credentials().count(),
+        image.quotas().count()
+    ))?;
+    let features = image.kafka_features();
+    let features: Vec<String> = features
+        .map(|(it, level)| format!("{it}={level}"))
+        .collect();
+    print(format_args!("  features: {}", features.join(", ")))?;
+    print(format_args!(
+        "  KRaft continues at offset {} in epoch {}, with producer IDs from {}",
+        files.offset, files.epoch, files.next_producer_id
+    ))?;
+    print_list("risks accepted with --force:", &source.risks)?;
+    print_list("not carried over:", &export::left_behind(image))
+}
+
+fn print_list(heading: &str, items: &[String]) -> Result<(), Failure> {
+    if items.is_empty() {
+        return Ok(());
+    }
+    print(format_args!("{heading}\n  - {}", items.join("\n  - ")))
+}
+
+fn print_settings(
+    args: &ExportArgs,
+    image: &Image,
+    listener: &ListenerName,
+) -> Result<(), Failure> {
+    let shared = export::controller_settings(image, listener, &args.controllers).join("\n  ");
+    print(format_args!(
+        "controller.properties of every controller:\n  {shared}"
+    ))?;
+    for controller in &args.controllers {
+        let (id, address) = (controller.id, controller.address());
+        print(format_args!(
+            "controller.properties of controller-{id}:\n  node.id={id}\n  \
+             listeners={listener}://{address}"
+        ))?;
+    }
+    print(
+        "the nodes' own settings are not exported: also configure TLS, SASL, the authorizer, \
+         super.users, allow.everyone.if.no.acl.found and broker.session.timeout.ms as they were",
+    )
+}
+
+fn print_next_steps(image: &Image) -> Result<(), Failure> {
+    let voters = image.kafka_voters();
+    let addresses = voters.iter().map(|it| format!("{}:{}", it.host, it.port));
+    print(format_args!(
+        "next:\n  1. copy each directory to its controller, make Kafka's user its owner, and set \
+         log.dirs to it; do not run `kafka-storage.sh format`\n  2. start the controllers, with \
+         the Kafka version of the newest broker\n  3. restart the brokers only if their \
+         configuration lists none of the new addresses (the nodes were at {})\n  4. never start \
+         the nodes from their old data again; to return, use `dmq-metadata kafka import`",
+        addresses.collect::<Vec<_>>().join(", ")
+    ))
+}
