@@ -16,8 +16,11 @@ import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.*;
 import org.apache.kafka.clients.producer.*;
 import org.apache.kafka.common.*;
+import org.apache.kafka.common.acl.*;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.*;
+import org.apache.kafka.common.quota.*;
+import org.apache.kafka.common.resource.*;
 import org.apache.kafka.common.serialization.*;
 import org.apache.kafka.common.utils.internals.Exit;
 
@@ -76,6 +79,10 @@ public class Driver {
             case "admin-reassignments" -> Tools.reassignments(words[1], words[2]);
             case "admin-features" -> Tools.features(words[1]);
             case "reassign" -> Tools.reassign(throughBroker(), words[1], words[2]);
+            case "migration-change" -> Migration.change(Integer.parseInt(words[1]));
+            case "migration-state" -> { return Migration.state(); }
+            case "migration-login" -> Migration.login(words[1]);
+            case "start-reassignment" -> Tools.startReassignment(admin, words[1], words[2]);
             case "load-start" -> load = new Load(words[1]);
             case "load-progress" -> load.awaitProgress();
             case "load-verify" -> { return load.verify(); }
@@ -499,6 +506,105 @@ public class Driver {
                     InvalidUpdateVersionException.class);
             }
             checkEqual(level("metadata.version"), 25);
+        }
+    }
+
+    /** The metadata that must survive a change of controllers. The topic "kept" must exist. */
+    static class Migration {
+        static final List<ConfigResource> RESOURCES = List.of(
+            new ConfigResource(ConfigResource.Type.TOPIC, "kept"),
+            new ConfigResource(ConfigResource.Type.BROKER, ""),
+            new ConfigResource(ConfigResource.Type.BROKER, "1"),
+            new ConfigResource(ConfigResource.Type.GROUP, "readers"),
+            new ConfigResource(ConfigResource.Type.CLIENT_METRICS, "metrics"));
+        /** One config for each of the resources. */
+        static final List<String> KEYS = List.of("segment.ms", "log.cleaner.backoff.ms",
+            "max.connections", "consumer.session.timeout.ms", "interval.ms");
+
+        static AclBinding acl(String user, String topic, PatternType pattern,
+                AclPermissionType permission) {
+            return new AclBinding(new ResourcePattern(ResourceType.TOPIC, topic, pattern),
+                new AccessControlEntry("User:" + user, "*", AclOperation.READ, permission));
+        }
+
+        static AclBinding temporaryAcl(int round) {
+            return acl("guest", "round-" + round, PatternType.PREFIXED, AclPermissionType.DENY);
+        }
+
+        /** Changes every kind of metadata, and deletes an ACL that the previous round created. */
+        static void change(int round) throws Exception {
+            String user = "user-" + round;
+            admin.createAcls(List.of(temporaryAcl(round),
+                acl(user, "kept", PatternType.LITERAL, AclPermissionType.ALLOW))).all().get();
+            var deleted = admin.deleteAcls(List.of(temporaryAcl(round - 1).toFilter())).all().get();
+            checkEqual(deleted.size(), Math.min(round, 1));
+            await("the number of ACLs", round + 2,
+                () -> admin.describeAcls(AclBindingFilter.ANY).values().get().size());
+
+            var scram = new ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096 + round);
+            admin.alterUserScramCredentials(
+                List.of(new UserScramCredentialUpsertion(user, scram, "secret"))).all().get();
+            var entity = new ClientQuotaEntity(Map.of(ClientQuotaEntity.USER, user));
+            var quota = new ClientQuotaAlteration.Op("request_percentage", 90.5 + round);
+            admin.alterClientQuotas(List.of(new ClientQuotaAlteration(entity, List.of(quota))))
+                .all().get();
+            String value = String.valueOf(50_000 + round);
+            for (int i = 0; i < KEYS.size(); i++) {
+                Tools.alter(admin, RESOURCES.get(i), AlterConfigOp.OpType.SET, KEYS.get(i), value,
+                    value);
+            }
+        }
+
+        /** Returns one sorted line for each item. Topics named "marker-..." are left out. */
+        static String state() throws Exception {
+            List<String> lines = new ArrayList<>();
+            var cluster = admin.describeCluster();
+            lines.add("cluster " + cluster.clusterId().get());
+            cluster.nodes().get().forEach(node -> lines.add("broker " + node));
+            admin.describeFeatures().featureMetadata().get().finalizedFeatures().forEach(
+                (name, range) -> lines.add("feature " + name + "=" + range.maxVersionLevel()));
+            // A static quorum becomes a dynamic one.
+            lines.removeIf(line -> line.startsWith("feature kraft.version"));
+            var names = admin.listTopics().names().get().stream()
+                .filter(name -> !name.startsWith("marker-")).toList();
+            admin.describeTopics(names).allTopicNames().get().forEach((name, topic) -> {
+                lines.add("topic " + name + " " + topic.topicId());
+                topic.partitions().forEach(it -> lines.add("partition " + name + " " + text(it)));
+            });
+            admin.listPartitionReassignments().reassignments().get().forEach((partition, it) ->
+                lines.add("reassignment " + partition + " adding=" + it.addingReplicas()
+                    + " removing=" + it.removingReplicas()));
+            admin.describeConfigs(RESOURCES).all().get().forEach((resource, config) ->
+                config.entries().stream().filter(it -> it.source().name().startsWith("DYNAMIC"))
+                    .forEach(it -> lines.add("config " + resource.type() + " " + resource.name()
+                        + " " + it.name() + "=" + it.value())));
+            admin.describeAcls(AclBindingFilter.ANY).values().get()
+                .forEach(acl -> lines.add("acl " + acl));
+            admin.describeUserScramCredentials().all().get()
+                .forEach((user, it) -> lines.add("credential " + user + it.credentialInfos()));
+            admin.describeClientQuotas(ClientQuotaFilter.all()).entities().get()
+                .forEach((entity, values) -> lines.add("quota " + entity.entries() + values));
+            return lines.stream().sorted().collect(Collectors.joining("\n"));
+        }
+
+        static String text(TopicPartitionInfo it) {
+            int leader = it.leader() == null ? -1 : it.leader().id();
+            return it.partition() + " leader=" + leader
+                + " replicas=" + it.replicas().stream().map(Node::id).toList()
+                + " isr=" + it.isr().stream().map(Node::id).sorted().toList()
+                + " eligible=" + it.elr().stream().map(Node::id).sorted().toList();
+        }
+
+        /** The first user's password still works, and brokers and controller enforce its ACLs. */
+        static void login(String address) throws Exception {
+            try (Admin user = Admin.create(client("bootstrap.servers", address,
+                    "security.protocol", "SASL_PLAINTEXT", "sasl.mechanism", "SCRAM-SHA-256",
+                    "sasl.jaas.config", "org.apache.kafka.common.security.scram.ScramLoginModule "
+                        + "required username=\"user-0\" password=\"secret\";"))) {
+                checkEqual(user.listTopics().names().get(), Set.of("kept"));
+                checkFails(user.createTopics(List.of(Tools.topic("denied", 1))).all(),
+                    TopicAuthorizationException.class);
+            }
         }
     }
 

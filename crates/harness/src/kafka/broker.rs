@@ -79,6 +79,23 @@ impl Broker {
         self.set("log.dirs", &dirs);
     }
 
+    /// Adds a listener for SCRAM-SHA-256 users for subsequent starts, and returns its address.
+    pub fn add_scram_listener(&mut self) -> anyhow::Result<String> {
+        let address = format!("127.0.0.1:{}", free_port()?);
+        let listeners = format!("PLAINTEXT://{},USERS://{address}", self.address());
+        self.set("listeners", &listeners);
+        self.set(
+            "listener.security.protocol.map",
+            "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
+        );
+        self.set("sasl.enabled.mechanisms", "SCRAM-SHA-256");
+        self.set(
+            "listener.name.users.scram-sha-256.sasl.jaas.config",
+            "org.apache.kafka.common.security.scram.ScramLoginModule required;",
+        );
+        Ok(address)
+    }
+
     pub fn log_dirs(&self) -> &[PathBuf] {
         &self.log_dirs
     }

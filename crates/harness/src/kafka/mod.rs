@@ -8,6 +8,7 @@
 mod broker;
 mod connection;
 mod controller;
+mod controllers;
 pub mod differential;
 mod distribution;
 mod quorum;
@@ -16,6 +17,7 @@ mod server;
 pub use broker::Broker;
 pub use connection::Connection;
 pub use controller::Controller;
+pub use controllers::Controllers;
 pub use distribution::Distribution;
 pub use server::first_fault;
 

@@ -192,7 +192,7 @@ pub(super) const SUITES: [Suite; 24] = [
         name: "kafka",
         about: "Apache Kafka's brokers, clients and tools on a real quorum, also under faults",
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
-        long: Form::whole(600),
+        long: Form::whole(1200),
         short: Some(Form {
             targets: &["kafka_brokers"],
             arguments: &["mixed_cluster"],
