@@ -8,6 +8,8 @@ mod access;
 mod clients;
 #[path = "kafka/cluster.rs"]
 mod cluster;
+#[path = "kafka/denied.rs"]
+mod denied;
 #[path = "kafka/driver.rs"]
 mod driver;
 #[path = "kafka/faults.rs"]
@@ -81,7 +83,8 @@ async fn newest_broker_uses_client_certificates_and_share_groups() -> anyhow::Re
     let steps = async |cluster: &mut Cluster| {
         secure::start_with_tls(cluster).await?;
         secure::reject_clients_without_certificate(cluster).await?;
-        secure::share_groups(cluster).await
+        secure::share_groups(cluster).await?;
+        secure::newest_features(cluster).await
     };
     cluster.test(steps).await
 }

@@ -107,3 +107,27 @@ pub(crate) async fn share_groups(cluster: &mut Cluster) -> anyhow::Result<()> {
     broker.wait_until_ready().await?;
     cluster.expect_values("jobs", "a b c d").await
 }
+
+/// From `metadata.version` 30, a broker sends only heartbeats of version 2.
+pub(crate) async fn newest_features(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("raising the features to their newest levels");
+    let target = over_tls(cluster, CERTIFICATE)?;
+    let features =
+        "--feature metadata.version=33 --feature share.version=2 --feature streams.version=1";
+    let upgrade = format!("FeatureCommand {target} upgrade {features}");
+    cluster.run(&["tool", &upgrade]).await?;
+    let status = cluster.quorum.kafka_status().await?;
+    ensure!(status["features"]["metadata.version"] == 33, "{status}");
+    ensure!(status["features"]["share.version"] == 2, "{status}");
+
+    cluster.step("restarting the broker at those levels, with a cordoned log directory");
+    let broker = &mut cluster.brokers[0];
+    broker.stop().await?;
+    broker.set("cordoned.log.dirs", "*");
+    broker.start()?;
+    broker.wait_until_ready().await?;
+    cluster.expect_values("jobs", "a b c d").await?;
+    cluster.create("later", "0").await?;
+    cluster.run(&["produce", "later", "e"]).await?;
+    cluster.expect_values("later", "e").await
+}

@@ -167,7 +167,11 @@ impl Responder {
 
     /// Decodes a body that has passed the check of its layout.
     pub(crate) fn body<Q: Decodable>(self, mut bytes: Bytes) -> Result<Q, FrameError> {
-        Q::decode(&mut bytes, self.version).map_err(FrameError::malformed)
+        Q::decode(&mut bytes, self.library_version()).map_err(FrameError::malformed)
+    }
+
+    fn library_version(self) -> i16 {
+        self.version.min(self.api.library_version)
     }
 
     pub(crate) fn with_body(self, body: Body) -> Request {
@@ -201,7 +205,7 @@ impl Responder {
 
     /// Encodes the response, in an envelope if the request came in one.
     pub fn encode<R: Encodable + HeaderVersion>(self, response: &R) -> Encoded {
-        let inner = frame(self.correlation_id, response, self.version)?;
+        let inner = frame(self.correlation_id, response, self.library_version())?;
         let Some(correlation_id) = self.envelope else {
             return Ok(inner);
         };

@@ -10,14 +10,16 @@ use dmq_metadata::{
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
 use kafka_protocol::messages::{
-    ApiVersionsRequest, BrokerHeartbeatRequest, CreateTopicsRequest, DescribeAclsRequest,
-    DescribeQuorumRequest, EnvelopeRequest, RequestHeader, ResponseHeader, TopicName,
+    ApiVersionsRequest, BrokerHeartbeatRequest, CreateTopicsRequest,
+    DescribeDelegationTokenRequest, DescribeQuorumRequest, EnvelopeRequest, RequestHeader,
+    ResponseHeader, TopicName,
 };
 use kafka_protocol::protocol::{self, Decodable, Encodable as _, HeaderVersion};
 use uuid::Uuid;
 
 use super::{Body, Encoded, FrameError, REQUEST_BYTES_MAX, Request, request_length};
 use crate::api::APIS;
+use crate::auth::Access;
 use crate::shape::tests::{every_version, random_body};
 use crate::{Call, Context, Failure, Outcome, Quorum, Requires};
 
@@ -90,7 +92,7 @@ impl Controller {
         self.with_context(|context| (plan.respond)(context, outcomes))
     }
 
-    fn with_context<T>(&self, work: impl FnOnce(&Context<'_>) -> T) -> T {
+    pub(crate) fn with_context<T>(&self, work: impl FnOnce(&Context<'_>) -> T) -> T {
         let quorum = Quorum {
             own: NodeId(1),
             leader: Some(NodeId(1)),
@@ -102,12 +104,13 @@ impl Controller {
         work(&Context {
             image: &self.image,
             quorum: &quorum,
+            access: Access::unrestricted(),
             new_topic_id: &|| TopicId(Uuid::from_u128(1_000 + u128::from(self.image.index().0))),
         })
     }
 }
 
-fn header(key: i16, version: i16, header_version: i16) -> Vec<u8> {
+pub(crate) fn header(key: i16, version: i16, header_version: i16) -> Vec<u8> {
     let mut bytes = Vec::new();
     RequestHeader::default()
         .with_request_api_key(key)
@@ -119,19 +122,19 @@ fn header(key: i16, version: i16, header_version: i16) -> Vec<u8> {
     bytes
 }
 
-fn encode<Q: protocol::Request>(request: &Q, version: i16) -> Bytes {
+pub(crate) fn encode<Q: protocol::Request>(request: &Q, version: i16) -> Bytes {
     let mut bytes = header(Q::KEY, version, Q::header_version(version));
     request.encode(&mut bytes, version).unwrap();
     bytes.into()
 }
 
-fn unframed(mut frame: Bytes) -> Bytes {
+pub(crate) fn unframed(mut frame: Bytes) -> Bytes {
     let length = usize::try_from(frame.get_i32()).unwrap();
     assert_eq!(length, frame.len());
     frame
 }
 
-fn decode<R: Decodable + HeaderVersion>(mut bytes: Bytes, version: i16) -> R {
+pub(crate) fn decode<R: Decodable + HeaderVersion>(mut bytes: Bytes, version: i16) -> R {
     let header = ResponseHeader::decode(&mut bytes, R::header_version(version)).unwrap();
     assert_eq!(header.correlation_id, CORRELATION_ID);
     let response = R::decode(&mut bytes, version).unwrap();
@@ -150,7 +153,7 @@ fn call(frame: Bytes) -> Call {
     }
 }
 
-fn create_topics() -> CreateTopicsRequest {
+pub(crate) fn create_topics() -> CreateTopicsRequest {
     let topic = CreatableTopic::default()
         .with_name(TopicName("t".into()))
         .with_num_partitions(1)
@@ -175,6 +178,30 @@ fn every_request_gets_an_encodable_response_in_every_version() {
             }
         }
     }
+}
+
+#[test]
+fn heartbeat_version_2_is_served_without_its_cordoned_directories() {
+    let directory = |id: u128| [&[17, 2][..], &id.to_be_bytes()[..]].concat();
+    let (offline, cordoned) = (directory(5), directory(6));
+    let parts: [&[u8]; 6] = [
+        &header(63, 2, 2),
+        &[0; 22],
+        &[2, 0],
+        &offline,
+        &[1],
+        &cordoned,
+    ];
+    let request = Request::decode(parts.concat().into()).unwrap();
+    let Body::Heartbeat(heartbeat) = &request.body else {
+        panic!("{request:?}");
+    };
+    assert_eq!(heartbeat.offline_log_dirs, [Uuid::from_u128(5)]);
+    let response = crate::heartbeat::refusal(&Failure::not_controller());
+    let frame = request.responder.encode(&response).unwrap();
+    let decoded: <BrokerHeartbeatRequest as protocol::Request>::Response =
+        decode(unframed(frame), 1);
+    assert_eq!(decoded, response);
 }
 
 #[test]
@@ -284,7 +311,7 @@ fn envelope_rejects_what_cannot_be_forwarded() {
         (encode(&enveloped(create.clone()), 0), InvalidRequest),
         (create.slice(..create.len() - 1), InvalidRequest),
         (
-            encode(&DescribeAclsRequest::default(), 3),
+            encode(&DescribeDelegationTokenRequest::default(), 3),
             UnsupportedVersion,
         ),
         (header(19, 8, 2).into(), UnsupportedVersion),

@@ -19,7 +19,7 @@ const WORDS: [&str; 7] = [
 ];
 
 pub(crate) fn recode<Q: Decodable + Encodable>(bytes: &mut Bytes, version: i16) -> Option<Vec<u8>> {
-    let mut again = Vec::new();
+    let (mut again, version) = (Vec::new(), version.min(Q::VERSIONS.max));
     let request = Q::decode(bytes, version).ok()?;
     request.encode(&mut again, version).ok()?;
     Some(again)

@@ -129,8 +129,8 @@ mod tests {
     fn features_are_raised_lowered_and_disabled() {
         let mut cluster = serving(0);
         let updates = command(&[
-            (METADATA_VERSION, 29, false),
-            ("share.version", 1, false),
+            (METADATA_VERSION, 33, false),
+            ("share.version", 2, false),
             ("group.version", 0, true),
             ("transaction.version", 1, true),
             ("kraft.version", 1, false),
@@ -138,9 +138,9 @@ mod tests {
         assert_eq!(records(&mut cluster, updates.clone()), 4);
         assert_eq!(records(&mut cluster, updates), 0);
         let features = [
-            (METADATA_VERSION, 29),
+            (METADATA_VERSION, 33),
             ("eligible.leader.replicas.version", 1),
-            ("share.version", 1),
+            ("share.version", 2),
             ("transaction.version", 1),
         ];
         assert!(cluster.image.kafka_features().eq(features));
@@ -155,7 +155,8 @@ mod tests {
         cluster.expect_rejection(command(&[valid, valid]), InvalidRequest, "feature");
         for invalid in [
             (METADATA_VERSION, 26, true),
-            (METADATA_VERSION, 30, false),
+            (METADATA_VERSION, 34, false),
+            ("share.version", 3, false),
             ("group.version", 0, false),
             ("group.version", -1, true),
             ("share.version", 1, true),

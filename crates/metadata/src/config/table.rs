@@ -167,11 +167,13 @@ pub(super) const KAFKA_CLUSTER_CONFIGS: &[ConfigSpec] = table! {
 /// timeout above its heartbeat interval.
 pub(super) const GROUP_CONFIGS: &[ConfigSpec] = table! {
     "consumer.assignment.interval.ms", Integer(0, 15_000), "1000";
+    "consumer.assignor.offload.enable", Boolean, "true";
     "consumer.heartbeat.interval.ms", Integer(5_000, 15_000), "5000";
     "consumer.session.timeout.ms", Integer(45_000, 60_000), "45000";
     "errors.deadletterqueue.copy.record.enable", Boolean, "false";
     "errors.deadletterqueue.topic.name", Text, "";
     "share.assignment.interval.ms", Integer(0, 15_000), "1000";
+    "share.assignor.offload.enable", Boolean, "true";
     "share.auto.offset.reset", Text, "latest";
     "share.delivery.count.limit", Integer(2, 10), "5";
     "share.heartbeat.interval.ms", Integer(5_000, 15_000), "5000";
@@ -180,13 +182,17 @@ pub(super) const GROUP_CONFIGS: &[ConfigSpec] = table! {
     "share.record.lock.duration.ms", Integer(15_000, 60_000), "30000";
     "share.renew.acknowledge.enable", Boolean, "true";
     "share.session.timeout.ms", Integer(45_000, 60_000), "45000";
+    "streams.acceptable.recovery.lag", Integer(0, LONG), "10000";
     "streams.assignment.interval.ms", Integer(0, 15_000), "1000";
     "streams.assignor.name", Text, "";
+    "streams.assignor.offload.enable", Boolean, "true";
     "streams.heartbeat.interval.ms", Integer(5_000, 15_000), "5000";
     "streams.initial.rebalance.delay.ms", Integer(0, INT), "3000";
     "streams.num.standby.replicas", Integer(0, 2), "0";
+    "streams.num.warmup.replicas", Integer(0, 20), "2";
     "streams.rack.aware.assignment.tags", List, "";
     "streams.session.timeout.ms", Integer(45_000, 60_000), "45000";
+    "streams.task.offset.interval.ms", Integer(15_000, INT), "60000";
 };
 
 pub(super) const CLIENT_METRICS_CONFIGS: &[ConfigSpec] = table! {

@@ -25,11 +25,11 @@ pub struct FeatureRange {
 
 /// Every supported feature. `metadata.version` comes first, as it must in a Kafka snapshot.
 pub const FEATURES: &[FeatureRange] = &[
-    range(METADATA_VERSION, 25, 29),
+    range(METADATA_VERSION, 25, 33),
     range(ELIGIBLE_REPLICAS_VERSION, 1, 1),
     range(GROUP_VERSION, 0, 1),
     range(KRAFT_VERSION, 1, 1),
-    range("share.version", 0, 1),
+    range("share.version", 0, 2),
     range("streams.version", 0, 1),
     range(TRANSACTION_VERSION, 0, 2),
 ];
