@@ -1,6 +1,9 @@
 //! Translates change sets and images to Kafka's records, in the versions that `metadata.version` 25
 //! uses. Feature level 6 freezes their number, order and content.
 
+mod fields;
+mod security;
+
 use std::borrow::Cow;
 
 use bytes::BufMut;
@@ -10,6 +13,9 @@ use dmq_metadata::{
 };
 use uuid::Uuid;
 
+pub(crate) use self::fields::put_varint;
+use self::fields::{put_length, put_nullable_string, put_string, put_tags};
+pub(crate) use self::security::Security;
 use super::{int32, int64};
 
 /// Kafka's ID for a replica whose log directory is not known yet.
@@ -40,6 +46,7 @@ pub(crate) enum Record<'a> {
     FeatureLevel(&'a str, i16),
     /// The first ID of the next block. Only an export has this record.
     ProducerIds(i64),
+    Security(Box<Security>),
     NoOp,
     BeginTransaction,
     EndTransaction,
@@ -73,10 +80,16 @@ pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Vec<R
                     let level = property.value.parse().ok();
                     level.map(|level| Record::FeatureLevel(&property.name, level))
                 }
+                Scope::Acls | Scope::ClientQuotas | Scope::ScramCredentials => {
+                    Security::of_put(property).map(Record::from)
+                }
                 scope => config(scope, &property.name, kafka::property_value(property)),
             }),
             Change::DeleteProperty(key) => records.extend(match &key.scope {
                 Scope::KafkaFeatures => Some(Record::FeatureLevel(&key.name, 0)),
+                Scope::Acls | Scope::ClientQuotas | Scope::ScramCredentials => {
+                    Security::of_delete(key).map(Record::from)
+                }
                 scope => config(scope, &key.name, None),
             }),
             Change::DeletePartitions(_)
@@ -124,6 +137,9 @@ pub(crate) fn of_image(image: &Image, mut emit: impl FnMut(&Record<'_>)) {
         {
             emit(&record);
         }
+    }
+    for record in Security::of_image(image) {
+        emit(&Record::from(record));
     }
     emit(&Record::SnapshotFooter);
 }
@@ -201,6 +217,7 @@ impl Record<'_> {
                 out.put_i16(*level);
             }
             Self::ProducerIds(next) => put_producer_ids(out, *next),
+            Self::Security(record) => record.write(out),
             Self::NoOp => out.put_slice(&[1, 20, 0]),
             Self::BeginTransaction => out.put_slice(&[1, 23, 0]),
             Self::EndTransaction => out.put_slice(&[1, 24, 0]),
@@ -343,43 +360,4 @@ fn put_brokers(out: &mut Vec<u8>, brokers: &[BrokerId]) {
     for broker in brokers {
         out.put_i32(int32(broker.0));
     }
-}
-
-/// Writes tagged fields, whose tags are their positions. An empty field has its default value and
-/// is omitted.
-fn put_tags(out: &mut Vec<u8>, fields: &[&[u8]]) {
-    let tagged = fields.iter().enumerate();
-    let present = tagged.filter(|(_, field)| !field.is_empty());
-    put_varint(out, present.clone().count());
-    for (tag, field) in present {
-        put_varint(out, tag);
-        put_varint(out, field.len());
-        out.put_slice(field);
-    }
-}
-
-fn put_nullable_string(out: &mut Vec<u8>, text: Option<&str>) {
-    match text {
-        Some(text) => put_string(out, text),
-        None => out.put_u8(0),
-    }
-}
-
-fn put_string(out: &mut Vec<u8>, text: &str) {
-    put_length(out, text.len());
-    out.put_slice(text.as_bytes());
-}
-
-/// Writes the length of a compact string or array, in which 0 stands for null.
-fn put_length(out: &mut Vec<u8>, length: usize) {
-    put_varint(out, length + 1);
-}
-
-/// Writes an unsigned varint.
-pub(super) fn put_varint(out: &mut Vec<u8>, mut value: usize) {
-    while value >= 0x80 {
-        out.put_u8(value.to_le_bytes()[0] | 0x80);
-        value >>= 7;
-    }
-    out.put_u8(value.to_le_bytes()[0]);
 }

@@ -70,6 +70,13 @@ impl State {
                 (key(4, body.get(..end)?), *body.get(end)? != 0)
             }
             9 => return self.remove_topic(body.get(..16)?),
+            11 | 22 => (key(11, body.get(..=string_end(body, 0)?)?), *kind == 11),
+            14 => {
+                // The entity and the key are followed by a double, the flag and the tags.
+                let (name, rest) = body.split_last_chunk::<10>()?;
+                (key(14, name), rest[8] == 0)
+            }
+            18 | 19 => return self.replay_acl(*kind == 18, body.get(..16)?, value),
             12 => {
                 let (name, level) = body.split_at_checked(string_end(body, 0)?)?;
                 (key(12, name), !level.starts_with(&[0, 0]))
@@ -88,6 +95,16 @@ impl State {
             self.rows.remove(&row);
         }
         Some(())
+    }
+
+    /// A broker fails if it adds an ID that it has, or removes one that it lacks.
+    fn replay_acl(&mut self, is_put: bool, id: &[u8], value: &Bytes) -> Option<()> {
+        if is_put {
+            let replaced = self.rows.insert(key(18, id), value.clone());
+            replaced.is_none().then_some(())
+        } else {
+            self.rows.remove(&key(18, id)).map(drop)
+        }
     }
 
     fn remove_topic(&mut self, id: &[u8]) -> Option<()> {

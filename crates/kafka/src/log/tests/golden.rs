@@ -4,7 +4,10 @@
 use std::fmt::Write;
 
 use dmq_ids::{DirectoryId, LogIndex};
-use dmq_metadata::kafka::{BrokerFeature, Registration};
+use dmq_metadata::kafka::{
+    Acl, AclOperation, BrokerFeature, EntityName, PatternType, Permission, QuotaEntity, QuotaKey,
+    Registration, ResourceType, ScramCredential, ScramMechanism, ScramUser,
+};
 use dmq_metadata::{
     Broker, BrokerEpoch, BrokerId, BrokerIncarnation, Eligible, LeaderEpoch, LeaderRecovery,
     Listener, Partition, PartitionEpoch, PartitionId, Reassignment,
@@ -13,7 +16,7 @@ use uuid::Uuid;
 
 use super::{Cluster, create, voter};
 use crate::log::batch::Writer;
-use crate::log::records::Record;
+use crate::log::records::{Record, Security};
 
 fn assert_bytes(name: &str, bytes: &[u8]) {
     let mut line = format!("{name} ");
@@ -98,6 +101,52 @@ fn other_records_match_kafka() {
     assert_record("header", &Record::SnapshotHeader);
     assert_record("footer", &Record::SnapshotFooter);
     assert_record("kraft-version", &Record::KraftVersion);
+}
+
+#[test]
+fn acl_credential_and_quota_records_match_kafka() {
+    let id = Uuid::from_u128(9);
+    let acl = Acl {
+        resource_type: ResourceType::Topic,
+        pattern: PatternType::Prefixed,
+        resource_name: "t".into(),
+        principal: "User:u".into(),
+        host: "*".into(),
+        operation: AclOperation::Delete,
+        permission: Permission::Allow,
+    };
+    let user = ScramUser {
+        name: "u".into(),
+        mechanism: ScramMechanism::Sha512,
+    };
+    let credential = ScramCredential {
+        user: user.clone(),
+        salt: vec![1],
+        stored_key: vec![2; 2],
+        server_key: vec![3; 3],
+        iterations: 4_096,
+    };
+    let named = |name: &str| Some(EntityName::Named(name.into()));
+    let key = |user, client_id, ip| QuotaKey {
+        entity: QuotaEntity {
+            user,
+            client_id,
+            ip,
+        },
+        name: "k".into(),
+    };
+    let of_client = key(named("u"), Some(EntityName::Default), None);
+    let of_address = key(None, None, named("::1"));
+    for (name, record) in [
+        ("acl", Security::Acl(id, acl)),
+        ("remove-acl", Security::RemoveAcl(id)),
+        ("credential", Security::Credential(credential)),
+        ("remove-credential", Security::RemoveCredential(user)),
+        ("quota", Security::Quota(of_client, Some(12.5))),
+        ("remove-quota", Security::Quota(of_address, None)),
+    ] {
+        assert_record(name, &Record::from(record));
+    }
 }
 
 #[test]

@@ -1,17 +1,22 @@
 //! Brokers follow random histories through leader changes and restores.
 
 use dmq_ids::{DirectoryId, Rng};
-use dmq_metadata::kafka::{BrokerFeature, FEATURES, FeatureUpdate, Registration};
+use dmq_metadata::kafka::{
+    Acl, AclOperation, BrokerFeature, EntityName, FEATURES, FeatureUpdate, PatternType, Permission,
+    QuotaEntity, Registration, ResourceType, ScramCredential, ScramMechanism, ScramUser,
+};
 use dmq_metadata::{
-    AlterConfigs, AlterReassignment, BrokerId, BrokerIncarnation, Command, ConfigAction,
-    ConfigEdit, ConfigResource, ConfirmKafkaRecovery, CreatePartitions, DeleteTopic, Listener,
-    Noop, PartitionId, RegisterBroker, Scope, SetKafkaVoters, TopicConfigs, TopicRef,
+    AlterAcls, AlterClientQuota, AlterClientQuotas, AlterConfigs, AlterReassignment,
+    AlterScramCredentials, BrokerId, BrokerIncarnation, Command, ConfigAction, ConfigEdit,
+    ConfigResource, ConfirmKafkaRecovery, CreatePartitions, DeleteTopic, Listener, Noop,
+    PartitionId, QuotaEdit, RegisterBroker, Scope, SetKafkaVoters, TopicConfigs, TopicRef,
     UnregisterBroker, UpdateKafkaFeatures,
 };
 use uuid::Uuid;
 
 use super::{Cluster, enable, registration, topic, voter};
 use crate::log::fake::FakeBroker;
+use crate::log::records::{self, Record, Security};
 
 /// Scopes, each with a valid config.
 const CONFIGS: [(&str, &str); 5] = [
@@ -25,7 +30,7 @@ const CONFIGS: [(&str, &str); 5] = [
 fn draw(cluster: &Cluster, rng: &mut Rng) -> Command {
     let (id, name) = (1 + rng.scaled(4), format!("t{}", rng.below(3)));
     let by_name = TopicRef::Name(name.parse().unwrap());
-    match rng.below(14) {
+    match rng.below(18) {
         0 | 1 => {
             let partitions = if rng.once_in(40) { 1_200 } else { id };
             let mut create = topic(&name, rng.next_u128(), partitions);
@@ -68,7 +73,64 @@ fn draw(cluster: &Cluster, rng: &mut Rng) -> Command {
             let updates = vec![update];
             Command::UpdateKafkaFeatures(UpdateKafkaFeatures { updates })
         }
-        _ => Command::Noop(Noop),
+        13 => Command::Noop(Noop),
+        _ => security(rng),
+    }
+}
+
+fn acl(name: &str) -> Acl {
+    Acl {
+        resource_type: ResourceType::Topic,
+        pattern: PatternType::Literal,
+        resource_name: name.into(),
+        principal: "User:u".into(),
+        host: "*".into(),
+        operation: AclOperation::Read,
+        permission: Permission::Allow,
+    }
+}
+
+/// Sets or deletes an ACL, a credential or a quota.
+fn security(rng: &mut Rng) -> Command {
+    let (name, is_put) = (["a", "a|b"][rng.below(2)], !rng.once_in(3));
+    match rng.below(3) {
+        0 => Command::AlterAcls(AlterAcls {
+            create: Vec::from_iter(is_put.then(|| acl(name))),
+            delete: Vec::from_iter((!is_put).then(|| acl(name))),
+        }),
+        1 => {
+            let user = ScramUser {
+                name: name.into(),
+                mechanism: [ScramMechanism::Sha256, ScramMechanism::Sha512][rng.below(2)],
+            };
+            let credential = ScramCredential {
+                user: user.clone(),
+                salt: rng.next_u128().to_be_bytes().to_vec(),
+                stored_key: vec![1; 32],
+                server_key: vec![2; 32],
+                iterations: 4_096,
+            };
+            Command::AlterScramCredentials(AlterScramCredentials {
+                upsert: Vec::from_iter(is_put.then_some(credential)),
+                delete: Vec::from_iter((!is_put).then_some(user)),
+            })
+        }
+        _ => {
+            let edit = QuotaEdit {
+                name: "request_percentage".into(),
+                value: is_put.then(|| format!("{}.5", rng.below(3))),
+            };
+            let entities = [None, Some(EntityName::Default)].map(|client_id| AlterClientQuota {
+                entity: QuotaEntity {
+                    user: Some(EntityName::Named(name.into())),
+                    client_id,
+                    ip: None,
+                },
+                edits: vec![edit.clone()],
+            });
+            let entities = entities.into();
+            Command::AlterClientQuotas(AlterClientQuotas { entities })
+        }
     }
 }
 
@@ -130,6 +192,31 @@ fn replaying_the_log_gives_the_snapshot_and_fills_every_span() {
         records += broker.records;
     }
     assert!(records > 1_000, "too few commands had records: {records}");
+}
+
+#[test]
+fn snapshot_ends_with_quotas_acls_and_credentials() {
+    let (mut cluster, rng) = (Cluster::new(100), &mut Rng::new(1));
+    let mut most = Vec::new();
+    for _ in 0..60 {
+        cluster.expect(security(rng));
+        let mut ranks = Vec::new();
+        records::of_image(&cluster.image, |record| {
+            ranks.push(match record {
+                Record::Security(record) => match **record {
+                    Security::Quota(..) => 1,
+                    Security::Acl(..) => 2,
+                    _ => 3,
+                },
+                Record::SnapshotFooter => 4,
+                _ => 0,
+            });
+        });
+        ranks.dedup();
+        assert!(ranks.is_sorted(), "{ranks:?}");
+        most = std::cmp::max_by_key(most, ranks, Vec::len);
+    }
+    assert_eq!(most, [0, 1, 2, 3, 4]);
 }
 
 #[test]
