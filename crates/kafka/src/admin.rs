@@ -8,17 +8,21 @@
     reason = "the dispatcher calls every handler with the same signature"
 )]
 
+mod acls;
 mod alter_configs;
 mod batch;
 mod cluster;
 mod create_topics;
+mod credentials;
 mod delete_topics;
 mod describe_configs;
 mod elections;
 mod features;
 mod partitions;
+mod quotas;
 mod reassignments;
 mod resource;
+mod rows;
 #[cfg(test)]
 mod tests;
 
@@ -29,17 +33,20 @@ use dmq_metadata::{BrokerId, Image, Partition, PartitionId, Topic, TopicName, To
 use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::{ResponseError, messages};
 
+pub(crate) use self::acls::{create_acls, delete_acls, describe_acls};
 pub(crate) use self::alter_configs::{
     alter_configs, alter_configs_directly, incremental_alter_configs,
     incremental_alter_configs_directly,
 };
 pub(crate) use self::cluster::{describe_cluster, describe_quorum, unregister_broker};
 pub(crate) use self::create_topics::create_topics;
+pub(crate) use self::credentials::alter_user_scram_credentials;
 pub(crate) use self::delete_topics::delete_topics;
 pub(crate) use self::describe_configs::describe_configs;
 pub(crate) use self::elections::elect_leaders;
 pub(crate) use self::features::update_features;
 pub(crate) use self::partitions::create_partitions;
+pub(crate) use self::quotas::alter_client_quotas;
 pub(crate) use self::reassignments::{alter_partition_reassignments, list_partition_reassignments};
 use crate::failure::Failure;
 

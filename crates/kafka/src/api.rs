@@ -30,6 +30,8 @@ pub(crate) struct Api {
     pub(crate) name: &'static str,
     pub(crate) key: i16,
     pub(crate) versions: VersionRange,
+    /// The newest version that the library can decode and encode.
+    pub(crate) library_version: i16,
     pub(crate) layout: &'static Field,
     pub(crate) rights: Rights,
     pub(crate) requires: Requires,
@@ -92,10 +94,22 @@ macro_rules! call {
 
 /// Each row gives a request, its layout, the rights that its sender needs, and its handler. Brokers
 /// offer their clients only those forwarded requests that are listed here.
-pub(crate) static APIS: [Api; 24] = [
+pub(crate) static APIS: [Api; 29] = [
     direct!(FetchRequest, FETCH, CLUSTER_ACTION, Fetch).since(FETCH_VERSION_MIN),
-    direct!(FetchSnapshotRequest, FETCH_SNAPSHOT, CLUSTER_ACTION, FetchSnapshot),
-    direct!(BrokerHeartbeatRequest, BROKER_HEARTBEAT, CLUSTER_ACTION, Heartbeat),
+    direct!(
+        FetchSnapshotRequest,
+        FETCH_SNAPSHOT,
+        CLUSTER_ACTION,
+        FetchSnapshot
+    ),
+    // Version 2 adds a tagged field for cordoned log directories, which is ignored.
+    direct!(
+        BrokerHeartbeatRequest,
+        BROKER_HEARTBEAT,
+        CLUSTER_ACTION,
+        Heartbeat
+    )
+    .until(2),
     Api::new::<messages::EnvelopeRequest>(
         "EnvelopeRequest",
         &layouts::ENVELOPE,
@@ -124,100 +138,170 @@ pub(crate) static APIS: [Api; 24] = [
         },
     )
     .since(2),
-    call!(ApiVersionsRequest, API_VERSIONS, Rights::Anyone, |_, version, context| {
-        versions::plan(version, context)
-    })
+    call!(
+        ApiVersionsRequest,
+        API_VERSIONS,
+        Rights::Anyone,
+        |_, version, context| { versions::plan(version, context) }
+    )
     .requiring(Requires::Nothing),
     call!(
         BrokerRegistrationRequest,
-        BROKER_REGISTRATION, CLUSTER_ACTION,
+        BROKER_REGISTRATION,
+        CLUSTER_ACTION,
         |request, _, context| brokers::register(&request, context)
     )
     .requiring(Requires::NoHeldBroker),
     call!(
         AlterPartitionRequest,
-        ALTER_PARTITION, CLUSTER_ACTION,
+        ALTER_PARTITION,
+        CLUSTER_ACTION,
         |request, _, context| brokers::alter_partition(request, context)
     )
     .requiring(Requires::NoHeldBroker),
     call!(
         AssignReplicasToDirsRequest,
-        ASSIGN_REPLICAS_TO_DIRS, CLUSTER_ACTION,
+        ASSIGN_REPLICAS_TO_DIRS,
+        CLUSTER_ACTION,
         |request, _, context| brokers::assign_directories(request, context)
     )
     .requiring(Requires::NoHeldBroker),
     call!(
         AllocateProducerIdsRequest,
-        ALLOCATE_PRODUCER_IDS, CLUSTER_ACTION,
+        ALLOCATE_PRODUCER_IDS,
+        CLUSTER_ACTION,
         |request, _, context| brokers::allocate_producer_ids(&request, context)
     )
     .forwardable(),
-    call!(CreateTopicsRequest, CREATE_TOPICS, Rights::PerResource, admin::create_topics).forwardable(),
-    call!(DeleteTopicsRequest, DELETE_TOPICS, Rights::PerResource, admin::delete_topics).forwardable(),
+    call!(
+        CreateTopicsRequest,
+        CREATE_TOPICS,
+        Rights::PerResource,
+        admin::create_topics
+    )
+    .forwardable(),
+    call!(
+        DeleteTopicsRequest,
+        DELETE_TOPICS,
+        Rights::PerResource,
+        admin::delete_topics
+    )
+    .forwardable(),
     call!(
         CreatePartitionsRequest,
-        CREATE_PARTITIONS, Rights::PerResource,
+        CREATE_PARTITIONS,
+        Rights::PerResource,
         admin::create_partitions
     )
     .forwardable(),
-    call!(ElectLeadersRequest, ELECT_LEADERS, CLUSTER_ALTER, admin::elect_leaders).forwardable(),
+    call!(
+        ElectLeadersRequest,
+        ELECT_LEADERS,
+        CLUSTER_ALTER,
+        admin::elect_leaders
+    )
+    .forwardable(),
     call!(
         AlterConfigsRequest,
-        ALTER_CONFIGS, Rights::PerResource,
+        ALTER_CONFIGS,
+        Rights::PerResource,
         admin::alter_configs,
         admin::alter_configs_directly
     )
     .forwardable(),
     call!(
         IncrementalAlterConfigsRequest,
-        INCREMENTAL_ALTER_CONFIGS, Rights::PerResource,
+        INCREMENTAL_ALTER_CONFIGS,
+        Rights::PerResource,
         admin::incremental_alter_configs,
         admin::incremental_alter_configs_directly
     )
     .forwardable(),
     call!(
         AlterPartitionReassignmentsRequest,
-        ALTER_PARTITION_REASSIGNMENTS, CLUSTER_ALTER,
+        ALTER_PARTITION_REASSIGNMENTS,
+        CLUSTER_ALTER,
         admin::alter_partition_reassignments
     )
     .forwardable(),
     call!(
         ListPartitionReassignmentsRequest,
-        LIST_PARTITION_REASSIGNMENTS, CLUSTER_DESCRIBE,
+        LIST_PARTITION_REASSIGNMENTS,
+        CLUSTER_DESCRIBE,
         admin::list_partition_reassignments
     )
     .forwardable(),
     call!(
         UpdateFeaturesRequest,
-        UPDATE_FEATURES, CLUSTER_ALTER,
+        UPDATE_FEATURES,
+        CLUSTER_ALTER,
         admin::update_features
     )
     .forwardable(),
     call!(
         UnregisterBrokerRequest,
-        UNREGISTER_BROKER, CLUSTER_ALTER,
+        UNREGISTER_BROKER,
+        CLUSTER_ALTER,
         admin::unregister_broker
     )
     .forwardable(),
     call!(
         DescribeQuorumRequest,
-        DESCRIBE_QUORUM, CLUSTER_DESCRIBE,
+        DESCRIBE_QUORUM,
+        CLUSTER_DESCRIBE,
         admin::describe_quorum
     )
     .requiring(Requires::Nothing)
     .forwardable(),
     call!(
         DescribeConfigsRequest,
-        DESCRIBE_CONFIGS, Rights::PerResource,
+        DESCRIBE_CONFIGS,
+        Rights::PerResource,
         admin::describe_configs
     )
     .requiring(Requires::Nothing),
     call!(
         DescribeClusterRequest,
-        DESCRIBE_CLUSTER, CLUSTER_ALTER,
+        DESCRIBE_CLUSTER,
+        CLUSTER_ALTER,
         admin::describe_cluster
     )
     .requiring(Requires::Nothing),
+    call!(
+        CreateAclsRequest,
+        CREATE_ACLS,
+        CLUSTER_ALTER,
+        admin::create_acls
+    )
+    .forwardable(),
+    call!(
+        DeleteAclsRequest,
+        DELETE_ACLS,
+        CLUSTER_ALTER,
+        admin::delete_acls
+    )
+    .forwardable(),
+    call!(
+        DescribeAclsRequest,
+        DESCRIBE_ACLS,
+        CLUSTER_DESCRIBE,
+        admin::describe_acls
+    )
+    .requiring(Requires::Nothing),
+    call!(
+        AlterUserScramCredentialsRequest,
+        ALTER_USER_SCRAM_CREDENTIALS,
+        CLUSTER_ALTER,
+        admin::alter_user_scram_credentials
+    )
+    .forwardable(),
+    call!(
+        AlterClientQuotasRequest,
+        ALTER_CLIENT_QUOTAS,
+        Rights::Cluster(AclOperation::AlterConfigs),
+        admin::alter_client_quotas
+    )
+    .forwardable(),
 ];
 
 pub(crate) fn find(key: i16) -> Option<&'static Api> {
@@ -236,6 +320,7 @@ impl Api {
             name,
             key: Q::KEY,
             versions: Q::VERSIONS,
+            library_version: Q::VERSIONS.max,
             layout,
             rights,
             requires: Requires::Leader,
@@ -249,6 +334,12 @@ impl Api {
 
     const fn since(mut self, version: i16) -> Self {
         self.versions.min = version;
+        self
+    }
+
+    /// Supports versions that the library lacks. They must only add tagged fields to the request.
+    const fn until(mut self, version: i16) -> Self {
+        self.versions.max = version;
         self
     }
 

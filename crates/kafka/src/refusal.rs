@@ -1,15 +1,22 @@
 //! The response that fails a whole request. Some responses have an error code at the top level, and
 //! others only in each item.
 
+use std::collections::BTreeSet;
 use std::fmt::Debug;
 
+use kafka_protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
+use kafka_protocol::messages::create_acls_response::AclCreationResult;
 use kafka_protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
+use kafka_protocol::messages::delete_acls_response::DeleteAclsFilterResult;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::describe_configs_response::DescribeConfigsResult;
 use kafka_protocol::messages::elect_leaders_request::TopicPartitions;
 use kafka_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
-use kafka_protocol::messages::{self, alter_configs_response, incremental_alter_configs_response};
+use kafka_protocol::messages::{
+    self, alter_client_quotas_request, alter_client_quotas_response, alter_configs_response,
+    incremental_alter_configs_response,
+};
 use kafka_protocol::protocol::Request;
 
 use crate::failure::Failure;
@@ -39,6 +46,7 @@ at_top_level! {
     BrokerRegistrationRequest,
     DescribeQuorumRequest,
     AlterPartitionReassignmentsRequest: with_error_message,
+    DescribeAclsRequest: with_error_message,
     DescribeClusterRequest: with_error_message,
     ListPartitionReassignmentsRequest: with_error_message,
     UnregisterBrokerRequest: with_error_message,
@@ -132,4 +140,62 @@ impl Refuse for messages::ElectLeadersRequest {
             .with_error_code(if version >= 1 { failure.code() } else { 0 })
             .with_replica_election_results(topics.collect())
     }
+}
+
+impl Refuse for messages::CreateAclsRequest {
+    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+        let result = AclCreationResult::default()
+            .with_error_code(failure.code())
+            .with_error_message(Some(failure.text()));
+        messages::CreateAclsResponse::default().with_results(vec![result; self.creations.len()])
+    }
+}
+
+impl Refuse for messages::DeleteAclsRequest {
+    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+        let result = DeleteAclsFilterResult::default()
+            .with_error_code(failure.code())
+            .with_error_message(Some(failure.text()));
+        let results = vec![result; self.filters.len()];
+        messages::DeleteAclsResponse::default().with_filter_results(results)
+    }
+}
+
+impl Refuse for messages::AlterUserScramCredentialsRequest {
+    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+        let deleted = self.deletions.iter().map(|item| &item.name);
+        let upserted = self.upsertions.iter().map(|item| &item.name);
+        let users: BTreeSet<_> = deleted.chain(upserted).collect();
+        let results = users.into_iter().map(|user| {
+            AlterUserScramCredentialsResult::default()
+                .with_user(user.clone())
+                .with_error_code(failure.code())
+                .with_error_message(Some(failure.text()))
+        });
+        messages::AlterUserScramCredentialsResponse::default().with_results(results.collect())
+    }
+}
+
+impl Refuse for messages::AlterClientQuotasRequest {
+    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+        let entries = self.entries.iter().map(|entry| {
+            alter_client_quotas_response::EntryData::default()
+                .with_entity(quota_entity(entry))
+                .with_error_code(failure.code())
+                .with_error_message(Some(failure.text()))
+        });
+        messages::AlterClientQuotasResponse::default().with_entries(entries.collect())
+    }
+}
+
+/// Repeats an entry's entity for the response.
+pub(crate) fn quota_entity(
+    entry: &alter_client_quotas_request::EntryData,
+) -> Vec<alter_client_quotas_response::EntityData> {
+    let parts = entry.entity.iter().map(|part| {
+        alter_client_quotas_response::EntityData::default()
+            .with_entity_type(part.entity_type.clone())
+            .with_entity_name(part.entity_name.clone())
+    });
+    parts.collect()
 }

@@ -13,7 +13,7 @@ use crate::plan::Plan;
 const PARTITIONS_MAX: usize = PARTITIONS_PER_COMMAND_MAX as usize;
 const REPLICAS_MAX: usize = 10 * PARTITIONS_MAX;
 /// Half of the limit for a log entry, because sizes are estimates.
-const BYTES_MAX: usize = 512 << 10;
+pub(super) const BYTES_MAX: usize = 512 << 10;
 /// An upper bound on the encoded size of an operation without its lists.
 const OPERATION_BYTES: usize = 320;
 /// An upper bound on the encoded size of one broker ID, or of the framing of one config.

@@ -161,3 +161,20 @@ pub(crate) const DESCRIBE_QUORUM: Field =
     Struct(&[Array(&Struct(&[Text, Array(&Struct(&[INT32]))]))]);
 
 pub(crate) const DESCRIBE_CLUSTER: Field = Struct(&[BOOL, Since(1, &INT8), Since(2, &BOOL)]);
+
+/// An ACL, or a filter for ACLs.
+const ACL: Field = Struct(&[INT8, Text, INT8, Text, Text, INT8, INT8]);
+pub(crate) const CREATE_ACLS: Field = Struct(&[Array(&ACL)]);
+pub(crate) const DELETE_ACLS: Field = CREATE_ACLS;
+pub(crate) const DESCRIBE_ACLS: Field = ACL;
+
+pub(crate) const ALTER_USER_SCRAM_CREDENTIALS: Field = Struct(&[
+    Array(&Struct(&[Text, INT8])),
+    Array(&Struct(&[Text, INT8, INT32, Text, Text])),
+]);
+
+pub(crate) const ALTER_CLIENT_QUOTAS: Field = Struct(&[Array(&QUOTA_ENTRY), BOOL]);
+const QUOTA_ENTRY: Field = Struct(&[
+    Array(&Struct(&[Text, Text])),
+    Array(&Struct(&[Text, Fixed(8), BOOL])),
+]);

@@ -1,11 +1,12 @@
 //! `ALTER_CLIENT_QUOTA` changes the quotas of one entity, like an entry of Kafka's
-//! `AlterClientQuotas`.
+//! `AlterClientQuotas`. `ALTER_CLIENT_QUOTAS` does so for several entities in one log entry.
 
 use std::sync::Arc;
 
 use super::body::Body;
 use super::decision::{Context, Decision, repeated};
 use crate::changes::Change;
+use crate::image::Image;
 use crate::kafka::{Quota, QuotaEntity, QuotaKey};
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
@@ -13,6 +14,16 @@ use crate::reply::Reply;
 #[cfg(test)]
 use crate::tests::{drawn, security};
 use crate::wire::{wire_list, wire_struct};
+
+/// The maximum number of entities in one command.
+pub const QUOTA_ENTITIES_MAX: usize = 10_000;
+
+/// A request to change the quotas of several entities atomically.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterClientQuotas {
+    /// Each entity may appear only once.
+    pub entities: Vec<AlterClientQuota>,
+}
 
 /// A set of quota edits that is applied atomically to one entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,9 +81,48 @@ impl Body for AlterClientQuota {
     }
 }
 
-impl AlterClientQuota {
+impl Body for AlterClientQuotas {
+    fn check(&self) -> Result<(), Rejection> {
+        let (code, count) = (RejectionCode::InvalidRequest, self.entities.len());
+        if count > QUOTA_ENTITIES_MAX {
+            let rule = format!("a request can change at most {QUOTA_ENTITIES_MAX} entities");
+            return Err(Rejection::new(code, "entities", count, &rule));
+        }
+        self.entities.iter().try_for_each(Body::check)?;
+        repeated(self.entities.iter().map(|alter| &alter.entity)).map_or(Ok(()), |entity| {
+            let rule = "the entity appears more than once in the request";
+            Err(Rejection::new(code, "entity", entity, rule))
+        })
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let (alter, reply) = AlterClientQuota::example()?;
+        let entities = vec![alter];
+        Some((Self { entities }, reply))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let entities = vec![AlterClientQuota::draw(rng)?, AlterClientQuota::draw(rng)?];
+        Some(Self { entities })
+    }
+}
+
+impl AlterClientQuotas {
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let image = context.serving_kafka()?;
+        let changes = self.entities.iter().flat_map(|alter| alter.changes(image));
+        Ok(Decision::for_kafka(changes.collect()))
+    }
+}
+
+impl AlterClientQuota {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        Ok(Decision::for_kafka(self.changes(context.serving_kafka()?)))
+    }
+
+    fn changes(&self, image: &Image) -> Vec<Change> {
         let mut changes = Vec::new();
         for edit in &self.edits {
             let key = self.key(edit);
@@ -84,7 +134,7 @@ impl AlterClientQuota {
                 None => Change::DeleteProperty(key.key()),
             });
         }
-        Ok(Decision::for_kafka(changes))
+        changes
     }
 
     fn key(&self, edit: &QuotaEdit) -> QuotaKey {
@@ -97,4 +147,6 @@ impl AlterClientQuota {
 
 wire_struct! { AlterClientQuota = AlterClientQuota { entity, edits } }
 wire_struct! { QuotaEdit = QuotaEdit { name, value } }
+wire_struct! { AlterClientQuotas = AlterClientQuotas { entities } }
+wire_list!(AlterClientQuota);
 wire_list!(QuotaEdit);
