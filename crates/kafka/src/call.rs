@@ -6,6 +6,8 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::DescribeQuorumRequest;
 use kafka_protocol::protocol::Request;
 
+use crate::api::FORWARDING;
+use crate::auth::{Access, Client, Notice};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::frame::{Encoded, Responder};
@@ -28,6 +30,8 @@ pub enum Requires {
 pub struct Call {
     responder: Responder,
     request: Box<dyn Translate>,
+    /// If a broker forwarded the request, its client, or why that could not be decoded.
+    forwarded: Option<Result<Client, Failure>>,
 }
 
 pub(crate) type Handler<Q> = fn(Q, i16, &Context<'_>) -> Plan<<Q as Request>::Response>;
@@ -48,7 +52,18 @@ impl Call {
         Self {
             responder,
             request: Box::new(Typed { request, handler }),
+            forwarded: None,
         }
+    }
+
+    pub(crate) fn on_behalf_of(mut self, client: Result<Client, Failure>) -> Self {
+        self.forwarded = Some(client);
+        self
+    }
+
+    /// Returns the client that a broker forwarded the request for.
+    pub fn forwarded_client(&self) -> Option<&Client> {
+        self.forwarded.as_ref()?.as_ref().ok()
     }
 
     pub fn requires(&self) -> Requires {
@@ -64,9 +79,38 @@ impl Call {
         self.responder.api().key == DescribeQuorumRequest::KEY
     }
 
-    /// Translates the request. The plan's response is a complete frame.
+    /// Authorises and translates the request. Both this context and the one for the response must
+    /// have the access of the connection. The plan's response is a complete frame.
     pub fn plan(&self, context: &Context<'_>) -> Plan<Encoded> {
-        self.request.plan(self.responder, context)
+        if let Err(failure) = self.check_envelope(&context.access) {
+            return Plan::ready(self.responder.fail_envelope(failure.error));
+        }
+        let context = as_seen_by(self.forwarded_client(), context);
+        if let Err(failure) = self.responder.authorize(&context.access) {
+            return Plan::ready(self.refuse(&failure));
+        }
+        let plan = self.request.plan(self.responder, &context);
+        let (client, respond) = (self.forwarded_client().cloned(), plan.respond);
+        let respond = move |context: &Context<'_>, outcomes: Vec<Outcome>| {
+            respond(&as_seen_by(client.as_ref(), context), outcomes)
+        };
+        Plan::new(plan.commands, respond).with_validate_only(plan.validate_only)
+    }
+
+    fn check_envelope(&self, connection: &Access<'_>) -> Result<(), Failure> {
+        let Some(client) = &self.forwarded else {
+            return Ok(());
+        };
+        FORWARDING.check(connection)?;
+        match client {
+            // Without an authorizer, a broker may encode principals in any way.
+            Err(failure) if connection.is_restricted() => {
+                let (request, reason) = ("Envelope", failure.message.as_str());
+                connection.report(Notice::Rejected { request, reason });
+                Err(failure.clone())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Fails the whole request without executing it.
@@ -78,6 +122,12 @@ impl Call {
         }
         self.request.refuse(self.responder, failure)
     }
+}
+
+/// Replaces the connection's access with that of the client in an envelope, if there is one.
+fn as_seen_by<'a>(client: Option<&'a Client>, context: &Context<'a>) -> Context<'a> {
+    let access = client.map_or(context.access, |client| context.access.of(client));
+    Context { access, ..*context }
 }
 
 impl<Q: Refuse> Translate for Typed<Q> {

@@ -2,11 +2,16 @@
 
 use dmq_metadata::{DirectoryId, Image, NodeId, Term, TopicId};
 
+use crate::auth::Access;
+
 /// Everything that a translation may read.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub image: &'a Image,
     pub quorum: &'a Quorum,
+    /// What the request's sender may do. For a forwarded request, a handler gets the access of the
+    /// broker's client.
+    pub access: Access<'a>,
     /// Generates the ID of a new topic.
     pub new_topic_id: &'a dyn Fn() -> TopicId,
 }

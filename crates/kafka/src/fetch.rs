@@ -31,6 +31,9 @@ use crate::{Context, epoch};
 
 /// The ID of `__cluster_metadata`.
 pub(crate) const TOPIC_ID: Uuid = Uuid::from_u128(1);
+/// The error for a client that may not read the log or a snapshot. A broker logs it and retries,
+/// whereas `CLUSTER_AUTHORIZATION_FAILED` would end its process.
+pub const DENIED: ResponseError = ResponseError::TopicAuthorizationFailed;
 /// The longest that a fetch waits, whatever it requests.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The most entries in a response. This bounds the work of [`plan`].
@@ -46,8 +49,7 @@ pub struct Plan {
     /// The end of the broker's log. It is 0 if the request was rejected as a whole.
     pub offset: u64,
     wait: Option<Duration>,
-    /// Whether to respond without waiting.
-    has_news: bool,
+    responds_immediately: bool,
     outcome: Result<(Leader, Content), ResponseError>,
 }
 
@@ -80,33 +82,18 @@ pub fn plan(
     context: &Context<'_>,
     log: &MetadataLog,
 ) -> Plan {
-    let replica = if version >= 15 {
-        request.replica_state.replica_id.0
-    } else {
-        request.replica_id.0
-    };
-    let wait = u64::try_from(request.max_wait_ms).ok().filter(|ms| *ms > 0);
-    let wait = wait.map(|ms| Duration::from_millis(ms).min(WAIT_MAX));
+    let (replica, wait) = (replica_of(request, version), wait_of(request));
     let checked = Leader::find(context, request.cluster_id.as_ref(), replica)
         .and_then(|leader| Ok((leader, partition_of(request, version)?)));
     let (leader, (partition, offset)) = match checked {
         Ok(checked) => checked,
-        Err(error) => {
-            return Plan {
-                replica,
-                offset: 0,
-                wait,
-                // A misconfigured broker would otherwise log the error 50 times per second.
-                has_news: error == ResponseError::BrokerNotAvailable,
-                outcome: Err(error),
-            };
-        }
+        Err(error) => return rejected(request, version, error),
     };
     let content = match leader.admit(partition.current_leader_epoch) {
         Ok(()) => content(request, partition, offset, context, log),
         Err(error) => Content::Redirect(error),
     };
-    let has_news = match &content {
+    let responds_immediately = match &content {
         Content::Redirect(_) | Content::Snapshot { .. } => true,
         Content::Held | Content::Ahead => false,
         // Before version 18, the request's high watermark is the highest possible one.
@@ -118,9 +105,38 @@ pub fn plan(
         replica,
         offset,
         wait,
-        has_news,
+        responds_immediately,
         outcome: Ok((leader, content)),
     }
+}
+
+/// Plans the response to a client that may not read the log.
+pub fn denied(request: &FetchRequest, version: i16) -> Plan {
+    rejected(request, version, DENIED)
+}
+
+fn rejected(request: &FetchRequest, version: i16, error: ResponseError) -> Plan {
+    Plan {
+        replica: replica_of(request, version),
+        offset: 0,
+        wait: wait_of(request),
+        // A misconfigured broker would otherwise log the error 50 times per second.
+        responds_immediately: error == ResponseError::BrokerNotAvailable,
+        outcome: Err(error),
+    }
+}
+
+fn replica_of(request: &FetchRequest, version: i16) -> i32 {
+    if version >= 15 {
+        request.replica_state.replica_id.0
+    } else {
+        request.replica_id.0
+    }
+}
+
+fn wait_of(request: &FetchRequest) -> Option<Duration> {
+    let wait = u64::try_from(request.max_wait_ms).ok().filter(|ms| *ms > 0);
+    wait.map(|ms| Duration::from_millis(ms).min(WAIT_MAX))
 }
 
 /// Returns the request's only partition and its offset. The error must go on the response as a
@@ -196,7 +212,7 @@ fn content(
 impl Plan {
     /// Returns how long to wait for something to send, or `None` to respond now.
     pub fn wait(&self) -> Option<Duration> {
-        self.wait.filter(|_| !self.has_news)
+        self.wait.filter(|_| !self.responds_immediately)
     }
 
     /// Holds a broker that would be served. Once our log has grown past a broker from another
@@ -206,7 +222,7 @@ impl Plan {
             && let Ok((_, content)) = &mut self.outcome
         {
             *content = Content::Held;
-            self.has_news = false;
+            self.responds_immediately = false;
         }
     }
 

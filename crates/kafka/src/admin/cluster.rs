@@ -1,6 +1,6 @@
 //! `DescribeQuorum`, `DescribeCluster` and `UnregisterBroker`.
 
-use dmq_metadata::kafka::METADATA_TOPIC;
+use dmq_metadata::kafka::{AclOperation, METADATA_TOPIC};
 use dmq_metadata::{BrokerId, Command, Image, UnregisterBroker};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_cluster_response::DescribeClusterBroker;
@@ -13,6 +13,7 @@ use kafka_protocol::messages::{
 };
 
 use super::{invalid_request, status, text};
+use crate::auth::Access;
 use crate::context::{Context, ReplicaState};
 use crate::epoch;
 use crate::failure::Failure;
@@ -23,9 +24,16 @@ const DESCRIBES_NODES: i16 = 2;
 /// Kafka's endpoint types.
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
-/// Every operation on the cluster resource, as a set of Kafka's ACL operation codes: create (5),
-/// and alter (7) to idempotent write (12).
-const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
+/// The operations that Kafka reports for the cluster resource.
+const CLUSTER_OPERATIONS: [AclOperation; 7] = [
+    AclOperation::Create,
+    AclOperation::Alter,
+    AclOperation::Describe,
+    AclOperation::ClusterAction,
+    AclOperation::DescribeConfigs,
+    AclOperation::AlterConfigs,
+    AclOperation::IdempotentWrite,
+];
 
 pub(crate) fn describe_quorum(
     request: DescribeQuorumRequest,
@@ -135,10 +143,20 @@ pub(crate) fn describe_cluster(
         response.brokers.push(node);
     }
     if request.include_cluster_authorized_operations {
-        response.cluster_authorized_operations = CLUSTER_OPERATIONS;
+        response.cluster_authorized_operations = authorized_operations(&context.access);
     }
     response.cluster_id = text(image.cluster_id().as_str());
     Plan::ready(response.with_endpoint_type(CONTROLLERS))
+}
+
+/// Returns one bit per operation code, or none if the client may not describe the cluster.
+fn authorized_operations(access: &Access<'_>) -> i32 {
+    if !access.allows_cluster(AclOperation::Describe) {
+        return 0;
+    }
+    let operations = CLUSTER_OPERATIONS.into_iter();
+    let allowed = operations.filter(|operation| access.allows_cluster(*operation));
+    allowed.fold(0, |bits, operation| bits | (1 << operation.code()))
 }
 
 fn check_endpoint_type(endpoint_type: i8, version: i16) -> Result<(), Failure> {

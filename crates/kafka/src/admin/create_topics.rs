@@ -81,7 +81,10 @@ fn may_describe(access: &Access<'_>, name: &str) -> bool {
 }
 
 /// Bounds the work of one request, with the same limit as Kafka.
-fn check_total<'a>(image: &Image, topics: impl Iterator<Item = &'a CreatableTopic>) -> Result<(), Failure> {
+fn check_total<'a>(
+    image: &Image,
+    topics: impl Iterator<Item = &'a CreatableTopic>,
+) -> Result<(), Failure> {
     let partitions = |topic: &CreatableTopic| match (topic.assignments.len(), topic.num_partitions)
     {
         (0, UNSET) => image.default_partitions() as usize,

@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dmq_metadata::kafka::{AclOperation, ResourceType};
 use dmq_metadata::{DeleteTopic, Image, Operation, Reply, TopicId, TopicRef};
+use kafka_protocol::ResponseError;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, TopicName};
 use uuid::Uuid;
 
 use super::{batch, distinct, find_topic, invalid_request, status, text, topic_ref};
+use crate::auth::Access;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::plan::Plan;
@@ -24,26 +27,62 @@ pub(crate) fn delete_topics(
     let mut targets: Vec<Target> = names.map(|name| (Some(name), Uuid::nil())).collect();
     let topics = request.topics.into_iter();
     targets.extend(topics.map(|topic| (topic.name, topic.topic_id)));
-    merge_aliases(context.image, &mut targets);
-    let item = |(target, unique): (Target, Result<(), Failure>)| {
-        let topic = unique.and_then(|()| reference(&target));
+    let (image, access) = (context.image, &context.access);
+    let may_delete_any = access.allows_cluster(AclOperation::Delete);
+    let may_link = |name: &str| {
+        let allows = |operation| access.allows(operation, ResourceType::Topic, name);
+        may_delete_any || (allows(AclOperation::Describe) && allows(AclOperation::Delete))
+    };
+    merge_aliases(image, &mut targets, may_link);
+    let item = |(mut target, mut admitted): (Target, Result<(), Failure>)| {
+        if admitted.is_ok() && !may_delete_any {
+            admitted = authorize(image, access, &mut target);
+        }
+        let topic = admitted.and_then(|()| reference(&target));
         let operation = topic.map(|topic| Operation::DeleteTopic(DeleteTopic { topic }));
         (target, operation)
     };
     let items = distinct(targets, Clone::clone).into_iter().map(item);
-    batch::plan(context.image, items.collect(), |_, outcomes| {
+    batch::plan(image, items.collect(), |_, outcomes| {
         DeleteTopicsResponse::default().with_responses(outcomes.into_iter().map(result).collect())
     })
 }
 
-/// Makes a topic that is listed both by name and by ID appear as a duplicate.
-fn merge_aliases(image: &Image, targets: &mut [Target]) {
+/// Only a client that may describe a topic learns whether it exists, or which name its ID has.
+fn authorize(image: &Image, access: &Access<'_>, (name, id): &mut Target) -> Result<(), Failure> {
+    match (name.as_ref(), id.is_nil()) {
+        (Some(name), true) => {
+            access.require_topic(AclOperation::Describe, name)?;
+            find_topic(image, name)?;
+            access.require_topic(AclOperation::Delete, name)
+        }
+        (None, false) => {
+            let topic = image.topic(&TopicRef::Id(TopicId(*id))).ok_or_else(|| {
+                Failure::new(ResponseError::UnknownTopicId, "no topic has this ID")
+            })?;
+            let known = topic.name.as_str();
+            let allowed = access.require_topic(AclOperation::Delete, known);
+            if allowed.is_err() && access.allows(AclOperation::Describe, ResourceType::Topic, known)
+            {
+                *name = Some(TopicName(text(known)));
+            }
+            allowed
+        }
+        // `reference` rejects this target.
+        _ => Ok(()),
+    }
+}
+
+/// Makes a topic that is listed both by name and by ID appear as a duplicate, if the client may
+/// learn that the two belong together.
+fn merge_aliases(image: &Image, targets: &mut [Target], may_link: impl Fn(&str) -> bool) {
     let by_id = targets.iter().filter(|(name, _)| name.is_none());
     let ids: BTreeSet<Uuid> = by_id.map(|(_, id)| *id).collect();
     let mut aliases = BTreeMap::new();
     for (name, id) in targets.iter_mut() {
         let topic = name.as_ref().and_then(|name| find_topic(image, name).ok());
-        if let Some(topic) = topic.filter(|topic| id.is_nil() && ids.contains(&topic.id.0)) {
+        let topic = topic.filter(|topic| id.is_nil() && ids.contains(&topic.id.0));
+        if let Some(topic) = topic.filter(|topic| may_link(topic.name.as_str())) {
             *id = topic.id.0;
             aliases.insert(*id, name.clone());
         }

@@ -1,6 +1,7 @@
 //! `DescribeConfigs`. Brokers handle it themselves, so it comes only from clients that connect to a
 //! controller.
 
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::{
     ConfigKind, ConfigResource, ConfigSource, DescribedConfig, Image, Scope, Topic, kafka,
 };
@@ -40,7 +41,7 @@ pub(crate) fn describe_configs(
                 let message = format!("a request can describe at most {RESOURCES_MAX} resources");
                 Err(invalid_request(message))
             } else {
-                describe(context.image, &given)
+                describe(context, &given)
             };
             result(given, configs, request.include_synonyms)
         });
@@ -72,10 +73,12 @@ fn result(
 }
 
 fn describe(
-    image: &Image,
+    context: &Context<'_>,
     given: &DescribeConfigsResource,
 ) -> Result<Vec<DescribeConfigsResourceResult>, Failure> {
-    let scope = match resource::parse(given.resource_type, &given.resource_name)? {
+    let (image, kind, name) = (context.image, given.resource_type, &given.resource_name);
+    resource::authorize(&context.access, AclOperation::DescribeConfigs, kind, name)?;
+    let scope = match resource::parse(kind, name)? {
         ConfigResource::Topic(topic) => {
             let topic = image.topic(&topic).ok_or_else(unknown_topic)?;
             return Ok(of_topic(image, topic));

@@ -1,5 +1,6 @@
 //! `CreatePartitions`.
 
+use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::{CreatePartitions, Image, Operation};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_partitions_request::CreatePartitionsTopic;
@@ -16,10 +17,11 @@ pub(crate) fn create_partitions(
     _version: i16,
     context: &Context<'_>,
 ) -> Plan<CreatePartitionsResponse> {
-    let image = context.image;
+    let (image, access) = (context.image, &context.access);
     let mut items = Vec::new();
     for (topic, unique) in distinct(request.topics, |topic| topic.name.clone()) {
         let operation = unique.and_then(|()| {
+            access.require_topic(AclOperation::Alter, &topic.name)?;
             operation(&topic).or_else(|failure| check_growth(image, &topic).and(Err(failure)))
         });
         items.push((topic.name, operation));

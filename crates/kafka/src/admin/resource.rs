@@ -1,8 +1,10 @@
 //! The resources that configs belong to.
 
+use dmq_metadata::kafka::{AclOperation, ResourceType};
 use dmq_metadata::{BrokerId, ConfigResource, Image, Scope, TopicName, TopicRef};
 
 use super::invalid_request;
+use crate::auth::Access;
 use crate::failure::Failure;
 
 pub(super) const TOPIC: i8 = 2;
@@ -42,6 +44,21 @@ pub(super) fn parse(kind: i8, name: &str) -> Result<ConfigResource, Failure> {
         _ => return Err(invalid_request(format!("unknown resource type {kind}"))),
     };
     Ok(ConfigResource::Scope(scope))
+}
+
+/// Checks a right on a resource. Topics and groups have ACLs of their own, and everything else
+/// belongs to the cluster.
+pub(super) fn authorize(
+    access: &Access<'_>,
+    operation: AclOperation,
+    kind: i8,
+    name: &str,
+) -> Result<(), Failure> {
+    match kind {
+        TOPIC => access.require_topic(operation, name),
+        GROUP => access.require(operation, ResourceType::Group, name),
+        _ => access.require_cluster(operation),
+    }
 }
 
 /// Whether Kafka knows one of the quorum's members by this ID.

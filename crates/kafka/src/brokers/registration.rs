@@ -10,18 +10,30 @@ use kafka_protocol::messages::broker_registration_request::{self, Feature};
 use kafka_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse};
 
 use super::{broker_epoch, only};
+use crate::auth::Notice;
+use crate::context::Context;
 use crate::failure::Failure;
 use crate::plan::Plan;
 
 /// Indexed by Kafka's ID for the protocol.
 const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
-pub(crate) fn register(request: &BrokerRegistrationRequest) -> Plan<BrokerRegistrationResponse> {
+pub(crate) fn register(
+    request: &BrokerRegistrationRequest,
+    context: &Context<'_>,
+) -> Plan<BrokerRegistrationResponse> {
     let failed =
         |failure: Failure| BrokerRegistrationResponse::default().with_error_code(failure.code());
     let command = match translate(request) {
         Ok(register) => Command::RegisterBroker(register),
-        Err(failure) => return Plan::ready(failed(failure)),
+        Err(failure) => {
+            // The response has no message, so the reason would otherwise be lost.
+            context.access.report(Notice::Rejected {
+                request: "BrokerRegistration",
+                reason: &format!("broker {}: {}", request.broker_id.0, failure.message),
+            });
+            return Plan::ready(failed(failure));
+        }
     };
     Plan::new(vec![command], move |_, outcomes| match only(outcomes) {
         Ok(Reply::BrokerRegistered(broker)) => BrokerRegistrationResponse::default()

@@ -19,6 +19,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use self::replay::{State, decode};
 use super::{MetadataLog, int64};
+use crate::auth::Access;
 use crate::snapshot::{self, Snapshot};
 use crate::{Context, Quorum, fetch};
 
@@ -72,6 +73,7 @@ impl FakeListener {
         Context {
             image: self.log.image(),
             quorum,
+            access: Access::unrestricted(),
             new_topic_id: &TopicId::default,
         }
     }

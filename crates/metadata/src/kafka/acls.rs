@@ -221,6 +221,13 @@ impl Image {
             .filter_map(acl_of)
     }
 
+    /// Whether the resource name of any prefixed ACL starts with `start`.
+    pub fn has_acl_prefix(&self, resource_type: ResourceType, start: &str) -> bool {
+        let key = fields::join(&[resource_type.as_str(), PatternType::Prefixed.as_str(), start]);
+        let first = self.properties_from(&Scope::Acls, &key).next();
+        first.is_some_and(|row| row.name.starts_with(&key))
+    }
+
     /// Returns the row that stores `acl`, if it exists.
     pub fn acl_row(&self, acl: &Acl) -> Option<&Property> {
         let prefix = acl.prefix();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use dmq_api::rest::kafka::HeldBroker;
+use dmq_kafka::auth::Policy;
 use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
     Command, EnableKafka, Envelope, FeatureLevel, Image, MemberId, Principal, Rejection,
@@ -149,7 +150,10 @@ fn alarms(handle: &Handle, rejection: Option<&Rejection>) -> [(AlarmKind, Option
     let held = held_alarm(&held_brokers(handle), |offset| {
         view.image.is_lost_offset(offset)
     });
-    let listener = listener_alarm(&status, &view.image, rejection);
+    let listener = listener_alarm(&status, &view.image, rejection).or_else(|| {
+        let kafka = handle.kafka().filter(|_| status.ready)?;
+        super_user_alarm(kafka.policy(), view.image.has_acls())
+    });
     [
         (AlarmKind::KafkaBrokersHeld, held),
         (AlarmKind::KafkaListener, listener),
@@ -180,6 +184,15 @@ fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<Stri
     });
     let causes: Vec<String> = lost.into_iter().chain(foreign).collect();
     (!causes.is_empty()).then(|| causes.join(" | "))
+}
+
+/// ACLs turn the authorizer on by themselves, for example after an import or a restore.
+fn super_user_alarm(policy: &Policy, has_acls: bool) -> Option<String> {
+    (has_acls && policy.super_users.is_empty()).then(|| {
+        "Kafka ACLs exist, but this node has no super users, so it denies brokers unless an ACL \
+         allows them; add their principal to `kafka.super-users` and restart the node"
+            .to_owned()
+    })
 }
 
 /// Explains why this node cannot serve Kafka brokers, if it should.
@@ -230,6 +243,16 @@ pub(crate) fn listener_alarm(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn super_user_alarm_needs_acls_and_no_super_user() {
+        let mut policy = Policy::default();
+        assert_eq!(super_user_alarm(&policy, false), None);
+        let alarm = super_user_alarm(&policy, true).unwrap();
+        assert!(alarm.contains("`kafka.super-users`"), "{alarm}");
+        policy.super_users.push("User:broker".to_owned());
+        assert_eq!(super_user_alarm(&policy, true), None);
+    }
 
     #[test]
     fn held_alarm_offers_confirmation_only_for_lost_offsets() {

@@ -1,20 +1,18 @@
 //! Executes the requests that are translated into commands.
 
+use dmq_kafka::auth::Client;
 use dmq_kafka::{Call, Encoded, Failure, Outcome, Requires, ResponseError};
 use dmq_metadata::{Command, Envelope, Principal};
 
 use super::quorum;
-use super::service::{Service, context};
+use super::service::Service;
 use crate::runtime::handle::CommandRequest;
 use crate::runtime::ids::new_request_id;
 use crate::runtime::member::now;
 
-/// The sender that the audit log records for every client of the listener.
-const PRINCIPAL: &str = "kafka";
-
 impl Service {
     /// Fails if the request as a whole was not executed.
-    pub(super) async fn call(&self, call: &Call) -> Result<Encoded, Failure> {
+    pub(super) async fn call(&self, call: &Call, client: &Client) -> Result<Encoded, Failure> {
         let term = match call.requires() {
             Requires::Nothing => None,
             Requires::Leader | Requires::NoHeldBroker => Some(self.active_term().await?),
@@ -26,31 +24,35 @@ impl Service {
         }
         let plan = {
             let (view, quorum) = self.state();
-            call.plan(&context(&view, &quorum))
+            call.plan(&self.context(&view, &quorum, client))
         };
         if let Some(term) = term
             && (plan.commands.is_empty() || plan.validate_only)
         {
             self.confirm(term).await?;
         }
+        let sender = call.forwarded_client().unwrap_or(client).recorded_as();
         let outcomes = if plan.validate_only {
-            self.preview(plan.commands).await?
+            self.preview(plan.commands, sender).await?
         } else {
-            self.propose_all(plan.commands).await
+            self.propose_all(plan.commands, &sender).await
         };
         let (view, mut quorum) = self.state();
         if call.describes_replicas() {
             quorum::add_replicas(&mut quorum, &self.handle.status(), &self.kafka);
         }
-        Ok((plan.respond)(&context(&view, &quorum), outcomes))
+        Ok((plan.respond)(
+            &self.context(&view, &quorum, client),
+            outcomes,
+        ))
     }
 
     /// Proposes one command at a time, so that a large request does not hold up other clients.
-    async fn propose_all(&self, commands: Vec<Command>) -> Vec<Outcome> {
+    async fn propose_all(&self, commands: Vec<Command>, sender: &Principal) -> Vec<Outcome> {
         let count = commands.len();
         let mut outcomes = Vec::with_capacity(count);
         for command in commands {
-            match self.propose(command).await {
+            match self.propose(command, sender).await {
                 Ok(outcome) => outcomes.push(outcome),
                 // The remaining commands would fail too, each after its own timeout.
                 Err(failure) if failure.error.is_retriable() => {
@@ -64,7 +66,11 @@ impl Service {
     }
 
     /// Fails if the command was not decided.
-    pub(super) async fn propose(&self, command: Command) -> Result<Outcome, Failure> {
+    pub(super) async fn propose(
+        &self,
+        command: Command,
+        sender: &Principal,
+    ) -> Result<Outcome, Failure> {
         let registering = match &command {
             Command::RegisterBroker(register) => Some(register.broker_id.0),
             _ => None,
@@ -72,7 +78,7 @@ impl Service {
         let outcome = match command.check() {
             Ok(()) => {
                 let request = CommandRequest {
-                    principal: principal(),
+                    principal: sender.clone(),
                     ..CommandRequest::own(command)
                 };
                 let write = self.handle.propose(request).await;
@@ -88,12 +94,16 @@ impl Service {
     }
 
     /// Evaluates each command as if it were the next entry.
-    async fn preview(&self, commands: Vec<Command>) -> Result<Vec<Outcome>, Failure> {
+    async fn preview(
+        &self,
+        commands: Vec<Command>,
+        sender: Principal,
+    ) -> Result<Vec<Outcome>, Failure> {
         let (view, state_budget) = (self.kafka.view(), self.handle.status().state_budget);
         let preview = move |command| {
             let envelope = Envelope {
                 request_id: new_request_id(),
-                principal: principal(),
+                principal: sender.clone(),
                 idempotency: None,
                 log_time: view.image.log_time(),
                 wall_clock: now(),
@@ -108,8 +118,4 @@ impl Service {
             .await
             .map_err(|error| Failure::new(ResponseError::UnknownServerError, error.to_string()))
     }
-}
-
-fn principal() -> Principal {
-    Principal::parse(PRINCIPAL).unwrap_or_else(|_| Principal::anonymous())
 }

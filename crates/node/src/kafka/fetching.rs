@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use dmq_kafka::auth::Client;
 use dmq_kafka::messages::{FetchRequest, FetchSnapshotRequest, FetchSnapshotResponse};
 use dmq_kafka::{Encoded, FrameError, Responder, Snapshot, fetch, snapshot};
 use dmq_metadata::DirectoryId;
@@ -10,10 +11,12 @@ use tokio::task::{JoinError, spawn_blocking};
 
 use super::positions::{FetchState, Fetched};
 use super::quorum;
-use super::service::{Service, context};
+use super::service::Service;
 
 /// A snapshot is dropped once no broker has used it for this long.
 const SNAPSHOT_IDLE: Duration = Duration::from_secs(15);
+/// Keeps a broker that may not read a snapshot from retrying 50 times per second.
+const DENIAL_DELAY: Duration = Duration::from_millis(500);
 
 /// The snapshot that was last offered, and when it was last used. The lock is held while a snapshot
 /// is encoded, so that brokers that arrive together share the work.
@@ -49,10 +52,15 @@ impl SnapshotCache {
 }
 
 impl Service {
-    pub(super) async fn fetch(&self, request: &FetchRequest, responder: Responder) -> Encoded {
+    pub(super) async fn fetch(
+        &self,
+        request: &FetchRequest,
+        responder: Responder,
+        client: &Client,
+    ) -> Encoded {
         let (mut watcher, started) = (self.watch(), tokio::time::Instant::now());
         let plan = loop {
-            let plan = self.plan_fetch(request, responder.version());
+            let plan = self.plan_fetch(request, responder, client);
             match plan.wait() {
                 Some(wait) if watcher.changed_before(started + wait).await => {}
                 _ => break plan,
@@ -71,18 +79,37 @@ impl Service {
     pub(super) async fn fetch_snapshot(
         &self,
         request: &FetchSnapshotRequest,
+        responder: Responder,
+        client: &Client,
     ) -> FetchSnapshotResponse {
+        let allowed = responder.authorize(&self.access(&self.kafka.view(), client));
+        if allowed.is_err() {
+            tokio::time::sleep(DENIAL_DELAY).await;
+            return FetchSnapshotResponse::default().with_error_code(fetch::DENIED.code());
+        }
         let kept = self.kafka.snapshots.current().await;
         let (view, quorum) = self.state();
-        snapshot::read(request, &context(&view, &quorum), kept.as_ref())
+        snapshot::read(
+            request,
+            &self.context(&view, &quorum, client),
+            kept.as_ref(),
+        )
     }
 
-    /// Plans the response, and records the broker's position.
-    fn plan_fetch(&self, request: &FetchRequest, version: i16) -> fetch::Plan {
-        let status = self.handle.status();
+    /// Plans the response, and records the broker's position unless the client is denied.
+    fn plan_fetch(
+        &self,
+        request: &FetchRequest,
+        responder: Responder,
+        client: &Client,
+    ) -> fetch::Plan {
+        let (status, version) = (self.handle.status(), responder.version());
         let applied = self.kafka.applied();
         let quorum = quorum::of(&status, &applied.view);
-        let context = context(&applied.view, &quorum);
+        let context = self.context(&applied.view, &quorum, client);
+        if responder.authorize(&context.access).is_err() {
+            return fetch::denied(request, version);
+        }
         let mut plan = fetch::plan(request, version, &context, &applied.log);
         let broker = u32::try_from(plan.replica).ok();
         if broker.is_some_and(|broker| self.kafka.positions().is_foreign(broker, plan.offset)) {

@@ -1,8 +1,9 @@
 //! Passes the heartbeats of Kafka brokers to the controller's sessions.
 
-use dmq_kafka::Failure;
+use dmq_kafka::auth::Client;
 use dmq_kafka::heartbeat::{self, Step};
 use dmq_kafka::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
+use dmq_kafka::{Failure, Responder};
 use dmq_metadata::{Image, liveness};
 use dmq_replica::{Heartbeat, HeartbeatOutcome};
 
@@ -12,8 +13,11 @@ impl Service {
     pub(super) async fn heartbeat(
         &self,
         request: &BrokerHeartbeatRequest,
+        responder: Responder,
+        client: &Client,
     ) -> Result<BrokerHeartbeatResponse, Failure> {
         let term = self.active_term().await?;
+        responder.authorize(&self.access(&self.kafka.view(), client))?;
         let offset = request.current_metadata_offset;
         let read = self.kafka.applied().log.index_at(offset);
         let is_frozen = self.kafka.is_frozen();
@@ -32,7 +36,7 @@ impl Service {
             }
         };
         if let Some(command) = command {
-            self.propose(*command).await??;
+            self.propose(*command, &client.recorded_as()).await??;
         }
         let outcome = self.renew(heartbeat).await?;
         Ok(BrokerHeartbeatResponse::default()

@@ -1,0 +1,90 @@
+//! Changing and describing configs.
+
+use super::*;
+
+#[test]
+fn incremental_alter_configs_checks_the_resource_and_deletes_null_values() {
+    let mut cluster = Cluster::new();
+    cluster.create(vec![configured("a", "retention.ms", Some("5"))]);
+    let cases = [
+        (TOPIC, "", Some(Error::InvalidRequest)),
+        (TOPIC, "a b", Some(Error::InvalidTopicException)),
+        (TOPIC, "b", Some(Error::UnknownTopicOrPartition)),
+        (BROKER, "-1", Some(Error::InvalidRequest)),
+        (BROKER, "7", Some(Error::BrokerIdNotRegistered)),
+        (BROKER, "9002", Some(Error::InvalidRequest)),
+        (3, "a", Some(Error::UnsupportedVersion)),
+        (TOPIC, "a", None),
+    ];
+    for (kind, resource, expected) in cases {
+        assert_eq!(
+            cluster.set(kind, resource, "retention.ms", None),
+            expected,
+            "{resource}"
+        );
+    }
+    assert!(find_topic(&cluster.image, "a").unwrap().configs.is_empty());
+    let timeout = "consumer.session.timeout.ms";
+    assert_eq!(cluster.set(GROUP, "g/1", timeout, Some("50000")), None);
+    assert_eq!(
+        described(&cluster.describe(GROUP, "g/1"), timeout),
+        (Some("50000"), 8)
+    );
+}
+
+#[test]
+fn alter_configs_deletes_the_configs_that_it_omits() {
+    let mut cluster = Cluster::new();
+    cluster.create(vec![configured("a", "retention.ms", Some("5"))]);
+    let config = alter_configs_request::AlterableConfig::default()
+        .with_name(text("segment.ms"))
+        .with_value(Some(text("9")));
+    let resource = alter_configs_request::AlterConfigsResource::default()
+        .with_resource_type(TOPIC)
+        .with_resource_name(text("a"))
+        .with_configs(vec![config]);
+    let request = AlterConfigsRequest::default().with_resources(vec![resource]);
+    assert_eq!(
+        cluster.send(admin::alter_configs, request, 0).responses[0].error_code,
+        0
+    );
+    let result = cluster.describe(TOPIC, "a");
+    assert_eq!(described(&result, "segment.ms"), (Some("9"), 1));
+    assert_eq!(described(&result, "retention.ms"), (Some("604800000"), 5));
+    assert_eq!(
+        described(&result, "compression.type"),
+        (Some("producer"), 5)
+    );
+}
+
+#[test]
+fn host_dependent_config_is_accepted_only_through_a_broker() {
+    let mut cluster = Cluster::new();
+    let config = "listener.name.tls.sasl.login.class";
+    assert_eq!(
+        cluster.set(BROKER, "0", config, Some("x")),
+        Some(Error::InvalidConfig)
+    );
+    let request = incremental(BROKER, "0", config, Some("x"));
+    let response = cluster.send(admin::incremental_alter_configs, request, 1);
+    assert_eq!(response.responses[0].error_code, 0);
+}
+
+#[test]
+fn describe_configs_hides_sensitive_values_in_synonyms_too() {
+    let mut cluster = Cluster::new();
+    assert_eq!(
+        cluster.set(BROKER, "", "plugin.token", Some("hunter2")),
+        None
+    );
+    for resource in ["", "9001"] {
+        let result = cluster.describe(BROKER, resource);
+        assert_eq!(described(&result, "plugin.token"), (None, 3));
+        assert!(!format!("{result:?}").contains("hunter2"));
+    }
+    assert_eq!(cluster.describe(BROKER, "").configs.len(), 2);
+    assert_eq!(
+        error(cluster.describe(BROKER, "0").error_code),
+        Some(Error::InvalidRequest)
+    );
+}
