@@ -2,6 +2,7 @@
 //! listed in `docs/reference/kafka-differences.md`.
 
 use anyhow::Context as _;
+use dmq_harness::kafka::differential::Seeds;
 use dmq_harness::kafka::{Controller, Distribution, differential};
 use dmq_harness::local::{Quorum, QuorumOptions};
 
@@ -10,12 +11,31 @@ const PAGE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../docs/reference/kafka-differences.md"
 );
-const SEQUENCES: u64 = 40;
 const STEPS: usize = 80;
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn listener_differs_from_kraft_only_as_the_manual_lists() -> anyhow::Result<()> {
+    // A controller reads this setting only when it starts, so each value needs its own pair.
+    let seeds = |direct, first: u64| Seeds {
+        direct,
+        forwarded: first..first + 5,
+        upgraded: first + 5..first + 12,
+    };
+    let (strict, lenient) = tokio::join!(
+        Box::pin(compare("false", seeds(0..20, 100))),
+        Box::pin(compare("true", seeds(20..40, 200))),
+    );
+    let failures = [("false", strict), ("true", lenient)].map(|(value, result)| {
+        let error = result.err()?;
+        Some(format!("with allow-if-no-ACL {value}: {error:?}"))
+    });
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    anyhow::ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
+    Ok(())
+}
+
+async fn compare(allow_if_no_acl: &str, seeds: Seeds) -> anyhow::Result<()> {
     let page = std::fs::read_to_string(PAGE).with_context(|| format!("failed to read {PAGE}"))?;
     let options = QuorumOptions {
         nodes: 1,
@@ -23,13 +43,17 @@ async fn listener_differs_from_kraft_only_as_the_manual_lists() -> anyhow::Resul
     };
     let options = options
         .with_kafka()
+        .with("kafka.super-users", differential::SUPER_USERS)
+        .with("kafka.allow-everyone-if-no-acl-found", allow_if_no_acl)
         .with("broker.session-timeout-ms", "3600000");
     let mut quorum = Quorum::start(&options).await?;
     let distribution = Distribution::newest()?;
-    let mut kraft = Controller::start(&distribution, &differential::KRAFT_SETTINGS).await?;
+    let mut settings = differential::KRAFT_SETTINGS.to_vec();
+    settings.push(("allow.everyone.if.no.acl.found", allow_if_no_acl));
+    let mut kraft = Controller::start(&distribution, &settings).await?;
 
     let (theirs, ours) = (kraft.connect().await?, quorum.kafka_connection().await?);
-    let report = differential::compare(theirs, ours, 0..SEQUENCES, STEPS).await;
+    let report = differential::compare(theirs, ours, seeds, STEPS).await;
     let report = report.with_context(|| format!("{}\n{}", kraft.log_tail(), quorum.logs()))?;
     let summary = report.check(&page).with_context(|| kraft.log_tail())?;
     println!("{summary}");

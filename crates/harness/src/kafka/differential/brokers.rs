@@ -3,7 +3,8 @@
 use dmq_testkit::dice::SeededRng;
 use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
 use kafka_protocol::messages::{
-    BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest, UnregisterBrokerRequest,
+    AllocateProducerIdsRequest, BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest,
+    UnregisterBrokerRequest,
 };
 use uuid::Uuid;
 
@@ -21,9 +22,9 @@ fn directory(id: i32) -> Uuid {
     Uuid::from_u64_pair(1, u64::from(id.unsigned_abs()))
 }
 
-fn registration(id: i32, rng: &mut SeededRng) -> BrokerRegistrationRequest {
+fn registration(side: &Side, id: i32, rng: &mut SeededRng) -> BrokerRegistrationRequest {
     let features = [
-        ("metadata.version", 7, 27),
+        ("metadata.version", 7, side.state.metadata_version().max(27)),
         ("eligible.leader.replicas.version", 0, 1),
         ("group.version", 0, 1),
         ("kraft.version", 0, 1),
@@ -76,7 +77,8 @@ fn running(side: &Side, rng: &mut SeededRng) -> i32 {
 pub(super) async fn start_all(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
     let mut observed = Observed::new("BrokerRegistration", "start");
     for id in BROKERS.into_iter().take(4) {
-        let registered = side.send(&registration(id, rng), 4).await?;
+        let request = registration(side, id, rng);
+        let registered = side.send(&request, 4).await?;
         observed.error(&format!("registration {id}"), registered.error_code);
         let request = beat(side, id);
         observed.error(
@@ -89,7 +91,7 @@ pub(super) async fn start_all(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
 
 pub(super) async fn register(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
     let id = pick(rng, &BROKERS);
-    let mut request = registration(id, rng);
+    let mut request = registration(side, id, rng);
     let case = match side.state.brokers.get(&id) {
         Some(broker) if side.stopped.contains(&id) || rng.once_in(3) => {
             if broker.is_fenced && rng.once_in(2) {
@@ -194,6 +196,16 @@ pub(super) async fn shut_down(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
 pub(super) async fn unregister(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
     let mut observed = Observed::new("UnregisterBroker", "valid");
     observed.error("", remove(side, pick(rng, &BROKERS)).await?);
+    Ok(observed)
+}
+
+pub(super) async fn allocate(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+    let id = pick(rng, &BROKERS);
+    let request = AllocateProducerIdsRequest::default()
+        .with_broker_id(BrokerId(id))
+        .with_broker_epoch(epoch(side, id));
+    let mut observed = Observed::new("AllocateProducerIds", "valid");
+    observed.error("", side.send(&request, 0).await?.error_code);
     Ok(observed)
 }
 

@@ -247,6 +247,14 @@ pub(super) async fn reset(side: &mut Side) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Raises `metadata.version`, which cannot be undone. No broker may be registered.
+pub(super) async fn upgrade(side: &mut Side, level: i16) -> anyhow::Result<()> {
+    let request = feature_update("metadata.version", level, UPGRADE);
+    let response = side.send(&request, 2).await?;
+    ensure!(response.error_code == 0, "failed to upgrade: {response:?}");
+    Ok(())
+}
+
 /// Only for our node. A KRaft controller reads the equivalent from its file.
 pub(super) async fn disable_periodic_elections(side: &mut Side) -> anyhow::Result<()> {
     let config = "leader.imbalance.check.interval.seconds";

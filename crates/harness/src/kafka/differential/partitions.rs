@@ -198,6 +198,10 @@ pub(super) async fn reassign(side: &mut Side, rng: &mut SeededRng) -> anyhow::Re
     let response = side.send(&request, 1).await?;
     let mut observed = Observed::new("AlterPartitionReassignments", case);
     observed.error("", response.error_code);
+    // KRaft repeats a denial for each partition, but clients read only the first error.
+    if observed.is_denied() {
+        return Ok(observed);
+    }
     observed.field(
         "",
         "allows resizing",

@@ -1,10 +1,10 @@
 //! Replays Kafka's metadata records. `kafka-protocol` does not define them, and this decoder shares
 //! no code with our encoder.
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use uuid::Uuid;
 
-use super::state::{Broker, Partition, State, TOPIC, Topic};
+use super::state::{Acl, Broker, Entity, Partition, State, TOPIC, Topic};
 
 /// Applies one record. Types that do not affect the compared state are skipped.
 pub(super) fn replay(state: &mut State, value: &[u8]) -> anyhow::Result<()> {
@@ -40,14 +40,63 @@ pub(super) fn replay(state: &mut State, value: &[u8]) -> anyhow::Result<()> {
             topics.retain(|_, topic| topic.id != id);
             configs.retain(|(kind, name, _), _| *kind != TOPIC || topics.contains_key(name));
         }
+        11 => {
+            let key = (reader.string()?, reader.i8()?);
+            let secrets = [reader.bytes()?, reader.bytes()?, reader.bytes()?];
+            state.credentials.insert(key, (reader.i32()?, secrets));
+        }
         12 => {
             let (name, level) = (reader.string()?, i16::from_be_bytes(reader.array()?));
             state.features.insert(name, level);
             state.features.retain(|_, level| *level != 0);
         }
+        14 => put_quota(state, reader)?,
         17 => change_broker(state, reader)?,
+        18 => add_acl(state, reader)?,
+        19 => {
+            let removed = state.acls.remove(&reader.uuid()?);
+            ensure!(removed.is_some(), "the ACL does not exist");
+        }
+        22 => {
+            state.credentials.remove(&(reader.string()?, reader.i8()?));
+        }
         28 => clear_eligible(state, &reader.string()?),
         _ => {}
+    }
+    Ok(())
+}
+
+fn add_acl(state: &mut State, reader: &mut Reader<'_>) -> anyhow::Result<()> {
+    let id = reader.uuid()?;
+    let acl = Acl {
+        kind: reader.i8()?,
+        name: reader.string()?,
+        pattern: reader.i8()?,
+        principal: reader.string()?,
+        host: reader.string()?,
+        operation: reader.i8()?,
+        permission: reader.i8()?,
+    };
+    let replaced = state.acls.insert(id, acl);
+    ensure!(replaced.is_none(), "the ACL's ID is already in use");
+    Ok(())
+}
+
+fn put_quota(state: &mut State, reader: &mut Reader<'_>) -> anyhow::Result<()> {
+    let mut entity = Entity::new();
+    for _ in 0..reader.length()? {
+        entity.insert(reader.string()?, reader.nullable_string()?);
+        reader.tags()?;
+    }
+    let (key, value) = (
+        (entity, reader.string()?),
+        f64::from_be_bytes(reader.array()?),
+    );
+    let is_removed = reader.i8()? != 0;
+    if is_removed {
+        state.quotas.remove(&key);
+    } else {
+        state.quotas.insert(key, value);
     }
     Ok(())
 }
@@ -214,6 +263,11 @@ impl<'a> Reader<'a> {
 
     fn string(&mut self) -> anyhow::Result<String> {
         self.nullable_string()?.context("a string is null")
+    }
+
+    fn bytes(&mut self) -> anyhow::Result<Vec<u8>> {
+        let length = self.length()?;
+        Ok(self.take(length)?.to_vec())
     }
 
     fn ids(&mut self) -> anyhow::Result<Vec<i32>> {

@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 const TABLE_START: &str = "<!-- differences:begin -->";
 const TABLE_END: &str = "<!-- differences:end -->";
 /// The number of request types that the sequences contain.
-const REQUEST_TYPES: usize = 13;
+const REQUEST_TYPES: usize = 21;
 
 /// What makes two differences the same.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,6 +32,8 @@ pub struct Report {
     differences: BTreeMap<Kind, (usize, String)>,
     /// How many requests of each type were sent, and how many of them KRaft accepted.
     requests: BTreeMap<&'static str, (usize, usize)>,
+    /// How many forwarded requests of each type KRaft allowed and denied by its ACLs.
+    decisions: BTreeMap<&'static str, [usize; 2]>,
     /// The steps that could not be completed.
     failures: Vec<String>,
 }
@@ -51,6 +53,10 @@ impl Report {
         *accepted += usize::from(succeeded);
     }
 
+    pub(super) fn count_decision(&mut self, request: &'static str, is_denied: bool) {
+        self.decisions.entry(request).or_default()[usize::from(is_denied)] += 1;
+    }
+
     pub(super) fn add(&mut self, difference: Difference) {
         let entry = self.differences.entry(difference.kind);
         entry.or_insert((0, difference.example)).0 += 1;
@@ -65,6 +71,7 @@ impl Report {
     pub fn check(&self, page: &str) -> anyhow::Result<String> {
         let rows = rows(page)?;
         let mut summary = format!("requests (sent, accepted): {:?}\n", self.requests);
+        writeln!(summary, "forwarded [allowed, denied]: {:?}", self.decisions)?;
         for row in &rows {
             let seen = self.differences.iter().filter(|(kind, _)| row.lists(kind));
             let times: usize = seen.map(|(_, (times, _))| times).sum();
@@ -101,6 +108,10 @@ impl Report {
         ensure!(
             accepted.count() == REQUEST_TYPES,
             "a type of request never succeeded\n{summary}"
+        );
+        ensure!(
+            !self.decisions.is_empty() && !self.decisions.values().any(|it| it.contains(&0)),
+            "a type of forwarded request was never allowed, or never denied\n{summary}"
         );
         Ok(summary)
     }

@@ -17,6 +17,7 @@ use kafka_protocol::protocol::{Request, StrBytes};
 use kafka_protocol::records::{RecordBatchDecoder, RecordSet};
 use uuid::Uuid;
 
+use super::caller::Caller;
 use super::records;
 use super::state::State;
 use crate::kafka::Connection;
@@ -63,10 +64,18 @@ impl Observed {
         let mut facts = self.facts.iter();
         facts.all(|((_, field), value)| *field != ERROR || value == "None")
     }
+
+    pub(super) fn is_denied(&self) -> bool {
+        let mut facts = self.facts.iter();
+        facts.any(|((_, field), value)| *field == ERROR && value.ends_with("AuthorizationFailed"))
+    }
 }
 
 pub(super) struct Side {
-    connection: Connection,
+    /// Acts as a super user. Requests that are sent on it directly stay out of the report.
+    pub(super) connection: Connection,
+    /// If set, [`Self::send`] forwards requests for this client.
+    pub(super) caller: Option<Caller>,
     pub(super) state: State,
     /// The end of the fetched log.
     pub(super) offset: i64,
@@ -81,6 +90,7 @@ impl Side {
     pub(super) async fn new(connection: Connection) -> anyhow::Result<Self> {
         let mut side = Self {
             connection,
+            caller: None,
             state: State::default(),
             offset: 0,
             last_epoch: 0,
@@ -111,16 +121,20 @@ impl Side {
     ) -> anyhow::Result<R::Response> {
         let shown = format!("{request:?}").replace(", unknown_tagged_fields: {}", "");
         self.sent.push(format!("  sent v{version}: {shown:.500}\n"));
-        let response = self.connection.send(request, version).await?;
+        let response = match &self.caller {
+            Some(caller) => {
+                caller
+                    .forward(&mut self.connection, request, version)
+                    .await?
+            }
+            None => self.connection.send(request, version).await?,
+        };
         self.catch_up().await?;
         Ok(response)
     }
 
     async fn catch_up(&mut self) -> anyhow::Result<()> {
-        let topic = describe_quorum_request::TopicData::default()
-            .with_topic_name(topic_name(METADATA_TOPIC))
-            .with_partitions(vec![describe_quorum_request::PartitionData::default()]);
-        let request = DescribeQuorumRequest::default().with_topics(vec![topic]);
+        let request = describe_quorum();
         let (epoch, end) = wait_until("the controller leads", async || {
             let response = self.connection.send(&request, 2).await?;
             let quorum = response
@@ -221,6 +235,13 @@ impl Side {
         }
         Ok(())
     }
+}
+
+pub(super) fn describe_quorum() -> DescribeQuorumRequest {
+    let topic = describe_quorum_request::TopicData::default()
+        .with_topic_name(topic_name(METADATA_TOPIC))
+        .with_partitions(vec![describe_quorum_request::PartitionData::default()]);
+    DescribeQuorumRequest::default().with_topics(vec![topic])
 }
 
 pub(super) fn text(value: &str) -> StrBytes {

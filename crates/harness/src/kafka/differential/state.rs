@@ -1,8 +1,9 @@
 //! The metadata that a broker would hold, and the part of it that two controllers must agree on.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Debug;
+use std::fmt::{self, Debug, Display};
 
+use dmq_metadata::kafka::{AclOperation, PatternType, Permission, ResourceType};
 use uuid::Uuid;
 
 /// Kafka's resource types.
@@ -17,6 +18,41 @@ pub(super) struct State {
     /// Keyed by resource type, resource name and config name.
     pub(super) configs: BTreeMap<(i8, String, String), String>,
     pub(super) features: BTreeMap<String, i16>,
+    pub(super) acls: BTreeMap<Uuid, Acl>,
+    /// The iterations, salt and both keys of each user and mechanism.
+    pub(super) credentials: BTreeMap<(String, i8), (i32, [Vec<u8>; 3])>,
+    pub(super) quotas: BTreeMap<(Entity, String), f64>,
+}
+
+/// The name for each type of entity, or `None` for the default.
+pub(super) type Entity = BTreeMap<String, Option<String>>;
+
+/// An ACL, with Kafka's codes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Acl {
+    pub(super) kind: i8,
+    pub(super) name: String,
+    pub(super) pattern: i8,
+    pub(super) principal: String,
+    pub(super) host: String,
+    pub(super) operation: i8,
+    pub(super) permission: i8,
+}
+
+impl Display for Acl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} {} for {} from {} on {} {} {:?}",
+            Permission::from_code(self.permission).map_or("?", Permission::as_str),
+            AclOperation::from_code(self.operation).map_or("?", AclOperation::as_str),
+            self.principal,
+            self.host,
+            PatternType::from_code(self.pattern).map_or("?", PatternType::as_str),
+            ResourceType::from_code(self.kind).map_or("?", ResourceType::as_str),
+            self.name
+        )
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -54,6 +90,9 @@ pub(super) enum Subject {
     Broker(i32),
     Config(i8, String, String),
     Partition(String, i32),
+    Acl(String),
+    Credential(String, i8),
+    Quota(Entity, String),
 }
 
 /// Named values, with the most fundamental one first.
@@ -109,7 +148,31 @@ impl State {
                 facts.insert(Subject::Partition(name.clone(), *index), fields);
             }
         }
+        for acl in self.acls.values() {
+            let copies = self.acls.values().filter(|other| *other == acl).count();
+            facts.insert(
+                Subject::Acl(acl.to_string()),
+                vec![field("copies", &copies)],
+            );
+        }
+        for ((user, mechanism), secrets) in &self.credentials {
+            let subject = Subject::Credential(user.clone(), *mechanism);
+            facts.insert(subject, vec![field("credential", secrets)]);
+        }
+        for ((entity, name), value) in &self.quotas {
+            let subject = Subject::Quota(entity.clone(), name.clone());
+            facts.insert(subject, vec![field("quota", value)]);
+        }
         facts
+    }
+
+    /// Returns the ACLs in an order that does not depend on their IDs.
+    pub(super) fn acl_set(&self) -> BTreeSet<Acl> {
+        self.acls.values().cloned().collect()
+    }
+
+    pub(super) fn metadata_version(&self) -> i16 {
+        self.features.get("metadata.version").copied().unwrap_or(0)
     }
 
     /// Names a condition of the partition that explains a difference better than the request does.

@@ -128,6 +128,7 @@ pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
             &(result.num_partitions, result.replication_factor),
         );
         observed.field(item, "topic ID", &result.topic_id.is_nil());
+        observed.field(item, "config error", &result.topic_config_error_code);
         // The built-in defaults depend on the version of Kafka.
         let configs = result.configs.iter().flatten();
         let dynamic = configs.filter(|config| config.config_source <= 3);
@@ -160,8 +161,9 @@ pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
     let mut observed = Observed::new("DeleteTopics", case);
     observed.field("", "results", &response.responses.len());
     for result in response.responses {
-        observed.error("", result.error_code);
-        observed.field("", "topic", &(result.name, result.topic_id == topic.id));
+        // KRaft shuffles the results.
+        let item = format!("{:?}, has ID: {}", result.name, result.topic_id == topic.id);
+        observed.error(&item, result.error_code);
     }
     Ok(observed)
 }
