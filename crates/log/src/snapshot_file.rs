@@ -7,6 +7,7 @@
 //! ```
 
 mod container;
+mod encoder;
 mod error;
 mod incoming;
 mod meta;
@@ -14,6 +15,7 @@ mod reader;
 mod store;
 mod writer;
 
+pub use encoder::SnapshotEncoder;
 pub use error::SnapshotError;
 pub use incoming::Incoming;
 pub use meta::{SnapshotInfo, SnapshotMeta, SnapshotOffer};

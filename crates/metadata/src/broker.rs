@@ -10,8 +10,8 @@ use crate::wire::{wire_list, wire_struct};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
     pub id: BrokerId,
-    /// The index of the entry that created this registration. Each new broker instance gets a new
-    /// epoch.
+    /// The index of the entry that created this registration. Each new broker instance gets a higher
+    /// epoch, even if the previous one was imported from KRaft and is above that index.
     pub epoch: BrokerEpoch,
     /// Identifies the broker process, or `None` if the broker does not send an incarnation ID.
     pub incarnation: Option<BrokerIncarnation>,

@@ -61,7 +61,7 @@ id! {
 }
 id! {
     /// The epoch of a broker registration, which is the index of the entry that created it
-    /// (KIP-631).
+    /// (KIP-631). It may be higher for a broker that was imported from KRaft.
     BrokerEpoch(u64)
 }
 id! {

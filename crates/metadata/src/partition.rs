@@ -25,7 +25,7 @@ pub struct Partition {
     /// The assigned brokers, with the preferred leader first. Never empty, and free of duplicates.
     pub replicas: Vec<BrokerId>,
     /// The in-sync replicas, in the same order as `replicas`. Empty only while the partition is
-    /// offline and `eligible` is set.
+    /// offline. `eligible` is then set, unless it was imported from KRaft without one.
     pub isr: Vec<BrokerId>,
     /// `None` while the partition is offline.
     pub leader: Option<BrokerId>,

@@ -63,7 +63,7 @@ fn configuration_of(held: &HeldImage) -> (LogIndex, Configuration) {
     (held.configuration.0, held.configuration.1.as_ref().clone())
 }
 
-fn counts(image: &Image) -> BTreeMap<String, u64> {
+pub(crate) fn counts(image: &Image) -> BTreeMap<String, u64> {
     let counts = image.counts();
     let counted = [
         ("topics", counts.topics),

@@ -201,9 +201,13 @@ impl RegisterBroker {
     }
 
     fn registration(&self, context: &Context<'_>) -> Broker {
+        // An epoch that was imported from KRaft is an offset, and may be above every index.
+        let old = context.image.broker(self.broker_id);
+        let old = old.filter(|_| context.image.serves_kafka());
+        let lowest = old.map_or(0, |old| old.epoch.0.saturating_add(1));
         Broker {
             id: self.broker_id,
-            epoch: BrokerEpoch(context.index.0),
+            epoch: BrokerEpoch(context.index.0.max(lowest)),
             incarnation: self.incarnation,
             host: self.host.clone(),
             port: self.port,

@@ -98,7 +98,10 @@ impl Sessions {
     /// that is not in the image yet, so the second of two racing registrations is rejected.
     pub(super) fn stamp(&self, register: &mut RegisterBroker, image: &ImageState) {
         let blocking = self.alive.blocking_epoch(self.clock, &image.runs, register);
-        let unapplied = BrokerEpoch(image.applied().index.next().0);
+        // An imported epoch may be above every index, and its successor then takes the next one.
+        let current = image.brokers().get(&register.broker_id);
+        let successor = current.map_or(0, |broker| broker.epoch.0.saturating_add(1));
+        let unapplied = BrokerEpoch(image.applied().index.next().0.max(successor));
         register.live_from_epoch = Some(blocking.unwrap_or(unapplied));
     }
 

@@ -1,14 +1,16 @@
 //! Rules for when a restarted broker may replace a fenced registration. A *run* is one broker
 //! process.
 
+use dmq_metadata::kafka::import::{Builder, Origin, Session};
 use dmq_metadata::{
     BrokerEpoch, BrokerIncarnation, Command, FeatureLevel, Fingerprint, Idempotency,
-    IdempotencyKey, RegisterBroker, RejectionCode,
+    IdempotencyKey, MIN_INSYNC_REPLICAS, RegisterBroker, RejectionCode, Scope, WallTime,
 };
 use dmq_raft::{LogIndex, Role};
-use dmq_replica::{Ack, CommittedWrite, DriverInput, Heartbeat, Proposal, Reply};
+use dmq_replica::{Ack, Backup, CommittedWrite, DriverInput, Heartbeat, Proposal, Reply};
 
 use crate::heartbeats::{SESSION, elect_another, row, send, want_fence, want_shut_down};
+use crate::restore_all::{initialize, restored};
 use crate::service::two_of_three;
 use crate::shell::{self, PendingResponse, Shell, envelope, heartbeat};
 
@@ -134,6 +136,38 @@ fn replaced_broker_instance_is_rejected_right_after_a_controller_restart() {
     shell.until("a controller", |shell| shell.status(0).role == Role::Leader);
     assert!(!registers(&mut shell, 0, 1));
     assert!(registers(&mut shell, 0, 3));
+}
+
+#[test]
+fn imported_broker_is_replaced_once_although_its_epoch_is_above_the_index() {
+    let origin = Origin {
+        cluster_id: "dmq".parse().unwrap(),
+        end_offset: 100,
+        epoch: 1,
+        next_producer_id: 0,
+        time: WallTime(0),
+    };
+    let session = Session {
+        epoch: BrokerEpoch(1 << 41),
+        is_fenced: true,
+        is_shutting_down: false,
+    };
+    let Command::RegisterBroker(first) = registration(1, None).envelope.command else {
+        unreachable!()
+    };
+    let mut builder = Builder::new(&origin, 9_000).unwrap();
+    let minimum = [(MIN_INSYNC_REPLICAS.to_owned(), "1".to_owned())];
+    builder.set_configs(Scope::Broker(None), &minimum).unwrap();
+    builder.add_broker(first, session).unwrap();
+    let ((image, term), mut file) = (builder.finish().unwrap(), Vec::new());
+    Backup::write_imported(&image, term, &mut file).unwrap();
+    let mut shell = restored(&file);
+    initialize(&mut shell);
+    let is_leader = |node: &usize| shell.status(*node).role == Role::Leader;
+    let leader = (0..3).find(is_leader).unwrap();
+    assert!(registers(&mut shell, leader, 2));
+    assert_eq!(row(&shell, leader, BROKER).epoch.0, session.epoch.0 + 1);
+    assert!(!registers(&mut shell, leader, 1));
 }
 
 #[test]

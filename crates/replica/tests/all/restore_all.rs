@@ -43,7 +43,7 @@ fn start_on(shell: &mut Shell, node: usize, disk: SimDisk, identity: Identity) {
     shell.start(node);
 }
 
-fn restored(file: &[u8]) -> Shell {
+pub(crate) fn restored(file: &[u8]) -> Shell {
     let mut shell = Shell::new(3, |_| ());
     for node in 0..3 {
         restore(&mut shell, node, file);
@@ -51,7 +51,7 @@ fn restored(file: &[u8]) -> Shell {
     shell
 }
 
-fn initialize(shell: &mut Shell) {
+pub(crate) fn initialize(shell: &mut Shell) {
     let request = shell.initialize_request();
     let pending = shell.initialize(0, request);
     shell.until("all nodes are ready", |shell| {

@@ -36,7 +36,9 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     print_summary(&args.file, &backup)?;
     check_cluster(&config, &backup)?;
     let latest = args.last_incarnation;
-    check_latest(latest, backup.info.meta.incarnation, backup.serves_kafka())?;
+    // No quorum has served an imported state, so there is no last incarnation to name.
+    let has_served_kafka = backup.serves_kafka() && !backup.is_imported();
+    check_latest(latest, backup.info.meta.incarnation, has_served_kafka)?;
     let found = backup.find_restored(&FileDisk, &root, latest);
     if let Some((identity, was_used)) = found.map_err(rejected)? {
         let place = root.display();

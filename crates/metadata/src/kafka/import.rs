@@ -1,0 +1,265 @@
+//! Builds an image from the rows of a KRaft cluster. See `docs/development/kafka-migration.md`.
+//!
+//! Rows get the validation of the commands that would have created them. A rejected row is left
+//! out, so the image stays valid and the caller can collect every problem.
+
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::fmt::Display;
+
+use super::features::{self, FEATURES, INITIAL_LEVELS, KRAFT_VERSION};
+use super::{Acl, Quota, ScramCredential, Voter, voters};
+use crate::changes::Change;
+use crate::config::{MIN_INSYNC_REPLICAS, Named, invalid_name};
+use crate::ids::{
+    BrokerEpoch, DirectoryId, FeatureLevel, LogIndex, NodeId, RequestId, Term, WallTime,
+};
+use crate::rejection::{Rejection, RejectionCode};
+use crate::{
+    AlterConfigs, Broker, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource, Envelope,
+    Image, Outcome, PRODUCER_ID_BLOCK, Principal, Property, RegisterBroker, Reply, Scope,
+};
+
+/// A restore starts the next generation, and Kafka's leader epochs have room for 511.
+const GENERATION_MAX: u64 = 510;
+
+/// Where the KRaft cluster stopped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    pub cluster_id: ClusterId,
+    /// The offset after the last record. A broker that is beyond it will be held.
+    pub end_offset: u64,
+    /// The highest leader epoch that a broker may have seen.
+    pub epoch: u32,
+    /// The lowest producer ID that has not been allocated.
+    pub next_producer_id: u64,
+    /// Shown as the creation time of topics and registrations, which KRaft does not keep.
+    pub time: WallTime,
+}
+
+/// The part of a broker's row that is not in its registration request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Session {
+    pub epoch: BrokerEpoch,
+    pub is_fenced: bool,
+    pub is_shutting_down: bool,
+}
+
+/// An image under construction. Add features, configs, brokers and topics in this order, because
+/// each is validated against those before it.
+#[derive(Debug)]
+pub struct Builder {
+    image: Image,
+    /// The index of the finished image. The commands that validate rows advance the image past it.
+    index: LogIndex,
+    end_offset: u64,
+    time: WallTime,
+}
+
+impl Origin {
+    /// Returns the lowest generation whose successor has higher offsets, epochs and producer IDs.
+    fn generation(&self) -> u64 {
+        let for_producers = (self.next_producer_id / u64::from(PRODUCER_ID_BLOCK)) >> 32;
+        let for_epoch = u64::from(self.epoch) >> 22;
+        (self.end_offset >> 40).max(for_epoch).max(for_producers)
+    }
+}
+
+impl Builder {
+    /// Starts an image that serves Kafka, and has only the features that cannot be disabled.
+    ///
+    /// # Errors
+    /// Fails if there is no room above the origin's offset, epoch or producer IDs, or `id_base`.
+    pub fn new(origin: &Origin, id_base: u32) -> Result<Self, Rejection> {
+        let generation = origin.generation();
+        if origin.end_offset == 0 {
+            return Err(invalid("offset", 0, "the metadata log is empty"));
+        }
+        if generation > GENERATION_MAX {
+            let rule = "no higher offsets, leader epochs and producer IDs are left";
+            return Err(invalid("generation", generation, rule));
+        }
+        let mut image = Image::new(origin.cluster_id.clone());
+        let index = LogIndex((generation << 32) + 1);
+        image.set_feature_level(FeatureLevel::DATA_PROTECTION);
+        image.set_index(index);
+        image.set_kafka_offset(origin.end_offset);
+        let base = Change::put(Scope::Kafka, voters::ID_BASE, id_base.to_string());
+        let voters = voters::put(&image, id_base, &[placeholder(id_base)?]);
+        let required = INITIAL_LEVELS.into_iter().filter(|(name, _)| {
+            let mut known = FEATURES.iter();
+            known.any(|feature| feature.name == *name && feature.min > 0)
+        });
+        let levels = required.map(|(name, level)| features::put(name, level));
+        for change in levels.chain([base]).chain(voters) {
+            image.absorb(&change);
+        }
+        Ok(Self {
+            image,
+            index,
+            end_offset: origin.end_offset,
+            time: origin.time,
+        })
+    }
+
+    /// Returns the rows that have been accepted so far.
+    pub fn image(&self) -> &Image {
+        &self.image
+    }
+
+    /// Sets the level of a Kafka feature.
+    pub fn set_feature(&mut self, name: &str, level: i16) -> Result<(), Rejection> {
+        let rule = match FEATURES.iter().find(|feature| feature.name == name) {
+            None => "this feature is not supported".to_owned(),
+            Some(known) if !(known.min..=known.max).contains(&level) => {
+                format!("levels {} to {} are supported", known.min, known.max)
+            }
+            Some(_) if name == KRAFT_VERSION => return Ok(()),
+            Some(_) => {
+                self.image.absorb(&features::put(name, level));
+                return Ok(());
+            }
+        };
+        let (code, value) = (RejectionCode::UnsupportedVersion, format!("{name}={level}"));
+        Err(Rejection::new(code, "feature", value, &rule))
+    }
+
+    /// Sets all configs of a resource other than a topic. `brokers/default` must come first.
+    pub fn set_configs(
+        &mut self,
+        scope: Scope,
+        configs: &[(String, String)],
+    ) -> Result<(), Rejection> {
+        let edit = |(name, value): &(String, String)| ConfigEdit {
+            name: name.clone(),
+            action: ConfigAction::Set,
+            value: value.clone(),
+        };
+        let command = Command::AlterConfigs(AlterConfigs {
+            resource: ConfigResource::Scope(scope),
+            edits: configs.iter().map(edit).collect(),
+        });
+        self.run(command).map(drop)
+    }
+
+    /// Adds a broker with its current session, so that it does not have to register again.
+    pub fn add_broker(
+        &mut self,
+        register: RegisterBroker,
+        session: Session,
+    ) -> Result<(), Rejection> {
+        let id = register.broker_id;
+        // A later registration takes the next epoch, which must fit in Kafka's 63 bits.
+        if session.epoch.0 >> 62 != 0 {
+            return Err(invalid("brokerEpoch", session.epoch, "it is too high"));
+        }
+        if self.image.broker(id).is_some() || self.image.counts().topics > 0 {
+            let rule = "a broker must be added once, and before any topic";
+            return Err(invalid("brokerId", id, rule));
+        }
+        if let Reply::BrokerRegistered(row) = self.run(Command::RegisterBroker(register))? {
+            // KRaft keeps the shutdown flag of a fenced broker, and we do not.
+            let is_stopping = session.is_shutting_down && !session.is_fenced;
+            let row = Broker {
+                epoch: session.epoch,
+                fenced: session.is_fenced,
+                registered_index: self.index,
+                shutdown_index: is_stopping.then_some(self.index),
+                ..Broker::clone(&row)
+            };
+            self.image.absorb(&Change::PutBroker(row.into()));
+        }
+        Ok(())
+    }
+
+    /// KRaft can have the same ACL under several IDs. It is stored once.
+    pub fn add_acl(&mut self, acl: &Acl) -> Result<(), Rejection> {
+        acl.check().map(|()| self.put(acl.to_property()))
+    }
+
+    pub fn add_credential(&mut self, credential: &ScramCredential) -> Result<(), Rejection> {
+        credential.check()?;
+        self.put(credential.to_property());
+        Ok(())
+    }
+
+    pub fn add_quota(&mut self, quota: &Quota) -> Result<(), Rejection> {
+        quota.check().map(|()| self.put(quota.to_property()))
+    }
+
+    /// Returns the image, and the term to store with it. It must be restored before it is served.
+    ///
+    /// # Errors
+    /// Fails if there is no cluster-wide `min.insync.replicas`.
+    pub fn finish(mut self) -> Result<(Image, Term), Rejection> {
+        let defaults = Scope::Broker(None);
+        let minimum = self.image.property(&defaults, MIN_INSYNC_REPLICAS);
+        if minimum.is_none() {
+            let rule = "a cluster that serves Kafka needs a cluster-wide value";
+            return Err(invalid_name(MIN_INSYNC_REPLICAS, rule));
+        }
+        self.image.set_index(self.index);
+        self.image.set_kafka_offset(self.end_offset);
+        Ok((self.image, Term(self.index.0)))
+    }
+
+    fn put(&mut self, property: Property) {
+        self.image.absorb(&Change::PutProperty(property.into()));
+    }
+
+    fn run(&mut self, command: Command) -> Outcome {
+        let envelope = Envelope {
+            request_id: RequestId::default(),
+            principal: Principal::controller(),
+            idempotency: None,
+            log_time: self.image.log_time(),
+            wall_clock: self.time,
+            seed: 0,
+            is_admin: true,
+            state_budget: None,
+            command,
+        };
+        let index = self.image.index().next();
+        match crate::apply(&mut self.image, index, &envelope) {
+            Ok(applied) => applied.outcome,
+            Err(error) => Err(invalid("index", index, &error.to_string())),
+        }
+    }
+}
+
+/// Checks one config of a resource against Kafka's rules. `None` selects topics.
+///
+/// # Errors
+/// Returns `INVALID_CONFIG`, without the value if that is sensitive.
+pub fn check_config(scope: Option<&Scope>, name: &str, value: &str) -> Result<(), Rejection> {
+    let config = Named::find(scope, name)?;
+    if config.name != name {
+        let rule = format!("Kafka ignores it, but here it would set {}", config.name);
+        return Err(invalid_name(name, &rule));
+    }
+    config.check_for_kafka(scope, &config.spec.canonical(name, value)?)
+}
+
+/// Returns the voter that the image lists until the first leader replaces it. It has the highest
+/// Kafka ID, so that it is neither a broker nor a node. Brokers are therefore not served until
+/// then, and never see it.
+fn placeholder(id_base: u32) -> Result<Voter, Rejection> {
+    let node = i32::MAX.cast_unsigned().saturating_sub(id_base);
+    if node == 0 {
+        let rule = "it leaves no room for node IDs";
+        return Err(invalid("nodeIdBase", id_base, rule));
+    }
+    Ok(Voter {
+        node: NodeId(node),
+        directory: DirectoryId::from_u128(0),
+        listener: "CONTROLLER".parse()?,
+        host: "imported.invalid".parse()?,
+        port: 9093,
+    })
+}
+
+fn invalid(field: &str, value: impl Display, rule: &str) -> Rejection {
+    Rejection::new(RejectionCode::InvalidRequest, field, value, rule)
+}
