@@ -12,6 +12,7 @@ mod failure;
 pub mod fetch;
 mod frame;
 pub mod log;
+pub mod migrate;
 mod plan;
 mod refusal;
 pub mod sasl;

@@ -35,6 +35,9 @@ pub enum CliCommand {
     Backup(BackupArgs),
     /// Create a node's data directory from a backup, to start a new quorum
     Restore(RestoreArgs),
+    /// Move a Kafka cluster between KRaft controllers and the quorum
+    #[command(subcommand)]
+    Kafka(commands::KafkaCommand),
     /// Generate a bearer token and its hash for `auth.file`
     Token,
     /// Inspect the Raft log of a stopped node
@@ -305,7 +308,8 @@ pub struct RestoreArgs {
     #[arg(long)]
     pub all_nodes: bool,
     /// Latest incarnation of the quorum, if it was restored or recovered after the backup was
-    /// taken. Prevents its epochs from being reused. Always required if the quorum serves Kafka
+    /// taken. Prevents its epochs from being reused. Always required if the quorum serves Kafka,
+    /// unless the backup was written by `kafka import`
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     pub last_incarnation: Option<Incarnation>,
     /// Also write the node's identity to this file as JSON

@@ -67,6 +67,10 @@ fn dispatch(command: CliCommand) -> Result<(), Failure> {
             log_warnings();
             runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::restore(&args)))
         }
+        CliCommand::Kafka(command) => {
+            log_warnings();
+            runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::kafka(&command)))
+        }
         CliCommand::Token => commands::token(),
         CliCommand::Log(LogCommand::Verify(place)) => commands::verify_log(&place.path),
         CliCommand::Log(LogCommand::Dump(place)) => commands::dump_log(&place.path),

@@ -11,6 +11,7 @@ mod directory;
 mod frame;
 mod identity;
 mod kafka;
+mod kraft_log;
 mod membership;
 mod metadata;
 mod peers;
@@ -27,7 +28,7 @@ fn length(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes()
 }
 
-pub const TARGETS: [Target; 18] = [
+pub const TARGETS: [Target; 19] = [
     frame::TARGET,
     record::TARGET,
     segment_head::TARGET,
@@ -44,6 +45,7 @@ pub const TARGETS: [Target; 18] = [
     kafka::TARGET,
     authentication::SASL,
     authentication::SUBJECT,
+    kraft_log::TARGET,
     config::FILE,
     config::NODES,
 ];

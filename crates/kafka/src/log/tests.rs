@@ -2,6 +2,7 @@
 
 mod fetch;
 mod golden;
+mod import;
 mod properties;
 
 use dmq_ids::{DirectoryId, LogIndex, NodeId, Term};

@@ -3,6 +3,7 @@
 mod backup;
 mod dump;
 mod format;
+mod kafka;
 mod recover;
 mod restore;
 mod token;
@@ -12,6 +13,7 @@ use std::io::Write;
 pub use backup::backup;
 pub use dump::{dump_log, dump_snapshot, verify_log};
 pub use format::{format, format_directory};
+pub use kafka::{KafkaCommand, kafka};
 pub use recover::recover;
 pub use restore::restore;
 pub use token::token;

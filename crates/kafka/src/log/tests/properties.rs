@@ -27,7 +27,7 @@ const CONFIGS: [(&str, &str); 5] = [
     ("users/u", "producer_byte_rate"),
 ];
 
-fn draw(cluster: &Cluster, rng: &mut Rng) -> Command {
+pub(super) fn draw(cluster: &Cluster, rng: &mut Rng) -> Command {
     let (id, name) = (1 + rng.scaled(4), format!("t{}", rng.below(3)));
     let by_name = TopicRef::Name(name.parse().unwrap());
     match rng.below(18) {

@@ -56,7 +56,7 @@ fn listener_name(text: &str) -> Result<ListenerName, String> {
 }
 
 /// Validates everything first, and then creates the output directory in one step.
-pub fn export(args: &ExportArgs) -> Result<(), Failure> {
+pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
     if args.output.symlink_metadata().is_ok() {
         let output = args.output.display();
         let message = format!("{output} already exists; choose another --output");

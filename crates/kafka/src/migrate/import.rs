@@ -1,0 +1,23 @@
+//! Reads a KRaft controller's metadata log and converts its state to an image.
+//!
+//! [`Files`] selects the files of `__cluster_metadata-0`. The caller opens them, and passes them to
+//! a [`Replay`] in order, which keeps the state as KRaft does. [`Replay::finish`] then moves that
+//! state into an image, one partition at a time.
+
+mod batches;
+mod convert;
+mod fields;
+mod files;
+mod problems;
+mod records;
+mod replay;
+mod rows;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub use self::batches::{Position, ReadError, Scan};
+pub use self::convert::{Imported, Options};
+pub use self::files::{Files, MetaProperties};
+pub use self::problems::Problems;
+pub use self::replay::Replay;

@@ -1,0 +1,387 @@
+//! Moves the replayed state into an image, and finds everything that cannot be carried over.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+
+use dmq_metadata::kafka::import::{Builder, Origin, Session, check_config};
+use dmq_metadata::kafka::{
+    EntityName, METADATA_VERSION, Quota, QuotaEntity, QuotaKey, Registration,
+};
+use dmq_metadata::{
+    BrokerEpoch, BrokerId, BrokerIncarnation, ClusterId, DirectoryId, Eligible, Host, Image,
+    LeaderEpoch, Listener, ListenerName, MIN_INSYNC_REPLICAS, Partition, PartitionEpoch,
+    PartitionId, Rack, Reassignment, RegisterBroker, Rejection, ResourceName, Scope,
+    SecurityProtocol, Term, TopicId, WallTime,
+};
+
+use super::problems::{Fix, Problems, printable};
+use super::records::QuotaId;
+use super::replay::Replay;
+use super::rows::{BrokerRow, Endpoint, PartitionRow};
+use super::state::{State, TOPIC};
+
+// Kafka's other config resource types.
+const BROKER: i8 = 4;
+const CLIENT_METRICS: i8 = 16;
+const GROUP: i8 = 32;
+
+/// Indexed by Kafka's ID for the protocol.
+const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+/// The topic configs that Kafka 4.0 removed. They stay in the log after an upgrade, with no effect.
+const REMOVED_TOPIC_CONFIGS: [&str; 3] = [
+    "message.downconversion.enable",
+    "message.format.version",
+    "message.timestamp.difference.max.ms",
+];
+
+/// What an import needs besides the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Options {
+    pub cluster_id: ClusterId,
+    /// The highest epoch of any election, which may have written no record.
+    pub epoch: u32,
+    /// The number that is added to node IDs.
+    pub id_base: u32,
+    /// The cluster-wide value, for a cluster that has none.
+    pub min_insync_replicas: Option<u32>,
+}
+
+/// A KRaft cluster's state, ready to be written as a backup.
+#[derive(Debug)]
+pub struct Imported {
+    pub image: Image,
+    pub term: Term,
+    /// The lowest producer ID that KRaft had not allocated.
+    pub next_producer_id: u64,
+    /// What was deliberately left behind, because it has no effect, with the number of each.
+    pub left_behind: BTreeMap<String, usize>,
+}
+
+struct Conversion {
+    state: State,
+    builder: Builder,
+    problems: Problems,
+    left_behind: BTreeMap<String, usize>,
+}
+
+impl Replay {
+    /// Converts the state to an image.
+    ///
+    /// # Errors
+    /// Lists everything that cannot be carried over.
+    pub fn finish(self, options: &Options) -> Result<Imported, Problems> {
+        let position = self.position();
+        let (state, mut problems) = (self.state, self.problems);
+        let origin = Origin {
+            cluster_id: options.cluster_id.clone(),
+            end_offset: position.end_offset,
+            epoch: position.epoch.max(options.epoch),
+            next_producer_id: state.next_producer_id,
+            time: WallTime(self.timestamp),
+        };
+        let builder = match Builder::new(&origin, options.id_base) {
+            Ok(builder) => builder,
+            Err(rejection) => {
+                problems.add(Fix::Source, &rejection.message);
+                return Err(problems);
+            }
+        };
+        let mut conversion = Conversion {
+            state,
+            builder,
+            problems,
+            left_behind: BTreeMap::new(),
+        };
+        let open = self.transaction.map_or(0, |records| records.len());
+        conversion.leave("records of an open metadata transaction", open);
+        conversion.features();
+        conversion.default_minimum(options.min_insync_replicas);
+        conversion.configs();
+        conversion.brokers(options.id_base);
+        conversion.topics();
+        conversion.security();
+        conversion.finish()
+    }
+}
+
+impl Conversion {
+    fn finish(mut self) -> Result<Imported, Problems> {
+        self.leave("controller registrations", self.state.controllers.len());
+        match self.builder.finish() {
+            Ok((image, term)) if self.problems.is_empty() => Ok(Imported {
+                image,
+                term,
+                next_producer_id: self.state.next_producer_id,
+                left_behind: self.left_behind,
+            }),
+            Err(rejection) if self.problems.is_empty() => {
+                self.problems.add(Fix::Config, &rejection.message);
+                Err(self.problems)
+            }
+            _ => Err(self.problems),
+        }
+    }
+
+    fn leave(&mut self, what: &str, count: usize) {
+        if count > 0 {
+            *self.left_behind.entry(printable(what)).or_default() += count;
+        }
+    }
+
+    /// Records a rejection, and returns whether there was none.
+    fn check(&mut self, fix: Fix, subject: &str, result: Result<(), Rejection>) -> bool {
+        let Err(rejection) = result else {
+            return true;
+        };
+        let text = format!("{subject}: {}", rejection.message);
+        self.problems.add(fix, &text);
+        false
+    }
+
+    fn features(&mut self) {
+        // 0 means that there was no migration, and 3 that it has finished.
+        if !matches!(self.state.zookeeper_migration, 0 | 3) {
+            let text = "the migration from ZooKeeper has not finished";
+            self.problems.add(Fix::FinishMigration, text);
+        }
+        if !self.state.features.contains_key(METADATA_VERSION) {
+            let text = "the log does not set metadata.version";
+            self.problems.add(Fix::Source, text);
+        }
+        for (name, level) in take(&mut self.state.features) {
+            let result = self.builder.set_feature(&name, level);
+            self.check(Fix::Feature, "the cluster", result);
+        }
+    }
+
+    fn default_minimum(&mut self, given: Option<u32>) {
+        let defaults = self.state.configs.entry((BROKER, String::new()));
+        let defaults = defaults.or_default();
+        let stored = defaults
+            .iter()
+            .find(|(name, _)| name == MIN_INSYNC_REPLICAS);
+        let stored = stored.map(|(_, value)| value.trim().to_owned());
+        let text = match (stored, given.map(|given| given.to_string())) {
+            (None, Some(given)) => return defaults.push((MIN_INSYNC_REPLICAS.to_owned(), given)),
+            (None, None) => "the cluster has no cluster-wide min.insync.replicas".to_owned(),
+            (Some(stored), Some(given)) if stored != given => {
+                format!("the cluster-wide min.insync.replicas is {stored}, and not {given}")
+            }
+            (Some(_), _) => return,
+        };
+        self.problems.add(Fix::MinIsr, &text);
+    }
+
+    /// Converts the configs of everything but topics. The defaults have the first name.
+    fn configs(&mut self) {
+        let others = self.state.configs.extract_if(.., |key, _| key.0 != TOPIC);
+        let others: Vec<_> = others.collect();
+        for ((kind, name), mut configs) in others {
+            let scope = match kind {
+                BROKER if name.is_empty() => Some(Scope::Broker(None)),
+                BROKER => name
+                    .parse()
+                    .ok()
+                    .map(|id| Scope::Broker(Some(BrokerId(id)))),
+                GROUP => ResourceName::parse(&name).ok().map(Scope::Group),
+                CLIENT_METRICS => ResourceName::parse(&name).ok().map(Scope::ClientMetrics),
+                _ => None,
+            };
+            let Some(scope) = scope else {
+                let text = format!("the resource '{name}' of type {kind} cannot have configs");
+                self.problems.add(Fix::Config, &text);
+                continue;
+            };
+            let subject = scope.to_string();
+            configs.retain(|(name, value)| {
+                self.check(
+                    Fix::Config,
+                    &subject,
+                    check_config(Some(&scope), name, value),
+                )
+            });
+            let result = self.builder.set_configs(scope, &configs);
+            self.check(Fix::Config, &subject, result);
+        }
+    }
+
+    fn brokers(&mut self, id_base: u32) {
+        for (id, row) in take(&mut self.state.brokers) {
+            let subject = format!("broker {id}");
+            let mut report = |fix, what: &str| self.problems.add(fix, &format!("{subject} {what}"));
+            if id_base.checked_add(1) == Some(id.0) {
+                report(Fix::NodeIdBase, "has the Kafka ID that node 1 would get");
+            }
+            if row.uses_zookeeper {
+                report(Fix::FinishMigration, "still uses ZooKeeper");
+            }
+            if !row.cordoned.is_empty() {
+                let what = "has cordoned.log.dirs, which is not supported";
+                report(Fix::Broker, what);
+            }
+            let Some(first) = row.endpoints.first() else {
+                report(Fix::Broker, "has no listeners");
+                continue;
+            };
+            let session = Session {
+                epoch: BrokerEpoch(row.epoch),
+                is_fenced: row.is_fenced,
+                is_shutting_down: row.is_shutting_down,
+            };
+            let result = registration(id, &row, first)
+                .and_then(|register| self.builder.add_broker(register, session));
+            self.check(Fix::Broker, &subject, result);
+        }
+    }
+
+    fn topics(&mut self) {
+        for (id, topic) in take(&mut self.state.topics) {
+            let subject = format!("topics/{}", topic.name);
+            let key = (TOPIC, topic.name);
+            let mut configs = self.state.configs.remove(&key).unwrap_or_default();
+            configs.retain(|(name, value)| {
+                if REMOVED_TOPIC_CONFIGS.contains(&name.as_str()) {
+                    self.leave(&format!("values of {name}, which Kafka 4 ignores"), 1);
+                    return false;
+                }
+                self.check(Fix::Config, &subject, check_config(None, name, value))
+            });
+            let rows = topic.partitions.into_iter();
+            let rows = rows.map(|(number, row)| partition(id, number, *row));
+            let result = self.builder.add_topic(id, &key.1, &configs, rows);
+            self.check(Fix::Topic, &subject, result);
+        }
+        let orphans = self.state.configs.values().map(Vec::len).sum();
+        self.leave("configs of topics that do not exist", orphans);
+    }
+
+    fn security(&mut self) {
+        for acl in take(&mut self.state.acls).into_values() {
+            let subject = format!("the ACL of {} on '{}'", acl.principal, acl.resource_name);
+            let result = self.builder.add_acl(&acl);
+            self.check(Fix::Security, &subject, result);
+        }
+        for credential in take(&mut self.state.credentials).into_values() {
+            let subject = format!("the SCRAM credential of {}", credential.user.name);
+            let result = self.builder.add_credential(&credential);
+            self.check(Fix::Security, &subject, result);
+        }
+        for (id, value) in take(&mut self.state.quotas) {
+            let parts = id
+                .0
+                .iter()
+                .map(|(kind, name)| format!("{kind}={}", name.as_deref().unwrap_or("<default>")));
+            let subject = format!("the quota of {}", parts.collect::<Vec<_>>().join(","));
+            if let Some(quota) = quota(id, value) {
+                let result = self.builder.add_quota(&quota);
+                self.check(Fix::Security, &subject, result);
+            } else {
+                let text = format!("{subject} has an unknown or repeated entity type");
+                self.problems.add(Fix::Security, &text);
+            }
+        }
+        for (id, owner) in &self.state.tokens {
+            let text = format!("delegation token {id} of {owner}: tokens are not supported");
+            self.problems.add(Fix::Token, &text);
+        }
+    }
+}
+
+/// Returns the request that the broker would send, so that sending it again changes nothing.
+fn registration(
+    id: BrokerId,
+    row: &BrokerRow,
+    first: &Endpoint,
+) -> Result<RegisterBroker, Rejection> {
+    let listener = |endpoint: &Endpoint| -> Result<Listener, Rejection> {
+        let protocol = usize::try_from(endpoint.protocol).ok();
+        let protocol = protocol.and_then(|id| SECURITY_PROTOCOLS.get(id).copied());
+        Ok(Listener {
+            name: ListenerName::parse(&endpoint.name)?,
+            host: Host::parse(&endpoint.host)?,
+            port: endpoint.port,
+            security_protocol: SecurityProtocol::parse(protocol.unwrap_or("unknown"))?,
+        })
+    };
+    let listeners = row.endpoints.iter().map(listener);
+    let mut listeners = listeners.collect::<Result<Vec<_>, _>>()?;
+    listeners.sort_by(|one, other| one.name.cmp(&other.name));
+    let mut kafka = Registration {
+        features: row.features.to_vec(),
+        directories: row.directories.iter().copied().map(DirectoryId).collect(),
+    };
+    kafka
+        .features
+        .sort_by(|one, other| one.name.cmp(&other.name));
+    let rack = row.rack.as_deref().filter(|rack| !rack.is_empty());
+    Ok(RegisterBroker {
+        broker_id: id,
+        cluster_id: None,
+        incarnation: (!row.incarnation.is_nil()).then_some(BrokerIncarnation(row.incarnation)),
+        host: Host::parse(&first.host)?,
+        port: first.port,
+        rack: rack.map(Rack::parse).transpose()?,
+        listeners,
+        features: None,
+        previous_epoch: None,
+        live_from_epoch: None,
+        // A broker that registered over REST, and was then exported, has neither list.
+        kafka: (kafka != Registration::default()).then(|| Box::new(kafka)),
+    })
+}
+
+fn partition(topic_id: TopicId, number: u32, row: PartitionRow) -> Partition {
+    let without = |others: &[BrokerId]| -> Vec<BrokerId> {
+        let replicas = row.replicas.iter().copied();
+        replicas.filter(|id| !others.contains(id)).collect()
+    };
+    let is_moving = !row.adding.is_empty() || !row.removing.is_empty();
+    let reassignment = is_moving.then(|| {
+        Box::new(Reassignment {
+            original: without(&row.adding),
+            target: without(&row.removing),
+        })
+    });
+    let last_leader = match row.last_known[..] {
+        [id] => u32::try_from(id).ok().map(BrokerId),
+        _ => None,
+    };
+    let directories = row.directories.iter().map(|id| Some(DirectoryId(*id)));
+    Partition {
+        topic_id,
+        partition_id: PartitionId(number),
+        directories: directories.collect(),
+        replicas: row.replicas.into_vec(),
+        isr: row.isr.into_vec(),
+        leader: row.leader,
+        leader_epoch: LeaderEpoch(row.leader_epoch),
+        partition_epoch: PartitionEpoch(row.partition_epoch),
+        recovery: row.recovery,
+        reassignment,
+        eligible: Eligible::new(row.eligible.into_vec(), last_leader),
+    }
+}
+
+fn quota((parts, name): QuotaId, value: f64) -> Option<Quota> {
+    let mut entity = QuotaEntity {
+        user: None,
+        client_id: None,
+        ip: None,
+    };
+    for (kind, name) in parts {
+        let part = match kind.as_str() {
+            "user" => &mut entity.user,
+            "client-id" => &mut entity.client_id,
+            "ip" => &mut entity.ip,
+            _ => return None,
+        };
+        let name = name.map_or(EntityName::Default, EntityName::Named);
+        if part.replace(name).is_some() {
+            return None;
+        }
+    }
+    Some(Quota {
+        key: QuotaKey { entity, name },
+        value: value.to_string(),
+    })
+}

@@ -1,0 +1,175 @@
+//! The text that `kafka import` prints. It never includes a config value or a credential.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use dmq_kafka::migrate::import::{Imported, Position};
+use dmq_metadata::{BrokerId, ClusterId, Image, MIN_INSYNC_REPLICAS, Scope};
+
+use super::source::Source;
+
+/// The node IDs that a quorum usually has.
+const NODES: std::ops::RangeInclusive<u32> = 1..=7;
+
+fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    items.join(", ")
+}
+
+/// Says which directory is used, and warns if another one might have more.
+pub(super) fn origin(
+    source: &Source,
+    position: Position,
+    all: &[Source],
+    voters: &BTreeSet<u32>,
+) -> String {
+    let mut lines = vec![format!(
+        "{}: cluster {}, node {}, up to offset {} in epoch {}",
+        source.root.display(),
+        source.meta.cluster_id,
+        source.meta.node_id,
+        position.end_offset,
+        position.epoch
+    )];
+    if all.len() > 1 {
+        let count = all.len();
+        lines.push(format!(
+            "  this is the most up to date of {count} directories"
+        ));
+    }
+    let given: BTreeSet<u32> = all.iter().map(|it| it.meta.node_id).collect();
+    let risk = "changes that only the others have would be lost, and brokers that have seen them \
+                would be held";
+    if voters.is_empty() {
+        lines.push(format!(
+            "warning: the voters are unknown, so make sure that you gave the directories of a \
+             majority; {risk}"
+        ));
+    } else if voters.intersection(&given).count() * 2 <= voters.len() {
+        lines.push(format!(
+            "warning: the directories are not from a majority of the voters ({}); {risk}",
+            list(voters)
+        ));
+    }
+    lines.join("\n")
+}
+
+/// Counts what was found, and what is left behind.
+pub(super) fn contents(imported: &Imported) -> String {
+    let image = &imported.image;
+    let counts = image.counts();
+    let features = image.kafka_features();
+    let features = list(features.map(|(name, level)| format!("{name}={level}")));
+    let with_eligible = image.partitions();
+    let with_eligible = with_eligible.filter(|row| !row.eligible_replicas().is_empty());
+    let topic_configs: usize = image.topics().map(|row| row.configs.iter().len()).sum();
+    let other_configs = image.properties().filter(|row| {
+        matches!(
+            row.scope,
+            Scope::Broker(_) | Scope::Group(_) | Scope::ClientMetrics(_)
+        )
+    });
+    let minimum = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
+    let mut lines = vec![
+        format!("  features: {features}"),
+        format!(
+            "  brokers: {} ({} fenced)",
+            image.brokers().count(),
+            counts.fenced_brokers
+        ),
+        format!("  topics: {}", counts.topics),
+        format!(
+            "  partitions: {} ({} offline, {} being reassigned, {} with eligible replicas)",
+            counts.partitions,
+            counts.offline_partitions,
+            counts.moving_partitions,
+            with_eligible.count()
+        ),
+        format!(
+            "  configs: {topic_configs} of topics, {} others; default min.insync.replicas: {}",
+            other_configs.count(),
+            minimum.unwrap_or_default()
+        ),
+        format!(
+            "  ACLs: {}, SCRAM credentials: {}, quotas: {}",
+            image.acls().count(),
+            image.scram_credentials().count(),
+            image.quotas().count()
+        ),
+        format!("  next producer ID: {}", imported.next_producer_id),
+    ];
+    let left_behind = imported.left_behind.iter();
+    lines.extend(left_behind.map(|(what, count)| format!("  left behind: {what}: {count}")));
+    lines.join("\n")
+}
+
+/// Lists what the directory cannot tell, because it is in the files of controllers and brokers.
+pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
+    let mut lines = vec![
+        "the controllers' own settings are not in the directory, so copy them yourself:".to_owned(),
+        "  super.users and allow.everyone.if.no.acl.found, to the nodes' `kafka.super-users` and \
+         `kafka.allow-everyone-if-no-acl-found`"
+            .to_owned(),
+        "  the listener's name, TLS and SASL, to the nodes' other `kafka.*` keys, and \
+         broker.session.timeout.ms to `broker.session-timeout-ms`"
+            .to_owned(),
+        "  num.partitions, default.replication.factor, unclean.leader.election.enable, \
+         auto.leader.rebalance.enable and leader.imbalance.check.interval.seconds, to the configs \
+         of brokers/default"
+            .to_owned(),
+    ];
+    if image.has_acls() {
+        lines.push(
+            "warning: the cluster has ACLs, so the nodes will enforce them; make sure that the \
+             brokers are super users, or have ClusterAction"
+                .to_owned(),
+        );
+    }
+    let base = image.kafka_id_base();
+    lines.push(format!(
+        "node N will have the Kafka ID {base} + N. Running brokers find the nodes only at the \
+         addresses in their controller.quorum.bootstrap.servers or controller.quorum.voters"
+    ));
+    let is_broker = |id: &u32| image.broker(BrokerId(*id)).is_some();
+    let can_match = |matching: &u32| *matching != base && !voters.iter().any(is_broker);
+    if let Some(matching) = matching_base(voters).filter(can_match) {
+        lines.push(format!(
+            "  controller.quorum.voters also lists IDs ({}); if brokers use it, import with \
+             --node-id-base={matching} so that they match",
+            list(voters)
+        ));
+    }
+    let taken = list(NODES.filter(|node| is_broker(&(base + node))));
+    if !taken.is_empty() {
+        lines.push(format!(
+            "warning: these node IDs cannot be used, because brokers have their Kafka IDs: {taken}"
+        ));
+    }
+    let combined = list(voters.iter().copied().filter(is_broker));
+    if !combined.is_empty() {
+        lines.push(format!(
+            "warning: these controllers are also brokers, and must be started again with \
+             process.roles=broker: {combined}"
+        ));
+    }
+    lines.join("\n")
+}
+
+/// Returns the base that gives node 1 the ID of the first voter.
+fn matching_base(voters: &BTreeSet<u32>) -> Option<u32> {
+    voters.first()?.checked_sub(1)
+}
+
+pub(super) fn next_steps(output: &Path, cluster: &ClusterId) -> String {
+    let output = output.display();
+    format!(
+        "next: keep the KRaft controllers stopped, and keep this file private, because it has \
+         credentials\n  \
+         1. on every node, with `dmq.kraft.cluster.id` set to {cluster}: dmq-metadata restore \
+         --config FILE --node-id N --all-nodes {output}\n     \
+         on Kubernetes, name the file in spec.bootstrap.restoreFrom instead\n  \
+         2. start the nodes with `kafka.port` set: dmq-metadata serve --config FILE\n  \
+         3. once all brokers run and `dmqctl kafka status` lists none as held: dmqctl kafka \
+         confirm-recovery --force-cluster-id={cluster}"
+    )
+}
