@@ -13,6 +13,7 @@ mod etcd;
 mod failover;
 mod grpc;
 mod http;
+mod import;
 mod kafka;
 mod load;
 mod ours;
@@ -67,5 +68,6 @@ fn run(Options { server, command }: Options) -> anyhow::Result<()> {
         Command::Scale(options) => tasks.block_on(&runtime, scale::run(options)),
         Command::Readers(options) => tasks.block_on(&runtime, readers::run(options)),
         Command::Kafka(options) => tasks.block_on(&runtime, kafka::run(options)),
+        Command::Import(options) => tasks.block_on(&runtime, import::run(options)),
     }
 }

@@ -40,7 +40,8 @@ pub(crate) struct Quorum {
     nodes: Vec<Server>,
     rest_ports: [u16; NODES],
     directory: PathBuf,
-    store_urls: Vec<String>,
+    /// One additional flag for each node, or none.
+    flags: Vec<String>,
 }
 
 /// How far the SQL projections have fallen behind the log.
@@ -70,12 +71,24 @@ impl Quorum {
         session: Duration,
         settings: &str,
     ) -> anyhow::Result<Self> {
+        let flags = store_urls.into_iter();
+        let flags = flags.map(|url| format!("--store.url={url}")).collect();
+        Self::start_with_flags(directory, session, settings, flags)
+    }
+
+    /// Like [`Self::start_with`], but passes one of `flags` to each node.
+    pub(crate) fn start_with_flags(
+        directory: PathBuf,
+        session: Duration,
+        settings: &str,
+        flags: Vec<String>,
+    ) -> anyhow::Result<Self> {
         let rest_ports = configure(&directory, session, settings)?;
         let mut quorum = Self {
             nodes: Vec::new(),
             rest_ports,
             directory,
-            store_urls,
+            flags,
         };
         for node in 0..NODES {
             let server = quorum.spawn(node)?;
@@ -182,9 +195,7 @@ impl Quorum {
     fn spawn(&self, node: usize) -> anyhow::Result<Server> {
         let id = node + 1;
         let mut command = command(&self.directory, node, self.rest_ports[node])?;
-        if let Some(url) = self.store_urls.get(node) {
-            command.arg(format!("--store.url={url}"));
-        }
+        command.args(self.flags.get(node));
         Server::start(command, self.directory.join(format!("node-{id}.log")))
     }
 }
@@ -204,10 +215,15 @@ pub(crate) fn configure(
     free_ports()
 }
 
+/// Returns a command that runs the server binary.
+pub(crate) fn server() -> anyhow::Result<Command> {
+    let default_binary = std::env::current_exe()?.with_file_name(SERVER_BINARY);
+    Ok(Command::new(SERVER.get().unwrap_or(&default_binary)))
+}
+
 /// Returns the command that starts the node at this index of the quorum in `directory`.
 pub(crate) fn command(directory: &Path, node: usize, rest_port: u16) -> anyhow::Result<Command> {
-    let default_binary = std::env::current_exe()?.with_file_name(SERVER_BINARY);
-    let mut command = Command::new(SERVER.get().unwrap_or(&default_binary));
+    let mut command = server()?;
     command
         .args(["serve", "--bootstrap", "--config"])
         .arg(directory.join("quorum.yaml"))

@@ -53,6 +53,8 @@ pub enum Command {
     ///
     /// Takes about six minutes on two cores with the default options.
     Kafka(KafkaOptions),
+    /// Measure the time and peak memory of `kafka import`, and compare that memory with a node's.
+    Import(ImportOptions),
 }
 
 /// Options for the comparison with etcd.
@@ -196,6 +198,17 @@ pub struct ReadersOptions {
     /// Number of partitions in the created topic.
     #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u16).range(1..=10_000))]
     pub partitions: u16,
+    /// Data directory, which should be on the disk under test.
+    #[arg(long)]
+    pub dir: Option<PathBuf>,
+}
+
+/// Options for the import benchmark.
+#[derive(Debug, Args)]
+pub struct ImportOptions {
+    /// Number of partitions to import.
+    #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    pub partitions: u32,
     /// Data directory, which should be on the disk under test.
     #[arg(long)]
     pub dir: Option<PathBuf>,
