@@ -12,6 +12,7 @@ use crate::bootstrap::{Bootstrap, RestoreFrom};
 use crate::compat::{Compat, DmqJava};
 use crate::config;
 use crate::image::Image;
+use crate::kafka::{self, Kafka};
 use crate::monitoring::Monitoring;
 use crate::names;
 use crate::pod::PodSettings;
@@ -169,6 +170,12 @@ pub struct DmqMetadataClusterSpec {
     /// Compatibility with other protocols.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compat: Option<Compat>,
+    /// Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the
+    /// defaults. The brokers' settings are published in the ConfigMap and the Secret
+    /// `<name>-kafka`. Requires version 0.2.0 and feature level 6. Adding this field triggers a
+    /// rolling restart, and it cannot be removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<Kafka>,
 }
 
 fn rules(schema: &mut Schema) {
@@ -216,6 +223,7 @@ fn rules(schema: &mut Schema) {
         "clusterDomain cannot be changed, added or removed, because it is part of the peer \
          addresses",
     );
+    kafka::spec_rules(schema);
 }
 
 impl Default for DmqMetadataClusterSpec {
@@ -245,6 +253,7 @@ impl Default for DmqMetadataClusterSpec {
             tls: None,
             auth: None,
             compat: None,
+            kafka: None,
         }
     }
 }

@@ -49,8 +49,11 @@ fn completed(
 }
 
 /// Fields that embed core Kubernetes types. Their nested descriptions are stripped, because they
-/// would make up 90% of the CRD and are already in the Kubernetes documentation.
+/// would make up 90% of the CRD and are already in the Kubernetes documentation. So are those
+/// of `kafka.tls`, whose own description says how it differs from `tls.peers`.
 const EMBEDDED: &[&str] = &[
+    "/properties/spec/properties/kafka/properties/clients",
+    "/properties/spec/properties/kafka/properties/tls",
     "/properties/spec/properties/networkPolicy/properties/clients",
     "/properties/spec/properties/networkPolicy/properties/prometheus",
     "/properties/spec/properties/pod/properties/affinity",

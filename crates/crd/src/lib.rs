@@ -18,6 +18,7 @@ pub mod condition;
 pub mod config;
 pub mod definition;
 mod image;
+mod kafka;
 mod monitoring;
 pub mod names;
 mod pod;
@@ -40,6 +41,7 @@ pub use self::bootstrap::{BackupFile, BackupRef, Bootstrap, RestoreFrom};
 pub use self::cluster::{DmqMetadataCluster, DmqMetadataClusterSpec};
 pub use self::compat::{Compat, DmqJava, JavaBroker};
 pub use self::image::{Image, PullPolicy};
+pub use self::kafka::{Kafka, SaslMechanism};
 pub use self::monitoring::Monitoring;
 pub use self::pod::PodSettings;
 pub use self::policy::{NetworkPolicySettings, PodDisruptionBudgetSettings, UpdateStrategy};
@@ -52,5 +54,7 @@ pub use self::storage::{Retention, RetentionPolicy, Storage, StorageRequest};
 pub use self::store::{
     ExternalPostgres, Postgres, SecretRef, Sidecar, SidecarImage, Sqlite, SslMode, Store, StoreKind,
 };
-pub use self::tls::{CertificateSource, Certificates, ClientTls, IssuerRef, KeyType, Port, Tls};
+pub use self::tls::{
+    CertificateSource, Certificates, ClientTls, IssuerRef, KeyType, Port, Tls, TlsPort,
+};
 pub use self::upgrade::{FeatureLevelRaise, MaintenanceWindow, UpdateType};

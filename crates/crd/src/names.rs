@@ -99,6 +99,14 @@ pub mod key {
     pub const ACCOUNTS: &str = "accounts.yaml";
     /// A bearer token.
     pub const TOKEN: &str = "token";
+    /// The Kafka brokers' PKCS#8 private key, followed by their certificate chain.
+    pub const KEYSTORE: &str = "keystore.pem";
+    /// In the ConfigMap [`kafka`](super::kafka), the ID that brokers format their storage with.
+    pub const KAFKA_CLUSTER_ID: &str = "cluster.id";
+    /// In the ConfigMap [`kafka`](super::kafka), the value of the broker config of this name.
+    pub const KAFKA_BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+    /// In the ConfigMap [`kafka`](super::kafka), the broker configs for reaching the quorum.
+    pub const KAFKA_PROPERTIES: &str = "broker.properties";
 }
 
 /// Strips surrounding whitespace and quotes.
@@ -182,6 +190,32 @@ pub fn issued(name: &str, port: Port) -> String {
 /// Returns `<name>-client-ca`, the Secret that holds the CAs that clients must trust.
 pub fn client_ca(name: &str) -> String {
     format!("{name}-client-ca")
+}
+
+/// Directory in which Kafka brokers must mount the Secret [`kafka`].
+pub const KAFKA_TLS_DIR: &str = "/etc/kafka/dmq-tls";
+
+/// Returns `<name>-kafka`, the name of the bootstrap Service, the ConfigMap and the Secret for
+/// Kafka brokers.
+pub fn kafka(name: &str) -> String {
+    format!("{name}-kafka")
+}
+
+/// Returns `<name>-kafka-trust`, the Secret that holds the CAs that running brokers may depend on,
+/// with the keys of those that the operator created. It is never mounted in a pod.
+pub fn kafka_trust(name: &str) -> String {
+    format!("{name}-kafka-trust")
+}
+
+/// Returns `<name>-kafka-broker-issued`, the name of the cert-manager Certificate for the brokers
+/// and of the resulting Secret.
+pub fn kafka_broker_issued(name: &str) -> String {
+    format!("{name}-kafka-broker-issued")
+}
+
+/// Returns `<name>-broker`, the common name in the Kafka brokers' certificate.
+pub fn kafka_broker(name: &str) -> String {
+    format!("{name}-broker")
 }
 
 /// Returns `<name>-identity-1`, the immutable ConfigMap that identifies the quorum.

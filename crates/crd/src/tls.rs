@@ -3,6 +3,8 @@
 use schemars::{JsonSchema, Schema};
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::DmqMetadataClusterSpec;
+use crate::names;
 use crate::rule::{Violation, rule, set_list};
 use crate::store::SecretRef;
 
@@ -191,6 +193,75 @@ impl std::fmt::Display for Port {
         f.write_str(match self {
             Self::Peers => "peers",
             Self::Clients => "clients",
+        })
+    }
+}
+
+/// Any port that has its own certificate and CA. Unlike [`Port`], this includes the ports that are
+/// configured outside `spec.tls`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TlsPort {
+    /// The Raft port, used between nodes.
+    Peers,
+    /// The REST port.
+    Clients,
+    /// The listener for Kafka brokers.
+    Kafka,
+}
+
+impl TlsPort {
+    /// All ports.
+    pub const ALL: [Self; 3] = [Self::Peers, Self::Clients, Self::Kafka];
+
+    /// Returns the path of the field that configures this port's certificate.
+    pub const fn field(self) -> &'static str {
+        match self {
+            Self::Peers => "spec.tls.peers",
+            Self::Clients => "spec.tls.clients",
+            Self::Kafka => "spec.kafka.tls",
+        }
+    }
+
+    /// Returns the value of [`Self::field`].
+    pub fn certificates(self, spec: &DmqMetadataClusterSpec) -> Option<&Certificates> {
+        match self {
+            Self::Peers => spec.certificates(Port::Peers),
+            Self::Clients => spec.certificates(Port::Clients),
+            Self::Kafka => Some(&spec.kafka.as_ref()?.tls),
+        }
+    }
+
+    /// Like [`names::mounted_certificate`], for any port.
+    pub fn mounted_name(self, name: &str) -> String {
+        self.name(name, names::mounted_certificate, "mounted-kafka")
+    }
+
+    /// Like [`names::authority`], for any port.
+    pub fn authority_name(self, name: &str) -> String {
+        self.name(name, names::authority, "kafka-authority")
+    }
+
+    /// Like [`names::issued`], for any port.
+    pub fn issued_name(self, name: &str) -> String {
+        self.name(name, names::issued, "kafka-issued")
+    }
+
+    fn name(self, name: &str, of_port: fn(&str, Port) -> String, kafka_suffix: &str) -> String {
+        match self {
+            Self::Peers => of_port(name, Port::Peers),
+            Self::Clients => of_port(name, Port::Clients),
+            Self::Kafka => format!("{name}-{kafka_suffix}"),
+        }
+    }
+}
+
+/// Formats the port as it appears in resource names and metric labels.
+impl std::fmt::Display for TlsPort {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Peers => "peers",
+            Self::Clients => "clients",
+            Self::Kafka => "kafka",
         })
     }
 }

@@ -378,3 +378,83 @@
   says: "authorityDays must be at least three times certificateDays, so that no certificate outlives its CA"
   bad: [{tls: {clients: {authorityDays: 269}}}]
   good: [{tls: {clients: {authorityDays: 270}}}]
+
+# --- kafka
+- at: spec
+  says: "kafka cannot be removed, because brokers depend on it; if you are applying an older manifest, add the current spec.kafka to it"
+  old: {kafka: {}}
+  bad: [{}]
+  good: [{kafka: {}, replicas: 5}]
+- at: spec
+  says: "kafka.port must differ from restPort, raftPort and the reserved ports 8090 to 8093"
+  old: {}
+  bad: [{kafka: {port: 9093}}, {kafka: {port: 8080}}, {kafka: {port: 8090}}, {kafka: {port: 8091}}]
+  good: [{kafka: {}}, {kafka: {port: 19093, nodeIdBase: 0}}]
+- at: spec
+  says: "kafka.tls.mode must not be Disabled while auth is required, because the listener would bypass authentication"
+  bad: [{auth: {}, kafka: {tls: {mode: Disabled}}}]
+  good: [{auth: {}, kafka: {}}, {auth: {required: false}, kafka: {tls: {mode: Disabled}}}, {kafka: {tls: {mode: Disabled}}}]
+- at: spec
+  says: "the SASL mechanism PLAIN requires auth with required: true"
+  bad:
+    - {kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
+    - {auth: {required: false}, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}
+  good: [{auth: {}, kafka: {saslMechanisms: [PLAIN], superUsers: ["User:a"]}}]
+- at: spec
+  says: "kafka.clients requires networkPolicy.enabled"
+  bad: [{networkPolicy: {enabled: false}, kafka: {clients: [{podSelector: {}}]}}]
+  good: [{kafka: {clients: [{podSelector: {}}]}}, {networkPolicy: {enabled: false}, kafka: {clients: []}}]
+- at: spec.config
+  says: "the operator manages all other keys"
+  bad: [{kafka: {}, config: {kafka.port: "9095"}}, {kafka: {}, config: {kafka.super-users: "User:a"}}]
+  good: [{kafka: {}, config: {log.level: debug}}]
+- at: spec.kafka
+  says: "brokerSecretRef is required in TLS mode Secrets and is not allowed in other TLS-enabled modes"
+  bad: [{kafka: {tls: {mode: Secrets, secretRef: {name: nodes}}}}, {kafka: {brokerSecretRef: {name: brokers}}}]
+  good:
+    - {kafka: {tls: {mode: Secrets, secretRef: {name: nodes}}, brokerSecretRef: {name: brokers}}}
+    - {kafka: {tls: {mode: CertManager, issuerRef: {name: ca}}}}
+- at: spec.kafka.tls
+  says: "issuerRef is required in mode CertManager and is not allowed in other TLS-enabled modes"
+  bad: [{kafka: {tls: {mode: CertManager}}}]
+  good: [{kafka: {tls: {certificateDays: 1, authorityDays: 3}}}]
+- at: spec.kafka
+  says: "each of superUsers must be one User:name, without semicolons, control characters or spaces around the name"
+  bad:
+    - {kafka: {superUsers: [admin]}}
+    - {kafka: {superUsers: ["user:admin"]}}
+    - {kafka: {superUsers: ["User:"]}}
+    - {kafka: {superUsers: ["User:a "]}}
+    - {kafka: {superUsers: ["User: a"]}}
+    - {kafka: {superUsers: ["User:a, User:b"]}}
+    - {kafka: {superUsers: ["User:a", "User:b;User:ANONYMOUS"]}}
+    - {kafka: {superUsers: ["User:a\nUser:b"]}}
+    - {kafka: {superUsers: ["User:a\n"]}}
+  good: [{kafka: {superUsers: []}}, {kafka: {superUsers: ["User:a", "User:CN=Jörg B,O=Shop", "User:$(HOME)"]}}]
+- at: spec.kafka
+  says: "saslMechanisms requires superUsers, or any user could read all metadata"
+  bad: [{kafka: {saslMechanisms: [SCRAM-SHA-256]}}, {kafka: {saslMechanisms: [SCRAM-SHA-256], superUsers: []}}]
+  good: [{kafka: {saslMechanisms: []}}, {kafka: {saslMechanisms: [SCRAM-SHA-256, SCRAM-SHA-512], superUsers: ["User:a"]}}]
+- at: spec.kafka
+  says: "without TLS, the authorizer would reject the brokers; set saslMechanisms or add User:ANONYMOUS to superUsers"
+  bad:
+    - {kafka: {tls: {mode: Disabled}, superUsers: ["User:a"]}}
+    - {kafka: {tls: {mode: Disabled}, allowEveryoneIfNoAclFound: true}}
+  good:
+    - {kafka: {tls: {mode: Disabled}, superUsers: ["User:ANONYMOUS"]}}
+    - {kafka: {tls: {mode: Disabled}, superUsers: ["User:a"], saslMechanisms: [SCRAM-SHA-512]}}
+- at: spec.kafka
+  says: "port and nodeIdBase cannot be changed, because brokers depend on them"
+  old: {kafka: {nodeIdBase: 100}}
+  bad: [{kafka: {}}, {kafka: {nodeIdBase: 100, port: 9095}}]
+  good: [{kafka: {nodeIdBase: 100, superUsers: ["User:a"]}}]
+- at: spec.kafka
+  says: "tls.mode cannot be changed to or from Disabled, because that would disconnect every broker"
+  old: {kafka: {}}
+  bad: [{kafka: {tls: {mode: Disabled}}}]
+  good: [{kafka: {tls: {mode: CertManager, issuerRef: {name: ca}}}}]
+- at: spec.kafka
+  says: "keep superUsers or allowEveryoneIfNoAclFound, because existing ACLs would otherwise lock out the brokers"
+  old: {kafka: {superUsers: ["User:a"]}}
+  bad: [{kafka: {}}, {kafka: {superUsers: []}}]
+  good: [{kafka: {superUsers: ["User:b"]}}, {kafka: {allowEveryoneIfNoAclFound: true}}]

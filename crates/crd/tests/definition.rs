@@ -4,7 +4,7 @@ use dmq_crd::StoreKind;
 use dmq_crd::definition::{backup_definition, definition};
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec};
 use dmq_settings::table::{
-    ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, SERVER_PORT, SNAPSHOT_BYTES,
+    ELECTION_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, KAFKA_NODE_ID_BASE, SERVER_PORT, SNAPSHOT_BYTES,
 };
 use serde_json::{Value, json};
 
@@ -130,7 +130,8 @@ fn find_undocumented(schema: &Value, path: &str, undocumented: &mut Vec<String>)
         undocumented.push(path.to_owned());
     }
     let name = path.rsplit('.').next().unwrap_or_default();
-    if EMBEDDED.contains(&name) {
+    // `spec.kafka.tls` refers to the descriptions of `spec.tls.peers`.
+    if EMBEDDED.contains(&name) || path == "spec.kafka.tls" {
         return;
     }
     let items = schema.pointer("/items/properties");
@@ -178,6 +179,7 @@ fn spec_fields_have_the_same_ranges_and_defaults_as_node_settings() {
             1 << 20,
         ),
         ("/service/properties/restPort", SERVER_PORT, 1),
+        ("/kafka/properties/nodeIdBase", KAFKA_NODE_ID_BASE, 1),
     ] {
         let field = spec.pointer(field).unwrap();
         let value = |name: &str| field[name].as_f64().map(|value| value * f64::from(unit));

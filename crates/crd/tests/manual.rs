@@ -70,7 +70,8 @@ fn add(schema: &Value, path: &str, table: &mut String) {
             value => format!("`{}`", value.to_string().trim_matches('"')),
         };
         writeln!(table, "| `{path}` | {default} | {text} |").unwrap();
-        if !OF_KUBERNETES.contains(&name.as_str()) {
+        // `kafka.tls` has the fields of `tls.peers`.
+        if !OF_KUBERNETES.contains(&name.as_str()) && path != "kafka.tls" {
             add(field, &format!("{path}."), table);
         }
     }
