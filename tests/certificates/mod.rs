@@ -3,7 +3,7 @@
 
 use anyhow::ensure;
 use dmq_api::accounts::hash;
-use dmq_crd::Port;
+use dmq_crd::TlsPort;
 use dmq_harness::local::{Node, Quorum, QuorumOptions, free_port, wait_until};
 use dmq_harness::terminal::Shell;
 use dmq_operator::certificates::usable_bundle;
@@ -150,7 +150,7 @@ async fn rsa_keys_in_both_encodings_work_in_the_node_and_the_operator() -> anyho
             ..Secret::default()
         };
         let needed = [format!("dmq://dmq/node/{id}")].into();
-        usable_bundle(&secret, Port::Peers, &needed, Timestamp::now())
+        usable_bundle(&secret, TlsPort::Peers, &needed, Timestamp::now())
             .map_err(anyhow::Error::msg)?;
         let node = quorum.node(id)?;
         for port in ["peers", "server"] {

@@ -1,16 +1,16 @@
 //! Parses and validates the certificates in Secrets. The `authority` module issues new ones.
 
 mod authority;
+pub mod brokers;
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_api::certificates::{self as diagnosis, PairError};
 use dmq_api::rest::security::{clean_pem, fingerprint};
-use dmq_crd::Port;
+use dmq_crd::TlsPort;
 use dmq_crd::names::key;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Secret;
@@ -19,10 +19,12 @@ use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_na
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::server::ParsedCertificate;
 use x509_parser::extensions::GeneralName;
 
-pub use self::authority::{Pair, authority_of, issue, new_authority};
+pub use self::authority::{
+    Pair, authority_of, issue, issue_client, new_authority, signer_keys, signers,
+};
 use crate::observed::{Bundle, Certificate};
 
 /// DER-encoded CA certificates, keyed by fingerprint.
@@ -34,7 +36,24 @@ pub type Authorities = BTreeMap<String, CertificateDer<'static>>;
 /// # Errors
 /// The message names the offending key and the problem, and never includes the Secret's content.
 pub fn bundle(secret: &Secret) -> Result<Bundle, String> {
-    let chain = chain_with_key(secret)?;
+    bundle_of(secret, &chain_with_key(secret)?, "server", verify)
+}
+
+/// Verifies a certificate and its intermediates for one role, server or client.
+type Verify = fn(
+    &CertificateDer<'_>,
+    &[CertificateDer<'_>],
+    &RootCertStore,
+    UnixTime,
+) -> Result<(), rustls::Error>;
+
+/// Describes a chain that is not empty, and finds its CA in the Secret.
+fn bundle_of(
+    secret: &Secret,
+    chain: &[CertificateDer<'static>],
+    role: &str,
+    verify: Verify,
+) -> Result<Bundle, String> {
     let mut leaf = describe(&chain[0])?;
     for intermediate in &chain[1..] {
         let other = describe(intermediate)?;
@@ -62,7 +81,7 @@ pub fn bundle(secret: &Secret) -> Result<Bundle, String> {
             let why = rejection
                 .map(|error| diagnosis::describe(&error))
                 .unwrap_or_default();
-            format!("tls.crt is not a server certificate signed by a CA in ca.crt ({why})")
+            format!("tls.crt is not a {role} certificate signed by a CA in ca.crt ({why})")
         })?;
     Ok(Bundle {
         leaf,
@@ -75,15 +94,12 @@ pub fn bundle(secret: &Secret) -> Result<Bundle, String> {
 /// authentication for the peer port.
 pub fn usable_bundle(
     secret: &Secret,
-    port: Port,
+    port: TlsPort,
     needed: &BTreeSet<String>,
     now: Timestamp,
 ) -> Result<Bundle, String> {
     let (bundle, chain) = (bundle(secret)?, certificates(secret, key::CERTIFICATE)?);
-    let (from, until) = (bundle.leaf.not_before, bundle.leaf.not_after);
-    if !(from..until).contains(&now) {
-        return Err(format!("tls.crt is only valid from {from} until {until}"));
-    }
+    check_validity(&bundle, now)?;
     let is_named =
         |name: &&str| bundle.leaf.names.contains(*name) || verify_host(&chain[0], name).is_ok();
     let lacking: Vec<&str> = needed
@@ -97,16 +113,31 @@ pub fn usable_bundle(
             lacking.join(", ")
         ));
     }
-    if port == Port::Peers {
-        let trusted = Arc::new(store(authorities(secret)?.values())?);
-        let callers = WebPkiClientVerifier::builder(trusted)
-            .build()
-            .map_err(|error| error.to_string())?;
-        let checked = callers.verify_client_cert(&chain[0], &chain[1..], unix_time(now));
-        checked
+    if port == TlsPort::Peers {
+        let trusted = store(authorities(secret)?.values())?;
+        brokers::verify_client(&chain[0], &chain[1..], &trusted, unix_time(now))
             .map_err(|error| format!("tls.crt must also allow client authentication ({error})"))?;
     }
     Ok(bundle)
+}
+
+fn check_validity(bundle: &Bundle, now: Timestamp) -> Result<(), String> {
+    let (from, until) = (bundle.leaf.not_before, bundle.leaf.not_after);
+    if !(from..until).contains(&now) {
+        return Err(format!("tls.crt is only valid from {from} until {until}"));
+    }
+    Ok(())
+}
+
+/// Returns the expiry of each CA in a Secret's `ca.crt`, by fingerprint. Every CA that
+/// [`authorities`] returns is included; one that cannot be parsed counts as expired.
+pub fn expiries(secret: &Secret) -> BTreeMap<String, Timestamp> {
+    let all = authorities(secret).unwrap_or_default().into_iter();
+    all.map(|(fingerprint, one)| {
+        let end = describe(&one).map_or(Timestamp::UNIX_EPOCH, |one| one.not_after);
+        (fingerprint, end)
+    })
+    .collect()
 }
 
 /// Returns the CAs in a Secret's `ca.crt`.

@@ -11,6 +11,7 @@ mod causes;
 pub mod children;
 mod growth;
 mod issuance;
+mod kafka;
 mod machines;
 pub mod members;
 mod pods;
@@ -36,6 +37,7 @@ use kube::ResourceExt;
 
 use self::causes::EventQueries;
 pub use self::children::{Children, Fingerprint, instance};
+pub use self::kafka::broker_source_name;
 pub(crate) use self::machines::pods_share_a_machine;
 use self::members::{QueryOptions, Target};
 pub use self::pods::pods as live_pods;

@@ -6,7 +6,7 @@
 //!
 //! - `effective` (the spec with defaults applied) and `config` (the node config file)
 //! - `stateful_set`, which uses `pod`, `node`, `sidecar` and `security_context`, and `marked`
-//! - `services`, `policy`, `security`, `monitoring` and `java`
+//! - `services`, `policy`, `security`, `monitoring`, `java` and `kafka`
 //! - `create_once` (immutable resources) and `kept` (resources that may outlive the custom
 //!   resource)
 //! - `task`, `restore` and `backup` (one-off pods)
@@ -20,6 +20,7 @@ mod effective;
 mod format;
 mod invalid;
 mod java;
+mod kafka;
 mod kept;
 mod marked;
 mod meta;
@@ -76,6 +77,8 @@ impl Desired<'_> {
             Child::of(&self.controller_service()),
         ];
         children.extend(self.java_services().as_ref().map(Child::of));
+        children.extend(self.kafka_service().as_ref().map(Child::of));
+        children.extend(self.kafka_config_map().as_ref().map(Child::of));
         children.extend(self.pod_disruption_budget().as_ref().map(Child::of));
         children.extend(self.network_policies().iter().flatten().map(Child::of));
         children

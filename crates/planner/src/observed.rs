@@ -17,7 +17,8 @@ use jiff::Timestamp;
 
 pub use self::claims::{Claim, Growth, Reach};
 pub use self::security::{
-    AccountSecrets, Bundle, Certificate, PortSecrets, Protection, Security, Source, Unissued,
+    AccountSecrets, Bundle, Certificate, KafkaSecrets, PortSecrets, Protection, Security, Source,
+    Unissued,
 };
 use crate::settings::Settings;
 

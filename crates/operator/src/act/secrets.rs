@@ -2,17 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use dmq_crd::Port;
+use dmq_crd::TlsPort;
 use dmq_crd::names::{self, annotation, key};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, ResourceExt as _};
 
 use super::create::random_token;
 use super::{Actor, post_params};
-use crate::certificates::{Pair, authorities, issue, new_authority, text, to_pem};
+use crate::certificates::brokers::keystore;
+use crate::certificates::{
+    Pair, authorities, issue, issue_client, new_authority, signer_keys, signers, text, to_pem,
+};
 use crate::error::{Doing as _, Error};
-use crate::observe::source_name;
-use crate::observed::{PortSecrets, Source};
+use crate::observe::{broker_source_name, source_name};
+use crate::observed::{Certificate, PortSecrets, Source};
 use crate::plan::SecretChange;
 
 /// An error while building the contents of a Secret.
@@ -25,9 +28,11 @@ impl Actor<'_> {
         let secret = match change {
             SecretChange::Request(port) => {
                 let spec = &self.port(*port).map_err(failed)?.spec;
-                return self
-                    .apply(&self.desired.certificate_request(*port, spec))
-                    .await;
+                let mut changed = false;
+                for request in self.desired.certificate_requests(*port, spec) {
+                    changed |= self.apply(&request).await?;
+                }
+                return Ok(changed);
             }
             SecretChange::CreateAuthority(port) => self.authority(*port),
             SecretChange::Trust(port, trusted) => self
@@ -37,6 +42,10 @@ impl Actor<'_> {
                 .next_pair(*port)
                 .and_then(|pair| self.mounted(*port, &pair, trusted)),
             SecretChange::Publish => self.client_ca(),
+            SecretChange::RecordKafkaTrust { trusted, signers } => {
+                self.kafka_trust(trusted, signers)
+            }
+            SecretChange::PublishKafka => self.kafka_brokers(),
             SecretChange::CreateToken(role) => Ok(self
                 .desired
                 .secret(names::token(name, *role), &[(key::TOKEN, &random_token())])),
@@ -45,54 +54,68 @@ impl Actor<'_> {
         self.write_secret(secret.map_err(failed)?).await
     }
 
-    fn authority(&self, port: Port) -> Result<Secret, Failure> {
+    fn authority(&self, port: TlsPort) -> Result<Secret, Failure> {
         let (name, days) = (&self.key.name, self.port(port)?.spec.authority_days);
         let pair = new_authority(&format!("{name} {port}"), days, self.seen.observed.now)?;
         Ok(self
             .desired
-            .secret(names::authority(name, port), &pair.with(&pair.certificate)))
+            .secret(port.authority_name(name), &pair.with(&pair.certificate)))
     }
 
-    fn current_pair(&self, port: Port) -> Result<Pair, Failure> {
-        let name = names::mounted_certificate(&self.key.name, port);
+    fn current_pair(&self, port: TlsPort) -> Result<Pair, Failure> {
+        let name = port.mounted_name(&self.key.name);
         Ok(Pair::of(self.seen.secrets.get(&name)?)?)
     }
 
-    fn next_pair(&self, port: Port) -> Result<Pair, Failure> {
+    fn next_pair(&self, port: TlsPort) -> Result<Pair, Failure> {
         let PortSecrets {
             spec,
             names,
             source,
             ..
         } = self.port(port)?;
-        let pair = Pair::of(
-            self.seen
-                .secrets
-                .get(&source_name(&self.key.name, port, spec))?,
-        )?;
+        let (days, now) = (spec.certificate_days, self.seen.observed.now);
+        if port == TlsPort::Kafka
+            && let Some((_, oldest)) = self.kafka_signers().first()
+        {
+            return Ok(issue(oldest, names, days, now)?);
+        }
+        let from = source_name(&self.key.name, port, spec);
+        let pair = Pair::of(self.seen.secrets.get(&from)?)?;
         match source {
             Source::Given(_) => Ok(pair),
-            Source::Own(_) => Ok(issue(
-                &pair,
-                names,
-                spec.certificate_days,
-                self.seen.observed.now,
-            )?),
+            Source::Own(_) => Ok(issue(&pair, names, days, now)?),
         }
     }
 
     /// Builds the Secret that the pods mount. Trusted CAs are collected from the source Secret, the
-    /// currently mounted Secret and `<name>-client-ca`.
+    /// currently mounted Secret, `<name>-client-ca` and `<name>-kafka-trust`.
     fn mounted(
         &self,
-        port: Port,
+        port: TlsPort,
         pair: &Pair,
         trusted: &BTreeSet<String>,
     ) -> Result<Secret, Failure> {
-        let name = names::mounted_certificate(&self.key.name, port);
+        let name = port.mounted_name(&self.key.name);
+        let others = [
+            name.clone(),
+            names::client_ca(&self.key.name),
+            names::kafka_trust(&self.key.name),
+        ];
+        let trusted = self.trusted_pem(port, &others, trusted)?;
+        Ok(self.desired.secret(name, &pair.with(&trusted)))
+    }
+
+    /// Finds the `trusted` CAs in the port's source and in those of the `others` that exist.
+    fn trusted_pem(
+        &self,
+        port: TlsPort,
+        others: &[String],
+        trusted: &BTreeSet<String>,
+    ) -> Result<String, Failure> {
         let source = source_name(&self.key.name, port, &self.port(port)?.spec);
         let mut known = authorities(self.seen.secrets.get(&source)?)?;
-        for earlier in [&name, &names::client_ca(&self.key.name)] {
+        for earlier in others {
             known.extend(
                 self.seen
                     .secrets
@@ -102,9 +125,59 @@ impl Actor<'_> {
             );
         }
         known.retain(|fingerprint, _| trusted.contains(fingerprint));
-        Ok(self
-            .desired
-            .secret(name, &pair.with(&to_pem(known.values()))))
+        Ok(to_pem(known.values()))
+    }
+
+    fn kafka_signers(&self) -> Vec<(Certificate, Pair)> {
+        let trust = self.seen.secrets.get(&names::kafka_trust(&self.key.name));
+        trust.map(signers).unwrap_or_default()
+    }
+
+    /// Builds `<name>-kafka-trust`.
+    fn kafka_trust(
+        &self,
+        trusted: &BTreeSet<String>,
+        signers: &[String],
+    ) -> Result<Secret, Failure> {
+        let (port, name) = (TlsPort::Kafka, names::kafka_trust(&self.key.name));
+        let mut others = vec![name.clone()];
+        others.extend(broker_source_name(&self.seen.observed.cluster));
+        let trusted = self.trusted_pem(port, &others, trusted)?;
+        let mut known = self.kafka_signers();
+        if let Source::Own(Some(own)) = &self.port(port)?.source {
+            let newest = self
+                .seen
+                .secrets
+                .get(&port.authority_name(&self.key.name))?;
+            known.push((own.clone(), Pair::of(newest)?));
+        }
+        let keys: Vec<[String; 2]> = (0..signers.len()).map(signer_keys).collect();
+        let mut data = vec![(key::AUTHORITIES, trusted.as_str())];
+        for (signer, [certificate, private_key]) in signers.iter().zip(&keys) {
+            let found = known.iter().find(|(one, _)| one.fingerprint == *signer);
+            let (_, pair) = found.ok_or("the private key of a CA is missing")?;
+            data.push((certificate.as_str(), pair.certificate.as_str()));
+            data.push((private_key.as_str(), pair.key.as_str()));
+        }
+        Ok(self.desired.secret(name, &data))
+    }
+
+    /// Builds `<name>-kafka`. A certificate that the operator issues lasts as long as its CA,
+    /// because brokers do not reload it.
+    fn kafka_brokers(&self) -> Result<Secret, Failure> {
+        let (name, observed, secrets) = (&self.key.name, &self.seen.observed, &self.seen.secrets);
+        let pair = if let Source::Own(Some(own)) = &self.port(TlsPort::Kafka)?.source {
+            let authority = Pair::of(secrets.get(&TlsPort::Kafka.authority_name(name))?)?;
+            let common_name = names::kafka_broker(name);
+            issue_client(&authority, &common_name, own.not_after, observed.now)?
+        } else {
+            let from = broker_source_name(&observed.cluster);
+            Pair::of(secrets.get(&from.ok_or("spec.kafka.brokerSecretRef is not set")?)?)?
+        };
+        let keystore = keystore(&pair)?;
+        let trusted = text(secrets.get(&names::kafka_trust(name))?, key::AUTHORITIES)?;
+        let data = [(key::KEYSTORE, &*keystore), (key::AUTHORITIES, trusted)];
+        Ok(self.desired.secret(names::kafka(name), &data))
     }
 
     fn client_ca(&self) -> Result<Secret, Failure> {
@@ -112,7 +185,7 @@ impl Actor<'_> {
         let mounted = self
             .seen
             .secrets
-            .get(&names::mounted_certificate(name, Port::Clients))?;
+            .get(&TlsPort::Clients.mounted_name(name))?;
         let trusted = text(mounted, key::AUTHORITIES)?;
         Ok(self
             .desired
@@ -133,7 +206,7 @@ impl Actor<'_> {
             .secret(names::mounted_accounts(name), &[(key::ACCOUNTS, &file)]))
     }
 
-    fn port(&self, port: Port) -> Result<&PortSecrets, Failure> {
+    fn port(&self, port: TlsPort) -> Result<&PortSecrets, Failure> {
         let ports = &self.seen.observed.security.ports;
         Ok(ports.get(&port).ok_or("TLS is not enabled on this port")?)
     }

@@ -64,6 +64,27 @@ pub fn authority_of(secret: &Secret) -> Option<Certificate> {
     describe(&chain[0]).ok().filter(|_| is_whole)
 }
 
+/// Returns the Secret keys of the certificate and the private key at this position in [`signers`].
+pub fn signer_keys(position: usize) -> [String; 2] {
+    ["crt", "key"].map(|extension| format!("signer-{position}.{extension}"))
+}
+
+/// Returns the usable CAs in `<name>-kafka-trust` that have a private key, oldest first.
+pub fn signers(secret: &Secret) -> Vec<(Certificate, Pair)> {
+    let trusted = certificates(secret, key::AUTHORITIES).unwrap_or_default();
+    let read = |position: usize| {
+        let [certificate, key] = signer_keys(position);
+        let der = certificates(secret, &certificate).ok()?.pop()?;
+        let pair = Pair {
+            certificate: text(secret, &certificate).ok()?.to_owned(),
+            key: text(secret, &key).ok()?.to_owned(),
+        };
+        issuer(&pair).ok().filter(|_| trusted.contains(&der))?;
+        Some((describe(&der).ok()?, pair))
+    };
+    (0..trusted.len()).filter_map(read).collect()
+}
+
 /// Issues a node certificate with a new key.
 pub fn issue(
     authority: &Pair,
@@ -82,13 +103,30 @@ pub fn issue(
             .subject_alt_names
             .push(kind(name.as_str().try_into()?));
     }
-    params.is_ca = IsCa::ExplicitNoCa;
-    params.use_authority_key_identifier_extension = true;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![
         ExtendedKeyUsagePurpose::ServerAuth,
         ExtendedKeyUsagePurpose::ClientAuth,
     ];
+    sign(params, authority)
+}
+
+/// Issues a client certificate with a new key.
+pub fn issue_client(
+    authority: &Pair,
+    common_name: &str,
+    until: Timestamp,
+    now: Timestamp,
+) -> Result<Pair, rcgen::Error> {
+    let mut params = params(common_name, 0, now);
+    params.not_after = date_time_ymd(1970, 1, 1) + since_epoch(until);
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    sign(params, authority)
+}
+
+fn sign(mut params: CertificateParams, authority: &Pair) -> Result<Pair, rcgen::Error> {
+    params.is_ca = IsCa::ExplicitNoCa;
+    params.use_authority_key_identifier_extension = true;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     let key = KeyPair::generate()?;
     Ok(Pair {
         certificate: params.signed_by(&key, &issuer(authority)?)?.pem(),

@@ -31,7 +31,7 @@ fn new_certificate_tolerates_one_hour_of_clock_skew() {
     let usable = |hours| {
         usable_bundle(
             &mounted,
-            Port::Peers,
+            TlsPort::Peers,
             &names(&[NODE, "a.meta.svc"]),
             at(hours),
         )
@@ -87,7 +87,7 @@ fn unusable_bundle_is_reported_without_leaking_the_key() {
         ),
     ] {
         let given = secret(&[("tls.crt", certificate), ("tls.key", key), ("ca.crt", ca)]);
-        let error = usable_bundle(&given, Port::Peers, &names(&[needed]), at(0)).unwrap_err();
+        let error = usable_bundle(&given, TlsPort::Peers, &names(&[needed]), at(0)).unwrap_err();
         assert!(error.contains(expected), "{error}");
         assert!(!error.contains(pair.key.lines().nth(1).unwrap()), "{error}");
     }
@@ -115,9 +115,9 @@ fn server_only_certificate_is_rejected_for_the_peer_port() {
             at(0),
         )
     };
-    usable(Port::Clients).unwrap();
+    usable(TlsPort::Clients).unwrap();
     assert!(
-        usable(Port::Peers)
+        usable(TlsPort::Peers)
             .unwrap_err()
             .contains("client authentication")
     );

@@ -1,6 +1,6 @@
 //! Checks that the Secrets referenced by a spec exist and have the required keys.
 
-use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec, Port, StoreKind};
+use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec, StoreKind, TlsPort};
 use k8s_openapi::api::core::v1::Secret;
 
 /// A Secret that a spec references.
@@ -38,9 +38,9 @@ pub(super) fn wanted(spec: &DmqMetadataClusterSpec) -> Vec<RequiredSecret> {
 pub(crate) fn is_used_by(cluster: &DmqMetadataCluster, secret: &str) -> bool {
     let spec = &cluster.spec;
     let suffix = secret.strip_prefix(cluster.instance());
-    let has_certificate = |port: Port| {
-        let given = spec
-            .certificates(port)
+    let has_certificate = |port: TlsPort| {
+        let given = port
+            .certificates(spec)
             .and_then(|it| it.secret_ref.as_ref());
         given.is_some_and(|given| given.name == secret)
     };
@@ -48,7 +48,8 @@ pub(crate) fn is_used_by(cluster: &DmqMetadataCluster, secret: &str) -> bool {
     let users = auth.and_then(|auth| auth.users_secret_ref.as_ref());
     // Every Secret that the operator or cert-manager writes is named after the quorum.
     suffix.is_some_and(|suffix| suffix.starts_with('-'))
-        || Port::ALL.into_iter().any(has_certificate)
+        || TlsPort::ALL.into_iter().any(has_certificate)
+        || super::broker_source_name(cluster).is_some_and(|name| name == secret)
         || users.is_some_and(|users| users.name == secret)
         || wanted(spec).iter().any(|wanted| wanted.name == secret)
 }
@@ -109,9 +110,18 @@ mod tests {
             "store": {"postgres": {"external": {"host": "db", "credentialsSecretRef": {"name": "login"}}}},
             "tls": {"peers": given("inner"), "clients": given("outer")},
             "auth": {"usersSecretRef": {"name": "users"}},
+            "kafka": {"tls": given("nodes"), "brokerSecretRef": {"name": "brokers"}},
         });
         let cluster = DmqMetadataCluster::new("meta", serde_json::from_value(spec).unwrap());
-        for name in ["meta-reader-token", "login", "inner", "outer", "users"] {
+        for name in [
+            "meta-reader-token",
+            "login",
+            "inner",
+            "outer",
+            "users",
+            "nodes",
+            "brokers",
+        ] {
             assert!(is_used_by(&cluster, name), "{name}");
         }
         for name in ["meta", "metadata-token", "other"] {

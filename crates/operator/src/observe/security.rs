@@ -6,7 +6,7 @@ use std::fmt;
 use dmq_api::accounts::{self, Account};
 use dmq_api::rest::security::fingerprint;
 use dmq_crd::names::{self, annotation, key};
-use dmq_crd::{Auth, CertificateSource, Certificates, Port};
+use dmq_crd::{Auth, CertificateSource, Certificates, TlsPort};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::StatefulSet;
@@ -18,7 +18,7 @@ use serde_json::json;
 
 use super::issuance::unissued;
 use super::reads::Reader;
-use super::{Observation, Token};
+use super::{Observation, Token, kafka};
 use crate::certificates::{authorities, authority_of, bundle, text, usable_bundle};
 use crate::desired::{APPLIED, Child, Desired};
 use crate::error::{Doing as _, Error};
@@ -83,11 +83,11 @@ impl fmt::Debug for Secrets {
 }
 
 /// Returns the name of the Secret that provides or signs a port's next certificate.
-pub fn source_name(name: &str, port: Port, spec: &Certificates) -> String {
+pub fn source_name(name: &str, port: TlsPort, spec: &Certificates) -> String {
     match (spec.mode, &spec.secret_ref) {
         (CertificateSource::Secrets, Some(given)) => given.name.clone(),
-        (CertificateSource::CertManager, _) => names::issued(name, port),
-        _ => names::authority(name, port),
+        (CertificateSource::CertManager, _) => port.issued_name(name),
+        _ => port.authority_name(name),
     }
 }
 
@@ -125,13 +125,14 @@ pub(super) async fn note(
     seen: &mut Observation,
     desired: &Desired<'_>,
 ) -> Result<(), Error> {
-    let ports = Port::ALL
+    let ports = TlsPort::ALL
         .into_iter()
         .filter_map(|port| Some((port, plan::certificates(&seen.observed, port)?)));
-    let ports: Vec<(Port, Certificates)> = ports.collect();
+    let ports: Vec<(TlsPort, Certificates)> = ports.collect();
     let cluster = std::sync::Arc::clone(&seen.observed.cluster);
     let (name, auth) = (cluster.instance(), cluster.spec.auth.as_ref());
-    let (written, given) = secret_names(name, &ports, auth);
+    let (written, mut given) = secret_names(name, &ports, auth);
+    given.extend(kafka::broker_source_name(&cluster));
     let found = try_join_all(
         written
             .iter()
@@ -149,9 +150,13 @@ pub(super) async fn note(
     }
     for (port, spec) in ports {
         let mut secrets = of_port(seen, desired, port, spec);
+        if port == TlsPort::Kafka {
+            seen.observed.security.kafka = kafka::summarise(seen, &mut secrets);
+        }
         if secrets.spec.mode == CertificateSource::CertManager {
-            let wanted = desired.certificate_request(port, &secrets.spec);
-            note_certificate(reader, seen, port, &wanted, &mut secrets).await?;
+            for wanted in desired.certificate_requests(port, &secrets.spec) {
+                note_certificate(reader, seen, port, &wanted, &mut secrets).await?;
+            }
         }
         seen.observed.security.ports.insert(port, secrets);
     }
@@ -162,13 +167,16 @@ pub(super) async fn note(
 /// Returns the names of the Secrets that the operator writes, and of those that it only reads.
 fn secret_names(
     name: &str,
-    ports: &[(Port, Certificates)],
+    ports: &[(TlsPort, Certificates)],
     auth: Option<&Auth>,
 ) -> (Vec<String>, Vec<String>) {
     let (mut written, mut given) = (Vec::new(), Vec::new());
     for (port, spec) in ports {
-        written.push(names::mounted_certificate(name, *port));
-        written.extend((*port == Port::Clients).then(|| names::client_ca(name)));
+        written.push(port.mounted_name(name));
+        written.extend((*port == TlsPort::Clients).then(|| names::client_ca(name)));
+        if *port == TlsPort::Kafka {
+            written.extend([names::kafka(name), names::kafka_trust(name)]);
+        }
         let list = if is_external(spec) {
             &mut given
         } else {
@@ -194,7 +202,7 @@ fn is_external(spec: &Certificates) -> bool {
 fn of_port(
     seen: &Observation,
     desired: &Desired<'_>,
-    port: Port,
+    port: TlsPort,
     spec: Certificates,
 ) -> PortSecrets {
     let (secrets, name) = (&seen.secrets, seen.observed.cluster.instance());
@@ -203,24 +211,21 @@ fn of_port(
         let usable =
             |secret| usable_bundle(secret, port, &desired.needed_names(port), seen.observed.now);
         let given = secrets.get(&from).and_then(usable);
-        Source::Given(given.map_err(|why| format!("spec.tls.{port}: Secret {from}: {why}")))
+        Source::Given(given.map_err(|why| format!("{}: Secret {from}: {why}", port.field())))
     } else {
         Source::Own(secrets.get(&from).ok().and_then(authority_of))
     };
     let published = secrets
         .get(&names::client_ca(name))
         .ok()
-        .filter(|_| port == Port::Clients);
+        .filter(|_| port == TlsPort::Clients);
     PortSecrets {
         spec,
         names: desired.certificate_names(port),
         source,
         needs_request: false,
         unissued: None,
-        mounted: secrets
-            .get(&names::mounted_certificate(name, port))
-            .and_then(bundle)
-            .ok(),
+        mounted: secrets.get(&port.mounted_name(name)).and_then(bundle).ok(),
         published: published.and_then(|secret| {
             Some((
                 authorities(secret).ok()?.into_keys().collect(),
@@ -261,7 +266,7 @@ fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
 async fn note_certificate(
     reader: &Reader<'_>,
     seen: &mut Observation,
-    port: Port,
+    port: TlsPort,
     wanted: &Child,
     secrets: &mut PortSecrets,
 ) -> Result<(), Error> {
@@ -269,8 +274,9 @@ async fn note_certificate(
     let found = match reader.dynamic(&wanted.resource).list(&only).await {
         Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => {
             secrets.source = Source::Given(Err(format!(
-                "spec.tls.{port}: cert-manager is not installed, or the operator lacks permission \
-                 to list Certificates"
+                "{}: cert-manager is not installed, or the operator lacks permission to list \
+                 Certificates",
+                port.field()
             )));
             return Ok(());
         }
@@ -281,17 +287,17 @@ async fn note_certificate(
         return Ok(());
     };
     let mark = wanted.body["metadata"]["annotations"][APPLIED].as_str();
-    secrets.needs_request = live.annotations().get(APPLIED).map(String::as_str) != mark;
-    secrets.unissued = unissued(&live);
+    secrets.needs_request |= live.annotations().get(APPLIED).map(String::as_str) != mark;
+    secrets.unissued = secrets.unissued.take().or_else(|| unissued(&live));
     if let (Some(unissued), Source::Given(Err(why))) = (&secrets.unissued, &mut secrets.source) {
         // An unusable Secret is only the symptom.
-        *why = format!("spec.tls.{port}: {}", unissued.why);
+        *why = format!("{}: {}", port.field(), unissued.why);
     }
     seen.children.insert(&wanted.resource.kind, live.metadata);
     Ok(())
 }
 
-fn changed_at(object: &impl ResourceExt) -> Option<Timestamp> {
+pub(super) fn changed_at(object: &impl ResourceExt) -> Option<Timestamp> {
     object
         .annotations()
         .get(annotation::CHANGED_AT)?

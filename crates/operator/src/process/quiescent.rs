@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use dmq_crd::{CertificateSource, names};
+use dmq_crd::{CertificateSource, TlsPort, names};
 use futures::StreamExt as _;
 use futures::stream::iter;
 use jiff::Timestamp;
@@ -124,8 +124,12 @@ impl LastSeen {
         });
         let ports = observed.security.ports.iter();
         let issued = ports.filter(|(_, port)| port.spec.mode == CertificateSource::CertManager);
-        let certificates = issued.map(|(port, _)| {
-            let name = names::issued(observed.cluster.instance(), *port);
+        let name = observed.cluster.instance();
+        let issued = issued.flat_map(|(port, _)| {
+            let brokers = (*port == TlsPort::Kafka).then(|| names::kafka_broker_issued(name));
+            std::iter::once(port.issued_name(name)).chain(brokers)
+        });
+        let certificates = issued.map(|name| {
             let live = seen.children.get(CERTIFICATE, &name);
             let version = live.and_then(|live| live.resource_version.clone());
             (name, version)

@@ -38,6 +38,7 @@ pub fn invalid(cluster: &DmqMetadataCluster, settings: &Settings) -> Vec<String>
     configuration(cluster, &mut found);
     window(cluster, &mut found);
     pods(cluster, &mut found);
+    super_users(cluster, &mut found);
     found.0
 }
 
@@ -197,6 +198,25 @@ fn pods(cluster: &DmqMetadataCluster, found: &mut Violations) {
     if let StoreKind::Sidecar(sidecar) = effective::store(cluster) {
         let field = "spec.store.postgres.sidecar.resources";
         resources(field, sidecar.resources.as_ref(), found);
+    }
+}
+
+/// The node reads the super users as one list, so a separator in a name would add a principal.
+/// It also does not start with a malformed one.
+fn super_users(cluster: &DmqMetadataCluster, found: &mut Violations) {
+    for user in cluster.spec.kafka.iter().flat_map(|it| &it.super_users) {
+        let name = user.strip_prefix("User:").unwrap_or_default();
+        let is_list = name
+            .split(',')
+            .skip(1)
+            .any(|rest| rest.trim().starts_with("User:"));
+        let is_separator = |letter: char| letter == ';' || letter.is_control();
+        let holds =
+            !name.is_empty() && name == name.trim() && !is_list && !name.contains(is_separator);
+        let rule = "must be one User:name, without semicolons, control characters or spaces around \
+                    the name";
+        let shown = user.escape_debug().to_string();
+        found.unless(holds, "spec.kafka.superUsers", &shown, rule);
     }
 }
 

@@ -30,6 +30,8 @@ pub(super) const REST: &str = "rest";
 pub(super) const MANAGEMENT: &str = "management";
 /// Name of the port on which a node forwards requests to the controller.
 pub(super) const CONTROLLER: &str = "controller";
+/// Name of the port for Kafka brokers.
+pub(super) const KAFKA: &str = "kafka";
 
 /// Environment variable that passes the pod's ordinal to the node.
 const POD_INDEX: &str = "DMQ_KRAFT_POD_INDEX";
@@ -67,6 +69,13 @@ pub(super) fn node(desired: &Desired<'_>) -> Container {
     let own = environment(desired);
     let ours = |env: &&EnvVar| own.iter().any(|own| own.name == env.name);
     let given = spec.pod.env.iter().filter(|env| !ours(env));
+    let mut ports = vec![
+        port(REST, spec.service.rest_port),
+        port(RAFT, spec.service.raft_port),
+        port(MANAGEMENT, MANAGEMENT_PORT),
+        port(CONTROLLER, spec.service.controller_port()),
+    ];
+    ports.extend(desired.kafka_listener().map(|it| port(KAFKA, it.port)));
     Container {
         args: Some(
             [
@@ -77,12 +86,7 @@ pub(super) fn node(desired: &Desired<'_>) -> Container {
             .concat(),
         ),
         env: Some(own.iter().chain(given).cloned().collect()),
-        ports: Some(vec![
-            port(REST, spec.service.rest_port),
-            port(RAFT, spec.service.raft_port),
-            port(MANAGEMENT, MANAGEMENT_PORT),
-            port(CONTROLLER, spec.service.controller_port()),
-        ]),
+        ports: Some(ports),
         startup_probe: Some(probe("/livez", 1, 3, STARTUP_SECONDS)),
         // Checks only the event loop and the disk. If it checked the quorum, a network partition
         // would restart every node.

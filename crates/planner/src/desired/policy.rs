@@ -12,7 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::meta::{Desired, Size};
-use super::node::{CONTROLLER, MANAGEMENT, RAFT, REST};
+use super::node::{CONTROLLER, KAFKA, MANAGEMENT, RAFT, REST};
 
 /// Label that Kubernetes sets to the name of every namespace.
 const NAMESPACE_LABEL: &str = "kubernetes.io/metadata.name";
@@ -64,13 +64,18 @@ impl Desired<'_> {
         let extra = settings.extra_ports.iter();
         let extra = extra.map(|port| tcp(IntOrString::Int(*port)));
         clients.ports.get_or_insert_default().extend(extra);
-        let rules = vec![
+        let mut rules = vec![
             clients,
             rule(
                 &[MANAGEMENT],
                 self.with_internal_peers(&settings.prometheus),
             ),
         ];
+        if let Some(kafka) = &self.cluster.spec.kafka {
+            // Neither the members nor the operator use this port.
+            let from = (!kafka.clients.is_empty()).then(|| kafka.clients.clone());
+            rules.push(rule(&[KAFKA], from));
+        }
         self.policy(names::clients_policy(self.name()), rules)
     }
 

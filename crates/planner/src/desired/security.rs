@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_api::rest::security::TlsMode;
 use dmq_crd::names::{self, key};
-use dmq_crd::{Certificates, DmqMetadataCluster, KeyType, Port};
+use dmq_crd::{Certificates, DmqMetadataCluster, KeyType, TlsPort};
 use dmq_settings::{Setting, table};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::{EnvVar, Secret, Volume, VolumeMount};
 use kube::core::{ApiResource, GroupVersionKind};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::child::Child;
 use super::effective;
@@ -47,35 +47,46 @@ impl Desired<'_> {
     }
 
     /// Returns the SANs that a certificate must have, regardless of its source.
-    pub fn needed_names(&self, port: Port) -> BTreeSet<String> {
+    pub fn needed_names(&self, port: TlsPort) -> BTreeSet<String> {
         let ordinals = 0..NODES_MAX;
         match port {
-            Port::Peers => ordinals
+            TlsPort::Peers => ordinals
                 .map(|ordinal| {
                     format!("dmq://{}/node/{}", self.cluster_id, names::node_id(ordinal))
                 })
                 .collect(),
-            Port::Clients => ordinals
+            TlsPort::Clients => ordinals
                 .map(|ordinal| effective::host(self.cluster, self.settings, ordinal))
                 .chain([service_host(self.cluster)])
+                .collect(),
+            TlsPort::Kafka => ordinals
+                .map(|ordinal| effective::host(self.cluster, self.settings, ordinal))
+                .chain([self.kafka_host()])
                 .collect(),
         }
     }
 
     /// Returns the SANs for a certificate that the operator issues or requests.
-    pub fn certificate_names(&self, port: Port) -> BTreeSet<String> {
-        let mut all = self.needed_names(Port::Peers);
-        if port == Port::Peers {
-            return all;
-        }
+    pub fn certificate_names(&self, port: TlsPort) -> BTreeSet<String> {
+        let mut all = self.needed_names(port);
+        let services = match port {
+            TlsPort::Peers => Vec::new(),
+            TlsPort::Clients => {
+                let tls = self.cluster.spec.client_tls();
+                all.extend(tls.into_iter().flat_map(|tls| tls.dns_names.clone()));
+                all.extend(self.needed_names(TlsPort::Peers));
+                vec![
+                    self.name().to_owned(),
+                    names::controller_service(self.name()),
+                ]
+            }
+            TlsPort::Kafka => vec![names::kafka(self.name())],
+        };
         let (namespace, domain) = (
             self.namespace(),
             effective::cluster_domain(self.cluster, self.settings),
         );
-        for service in [
-            self.name().to_owned(),
-            names::controller_service(self.name()),
-        ] {
+        for service in services {
             all.extend([
                 format!("{service}.{namespace}"),
                 format!("{service}.{namespace}.svc"),
@@ -83,42 +94,45 @@ impl Desired<'_> {
                 service,
             ]);
         }
-        all.extend(self.needed_names(Port::Clients));
-        all.extend(
-            self.cluster
-                .spec
-                .client_tls()
-                .into_iter()
-                .flat_map(|tls| tls.dns_names.clone()),
-        );
         all
     }
 
-    /// Builds the cert-manager Certificate, which cert-manager renews after two thirds of its
-    /// lifetime.
-    pub fn certificate_request(&self, port: Port, spec: &Certificates) -> Child {
-        let name = names::issued(self.name(), port);
+    /// Builds a port's cert-manager Certificates: one for the nodes, followed by one for the
+    /// brokers if it is the Kafka listener.
+    pub fn certificate_requests(&self, port: TlsPort, spec: &Certificates) -> Vec<Child> {
+        let mut all = vec![self.certificate_request(port, spec)];
+        if port == TlsPort::Kafka {
+            let name = names::kafka_broker_issued(self.name());
+            let mut wanted = request(&name, spec, spec.authority_days);
+            wanted["commonName"] = names::kafka_broker(self.name()).into();
+            wanted["usages"] = json!(["digital signature", "client auth"]);
+            // Kafka reads no other format.
+            wanted["privateKey"]["encoding"] = "PKCS8".into();
+            all.push(self.certificate(name, &wanted));
+        }
+        all
+    }
+
+    /// Builds the nodes' cert-manager Certificate, which cert-manager renews after two thirds of
+    /// its lifetime.
+    pub(super) fn certificate_request(&self, port: TlsPort, spec: &Certificates) -> Child {
+        let name = port.issued_name(self.name());
         let all = self.certificate_names(port).into_iter();
         let (uris, hosts): (Vec<_>, Vec<_>) = all.partition(|name| name.contains(':'));
-        let (algorithm, size) = match spec.key_type {
-            None | Some(KeyType::Ecdsa) => ("ECDSA", 256),
-            Some(KeyType::Rsa2048) => ("RSA", 2048),
-            Some(KeyType::Rsa3072) => ("RSA", 3072),
-            Some(KeyType::Rsa4096) => ("RSA", 4096),
-        };
-        let mut wanted = json!({
-            "secretName": name, "issuerRef": spec.issuer_ref, "uris": uris,
-            "duration": format!("{}h0m0s", 24 * spec.certificate_days),
-            "usages": ["digital signature", "server auth", "client auth"],
-            "privateKey": {"algorithm": algorithm, "size": size, "rotationPolicy": "Always"},
-        });
-        let common_name = self.common_name(spec);
+        let mut wanted = request(&name, spec, spec.certificate_days);
+        let common_name = self.common_name(port, spec);
         if !common_name.is_empty() {
             wanted["commonName"] = common_name.into();
         }
-        if !hosts.is_empty() {
-            wanted["dnsNames"] = hosts.into();
+        for (field, names) in [("uris", uris), ("dnsNames", hosts)] {
+            if !names.is_empty() {
+                wanted[field] = names.into();
+            }
         }
+        self.certificate(name, &wanted)
+    }
+
+    fn certificate(&self, name: String, wanted: &Value) -> Child {
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(
             "cert-manager.io",
             "v1",
@@ -128,7 +142,7 @@ impl Desired<'_> {
         // cert-manager adds defaults to the spec, so use a digest to tell whether the live
         // Certificate is up to date.
         metadata.annotations =
-            Some([(super::marked::APPLIED.to_owned(), super::digest(&wanted))].into());
+            Some([(super::marked::APPLIED.to_owned(), super::digest(wanted))].into());
         let body = json!({"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": wanted});
         Child {
             resource,
@@ -138,21 +152,25 @@ impl Desired<'_> {
     }
 
     /// Nodes ignore the common name, but some issuers reject a request without a subject.
-    fn common_name(&self, spec: &Certificates) -> String {
-        let host = service_host(self.cluster);
+    fn common_name(&self, port: TlsPort, spec: &Certificates) -> String {
+        let service = match port {
+            TlsPort::Peers | TlsPort::Clients => self.name().to_owned(),
+            TlsPort::Kafka => names::kafka(self.name()),
+        };
+        let host = format!("{service}.{}.svc", self.namespace());
         match &spec.common_name {
             Some(given) => given.clone(),
             None if host.len() <= COMMON_NAME_MAX => host,
-            None => self.name().to_owned(),
+            None => service,
         }
     }
 
     /// Returns the Secret volumes for TLS and authentication.
     pub(super) fn protection_volumes(&self) -> Vec<(Volume, VolumeMount)> {
-        let ports = Port::ALL
+        let ports = TlsPort::ALL
             .into_iter()
             .filter(|port| self.protection.mode(*port) != TlsMode::Disabled);
-        let ports = ports.map(|port| (volume(port), names::mounted_certificate(self.name(), port)));
+        let ports = ports.map(|port| (volume(port), port.mounted_name(self.name())));
         let accounts = self
             .protection
             .accounts
@@ -167,16 +185,18 @@ impl Desired<'_> {
         .collect()
     }
 
-    /// Returns the peer TLS settings as environment variables. Peer TLS is on by default, so
-    /// releases that predate it must still start; they ignore unknown variables.
+    /// Returns the settings for peer TLS and the Kafka listener as environment variables. Releases
+    /// that predate them must still start, and they ignore unknown variables.
     pub(super) fn protection_variables(&self) -> Vec<EnvVar> {
         let variable = |(setting, value): (Setting, String)| EnvVar {
             name: setting.environment_variable(),
-            value: Some(value),
+            // Kubernetes expands `$(NAME)` in values, so escape `$` as `$$`.
+            value: Some(value.replace('$', "$$")),
             value_from: None,
         };
-        self.tls_settings(Port::Peers)
+        self.tls_settings(TlsPort::Peers)
             .into_iter()
+            .chain(self.kafka_settings())
             .map(variable)
             .collect()
     }
@@ -184,7 +204,7 @@ impl Desired<'_> {
     /// Returns the REST TLS and authentication settings as flags. Releases that predate them reject
     /// unknown flags, and so fail to start instead of serving an unprotected API.
     pub(super) fn protection_flags(&self) -> Vec<String> {
-        let mut settings = self.tls_settings(Port::Clients);
+        let mut settings = self.tls_settings(TlsPort::Clients);
         if self.protection.accounts {
             settings.push((
                 table::AUTH_FILE,
@@ -197,23 +217,29 @@ impl Desired<'_> {
             .collect()
     }
 
-    fn tls_settings(&self, port: Port) -> Vec<(Setting, String)> {
+    pub(super) fn tls_settings(&self, port: TlsPort) -> Vec<(Setting, String)> {
         let mode = self.protection.mode(port);
         if mode == TlsMode::Disabled {
             return Vec::new();
         }
         let settings = match port {
-            Port::Peers => [
+            TlsPort::Peers => [
                 table::TLS_PEERS_MODE,
                 table::TLS_PEERS_CERTIFICATE_FILE,
                 table::TLS_PEERS_KEY_FILE,
                 table::TLS_PEERS_CA_FILE,
             ],
-            Port::Clients => [
+            TlsPort::Clients => [
                 table::TLS_SERVER_MODE,
                 table::TLS_SERVER_CERTIFICATE_FILE,
                 table::TLS_SERVER_KEY_FILE,
                 table::TLS_SERVER_CA_FILE,
+            ],
+            TlsPort::Kafka => [
+                table::TLS_KAFKA_MODE,
+                table::TLS_KAFKA_CERTIFICATE_FILE,
+                table::TLS_KAFKA_KEY_FILE,
+                table::TLS_KAFKA_CA_FILE,
             ],
         };
         let file = |key| format!("{}/{key}", mount_dir(&volume(port)));
@@ -227,17 +253,33 @@ impl Desired<'_> {
     }
 
     /// Returns the port's `appProtocol`, so that a service mesh does not treat TLS traffic as HTTP.
-    pub(super) fn protocol(&self, port: Port) -> &'static str {
+    pub(super) fn protocol(&self, port: TlsPort) -> &'static str {
         match (port, self.protection.mode(port)) {
-            (Port::Peers, TlsMode::Disabled) => "kubernetes.io/h2c",
-            (Port::Clients, TlsMode::Disabled) => "http",
-            (Port::Clients, TlsMode::Required) => "https",
+            (TlsPort::Peers, TlsMode::Disabled) => "kubernetes.io/h2c",
+            (TlsPort::Clients, TlsMode::Disabled) => "http",
+            (TlsPort::Clients, TlsMode::Required) => "https",
             _ => "tcp",
         }
     }
 }
 
-fn volume(port: Port) -> String {
+/// Returns the fields that the specs of all cert-manager Certificates have.
+fn request(name: &str, spec: &Certificates, days: i32) -> Value {
+    let (algorithm, size) = match spec.key_type {
+        None | Some(KeyType::Ecdsa) => ("ECDSA", 256),
+        Some(KeyType::Rsa2048) => ("RSA", 2048),
+        Some(KeyType::Rsa3072) => ("RSA", 3072),
+        Some(KeyType::Rsa4096) => ("RSA", 4096),
+    };
+    json!({
+        "secretName": name, "issuerRef": spec.issuer_ref,
+        "duration": format!("{}h0m0s", 24 * days),
+        "usages": ["digital signature", "server auth", "client auth"],
+        "privateKey": {"algorithm": algorithm, "size": size, "rotationPolicy": "Always"},
+    })
+}
+
+fn volume(port: TlsPort) -> String {
     format!("tls-{port}")
 }
 

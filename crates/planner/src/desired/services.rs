@@ -1,21 +1,27 @@
-//! Builds the three Services: one for peers, one for any ready node and one for the controller.
+//! Builds the Services: for peers, for any ready node, for the controller and for Kafka brokers.
 
 use std::collections::BTreeMap;
 
 use dmq_crd::names::{self, MANAGEMENT_PORT, annotation, label};
-use dmq_crd::{Port, ServiceType};
+use dmq_crd::{ServiceType, TlsPort};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::meta::Desired;
-use super::node::{CONTROLLER, MANAGEMENT, RAFT, REST};
+use super::node::{CONTROLLER, KAFKA, MANAGEMENT, RAFT, REST};
 
 impl Desired<'_> {
     /// Builds the headless `<name>-raft` Service. It publishes pods before they are Ready, because
     /// peers must find each other to become Ready.
     pub(super) fn raft_service(&self) -> Service {
-        let ports = &self.cluster.spec.service;
+        let settings = &self.cluster.spec.service;
+        let mut ports = vec![
+            port(RAFT, settings.raft_port, self.protocol(TlsPort::Peers)),
+            port(REST, settings.rest_port, self.protocol(TlsPort::Clients)),
+            port(MANAGEMENT, MANAGEMENT_PORT, "http"),
+        ];
+        ports.extend(self.kafka_port());
         Service {
             metadata: self.meta(names::raft_service(self.name())),
             spec: Some(ServiceSpec {
@@ -23,15 +29,34 @@ impl Desired<'_> {
                 cluster_ip: Some("None".to_owned()),
                 publish_not_ready_addresses: Some(true),
                 selector: Some(self.selector()),
-                ports: Some(vec![
-                    port(RAFT, ports.raft_port, self.protocol(Port::Peers)),
-                    port(REST, ports.rest_port, self.protocol(Port::Clients)),
-                    port(MANAGEMENT, MANAGEMENT_PORT, "http"),
-                ]),
+                ports: Some(ports),
                 ..ServiceSpec::default()
             }),
             status: None,
         }
+    }
+
+    /// Builds the `<name>-kafka` Service, through which brokers ask any ready node for the leader.
+    /// They then connect to the leader's pod by name, so the Service is never exposed outside the
+    /// Kubernetes cluster.
+    pub(super) fn kafka_service(&self) -> Option<Service> {
+        let port = self.kafka_port()?;
+        Some(Service {
+            metadata: self.meta(names::kafka(self.name())),
+            spec: Some(ServiceSpec {
+                type_: Some("ClusterIP".to_owned()),
+                publish_not_ready_addresses: Some(false),
+                selector: Some(self.selector()),
+                ports: Some(vec![port]),
+                ..ServiceSpec::default()
+            }),
+            status: None,
+        })
+    }
+
+    fn kafka_port(&self) -> Option<ServicePort> {
+        let kafka = self.cluster.spec.kafka.as_ref()?;
+        Some(port(KAFKA, kafka.port, self.protocol(TlsPort::Kafka)))
     }
 
     /// Builds the `<name>` Service, which routes to any ready node. It suits readers and clients
@@ -78,7 +103,7 @@ impl Desired<'_> {
                 selector: Some(selector),
                 ports: Some(vec![ServicePort {
                     target_port: Some(IntOrString::String(target.to_owned())),
-                    ..port(REST, settings.rest_port, self.protocol(Port::Clients))
+                    ..port(REST, settings.rest_port, self.protocol(TlsPort::Clients))
                 }]),
                 ..ServiceSpec::default()
             }),

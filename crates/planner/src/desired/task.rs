@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use super::meta::Desired;
 use super::volumes::{DATA, LOG, pvc_volume};
 use super::{node, pod};
+use crate::observed::Protection;
 
 /// Names of the containers that the operator puts into one-off pods. Any other container was
 /// injected, for example by a service mesh.
@@ -32,7 +33,11 @@ impl Desired<'_> {
     /// Builds the pod for a task. It has the same image, security context, volumes and config as a
     /// member pod, but no Service selects it and the StatefulSet does not adopt it.
     pub fn task_pod(&self, task: &Task) -> Pod {
-        let template = pod::template(self);
+        // The Kafka listener's settings can depend on flags that only `serve` gets.
+        let template = pod::template(&self.with_protection(Protection {
+            kafka: None,
+            ..self.protection
+        }));
         let annotations = template.metadata.and_then(|meta| meta.annotations);
         let mut metadata = self.meta(task.name.clone());
         metadata.labels = Some(self.task_labels(task.ordinal));

@@ -8,6 +8,7 @@ mod create_once;
 mod golden;
 mod invalid;
 mod java;
+mod kafka;
 mod kept;
 mod restore;
 mod rules;
@@ -22,13 +23,14 @@ use dmq_crd::DmqMetadataCluster;
 use crate::settings::{Egress, Settings};
 
 /// Directory names of the test cases.
-const CASES: [&str; 6] = [
+const CASES: [&str; 7] = [
     "minimal",
     "sqlite",
     "external-postgres",
     "everything",
     "single",
     "five",
+    "kafka",
 ];
 
 fn case_dir(case: &str) -> PathBuf {

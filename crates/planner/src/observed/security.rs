@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_api::rest::security::TlsMode;
 use dmq_crd::names::annotation;
-use dmq_crd::{Certificates, Port, TokenRole};
+use dmq_crd::{Certificates, TlsPort, TokenRole};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::{Deserialize, Serialize};
@@ -20,14 +20,16 @@ pub struct Security {
     /// When each pod was last notified of a Secret change.
     pub notified_at: BTreeMap<i32, Timestamp>,
     /// Ports that have or should have TLS enabled. Empty until the cluster ID has been recorded.
-    pub ports: BTreeMap<Port, PortSecrets>,
+    pub ports: BTreeMap<TlsPort, PortSecrets>,
     /// The Secrets for `spec.auth`. `None` until the cluster ID has been recorded.
     pub accounts: Option<AccountSecrets>,
+    /// The Secrets that the Kafka listener has in addition to its entry in `ports`.
+    pub kafka: KafkaSecrets,
 }
 
 impl Security {
     /// Whether the template or any pod has TLS enabled on this port.
-    pub fn has_tls(&self, port: Port) -> bool {
+    pub fn has_tls(&self, port: TlsPort) -> bool {
         let mut all = self.template.iter().chain(self.pods.values());
         all.any(|protection| protection.mode(port) != TlsMode::Disabled)
     }
@@ -43,6 +45,9 @@ pub struct Protection {
     pub clients: TlsMode,
     /// Whether clients must authenticate.
     pub accounts: bool,
+    /// TLS mode of the Kafka listener, or `None` if there is no listener.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kafka: Option<TlsMode>,
 }
 
 impl Protection {
@@ -57,11 +62,17 @@ impl Protection {
     }
 
     /// Returns the TLS mode of a port.
-    pub fn mode(self, port: Port) -> TlsMode {
+    pub fn mode(self, port: TlsPort) -> TlsMode {
         match port {
-            Port::Peers => self.peers,
-            Port::Clients => self.clients,
+            TlsPort::Peers => self.peers,
+            TlsPort::Clients => self.clients,
+            TlsPort::Kafka => self.kafka.unwrap_or_default(),
         }
+    }
+
+    /// Whether there is a Kafka listener that uses TLS.
+    pub fn has_kafka_tls(self) -> bool {
+        self.mode(TlsPort::Kafka) != TlsMode::Disabled
     }
 }
 
@@ -79,8 +90,25 @@ pub struct PortSecrets {
     pub unissued: Option<Unissued>,
     /// The Secret that the pods mount, or `None` if it is missing or unusable.
     pub mounted: Option<Bundle>,
-    /// The CAs in `<name>-client-ca` and when they were published. Always `None` for the peer port.
+    /// The CAs in `<name>-client-ca` and when they were published. Set only for the REST port.
     pub published: Option<(BTreeSet<String>, Timestamp)>,
+}
+
+/// The observed Secrets that keep running Kafka brokers connected.
+#[derive(Clone, Debug, Default)]
+pub struct KafkaSecrets {
+    /// The expiry of each CA in `<name>-kafka-trust`, by fingerprint.
+    pub trusted: BTreeMap<String, Timestamp>,
+    /// The CAs whose keys are in `<name>-kafka-trust`, oldest first. The oldest signs the nodes'
+    /// certificate, because every running broker trusts it.
+    pub signers: Vec<Certificate>,
+    /// The brokers' certificate from cert-manager or the user. If it is unusable, so is the port's
+    /// source.
+    pub given: Option<Bundle>,
+    /// The contents of the Secret `<name>-kafka`, or `None` if it is missing or unusable.
+    pub published: Option<Bundle>,
+    /// When the Secret that the pods mount was last written.
+    pub mounted_at: Option<Timestamp>,
 }
 
 /// A certificate that cert-manager has yet to issue, or has failed to.

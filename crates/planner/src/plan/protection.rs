@@ -4,7 +4,7 @@
 
 use dmq_api::rest::security::TlsMode::{self, Disabled, Permissive, Required};
 use dmq_crd::condition::CERTIFICATES_VALID;
-use dmq_crd::{CertificateSource, Certificates, Port};
+use dmq_crd::{CertificateSource, Certificates, TlsPort};
 
 use super::rotation::is_prepared;
 use super::upgrade;
@@ -23,19 +23,20 @@ pub fn protection(observed: &Observed) -> Protection {
         .is_some_and(|accounts| accounts.mounted.is_some());
     let mut current = security.template.iter().chain(security.pods.values());
     Protection {
-        peers: next_mode(observed, Port::Peers),
-        clients: next_mode(observed, Port::Clients),
+        peers: next_mode(observed, TlsPort::Peers),
+        clients: next_mode(observed, TlsPort::Clients),
         accounts: wanted(observed).accounts && (has_file || current.any(|one| one.accounts)),
+        kafka: next_kafka_mode(observed),
     }
 }
 
 /// Returns the certificate spec for a port, with defaults applied. Returns `None` if TLS is neither
 /// enabled nor requested on that port.
-pub fn certificates(observed: &Observed, port: Port) -> Option<Certificates> {
+pub fn certificates(observed: &Observed, port: TlsPort) -> Option<Certificates> {
     let has_tls = observed.security.has_tls(port);
-    let spec = match observed.cluster.spec.certificates(port) {
+    let spec = match port.certificates(&observed.cluster.spec) {
         Some(spec) => spec.clone(),
-        None if port == Port::Peers && (has_tls || starts_with_tls(observed)) => {
+        None if port == TlsPort::Peers && (has_tls || starts_with_tls(observed)) => {
             Certificates::default()
         }
         None => Certificates {
@@ -63,13 +64,15 @@ pub(super) fn wanted(observed: &Observed) -> Protection {
         Some(_) if pod_without_tls(observed).is_some() => {
             current_mode(observed, port).min(Permissive)
         }
-        Some(_) if port == Port::Clients && accepts_both => Permissive,
+        Some(_) if port == TlsPort::Clients && accepts_both => Permissive,
         Some(_) => Required,
     };
+    let kafka = spec.kafka.as_ref();
     Protection {
-        peers: mode(Port::Peers),
-        clients: mode(Port::Clients),
+        peers: mode(TlsPort::Peers),
+        clients: mode(TlsPort::Clients),
         accounts: spec.auth.as_ref().is_some_and(|auth| auth.required),
+        kafka: kafka.map(|kafka| if kafka.has_tls() { Required } else { Disabled }),
     }
 }
 
@@ -86,7 +89,7 @@ fn starts_with_tls(observed: &Observed) -> bool {
     release.is_none_or(|release| release >= FIRST_WITH_TLS) && (had_tls || !view.had_leader())
 }
 
-fn next_mode(observed: &Observed, port: Port) -> TlsMode {
+fn next_mode(observed: &Observed, port: TlsPort) -> TlsMode {
     let (current, wanted) = (current_mode(observed, port), wanted(observed).mode(port));
     let secrets = observed.security.ports.get(&port);
     let has_files = secrets.is_some_and(|secrets| is_prepared(observed, port, secrets));
@@ -102,9 +105,19 @@ fn next_mode(observed: &Observed, port: Port) -> TlsMode {
     }
 }
 
+/// Nodes do not connect to each other's Kafka listener, so it needs no `permissive` stage. It only
+/// waits for its certificate.
+fn next_kafka_mode(observed: &Observed) -> Option<TlsMode> {
+    let (security, port) = (&observed.security, TlsPort::Kafka);
+    let secrets = security.ports.get(&port);
+    let has_files = secrets.is_some_and(|secrets| is_prepared(observed, port, secrets));
+    let wanted = wanted(observed).kafka;
+    wanted.filter(|mode| *mode == Disabled || has_files || security.has_tls(port))
+}
+
 /// Returns the template's mode or, while the StatefulSet is being recreated, a mode compatible with
 /// all pods.
-fn current_mode(observed: &Observed, port: Port) -> TlsMode {
+fn current_mode(observed: &Observed, port: TlsPort) -> TlsMode {
     let security = &observed.security;
     let of_pods = security.pods.values().map(|pod| pod.mode(port));
     let of_pods = of_pods.reduce(|one, other| if one == other { one } else { Permissive });
@@ -117,7 +130,7 @@ fn current_mode(observed: &Observed, port: Port) -> TlsMode {
 
 /// Whether every pod can talk to a node in `mode`, and Kubernetes has stopped creating pods from
 /// older templates.
-fn all_pods_accept(observed: &Observed, port: Port, mode: TlsMode) -> bool {
+fn all_pods_accept(observed: &Observed, port: TlsPort, mode: TlsMode) -> bool {
     let pods = &observed.security.pods;
     let is_complete = observed.stateful_set.as_ref().is_some_and(|set| {
         set.target_revision().is_some()

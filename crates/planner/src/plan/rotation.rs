@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 
 use dmq_api::rest::security::{TlsMode, TlsResponse};
-use dmq_crd::{CertificateSource, Port, names};
+use dmq_crd::{CertificateSource, TlsPort, names};
 use jiff::{SignedDuration, Timestamp};
 
+use super::kafka;
 use super::types::SecretChange;
 use crate::observed::{Bundle, Certificate, Observed, PortSecrets, Source};
 
@@ -30,13 +31,16 @@ pub enum Rotation {
 }
 
 /// Returns the next rotation step for one port.
-pub fn rotation(observed: &Observed, port: Port, secrets: &PortSecrets) -> Rotation {
+pub fn rotation(observed: &Observed, port: TlsPort, secrets: &PortSecrets) -> Rotation {
+    if port == TlsPort::Kafka {
+        return kafka::rotation(observed, secrets);
+    }
     let mounted = secrets.mounted.as_ref();
     let published = secrets
         .published
         .as_ref()
         .map(|(authorities, _)| authorities);
-    if port == Port::Clients
+    if port == TlsPort::Clients
         && mounted.is_some_and(|mounted| Some(&mounted.authorities) != published)
     {
         return Rotation::Change(SecretChange::Publish);
@@ -84,7 +88,7 @@ pub fn renewal_time(certificate: &Certificate, days: i32) -> Timestamp {
 
 /// Whether pods can start with TLS on this port. TLS is never enabled with a stale certificate left
 /// over from an earlier configuration.
-pub(super) fn is_prepared(observed: &Observed, port: Port, secrets: &PortSecrets) -> bool {
+pub(super) fn is_prepared(observed: &Observed, port: TlsPort, secrets: &PortSecrets) -> bool {
     secrets.mounted.is_some()
         && (observed.security.has_tls(port)
             || matches!(
@@ -94,13 +98,15 @@ pub(super) fn is_prepared(observed: &Observed, port: Port, secrets: &PortSecrets
 }
 
 /// Returns the TLS state that a pod's node has loaded for a port. Returns `None` if the node did
-/// not respond or its release does not support TLS.
-pub(super) fn loaded(observed: &Observed, ordinal: i32, port: Port) -> Option<&TlsResponse> {
+/// not respond or its release does not support TLS, and for the Kafka listener, which nodes do not
+/// report.
+pub(super) fn loaded(observed: &Observed, ordinal: i32, port: TlsPort) -> Option<&TlsResponse> {
     let security = observed.members.get(&ordinal)?.quorum.security.as_ref()?;
-    Some(match port {
-        Port::Peers => &security.peers,
-        Port::Clients => &security.server,
-    })
+    match port {
+        TlsPort::Peers => Some(&security.peers),
+        TlsPort::Clients => Some(&security.server),
+        TlsPort::Kafka => None,
+    }
 }
 
 /// Whether the node has loaded exactly this bundle, or has TLS disabled.
@@ -124,13 +130,13 @@ fn needs_certificate(secrets: &PortSecrets, mounted: &Bundle, now: Timestamp) ->
 
 /// Whether two thirds of the certificate's lifetime have elapsed, or the spec now requests a
 /// shorter lifetime.
-fn is_due(certificate: &Certificate, days: i32, now: Timestamp) -> bool {
+pub(super) fn is_due(certificate: &Certificate, days: i32, now: Timestamp) -> bool {
     now >= renewal_time(certificate, days)
         || now.duration_until(certificate.not_after) > lifetime(days) + MAX_CLOCK_SKEW
 }
 
 /// Whether the certificate expires within a day or a tenth of its lifetime, whichever is shorter.
-fn is_urgent(certificate: &Certificate, now: Timestamp) -> bool {
+pub(super) fn is_urgent(certificate: &Certificate, now: Timestamp) -> bool {
     let lifetime = certificate.not_before.duration_until(certificate.not_after);
     now.duration_until(certificate.not_after) <= (lifetime / 10).min(self::lifetime(1))
 }
@@ -143,7 +149,7 @@ fn lifetime(days: i32) -> SignedDuration {
 /// is down nor a client may delay the switch until the old certificate expires.
 fn reason_to_wait(
     observed: &Observed,
-    port: Port,
+    port: TlsPort,
     secrets: &PortSecrets,
     mounted: &Bundle,
 ) -> Option<Rotation> {
@@ -159,7 +165,7 @@ fn reason_to_wait(
 /// with it.
 fn pod_behind(
     observed: &Observed,
-    port: Port,
+    port: TlsPort,
     mounted: &Bundle,
     counts_silent: bool,
 ) -> Option<Rotation> {
@@ -186,7 +192,7 @@ fn notice(observed: &Observed, secrets: &PortSecrets) -> Option<Rotation> {
         .checked_add(SignedDuration::from_secs(seconds.into()))
         .ok()?;
     // The clients of a recreated resource are still there, although its StatefulSet is not.
-    let has_clients = observed.security.has_tls(Port::Clients)
+    let has_clients = observed.security.has_tls(TlsPort::Clients)
         || (observed.stateful_set.is_none() && observed.is_recreated());
     (observed.now < end && has_clients).then_some(Rotation::WaitForClients(end))
 }

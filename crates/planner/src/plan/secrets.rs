@@ -2,10 +2,11 @@
 //! these steps restarts a pod, so they can run during any operation.
 
 use dmq_api::rest::security::TlsMode;
-use dmq_crd::{CertificateSource, Port, Reason, names};
+use dmq_crd::{CertificateSource, Reason, TlsPort, names};
 use jiff::SignedDuration;
 
 use super::builder::PlanBuilder;
+use super::kafka;
 use super::protection::{pod_without_tls, protection, wanted};
 use super::rotation::{Rotation, is_current, is_prepared, loaded, rotation};
 use super::types::{Action, Requeue, SecretChange};
@@ -94,7 +95,10 @@ pub(super) fn report(view: &View<'_>, plan: &mut PlanBuilder) {
         let message = format!("{why}. The nodes keep using the previous accounts");
         plan.reject(Problem::new(Reason::AccountsUnusable, message));
     }
-    if let Some(problem) = unsupported(view) {
+    for problem in [unsupported(view), kafka::unsupported(view)]
+        .into_iter()
+        .flatten()
+    {
         plan.reject(problem);
     }
     if let Some(problem) = missing_prerequisite(observed) {
@@ -112,12 +116,13 @@ pub(super) fn report(view: &View<'_>, plan: &mut PlanBuilder) {
 /// Reports that the spec requests TLS although the running release does not support it and no
 /// upgrade is in progress.
 fn unsupported(view: &View<'_>) -> Option<Problem> {
-    let is_requested = |port: &Port| {
-        view.spec()
-            .certificates(*port)
+    let is_requested = |port: &TlsPort| {
+        port.certificates(view.spec())
             .is_some_and(|spec| spec.mode != CertificateSource::Disabled)
     };
-    let port = Port::ALL.into_iter().find(is_requested)?;
+    let port = [TlsPort::Peers, TlsPort::Clients]
+        .into_iter()
+        .find(is_requested)?;
     let ordinal =
         pod_without_tls(view.observed).filter(|_| view.updated_pods() == view.size.pods)?;
     let message = format!(
@@ -153,11 +158,17 @@ fn is_taken(observed: &Observed, change: &SecretChange) -> bool {
             .any(|taken| taken.object.ends_with(&format!("/{child}")))
     };
     match change {
+        SecretChange::Trust(TlsPort::Kafka, _)
+        | SecretChange::Issue(TlsPort::Kafka, _)
+        | SecretChange::RecordKafkaTrust { .. } => {
+            is_taken(TlsPort::Kafka.authority_name(name))
+                || is_taken(TlsPort::Kafka.mounted_name(name))
+                || is_taken(names::kafka_trust(name))
+        }
         SecretChange::CreateAuthority(port)
         | SecretChange::Trust(port, _)
         | SecretChange::Issue(port, _) => {
-            is_taken(names::authority(name, *port))
-                || is_taken(names::mounted_certificate(name, *port))
+            is_taken(port.authority_name(name)) || is_taken(port.mounted_name(name))
         }
         _ => !observed.conflicts.is_empty(),
     }
@@ -214,6 +225,7 @@ fn has_earlier_files(observed: &Observed, ordinal: i32) -> bool {
         .as_ref()
         .and_then(|accounts| accounts.mounted.as_ref());
     has_earlier_certificates
+        || kafka::may_have_earlier_files(observed, ordinal)
         || accounts
             .zip(mounted)
             .is_some_and(|(loaded, mounted)| loaded != mounted)

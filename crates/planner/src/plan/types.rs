@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use dmq_crd::status::{Operation, Replacement};
-use dmq_crd::{BackupFile, Port, TokenRole};
+use dmq_crd::{BackupFile, TlsPort, TokenRole};
 
 use crate::desired::Task;
 use crate::observed::{Identity, Leader, Problem, Recovery, Voter};
@@ -159,15 +159,23 @@ pub enum Action {
 #[derive(Clone, Debug, PartialEq)]
 pub enum SecretChange {
     /// Generate a new operator-managed CA, replacing the current one.
-    CreateAuthority(Port),
+    CreateAuthority(TlsPort),
     /// Apply the cert-manager Certificate.
-    Request(Port),
+    Request(TlsPort),
     /// Keep the nodes' certificate and trust exactly these CAs.
-    Trust(Port, BTreeSet<String>),
+    Trust(TlsPort, BTreeSet<String>),
     /// Issue the nodes a certificate from the source and trust exactly these CAs.
-    Issue(Port, BTreeSet<String>),
+    Issue(TlsPort, BTreeSet<String>),
     /// Copy the REST port's CAs into `<name>-client-ca`.
     Publish,
+    /// Write `<name>-kafka-trust` with exactly these CAs.
+    RecordKafkaTrust {
+        trusted: BTreeSet<String>,
+        /// The CAs whose keys to keep too, oldest first.
+        signers: Vec<String>,
+    },
+    /// Write the brokers' certificate and the trusted CAs to `<name>-kafka`.
+    PublishKafka,
     /// Generate a token for applications.
     CreateToken(TokenRole),
     /// Write the nodes' `auth.file`.
@@ -182,6 +190,8 @@ impl fmt::Display for SecretChange {
             Self::Trust(port, _) => write!(f, "update the trusted CAs for {port}"),
             Self::Issue(port, _) => write!(f, "issue a new certificate for {port}"),
             Self::Publish => f.write_str("publish the CAs that clients must trust"),
+            Self::RecordKafkaTrust { .. } => f.write_str("record the CAs that Kafka brokers use"),
+            Self::PublishKafka => f.write_str("publish the certificate for Kafka brokers"),
             Self::CreateToken(role) => write!(f, "create a token for the {} role", role.as_str()),
             Self::WriteAccounts => f.write_str("update the accounts on the nodes"),
         }

@@ -1,12 +1,12 @@
 //! The `CertificatesValid` condition, and certificate expiry and renewal times.
 
 use dmq_crd::condition::CERTIFICATES_VALID;
-use dmq_crd::{CertificateSource, Port, Reason, names};
+use dmq_crd::{CertificateSource, Reason, TlsPort, names};
 use jiff::{SignedDuration, Timestamp};
 
 use super::verdict::Verdict;
 use crate::observed::{Observed, PortSecrets};
-use crate::plan::{Rotation, pod_without_tls, renewal_time, rotation};
+use crate::plan::{Rotation, broker_restart_deadline, pod_without_tls, renewal_time, rotation};
 
 /// How far ahead to warn about an expiring certificate that the operator cannot renew.
 const WARNING: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -25,10 +25,14 @@ pub struct Dates {
 
 impl Dates {
     /// Computes the times for a port. Returns `None` until the pods have a certificate.
-    pub fn of(secrets: &PortSecrets) -> Option<Self> {
+    pub fn of(port: TlsPort, secrets: &PortSecrets) -> Option<Self> {
         let (mounted, spec) = (secrets.mounted.as_ref()?, &secrets.spec);
         let (leaf, signer) = (&mounted.leaf, &mounted.signer);
         let renews = match spec.mode {
+            // The Kafka listener keeps its old CA long after a new one has been created.
+            CertificateSource::SelfManaged if port == TlsPort::Kafka => {
+                Some(renewal_time(leaf, spec.certificate_days))
+            }
             CertificateSource::SelfManaged => Some(
                 renewal_time(leaf, spec.certificate_days)
                     .min(renewal_time(signer, spec.authority_days)),
@@ -74,6 +78,7 @@ pub(super) fn verdict(observed: &Observed) -> Option<Verdict> {
     let ports = observed.security.ports.iter();
     let (states, sentences): (Vec<_>, Vec<_>) = ports
         .map(|(port, secrets)| port_state(observed, *port, secrets))
+        .chain(broker_state(observed))
         .unzip();
     let (status, reason) = match states.into_iter().min()? {
         PortState::Expired => ("False", Reason::CertificateExpired),
@@ -91,9 +96,9 @@ pub(super) fn verdict(observed: &Observed) -> Option<Verdict> {
     ))
 }
 
-fn port_state(observed: &Observed, port: Port, secrets: &PortSecrets) -> (PortState, String) {
+fn port_state(observed: &Observed, port: TlsPort, secrets: &PortSecrets) -> (PortState, String) {
     let (of_source, more) = source(observed, port, secrets);
-    let Some(dates) = Dates::of(secrets) else {
+    let Some(dates) = Dates::of(port, secrets) else {
         return (
             of_source.min(PortState::Missing),
             format!("There is no certificate for {port} yet.{more}"),
@@ -109,8 +114,8 @@ fn port_state(observed: &Observed, port: Port, secrets: &PortSecrets) -> (PortSt
         None if dates.need_attention(observed.now) => (
             PortState::Expiring,
             format!(
-                "or its CA expires at {expires}; renew it at the source configured in \
-                 spec.tls.{port}"
+                "or its CA expires at {expires}; renew it at the source configured in {}",
+                port.field()
             ),
         ),
         Some(renews) => (
@@ -125,9 +130,32 @@ fn port_state(observed: &Observed, port: Port, secrets: &PortSecrets) -> (PortSt
     )
 }
 
+/// Returns the state of the Kafka brokers' certificate, and says when brokers must be restarted.
+fn broker_state(observed: &Observed) -> Option<(PortState, String)> {
+    let secrets = observed.security.ports.get(&TlsPort::Kafka)?;
+    let published = observed.security.kafka.published.as_ref()?;
+    let expires = published.leaf.not_after.min(published.signer.not_after);
+    let name = names::kafka(observed.cluster.instance());
+    let deadline = broker_restart_deadline(observed, secrets);
+    let restart = deadline.map_or_else(String::new, |deadline| {
+        format!(
+            " Brokers that started before it got its new CA must be restarted by {deadline:.0}."
+        )
+    });
+    let unrenewed = (secrets.spec.mode == CertificateSource::Secrets).then_some(expires);
+    let is_near = |end: Timestamp| observed.now.duration_until(end) <= WARNING;
+    let state = if deadline.into_iter().chain(unrenewed).any(is_near) {
+        PortState::Expiring
+    } else {
+        PortState::Valid
+    };
+    let text = format!("The certificate in Secret {name} is valid until {expires}.{restart}");
+    Some((state, text))
+}
+
 /// Returns the state of the certificate source, and a sentence on what the next certificate is
 /// waiting for.
-fn source(observed: &Observed, port: Port, secrets: &PortSecrets) -> (PortState, String) {
+fn source(observed: &Observed, port: TlsPort, secrets: &PortSecrets) -> (PortState, String) {
     let name = observed.cluster.instance();
     if let Some(ordinal) = pod_without_tls(observed) {
         return (

@@ -1,7 +1,7 @@
 //! Certificate metrics.
 
 use dmq_crd::condition::CERTIFICATES_VALID;
-use dmq_crd::{DmqMetadataClusterStatus, Port};
+use dmq_crd::{DmqMetadataClusterStatus, TlsPort};
 use jiff::Timestamp;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -34,9 +34,10 @@ impl CertificateMetrics {
             &object,
             condition.map(|one| (one.status == "True").into()),
         );
-        for port in Port::ALL {
+        for port in TlsPort::ALL {
             let labels = [&object[..], &[("port", port.to_string())]].concat();
-            let dates = security.ports.get(&port).and_then(Dates::of);
+            let secrets = security.ports.get(&port);
+            let dates = secrets.and_then(|secrets| Dates::of(port, secrets));
             set(
                 &self.expires,
                 &labels,

@@ -1,13 +1,13 @@
 //! Tests for the cert-manager Certificate.
 
-use dmq_crd::Port;
+use dmq_crd::TlsPort;
 use serde_json::{Value, json};
 
 use super::super::Desired;
 use super::{cluster, settings};
 
 /// Returns the spec of the Certificate that the quorum `meta` requests.
-fn requested(namespace: &str, port: Port, certificates: Value) -> Value {
+fn requested(namespace: &str, port: TlsPort, certificates: Value) -> Value {
     let (mut cluster, settings) = (cluster("minimal"), settings());
     cluster.metadata.namespace = Some(namespace.to_owned());
     let spec = serde_json::from_value(certificates).unwrap();
@@ -19,7 +19,8 @@ fn requested(namespace: &str, port: Port, certificates: Value) -> Value {
 fn default_common_name_is_a_dns_name_of_at_most_64_bytes() {
     for length in 1..=63 {
         let namespace = "n".repeat(length);
-        let [peers, clients] = Port::ALL.map(|port| requested(&namespace, port, json!({})));
+        let [peers, clients] =
+            [TlsPort::Peers, TlsPort::Clients].map(|port| requested(&namespace, port, json!({})));
         let name = &clients["commonName"];
         assert!(name.as_str().unwrap().len() <= 64, "{name}");
         assert!(clients["dnsNames"].as_array().unwrap().contains(name));
@@ -29,7 +30,7 @@ fn default_common_name_is_a_dns_name_of_at_most_64_bytes() {
 
 #[test]
 fn common_name_can_be_chosen_or_omitted() {
-    let name = |given| requested("queue", Port::Peers, given)["commonName"].clone();
+    let name = |given| requested("queue", TlsPort::Peers, given)["commonName"].clone();
     assert_eq!(name(json!({})), "meta.queue.svc");
     assert_eq!(name(json!({"commonName": "a.example"})), "a.example");
     assert_eq!(name(json!({"commonName": ""})), Value::Null);
@@ -45,7 +46,7 @@ fn key_type_sets_algorithm_and_size() {
         (Some("RSA4096"), "RSA", 4096),
     ] {
         assert_eq!(
-            requested("queue", Port::Peers, json!({"keyType": key_type}))["privateKey"],
+            requested("queue", TlsPort::Peers, json!({"keyType": key_type}))["privateKey"],
             json!({"algorithm": algorithm, "size": size, "rotationPolicy": "Always"})
         );
     }

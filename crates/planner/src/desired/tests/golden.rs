@@ -54,7 +54,10 @@ fn owned_resources_match_the_golden_files() {
         .flat_map(|case| {
             let cluster = cluster(case);
             let id = cluster_id(&cluster);
-            let desired = Desired::new(&cluster, &settings, &id);
+            let mut desired = Desired::new(&cluster, &settings, &id);
+            if cluster.spec.kafka.is_some() {
+                desired = desired.with_protection(super::kafka::LISTENING);
+            }
             let mut children = desired.children();
             children.push(Child::of(&desired.stateful_set(cluster.spec.replicas)));
             let config = desired.config_map().data.unwrap_or_default();

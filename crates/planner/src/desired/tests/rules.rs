@@ -210,7 +210,8 @@ fn only_disabled_resources_are_deleted() {
         assert!(gone.iter().all(|gone| !made.contains(gone)), "{case}");
         assert_eq!(
             made.len() + gone.len(),
-            9,
+            // `spec.kafka` cannot be removed, so its Service and ConfigMap are never deleted.
+            if cluster.spec.kafka.is_some() { 11 } else { 9 },
             "{case}: every resource should be either applied or deleted"
         );
     }

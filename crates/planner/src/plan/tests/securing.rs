@@ -1,12 +1,13 @@
 //! Tests that nodes stay connected while TLS is enabled or disabled, certificates are renewed and
 //! CAs are replaced.
 
+mod kafka;
 mod model;
 
 use std::sync::Arc;
 
 use dmq_api::rest::security::TlsMode;
-use dmq_crd::Port::{self, Clients, Peers};
+use dmq_crd::TlsPort::{self, Clients, Peers};
 use dmq_crd::{Auth, CertificateSource, Reason, TokenRole};
 use proptest::collection::vec;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
@@ -38,6 +39,9 @@ fn nodes_stay_connected_in_any_order_of_events() {
         TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let walked = runner.run(&vec((0..20_u8, 0..3_u8), 0..150), |events| {
         let mut quorum = Secured::plain();
+        if events.len() % 2 == 1 {
+            quorum.ask_for_kafka("{}");
+        }
         for (kind, which) in events {
             apply_event(&mut quorum, kind, which);
             quorum.assert_connected();
@@ -67,7 +71,7 @@ fn apply_event(quorum: &mut Secured, kind: u8, which: u8) {
                 .seen
                 .security
                 .ports
-                .get_mut(&Port::ALL[usize::from(kind - 1)])
+                .get_mut(&TlsPort::ALL[usize::from(kind - 1)])
             {
                 secrets.source = source;
             }

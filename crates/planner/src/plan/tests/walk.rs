@@ -343,6 +343,10 @@ fn random_walks_are_safe_and_converge() {
             World::new(replicas)
         };
         world.cluster.spec.update_strategy.pause_on_failure = pause;
+        if events.len() % 5 == 0 {
+            // This model has no Secrets. The walks in `securing` cover the certificates.
+            world.cluster.spec.kafka = Some(serde_yaml::from_str("tls: {mode: Disabled}").unwrap());
+        }
         let mut mine = Log::default();
         for event in &events {
             apply_event(&mut world, event, &mut mine);

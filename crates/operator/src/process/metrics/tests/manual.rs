@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use dmq_crd::condition::{BACKUP_HEALTHY, CERTIFICATES_VALID};
 use dmq_crd::status::OperationType;
-use dmq_crd::{Certificates, DmqMetadataClusterStatus, Port};
+use dmq_crd::{Certificates, DmqMetadataClusterStatus, TlsPort};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::json;
@@ -73,7 +73,7 @@ fn peer_tls() -> Security {
         published: None,
     };
     Security {
-        ports: BTreeMap::from([(Port::Peers, secrets)]),
+        ports: BTreeMap::from([(TlsPort::Peers, secrets)]),
         ..Security::default()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use dmq_crd::{CertificateSource, Certificates, DmqMetadataCluster, Port};
+use dmq_crd::{CertificateSource, Certificates, DmqMetadataCluster, TlsPort};
 use kube::runtime::controller::Action as Next;
 use kube::runtime::reflector::{self, Store};
 use kube::runtime::watcher::Event;
@@ -166,7 +166,7 @@ async fn changed_or_deleted_certificate_triggers_a_reconcile() {
         mounted: None,
         published: None,
     };
-    seen.observed.security.ports.insert(Port::Peers, port);
+    seen.observed.security.ports.insert(TlsPort::Peers, port);
     let known = serde_json::from_value(metadata("1")).unwrap();
     seen.children.insert("Certificate", known);
     let seen = suspended(seen);

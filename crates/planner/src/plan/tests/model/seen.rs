@@ -36,7 +36,7 @@ impl World {
                 .map_or(CreateOnce::Absent, CreateOnce::Set),
             recovery: self.recovery.clone(),
             token: self.token,
-            security: crate::observed::Security::default(),
+            security: self.security(),
             stateful_set: None,
             pods: self
                 .pods

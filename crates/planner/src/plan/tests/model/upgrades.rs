@@ -2,12 +2,13 @@
 //! them.
 
 use dmq_api::rest::features::FeaturesResponse;
+use dmq_api::rest::security::TlsMode;
 use dmq_crd::names::annotation;
 use dmq_crd::{MaintenanceWindow, UpdateType};
 
 use super::operator::Stopped;
 use super::{Template, World};
-use crate::observed::{Author, Observed};
+use crate::observed::{Author, Observed, Protection, Security};
 
 /// The maintenance window is open for the first minute of every five.
 const EVERY: i64 = 300;
@@ -29,6 +30,18 @@ impl World {
         revisions
             .zip(pod)
             .map_or(0, |(revisions, pod)| revisions[pod.revision].level())
+    }
+
+    /// Returns the security settings. A Kafka listener is in the template from the start.
+    pub(super) fn security(&self) -> Security {
+        let template = self.cluster.spec.kafka.as_ref().map(|_| Protection {
+            kafka: Some(TlsMode::Disabled),
+            ..Protection::default()
+        });
+        Security {
+            template,
+            ..Security::default()
+        }
     }
 
     /// Returns the feature levels that the controller reports.

@@ -5,12 +5,15 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
 
 use dmq_api::rest::security::{SecurityResponse, TlsMode, TlsResponse};
-use dmq_crd::{Port, Tls};
+use dmq_crd::{Tls, TlsPort};
 use jiff::SignedDuration;
 
 use crate::observed::{Bundle, Certificate, Observed, PortSecrets, Protection, Source};
 use crate::plan::tests::scene::Scene;
 use crate::plan::{Action, SecretChange, certificates, plan, protection};
+
+/// The ports on which nodes connect to each other.
+const BETWEEN_NODES: [TlsPort; 2] = [TlsPort::Peers, TlsPort::Clients];
 
 /// All state is kept in the observation, so each reconcile could come from a different operator
 /// instance.
@@ -47,11 +50,23 @@ impl Secured {
         self.observe();
     }
 
-    pub(super) fn port(&mut self, port: Port) -> &mut PortSecrets {
+    /// Sets `spec.kafka`, as a user would.
+    pub(super) fn ask_for_kafka(&mut self, kafka: &str) {
+        let kafka = serde_yaml::from_str(kafka).unwrap();
+        Arc::make_mut(&mut self.seen.cluster).spec.kafka = Some(kafka);
+        self.observe();
+    }
+
+    /// Reconciles until no Secret changes.
+    pub(super) fn reconcile_secrets(&mut self) {
+        assert!((0..8).any(|_| self.reconcile(&[]).is_empty()));
+    }
+
+    pub(super) fn port(&mut self, port: TlsPort) -> &mut PortSecrets {
         self.seen.security.ports.get_mut(&port).unwrap()
     }
 
-    pub(super) fn mounted(&mut self, port: Port) -> Bundle {
+    pub(super) fn mounted(&mut self, port: TlsPort) -> Bundle {
         self.port(port).mounted.clone().unwrap()
     }
 
@@ -99,7 +114,7 @@ impl Secured {
     /// Makes the node load the current Secrets.
     pub(super) fn load(&mut self, ordinal: i32) {
         let [peers, server] =
-            Port::ALL.map(|port| match self.seen.security.pods[&ordinal].mode(port) {
+            BETWEEN_NODES.map(|port| match self.seen.security.pods[&ordinal].mode(port) {
                 TlsMode::Disabled => TlsResponse::default(),
                 mode => {
                     let Bundle {
@@ -122,7 +137,7 @@ impl Secured {
 
     /// Asserts that every node can connect to every other node on both ports.
     pub(super) fn assert_connected(&self) {
-        for port in Port::ALL {
+        for port in BETWEEN_NODES {
             let nodes = [0, 1, 2]
                 .map(|ordinal| crate::plan::rotation::loaded(&self.seen, ordinal, port).unwrap());
             for (caller, called) in nodes.iter().flat_map(|one| nodes.map(|other| (one, other))) {
@@ -152,7 +167,7 @@ impl Secured {
         }
     }
 
-    fn certificate(&mut self, signer: &str, days: i32) -> Certificate {
+    pub(super) fn certificate(&mut self, signer: &str, days: i32) -> Certificate {
         self.made += 1;
         Certificate {
             fingerprint: format!("{} by {signer}", self.made),
@@ -163,7 +178,7 @@ impl Secured {
     }
 
     fn observe(&mut self) {
-        for port in Port::ALL {
+        for port in TlsPort::ALL {
             let before = self.seen.security.ports.remove(&port);
             let Some(spec) = certificates(&self.seen, port) else {
                 continue;
@@ -184,7 +199,56 @@ impl Secured {
         }
     }
 
+    fn record_kafka_trust(&mut self, trusted: BTreeSet<String>, signers: &[String]) {
+        let (newest, own) = match self.port(TlsPort::Kafka).source.clone() {
+            Source::Own(Some(own)) => (own.clone(), Some(own)),
+            Source::Given(Ok(given)) => (given.signer, None),
+            other => panic!("cannot record the CA of {other:?}"),
+        };
+        let kafka = &mut self.seen.security.kafka;
+        let expiry = |one: String| {
+            let end = kafka.trusted.get(&one).copied();
+            (one, end.unwrap_or(newest.not_after))
+        };
+        kafka.trusted = trusted.into_iter().map(expiry).collect();
+        let known = || kafka.signers.iter().chain(&own);
+        let find = |one: &String| known().find(|it| it.fingerprint == *one).unwrap().clone();
+        kafka.signers = signers.iter().map(find).collect();
+    }
+
+    fn publish_kafka(&mut self) {
+        let (leaf, signer) =
+            if let Source::Own(Some(own)) = self.port(TlsPort::Kafka).source.clone() {
+                let mut leaf = self.certificate(&own.fingerprint, 1);
+                leaf.not_after = own.not_after;
+                (leaf, own)
+            } else {
+                let given = self.seen.security.kafka.given.clone().unwrap();
+                (given.leaf, given.signer)
+            };
+        let kafka = &mut self.seen.security.kafka;
+        kafka.published = Some(Bundle {
+            leaf,
+            signer,
+            authorities: kafka.trusted.keys().cloned().collect(),
+        });
+    }
+
+    /// Returns the source of the nodes' next certificate.
+    fn next_source(&mut self, port: TlsPort) -> Source {
+        match self.seen.security.kafka.signers.first().cloned() {
+            Some(signer) if port == TlsPort::Kafka => Source::Own(Some(signer)),
+            _ => self.port(port).source.clone(),
+        }
+    }
+
     fn carry_out(&mut self, change: SecretChange) {
+        if matches!(
+            change,
+            SecretChange::Trust(TlsPort::Kafka, _) | SecretChange::Issue(TlsPort::Kafka, _)
+        ) {
+            self.seen.security.kafka.mounted_at = Some(self.seen.now);
+        }
         match change {
             SecretChange::CreateAuthority(port) => {
                 let days = self.port(port).spec.authority_days;
@@ -195,7 +259,7 @@ impl Secured {
             }
             SecretChange::Issue(port, authorities) => {
                 let days = self.port(port).spec.certificate_days;
-                let (leaf, signer) = match self.port(port).source.clone() {
+                let (leaf, signer) = match self.next_source(port) {
                     Source::Own(Some(signer)) => {
                         (self.certificate(&signer.fingerprint, days), signer)
                     }
@@ -209,9 +273,13 @@ impl Secured {
                 });
             }
             SecretChange::Publish => {
-                self.port(Port::Clients).published =
-                    Some((self.mounted(Port::Clients).authorities, self.seen.now));
+                self.port(TlsPort::Clients).published =
+                    Some((self.mounted(TlsPort::Clients).authorities, self.seen.now));
             }
+            SecretChange::RecordKafkaTrust { trusted, signers } => {
+                self.record_kafka_trust(trusted, &signers)
+            }
+            SecretChange::PublishKafka => self.publish_kafka(),
             SecretChange::Request(_)
             | SecretChange::CreateToken(_)
             | SecretChange::WriteAccounts => {}

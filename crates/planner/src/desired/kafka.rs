@@ -1,0 +1,105 @@
+//! Implements `spec.kafka`: the listener's node settings, and the ConfigMap for brokers.
+
+use dmq_crd::names::{self, KAFKA_TLS_DIR, key};
+use dmq_crd::{Kafka, SaslMechanism, TlsPort};
+use dmq_settings::{Setting, table};
+use k8s_openapi::api::core::v1::ConfigMap;
+
+use super::effective;
+use super::meta::Desired;
+
+/// Number of pods among the bootstrap servers. With up to five nodes, every majority includes one.
+const BOOTSTRAP_PODS: i32 = 3;
+
+impl<'a> Desired<'a> {
+    /// Returns `spec.kafka` if new pods run the listener. They do not until its certificate exists,
+    /// so that enabling it changes the pod template only once.
+    pub(super) fn kafka_listener(&self) -> Option<&'a Kafka> {
+        self.protection.kafka.and(self.cluster.spec.kafka.as_ref())
+    }
+
+    /// Returns the listener's settings. Each node advertises its hostname in the address book.
+    pub(super) fn kafka_settings(&self) -> Vec<(Setting, String)> {
+        let Some(kafka) = self.kafka_listener() else {
+            return Vec::new();
+        };
+        let mut super_users = kafka.super_users.clone();
+        let broker = format!("User:CN={}", names::kafka_broker(self.name()));
+        if kafka.has_tls() && kafka.has_authorizer() && !super_users.contains(&broker) {
+            super_users.push(broker);
+        }
+        // A node does not start with PLAIN until the accounts are mounted.
+        let mechanisms = kafka.sasl_mechanisms.iter();
+        let mechanisms: Vec<&str> = mechanisms
+            .filter(|mechanism| **mechanism != SaslMechanism::Plain || self.protection.accounts)
+            .map(|mechanism| mechanism.as_str())
+            .collect();
+        let mut settings = vec![
+            (table::KAFKA_PORT, kafka.port.to_string()),
+            (table::KAFKA_NODE_ID_BASE, kafka.node_id_base.to_string()),
+            (table::KAFKA_SUPER_USERS, super_users.join(";")),
+            (
+                table::KAFKA_ALLOW_IF_NO_ACL,
+                kafka.allow_everyone_if_no_acl_found.to_string(),
+            ),
+            (table::KAFKA_SASL_MECHANISMS, mechanisms.join(",")),
+        ];
+        settings.retain(|(_, value)| !value.is_empty());
+        settings.extend(self.tls_settings(TlsPort::Kafka));
+        settings
+    }
+
+    /// Returns the hostname of the bootstrap Service.
+    pub(super) fn kafka_host(&self) -> String {
+        let domain = effective::cluster_domain(self.cluster, self.settings);
+        let service = names::kafka(self.name());
+        format!("{service}.{}.svc.{domain}", self.namespace())
+    }
+
+    /// Builds the ConfigMap for brokers, once the cluster ID is known.
+    pub(super) fn kafka_config_map(&self) -> Option<ConfigMap> {
+        let (kafka, cluster_id) = (self.cluster.spec.kafka.as_ref()?, self.known_cluster_id()?);
+        let servers = self.bootstrap_servers(kafka.port);
+        let data = [
+            (key::KAFKA_CLUSTER_ID, cluster_id.to_owned()),
+            (key::KAFKA_PROPERTIES, properties(kafka, &servers)),
+            (key::KAFKA_BOOTSTRAP_SERVERS, servers),
+        ];
+        Some(ConfigMap {
+            metadata: self.meta(names::kafka(self.name())),
+            data: Some(data.map(|(key, value)| (key.to_owned(), value)).into()),
+            ..ConfigMap::default()
+        })
+    }
+
+    /// A broker reads this list once, and asks only these servers when it has lost the leader. The
+    /// Service stays valid through any scaling. It is not enough alone, because a broker keeps its
+    /// connection through the Service even if the node at the other end is cut off from the quorum.
+    fn bootstrap_servers(&self, port: u16) -> String {
+        let pods = 0..self.cluster.spec.replicas.min(BOOTSTRAP_PODS);
+        let pods = pods.map(|ordinal| effective::host(self.cluster, self.settings, ordinal));
+        let hosts = std::iter::once(self.kafka_host()).chain(pods);
+        let servers: Vec<String> = hosts.map(|host| format!("{host}:{port}")).collect();
+        servers.join(",")
+    }
+}
+
+/// Renders `broker.properties`. The TLS configs have the listener's prefix, so that they leave the
+/// broker's other listeners alone.
+fn properties(kafka: &Kafka, servers: &str) -> String {
+    let mut lines = vec![
+        "controller.listener.names=CONTROLLER\n".to_owned(),
+        format!("{}={servers}\n", key::KAFKA_BOOTSTRAP_SERVERS),
+    ];
+    if kafka.has_tls() {
+        for (store, file) in [
+            ("keystore", key::KEYSTORE),
+            ("truststore", key::AUTHORITIES),
+        ] {
+            let prefix = format!("listener.name.controller.ssl.{store}");
+            lines.push(format!("{prefix}.type=PEM\n"));
+            lines.push(format!("{prefix}.location={KAFKA_TLS_DIR}/{file}\n"));
+        }
+    }
+    lines.concat()
+}

@@ -1,0 +1,185 @@
+//! Tests for `spec.kafka`: the pod template, and the resources that brokers use.
+
+use dmq_api::rest::security::TlsMode;
+use dmq_crd::{DmqMetadataCluster, TlsPort};
+use serde_json::{Value, json};
+
+use super::super::{Desired, Task, invalid};
+use super::{cluster, settings};
+use crate::observed::Protection;
+
+/// The pod template's settings once the listener's certificate exists.
+pub(super) const LISTENING: Protection = Protection {
+    peers: TlsMode::Disabled,
+    clients: TlsMode::Disabled,
+    accounts: false,
+    kafka: Some(TlsMode::Required),
+};
+
+fn with_kafka(kafka: Value) -> DmqMetadataCluster {
+    let mut cluster = cluster("minimal");
+    cluster.spec.kafka = Some(serde_json::from_value(kafka).unwrap());
+    cluster
+}
+
+fn template(cluster: &DmqMetadataCluster, protection: Protection) -> Value {
+    let settings = settings();
+    let desired = Desired::new(cluster, &settings, "dmq").with_protection(protection);
+    json!(desired.stateful_set(3).spec.unwrap().template)
+}
+
+fn variable(kafka: Value, protection: Protection, name: &str) -> Value {
+    let template = template(&with_kafka(kafka), protection);
+    let all = template["spec"]["containers"][0]["env"].as_array().unwrap();
+    let found = all.iter().find(|variable| variable["name"] == name);
+    found.map_or(Value::Null, |variable| variable["value"].clone())
+}
+
+fn published(cluster: &DmqMetadataCluster, cluster_id: &str) -> Value {
+    let map = Desired::new(cluster, &settings(), cluster_id).kafka_config_map();
+    json!(map.and_then(|map| map.data))
+}
+
+#[test]
+fn template_is_unchanged_until_the_listener_can_start() {
+    let off = Protection::default();
+    assert_eq!(
+        template(&with_kafka(json!({})), off),
+        template(&cluster("minimal"), off)
+    );
+}
+
+#[test]
+fn protection_annotation_is_unchanged_without_kafka() {
+    let protection = Protection {
+        peers: TlsMode::Required,
+        ..Protection::default()
+    };
+    assert_eq!(
+        json!(protection),
+        json!({"peers": "required", "clients": "disabled", "accounts": false})
+    );
+}
+
+/// Older releases exit on an unknown flag or config key, but ignore unknown variables.
+#[test]
+fn listener_adds_no_flags_or_config_keys() {
+    let before = template(&cluster("minimal"), Protection::default());
+    let after = template(&with_kafka(json!({"superUsers": ["User:a"]})), LISTENING);
+    for same in [
+        "/spec/containers/0/args",
+        "/spec/initContainers",
+        "/metadata/annotations/dmq.io~1config-hash",
+    ] {
+        assert_eq!(before.pointer(same).unwrap(), after.pointer(same).unwrap());
+    }
+}
+
+#[test]
+fn brokers_are_super_users_only_if_the_authorizer_is_on() {
+    let users = |kafka| variable(kafka, LISTENING, "DMQ_KAFKA_SUPER_USERS");
+    assert_eq!(users(json!({})), Value::Null);
+    assert_eq!(
+        users(json!({"allowEveryoneIfNoAclFound": true})),
+        "User:CN=meta-broker"
+    );
+    assert_eq!(
+        users(json!({"superUsers": ["User:a"]})),
+        "User:a;User:CN=meta-broker"
+    );
+    assert_eq!(
+        users(json!({"superUsers": ["User:a"], "tls": {"mode": "Disabled"}})),
+        "User:a"
+    );
+}
+
+#[test]
+fn super_users_cannot_expand_variables_or_add_principals() {
+    let kafka = json!({"superUsers": ["User:$(STORE_USER)"]});
+    assert_eq!(
+        variable(kafka, LISTENING, "DMQ_KAFKA_SUPER_USERS"),
+        "User:$$(STORE_USER);User:CN=meta-broker"
+    );
+    for (user, violations) in [
+        ("User:a", 0),
+        ("User:a;User:b", 1),
+        ("User:a\n", 1),
+        ("User:a,User:b", 1),
+        ("User:\u{a0}", 1),
+    ] {
+        let cluster = with_kafka(json!({"superUsers": [user]}));
+        assert_eq!(invalid(&cluster, &settings()).len(), violations, "{user}");
+    }
+}
+
+#[test]
+fn sasl_plain_waits_for_the_accounts() {
+    let kafka = json!({"superUsers": ["User:a"], "saslMechanisms": ["PLAIN", "SCRAM-SHA-512"]});
+    for (accounts, expected) in [(false, "SCRAM-SHA-512"), (true, "PLAIN,SCRAM-SHA-512")] {
+        let protection = Protection {
+            accounts,
+            ..LISTENING
+        };
+        let found = variable(kafka.clone(), protection, "DMQ_KAFKA_SASL_MECHANISMS");
+        assert_eq!(found, expected);
+    }
+}
+
+#[test]
+fn bootstrap_servers_survive_scaling_and_are_in_the_certificate() {
+    let (mut cluster, settings) = (with_kafka(json!({})), settings());
+    let three = published(&cluster, "dmq");
+    cluster.spec.replicas = 7;
+    assert_eq!(published(&cluster, "dmq"), three);
+    cluster.spec.replicas = 1;
+    let names = Desired::new(&cluster, &settings, "dmq").needed_names(TlsPort::Kafka);
+    let servers = three["controller.quorum.bootstrap.servers"].as_str();
+    let servers: Vec<&str> = servers.unwrap().split(',').collect();
+    assert_eq!(servers[0], "meta-kafka.queue.svc.cluster.local:9094");
+    assert_eq!(servers.len(), 4);
+    for server in servers {
+        assert!(names.contains(server.trim_end_matches(":9094")), "{server}");
+    }
+}
+
+#[test]
+fn config_map_waits_for_the_cluster_id_of_a_backup() {
+    assert_eq!(published(&with_kafka(json!({})), ""), Value::Null);
+}
+
+#[test]
+fn broker_properties_have_no_stores_without_tls() {
+    let data = published(&with_kafka(json!({"tls": {"mode": "Disabled"}})), "dmq");
+    let properties = data["broker.properties"].as_str().unwrap();
+    assert_eq!(properties.lines().count(), 2, "{properties}");
+}
+
+/// A task has no `--auth.file` flag, without which the listener's settings can be invalid.
+#[test]
+fn task_pod_has_no_listener() {
+    let (cluster, settings) = (with_kafka(json!({})), settings());
+    let desired = Desired::new(&cluster, &settings, "dmq").with_protection(LISTENING);
+    let pod = desired.task_pod(&Task {
+        name: "meta-0-recover".to_owned(),
+        ordinal: 0,
+        command: vec!["recover".to_owned()],
+        volumes: Vec::new(),
+    });
+    let text = json!(pod).to_string().to_lowercase();
+    assert!(!text.contains("kafka"), "{text}");
+}
+
+#[test]
+fn cert_manager_issues_a_long_lived_pkcs8_certificate_for_brokers() {
+    let tls = json!({"mode": "CertManager", "issuerRef": {"name": "ca"}, "commonName": "nodes"});
+    let (cluster, settings) = (with_kafka(json!({"tls": tls})), settings());
+    let spec = &cluster.spec.kafka.as_ref().unwrap().tls;
+    let all = Desired::new(&cluster, &settings, "dmq").certificate_requests(TlsPort::Kafka, spec);
+    let (nodes, brokers) = (&all[0].body["spec"], &all[1].body["spec"]);
+    assert_eq!(nodes["secretName"], "meta-kafka-issued");
+    assert_eq!(nodes.get("uris"), None);
+    assert_eq!(brokers["secretName"], "meta-kafka-broker-issued");
+    assert_eq!(brokers["commonName"], "meta-broker");
+    assert_eq!(brokers["duration"], "43800h0m0s");
+    assert_eq!(brokers["privateKey"]["encoding"], "PKCS8");
+}

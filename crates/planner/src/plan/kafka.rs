@@ -1,0 +1,149 @@
+//! Plans the certificates of the Kafka listener, and reports a quorum that cannot serve Kafka.
+//!
+//! A broker reads its key store and trust store only at startup, so its CA cannot be replaced the
+//! way [`super::rotation`] does it. Instead, every CA stays trusted until it expires, and the nodes
+//! present a certificate from the oldest CA for as long as they can. The CAs and their keys are in
+//! `<name>-kafka-trust`, so deleting that Secret revokes all but the newest CA.
+
+use std::collections::BTreeSet;
+
+use dmq_crd::{CertificateSource, FeatureLevelRaise, Reason, TlsPort};
+use jiff::{SignedDuration, Timestamp};
+
+use super::features;
+use super::rotation::{Rotation, is_due, is_urgent};
+use super::types::SecretChange;
+use super::view::View;
+use crate::observed::{Bundle, Certificate, KafkaSecrets, Observed, PortSecrets, Problem, Source};
+
+/// The lowest feature level at which a quorum serves Kafka.
+const LEVEL: u32 = 6;
+/// The nodes leave a certificate or CA at most this long before it expires; see [`is_urgent`].
+const LAST_DAY: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns the next step for the listener's Secrets. The nodes trust a CA before brokers get a
+/// certificate from it.
+pub(super) fn rotation(observed: &Observed, secrets: &PortSecrets) -> Rotation {
+    let (kafka, now) = (&observed.security.kafka, observed.now);
+    if secrets.spec.mode == CertificateSource::Disabled {
+        return Rotation::Done;
+    }
+    if secrets.needs_request {
+        return Rotation::Change(SecretChange::Request(TlsPort::Kafka));
+    }
+    let (own, mut trusted) = match &secrets.source {
+        Source::Own(Some(own)) if !is_due(own, secrets.spec.authority_days, now) => {
+            (Some(own), BTreeSet::from([own.fingerprint.clone()]))
+        }
+        Source::Own(_) => return Rotation::Change(SecretChange::CreateAuthority(TlsPort::Kafka)),
+        Source::Given(Ok(given)) => (None, given.authorities.clone()),
+        Source::Given(Err(why)) => return Rotation::Unusable(why.clone()),
+    };
+    if let Some(given) = &kafka.given {
+        trusted.extend(given.authorities.iter().cloned());
+    }
+    let unexpired = kafka.trusted.iter().filter(|(_, end)| now < **end);
+    trusted.extend(unexpired.map(|(fingerprint, _)| fingerprint.clone()));
+    let kept = kafka.signers.iter().filter(|kept| !is_urgent(kept, now));
+    let signers = kept.chain(own.filter(|own| !kafka.signers.contains(own)));
+    if !trusted.iter().eq(kafka.trusted.keys()) || !signers.clone().eq(&kafka.signers) {
+        let signers = signers.map(|one| one.fingerprint.clone()).collect();
+        return Rotation::Change(SecretChange::RecordKafkaTrust { trusted, signers });
+    }
+    let mounted = secrets.mounted.as_ref();
+    let Some(mounted) = mounted.filter(|it| !needs_certificate(kafka, secrets, it, now)) else {
+        return Rotation::Change(SecretChange::Issue(TlsPort::Kafka, trusted));
+    };
+    if mounted.authorities != trusted {
+        return Rotation::Change(SecretChange::Trust(TlsPort::Kafka, trusted));
+    }
+    let is_published = kafka.published.as_ref().is_some_and(|published| {
+        let is_latest = match &kafka.given {
+            Some(given) => given.leaf == published.leaf,
+            None => own == Some(&published.signer),
+        };
+        is_latest && published.authorities == trusted
+    });
+    if is_published {
+        return Rotation::Done;
+    }
+    Rotation::Change(SecretChange::PublishKafka)
+}
+
+/// Whether the nodes should get a new certificate now.
+fn needs_certificate(
+    kafka: &KafkaSecrets,
+    secrets: &PortSecrets,
+    mounted: &Bundle,
+    now: Timestamp,
+) -> bool {
+    let (signer, is_outdated) = match (kafka.signers.first(), &secrets.source) {
+        (Some(signer), _) => (
+            signer,
+            *signer != mounted.signer
+                || mounted.leaf.names != secrets.names
+                || is_due(&mounted.leaf, secrets.spec.certificate_days, now),
+        ),
+        (None, Source::Given(Ok(given))) => (&given.signer, given.leaf != mounted.leaf),
+        (None, _) => return false,
+    };
+    // Without the old CA's key, the mounted certificate is the last one that old brokers accept.
+    let must_keep = *signer != mounted.signer
+        && kafka.trusted.contains_key(&mounted.signer.fingerprint)
+        && !is_urgent(&mounted.leaf, now)
+        && !is_urgent(&mounted.signer, now);
+    is_outdated && !must_keep
+}
+
+/// During a CA rotation, returns the time by which brokers that started before it must have been
+/// restarted.
+pub fn broker_restart_deadline(observed: &Observed, secrets: &PortSecrets) -> Option<Timestamp> {
+    let (kafka, mounted) = (&observed.security.kafka, secrets.mounted.as_ref()?);
+    let newest: &Certificate = match &secrets.source {
+        Source::Own(own) => own.as_ref()?,
+        Source::Given(given) => &given.as_ref().ok()?.signer,
+    };
+    if *newest == mounted.signer {
+        return None;
+    }
+    let is_renewable = kafka.signers.contains(&mounted.signer);
+    let leaf = (!is_renewable).then_some(mounted.leaf.not_after);
+    let ends = kafka.trusted.values().copied().chain(leaf);
+    Some(ends.filter(|end| observed.now < *end).min()? - LAST_DAY)
+}
+
+/// Whether the listener's Secret was written after the pod was created or last notified. Nodes do
+/// not report which certificate the listener has loaded.
+pub(super) fn may_have_earlier_files(observed: &Observed, ordinal: i32) -> bool {
+    let security = &observed.security;
+    let created = observed.pods.get(&ordinal).map(|pod| pod.created);
+    let refreshed = security.notified_at.get(&ordinal).copied().max(created);
+    let pod = security.pods.get(&ordinal);
+    pod.is_some_and(|pod| pod.has_kafka_tls()) && refreshed < security.kafka.mounted_at
+}
+
+/// Reports that the quorum will not serve Kafka until the user acts. The pods still run, because
+/// older releases ignore the listener's settings.
+pub(super) fn unsupported(view: &View<'_>) -> Option<Problem> {
+    let observed = view.observed;
+    let leader = observed.leader.as_ref()?;
+    let is_applied = observed.stateful_set.as_ref()?.applied;
+    if view.spec().kafka.is_none() || !is_applied || view.updated_pods() != view.size.pods {
+        return None;
+    }
+    let message = if leader.features.as_ref()?.supported_max < LEVEL {
+        "spec.kafka has no effect, because the running release has no Kafka listener. Upgrade the \
+         quorum to version 0.2.0 or later"
+            .to_owned()
+    } else {
+        let level = features::behind(leader)?.feature_level;
+        if level >= LEVEL || view.strategy().feature_level != FeatureLevelRaise::Manual {
+            return None;
+        }
+        format!(
+            "spec.kafka requires feature level {LEVEL}, but the active level is {level}. Set \
+             spec.updateStrategy.featureLevel to Automatic to raise it, which rules out a rollback"
+        )
+    };
+    Some(Problem::new(Reason::InvalidSpec, message))
+}

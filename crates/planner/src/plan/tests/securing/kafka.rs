@@ -1,0 +1,233 @@
+//! Tests that Kafka brokers, which read their certificates only at startup, stay connected.
+
+use std::sync::Arc;
+
+use dmq_api::rest::security::TlsMode;
+use dmq_crd::TlsPort::Kafka;
+use dmq_crd::{FeatureLevelRaise, Reason};
+use proptest::collection::vec;
+use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+
+use super::condition;
+use super::model::Secured;
+use crate::observed::{Bundle, Protection, Source};
+use crate::plan::tests::scene::{PlanExt as _, Scene};
+use crate::plan::{Action, broker_restart_deadline, plan};
+
+fn with_kafka(spec: &str) -> Secured {
+    let mut quorum = Secured::plain();
+    quorum.ask_for_kafka(spec);
+    quorum.settle();
+    quorum
+}
+
+/// Returns what a broker that starts now would load.
+fn start_broker(quorum: &Secured) -> Bundle {
+    quorum.seen.security.kafka.published.clone().unwrap()
+}
+
+fn connects(quorum: &mut Secured, broker: &Bundle) -> bool {
+    let (nodes, now) = (quorum.mounted(Kafka), quorum.seen.now);
+    let accepts = |one: &Bundle, other: &Bundle| {
+        one.authorities.contains(&other.signer.fingerprint)
+            && now < other.leaf.not_after.min(other.signer.not_after)
+    };
+    accepts(&nodes, broker) && accepts(broker, &nodes)
+}
+
+/// Lets an external source provide both certificates, from a new CA.
+fn provide(quorum: &mut Secured, days: i32) {
+    let nodes = quorum.bundle(days);
+    quorum.seen.security.kafka.given = Some(Bundle {
+        leaf: quorum.certificate(&nodes.signer.fingerprint, 3_650),
+        ..nodes.clone()
+    });
+    quorum.port(Kafka).source = Source::Given(Ok(nodes));
+}
+
+fn delete_trust_secret(quorum: &mut Secured) {
+    let kafka = &mut quorum.seen.security.kafka;
+    kafka.signers.clear();
+    kafka.trusted.clear();
+}
+
+#[test]
+fn enabling_kafka_changes_the_template_once() {
+    for (spec, mode) in [
+        ("{}", TlsMode::Required),
+        ("tls: {mode: Disabled}", TlsMode::Disabled),
+    ] {
+        let mut quorum = Secured::plain();
+        quorum.ask_for_kafka(spec);
+        let mut templates = vec![Protection::default()];
+        for _ in 0..8 {
+            quorum.reconcile(&[]);
+            templates.extend(quorum.seen.security.template);
+        }
+        templates.dedup();
+        let modes: Vec<_> = templates.iter().map(|template| template.kafka).collect();
+        assert_eq!(modes, [None, Some(mode)]);
+    }
+}
+
+#[test]
+fn brokers_that_restart_when_told_stay_connected_in_any_order_of_events() {
+    let config = Config {
+        cases: 60,
+        failure_persistence: None,
+        max_shrink_iters: 200,
+        ..Config::default()
+    };
+    let mut runner =
+        TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
+    let walked = runner.run(&vec(0..12_u8, 0..80), |events| {
+        let mut quorum = with_kafka("tls: {certificateDays: 6, authorityDays: 18}");
+        let mut brokers = vec![start_broker(&quorum)];
+        for event in events {
+            match event {
+                0 => quorum.port(Kafka).source = Source::Own(None),
+                1 => quorum.port(Kafka).mounted = None,
+                2 => quorum.seen.security.kafka.published = None,
+                3 => brokers.push(start_broker(&quorum)),
+                _ => {
+                    let secrets = quorum.port(Kafka).clone();
+                    let deadline = broker_restart_deadline(&quorum.seen, &secrets);
+                    let latest = start_broker(&quorum);
+                    quorum.wait_days(1);
+                    if deadline.is_some_and(|deadline| deadline <= quorum.seen.now) {
+                        brokers = vec![latest];
+                    }
+                }
+            }
+            quorum.reconcile_secrets();
+            assert!(brokers.iter().all(|broker| connects(&mut quorum, broker)));
+        }
+        Ok(())
+    });
+    walked.unwrap();
+}
+
+#[test]
+fn ca_rotation_keeps_the_first_broker_connected_until_its_ca_expires() {
+    let mut quorum = with_kafka("{}");
+    let first = start_broker(&quorum);
+    for day in (20..=1_820).step_by(20) {
+        quorum.wait_days(20);
+        quorum.reconcile_secrets();
+        assert!(connects(&mut quorum, &first), "day {day}");
+        let (summary, message) = condition(&quorum);
+        assert_eq!(message.contains("must be restarted"), day > 1_217, "{day}");
+        assert_eq!(summary == "True AsExpected", day < 1_794, "{message}");
+    }
+    let second = start_broker(&quorum);
+    quorum.wait_days(5);
+    quorum.reconcile_secrets();
+    assert!(connects(&mut quorum, &second));
+    assert_eq!(quorum.mounted(Kafka).authorities.len(), 1);
+    assert_eq!(condition(&quorum).0, "True AsExpected");
+}
+
+#[test]
+fn broker_outlasts_later_rotations_until_its_own_ca_expires() {
+    let mut quorum = with_kafka("tls: {certificateDays: 6, authorityDays: 18}");
+    quorum.wait_days(5);
+    quorum.port(Kafka).source = Source::Own(None);
+    quorum.reconcile_secrets();
+    let broker = start_broker(&quorum);
+    // On day 17, the nodes leave the first CA, and a third one replaces the broker's.
+    for day in 6..=22 {
+        quorum.wait_days(1);
+        quorum.reconcile_secrets();
+        assert_eq!(connects(&mut quorum, &broker), day < 22, "day {day}");
+    }
+}
+
+#[test]
+fn external_ca_is_served_only_once_the_old_certificate_is_about_to_expire() {
+    let mut quorum = Secured::plain();
+    quorum.ask_for_kafka("tls: {mode: Secrets}");
+    provide(&mut quorum, 90);
+    quorum.settle();
+    let old = start_broker(&quorum);
+    provide(&mut quorum, 365);
+    for (days, is_old_served) in [(0, true), (88, true), (1, false)] {
+        quorum.wait_days(days);
+        quorum.reconcile_secrets();
+        let new = start_broker(&quorum);
+        assert!(new.leaf != old.leaf && connects(&mut quorum, &new));
+        assert_eq!(connects(&mut quorum, &old), is_old_served);
+    }
+}
+
+#[test]
+fn switch_to_an_external_source_keeps_issuing_from_the_own_ca() {
+    let mut quorum = with_kafka("{}");
+    let old = start_broker(&quorum);
+    quorum.ask_for_kafka("tls: {mode: Secrets}");
+    provide(&mut quorum, 3_650);
+    for _ in 0..10 {
+        quorum.wait_days(30);
+        quorum.reconcile_secrets();
+        let new = start_broker(&quorum);
+        assert!(connects(&mut quorum, &old) && connects(&mut quorum, &new));
+    }
+}
+
+#[test]
+fn deleting_the_trust_secret_revokes_only_the_earlier_cas() {
+    let mut quorum = with_kafka("{}");
+    let leaked = start_broker(&quorum);
+    delete_trust_secret(&mut quorum);
+    quorum.reconcile_secrets();
+    assert!(connects(&mut quorum, &leaked));
+    quorum.port(Kafka).source = Source::Own(None);
+    quorum.reconcile_secrets();
+    let restarted = start_broker(&quorum);
+    delete_trust_secret(&mut quorum);
+    quorum.reconcile_secrets();
+    assert!(connects(&mut quorum, &restarted));
+    let trusted = quorum.mounted(Kafka).authorities;
+    assert!(!trusted.contains(&leaked.signer.fingerprint));
+}
+
+#[test]
+fn pods_are_notified_once_of_a_new_certificate() {
+    let mut quorum = with_kafka("{}");
+    quorum.wait_days(60);
+    quorum.reconcile_secrets();
+    let notifies = |quorum: &Secured| {
+        let mut actions = plan(&quorum.seen).actions.into_iter();
+        actions.any(|action| matches!(action, Action::TellSecrets { .. }))
+    };
+    assert!(notifies(&quorum));
+    let now = quorum.seen.now;
+    quorum.seen.security.notified_at = (0..3).map(|ordinal| (ordinal, now)).collect();
+    quorum.wait_days(1);
+    assert!(!notifies(&quorum));
+}
+
+#[test]
+fn old_release_or_pinned_feature_level_is_reported() {
+    use FeatureLevelRaise::{Automatic, Manual};
+    for (level, supported, raise, expected) in [
+        (5, 5, Automatic, Some("Upgrade the quorum")),
+        (5, 6, Manual, Some("featureLevel to Automatic")),
+        (5, 6, Automatic, None),
+        (6, 7, Manual, None),
+    ] {
+        let mut scene = Scene::running(3);
+        let spec = &mut Arc::make_mut(&mut scene.seen.cluster).spec;
+        spec.kafka = Some(serde_yaml::from_str("tls: {mode: Disabled}").unwrap());
+        spec.update_strategy.feature_level = raise;
+        let levels = scene.leader().features.as_mut().unwrap();
+        (levels.feature_level, levels.supported_max) = (level, supported);
+        let plan = scene.plan();
+        let rejected = plan.report.rejected.first();
+        assert_eq!(rejected.is_some(), expected.is_some(), "{rejected:?}");
+        if let Some((rejected, expected)) = rejected.zip(expected) {
+            assert_eq!(rejected.reason, Reason::InvalidSpec);
+            assert!(rejected.message.contains(expected), "{rejected:?}");
+        }
+        assert_eq!(plan.deletes(), None);
+    }
+}
