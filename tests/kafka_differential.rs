@@ -1,5 +1,6 @@
 //! Compares the Kafka listener with a real KRaft controller. Every kind of difference must be
 //! listed in `docs/reference/kafka-differences.md`.
+#![allow(clippy::print_stdout, reason = "test output reports the progress")]
 
 use anyhow::Context as _;
 use dmq_harness::kafka::differential::Seeds;

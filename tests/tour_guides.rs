@@ -36,7 +36,13 @@ const GUIDES: [&str; 9] = [
 
 /// These guides and the ones for Kubernetes are not part of the sequence. Those for Kafka need
 /// Java, so the `kafka` suite covers their settings instead.
-const OTHER_GUIDES: [&str; 5] = ["kafka-brokers", "migrate-kafka", "monitor", "secure-kafka", "troubleshoot"];
+const OTHER_GUIDES: [&str; 5] = [
+    "kafka-brokers",
+    "migrate-kafka",
+    "monitor",
+    "secure-kafka",
+    "troubleshoot",
+];
 
 /// Languages of blocks that contain no shell commands.
 const OTHER_LANGUAGES: [&str; 4] = ["json", "sql", "text", "yaml"];

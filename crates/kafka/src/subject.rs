@@ -117,7 +117,7 @@ fn expect<'a>(bytes: &mut &'a [u8], expected: u8) -> Option<&'a [u8]> {
 /// Reads the tag and the content of one DER value of up to 64 KiB.
 fn read<'a>(bytes: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
     let (tag, length, rest) = match *bytes {
-        [tag, length @ 0..0x80, rest @ ..] | [tag, 0x81, length, rest @ ..] => {
+        [tag, length @ 0..=0x7f, rest @ ..] | [tag, 0x81, length, rest @ ..] => {
             (*tag, usize::from(*length), rest)
         }
         [tag, 0x82, high, low, rest @ ..] => {

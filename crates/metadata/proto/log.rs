@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -93,6 +93,12 @@ pub mod envelope {
         AssignDirectories(super::AssignDirectories),
         #[prost(message, tag = "44")]
         FailDirectories(super::FailDirectories),
+        #[prost(message, tag = "45")]
+        AlterAcls(super::AlterAcls),
+        #[prost(message, tag = "46")]
+        AlterScramCredentials(super::AlterScramCredentials),
+        #[prost(message, tag = "47")]
+        AlterClientQuotas(super::AlterClientQuotas),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -498,6 +504,96 @@ pub struct FailDirectories {
     pub epoch: u64,
     #[prost(bytes = "vec", repeated, tag = "3")]
     pub directories: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlterAcls {
+    #[prost(message, repeated, tag = "1")]
+    pub create: ::prost::alloc::vec::Vec<Acl>,
+    #[prost(message, repeated, tag = "2")]
+    pub delete: ::prost::alloc::vec::Vec<Acl>,
+}
+/// The numbers are Kafka's codes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Acl {
+    #[prost(int32, tag = "1")]
+    pub resource_type: i32,
+    #[prost(int32, tag = "2")]
+    pub pattern: i32,
+    #[prost(string, tag = "3")]
+    pub resource_name: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub principal: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(int32, tag = "6")]
+    pub operation: i32,
+    #[prost(int32, tag = "7")]
+    pub permission: i32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlterScramCredentials {
+    #[prost(message, repeated, tag = "1")]
+    pub upsert: ::prost::alloc::vec::Vec<ScramCredential>,
+    #[prost(message, repeated, tag = "2")]
+    pub delete: ::prost::alloc::vec::Vec<ScramUser>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScramUser {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// 1 SCRAM-SHA-256, 2 SCRAM-SHA-512.
+    #[prost(int32, tag = "2")]
+    pub mechanism: i32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScramCredential {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub mechanism: i32,
+    #[prost(bytes = "vec", tag = "3")]
+    pub salt: ::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "4")]
+    pub stored_key: ::prost::alloc::vec::Vec<u8>,
+    #[prost(bytes = "vec", tag = "5")]
+    pub server_key: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "6")]
+    pub iterations: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct QuotaUpdate {
+    #[prost(message, optional, tag = "1")]
+    pub entity: ::core::option::Option<QuotaEntity>,
+    #[prost(message, repeated, tag = "2")]
+    pub edits: ::prost::alloc::vec::Vec<QuotaEdit>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AlterClientQuotas {
+    #[prost(message, repeated, tag = "1")]
+    pub entities: ::prost::alloc::vec::Vec<QuotaUpdate>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuotaEntity {
+    #[prost(message, optional, tag = "1")]
+    pub user: ::core::option::Option<QuotaEntityName>,
+    #[prost(message, optional, tag = "2")]
+    pub client_id: ::core::option::Option<QuotaEntityName>,
+    #[prost(message, optional, tag = "3")]
+    pub ip: ::core::option::Option<QuotaEntityName>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuotaEntityName {
+    /// Unset for the default.
+    #[prost(string, optional, tag = "1")]
+    pub name: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct QuotaEdit {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// A decimal number. Unset to remove the quota.
+    #[prost(string, optional, tag = "2")]
+    pub value: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The result of a command.
 #[derive(Clone, PartialEq, ::prost::Message)]

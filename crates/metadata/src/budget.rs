@@ -27,7 +27,6 @@ pub(crate) fn applies_to(image: &Image, command: &Command) -> bool {
         | Command::FindOrCreateGroup(_)
         | Command::AlterAcls(_)
         | Command::AlterScramCredentials(_)
-        | Command::AlterClientQuota(_)
         | Command::AlterClientQuotas(_) => true,
         Command::AlterConfigs(alter) => !alter.only_affects_elections(),
         // A broker must always be able to restart, even with different listeners, or be replaced.

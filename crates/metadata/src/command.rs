@@ -36,7 +36,7 @@ mod update_partition;
 pub use self::allocate_producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK};
 pub use self::alter_acls::{ACL_CHANGES_MAX, AlterAcls};
 pub use self::alter_configs::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
-pub use self::alter_quota::{AlterClientQuota, AlterClientQuotas, QUOTA_ENTITIES_MAX, QuotaEdit};
+pub use self::alter_quota::{AlterClientQuotas, QUOTA_ENTITIES_MAX, QuotaEdit, QuotaUpdate};
 pub use self::alter_reassignment::AlterReassignment;
 pub use self::alter_scram::{AlterScramCredentials, SCRAM_CHANGES_MAX};
 pub use self::assign_directories::{ASSIGNMENTS_MAX, AssignDirectories, DirectoryAssignment};
@@ -134,9 +134,7 @@ table::commands! { context:
     ALTER_ACLS since 6: AlterAcls(alter: AlterAcls) => alter.decide(context);
     /// Sets and deletes the SCRAM credentials of Kafka users.
     ALTER_SCRAM_CREDENTIALS since 6: AlterScramCredentials(alter: AlterScramCredentials) => alter.decide(context);
-    /// Sets and removes the Kafka quotas of one entity.
-    ALTER_CLIENT_QUOTA since 6: AlterClientQuota(alter: AlterClientQuota) => alter.decide(context);
-    /// Sets and removes the Kafka quotas of several entities.
+    /// Sets and removes the quotas of Kafka's clients.
     ALTER_CLIENT_QUOTAS since 6: AlterClientQuotas(alter: AlterClientQuotas) => alter.decide(context);
 }
 

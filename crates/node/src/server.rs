@@ -153,7 +153,11 @@ async fn notify_when_drained(
 /// Warns about unprotected ports that other machines can reach.
 fn warn_of_exposure(config: &Config) {
     let address = config.server.host;
-    if config.kafka.as_ref().is_some_and(KafkaConfig::exposes_tokens) {
+    if config
+        .kafka
+        .as_ref()
+        .is_some_and(KafkaConfig::exposes_tokens)
+    {
         tracing::warn!(%address, "the Kafka port accepts SASL PLAIN without TLS, so tokens can be intercepted; set \
              `tls.kafka.mode` to `required`");
     }
@@ -259,7 +263,8 @@ impl Servers {
                 mechanisms: kafka.sasl_mechanisms.clone(),
                 gate: rest.gate(),
             };
-            let serving = crate::kafka::serve(listener, parts.handle.clone(), authentication, stopped);
+            let serving =
+                crate::kafka::serve(listener, parts.handle.clone(), authentication, stopped);
             tasks.push(clients.spawn(serving));
         }
         Self { rest, stop, tasks }

@@ -90,7 +90,7 @@ impl Backup {
     }
 
     /// Returns the state in the backup.
-    pub fn into_image(self) -> dmq_metadata::Image {
+    pub fn into_image(self) -> Image {
         self.view.image
     }
 

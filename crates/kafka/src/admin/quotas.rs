@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use dmq_metadata::kafka::{EntityName, Quota, QuotaEntity, QuotaKey};
-use dmq_metadata::{
-    AlterClientQuota, AlterClientQuotas, Command, Image, QUOTA_ENTITIES_MAX, QuotaEdit,
-};
+use dmq_metadata::{AlterClientQuotas, Command, Image, QUOTA_ENTITIES_MAX, QuotaEdit, QuotaUpdate};
 use kafka_protocol::messages::alter_client_quotas_request::EntryData;
 use kafka_protocol::messages::alter_client_quotas_response as response;
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
@@ -17,7 +15,7 @@ use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::refusal::{Refuse as _, quota_entity};
 
-const PACKING: Packing<AlterClientQuota> = Packing {
+const PACKING: Packing<QuotaUpdate> = Packing {
     changes_max: QUOTA_ENTITIES_MAX,
     bytes,
     command: |entities| Command::AlterClientQuotas(AlterClientQuotas { entities }),
@@ -60,7 +58,7 @@ fn parts(entry: &EntryData) -> BTreeMap<&str, Option<&str>> {
         .collect()
 }
 
-fn parse(entry: &EntryData) -> Result<AlterClientQuota, Failure> {
+fn parse(entry: &EntryData) -> Result<QuotaUpdate, Failure> {
     let mut entity = QuotaEntity::default();
     for (kind, name) in parts(entry) {
         let part = match kind {
@@ -94,7 +92,7 @@ fn parse(entry: &EntryData) -> Result<AlterClientQuota, Failure> {
             Err(rejection) => return Err(rejection.into()),
         }
     }
-    Ok(AlterClientQuota { entity, edits })
+    Ok(QuotaUpdate { entity, edits })
 }
 
 fn key(entity: &QuotaEntity, name: &str) -> QuotaKey {
@@ -105,13 +103,13 @@ fn key(entity: &QuotaEntity, name: &str) -> QuotaKey {
 }
 
 /// Counts the edits that change something.
-fn records(alter: &AlterClientQuota, image: &Image) -> usize {
+fn records(alter: &QuotaUpdate, image: &Image) -> usize {
     let differs =
         |edit: &&QuotaEdit| image.quota(&key(&alter.entity, &edit.name)) != edit.value.as_deref();
     alter.edits.iter().filter(differs).count()
 }
 
-fn bytes(alter: &AlterClientQuota) -> usize {
+fn bytes(alter: &QuotaUpdate) -> usize {
     let names = alter.entity.parts().filter_map(|(_, name)| name.name());
     let edits = alter.edits.iter();
     let edits = edits.flat_map(|edit| [edit.name.as_str(), edit.value.as_deref().unwrap_or("")]);

@@ -1,5 +1,4 @@
-//! `ALTER_CLIENT_QUOTA` changes the quotas of one entity, like an entry of Kafka's
-//! `AlterClientQuotas`. `ALTER_CLIENT_QUOTAS` does so for several entities in one log entry.
+//! `ALTER_CLIENT_QUOTAS` sets and removes the quotas of Kafka's clients.
 
 use std::sync::Arc;
 
@@ -22,12 +21,12 @@ pub const QUOTA_ENTITIES_MAX: usize = 10_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterClientQuotas {
     /// Each entity may appear only once.
-    pub entities: Vec<AlterClientQuota>,
+    pub entities: Vec<QuotaUpdate>,
 }
 
-/// A set of quota edits that is applied atomically to one entity.
+/// The edits to the quotas of one entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AlterClientQuota {
+pub struct QuotaUpdate {
     pub entity: QuotaEntity,
     /// At most one edit per quota.
     pub edits: Vec<QuotaEdit>,
@@ -41,7 +40,14 @@ pub struct QuotaEdit {
     pub value: Option<String>,
 }
 
-impl Body for AlterClientQuota {
+impl From<QuotaUpdate> for AlterClientQuotas {
+    fn from(update: QuotaUpdate) -> Self {
+        let entities = vec![update];
+        Self { entities }
+    }
+}
+
+impl QuotaUpdate {
     fn check(&self) -> Result<(), Rejection> {
         self.entity.check()?;
         if let Some(name) = repeated(self.edits.iter().map(|edit| &edit.name)) {
@@ -56,70 +62,6 @@ impl Body for AlterClientQuota {
             }
         }
         Ok(())
-    }
-
-    #[cfg(test)]
-    fn example() -> Option<(Self, Reply)> {
-        let entity = QuotaEntity {
-            client_id: Some(crate::kafka::EntityName::Default),
-            ..security::user("ann")
-        };
-        let edits = vec![
-            security::quota_edit("request_percentage", Some("12.5")),
-            security::quota_edit("producer_byte_rate", None),
-        ];
-        Some((Self { entity, edits }, Reply::KafkaUpdated(2)))
-    }
-
-    #[cfg(test)]
-    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let entity = security::user(drawn::one_of(rng, &["ann", "a|b"]));
-        let name = drawn::one_of(rng, &["producer_byte_rate", "request_percentage"]);
-        let value = drawn::one_of(rng, &[None, Some("100"), Some("0.5")]);
-        let edits = vec![security::quota_edit(name, value)];
-        Some(Self { entity, edits })
-    }
-}
-
-impl Body for AlterClientQuotas {
-    fn check(&self) -> Result<(), Rejection> {
-        let (code, count) = (RejectionCode::InvalidRequest, self.entities.len());
-        if count > QUOTA_ENTITIES_MAX {
-            let rule = format!("a request can change at most {QUOTA_ENTITIES_MAX} entities");
-            return Err(Rejection::new(code, "entities", count, &rule));
-        }
-        self.entities.iter().try_for_each(Body::check)?;
-        repeated(self.entities.iter().map(|alter| &alter.entity)).map_or(Ok(()), |entity| {
-            let rule = "the entity appears more than once in the request";
-            Err(Rejection::new(code, "entity", entity, rule))
-        })
-    }
-
-    #[cfg(test)]
-    fn example() -> Option<(Self, Reply)> {
-        let (alter, reply) = AlterClientQuota::example()?;
-        let entities = vec![alter];
-        Some((Self { entities }, reply))
-    }
-
-    #[cfg(test)]
-    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let entities = vec![AlterClientQuota::draw(rng)?, AlterClientQuota::draw(rng)?];
-        Some(Self { entities })
-    }
-}
-
-impl AlterClientQuotas {
-    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
-        let image = context.serving_kafka()?;
-        let changes = self.entities.iter().flat_map(|alter| alter.changes(image));
-        Ok(Decision::for_kafka(changes.collect()))
-    }
-}
-
-impl AlterClientQuota {
-    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
-        Ok(Decision::for_kafka(self.changes(context.serving_kafka()?)))
     }
 
     fn changes(&self, image: &Image) -> Vec<Change> {
@@ -145,8 +87,54 @@ impl AlterClientQuota {
     }
 }
 
-wire_struct! { AlterClientQuota = AlterClientQuota { entity, edits } }
+impl Body for AlterClientQuotas {
+    fn check(&self) -> Result<(), Rejection> {
+        let (code, count) = (RejectionCode::InvalidRequest, self.entities.len());
+        if count > QUOTA_ENTITIES_MAX {
+            let rule = format!("a request can change at most {QUOTA_ENTITIES_MAX} entities");
+            return Err(Rejection::new(code, "entities", count, &rule));
+        }
+        self.entities.iter().try_for_each(QuotaUpdate::check)?;
+        repeated(self.entities.iter().map(|alter| &alter.entity)).map_or(Ok(()), |entity| {
+            let rule = "the entity appears more than once in the request";
+            Err(Rejection::new(code, "entity", entity, rule))
+        })
+    }
+
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let entity = QuotaEntity {
+            client_id: Some(crate::kafka::EntityName::Default),
+            ..security::user("ann")
+        };
+        let edits = vec![
+            security::quota_edit("request_percentage", Some("12.5")),
+            security::quota_edit("producer_byte_rate", None),
+        ];
+        let update = QuotaUpdate { entity, edits };
+        Some((update.into(), Reply::KafkaUpdated(2)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let entity = security::user(drawn::one_of(rng, &["ann", "a|b"]));
+        let name = drawn::one_of(rng, &["producer_byte_rate", "request_percentage"]);
+        let value = drawn::one_of(rng, &[None, Some("100"), Some("0.5")]);
+        let edits = vec![security::quota_edit(name, value)];
+        Some(QuotaUpdate { entity, edits }.into())
+    }
+}
+
+impl AlterClientQuotas {
+    pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let image = context.serving_kafka()?;
+        let changes = self.entities.iter().flat_map(|alter| alter.changes(image));
+        Ok(Decision::for_kafka(changes.collect()))
+    }
+}
+
+wire_struct! { QuotaUpdate = QuotaUpdate { entity, edits } }
 wire_struct! { QuotaEdit = QuotaEdit { name, value } }
 wire_struct! { AlterClientQuotas = AlterClientQuotas { entities } }
-wire_list!(AlterClientQuota);
+wire_list!(QuotaUpdate);
 wire_list!(QuotaEdit);

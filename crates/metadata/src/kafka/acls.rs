@@ -223,7 +223,11 @@ impl Image {
 
     /// Whether the resource name of any prefixed ACL starts with `start`.
     pub fn has_acl_prefix(&self, resource_type: ResourceType, start: &str) -> bool {
-        let key = fields::join(&[resource_type.as_str(), PatternType::Prefixed.as_str(), start]);
+        let key = fields::join(&[
+            resource_type.as_str(),
+            PatternType::Prefixed.as_str(),
+            start,
+        ]);
         let first = self.properties_from(&Scope::Acls, &key).next();
         first.is_some_and(|row| row.name.starts_with(&key))
     }

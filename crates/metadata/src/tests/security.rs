@@ -13,8 +13,8 @@ use crate::kafka::{
     QuotaKey, ResourceType, ScramCredential, ScramMechanism, ScramUser, acl_id,
 };
 use crate::{
-    ACL_CHANGES_MAX, AlterAcls, AlterClientQuota, AlterScramCredentials, Command, ConfigAction,
-    Envelope, LogIndex, QuotaEdit, Scope,
+    ACL_CHANGES_MAX, AlterAcls, AlterScramCredentials, Command, ConfigAction, Envelope, LogIndex,
+    QuotaEdit, QuotaUpdate, Scope,
 };
 
 const RATE: &str = "producer_byte_rate";
@@ -90,7 +90,7 @@ pub(crate) fn quota_edit(name: &str, value: Option<&str>) -> QuotaEdit {
 
 pub(crate) fn set_quota(entity: QuotaEntity, name: &str, value: Option<&str>) -> Command {
     let edits = vec![quota_edit(name, value)];
-    Command::AlterClientQuota(AlterClientQuota { entity, edits })
+    Command::AlterClientQuotas(QuotaUpdate { entity, edits }.into())
 }
 
 fn one_of_each() -> [Command; 3] {
@@ -415,10 +415,13 @@ fn quota_entities_and_names_follow_kafkas_rules() {
         records(&mut cluster, set_quota(user("ann"), "unknown", None)),
         0
     );
-    let twice = Command::AlterClientQuota(AlterClientQuota {
-        entity: user("ann"),
-        edits: vec![quota_edit(RATE, Some("1")), quota_edit(RATE, None)],
-    });
+    let twice = Command::AlterClientQuotas(
+        QuotaUpdate {
+            entity: user("ann"),
+            edits: vec![quota_edit(RATE, Some("1")), quota_edit(RATE, None)],
+        }
+        .into(),
+    );
     cluster.expect_rejection(twice, InvalidRequest, "key");
 }
 

@@ -7,9 +7,9 @@ use dmq_metadata::kafka::{
     ScramUser, Voter,
 };
 use dmq_metadata::{
-    AlterAcls, AlterClientQuota, AlterScramCredentials, AssignDirectories, BrokerEpoch, BrokerId,
-    BrokerSession, Command, ConfigAction, CreateTopic, DirectoryAssignment, DirectoryId,
-    EnableKafka, FailDirectories, FeatureLevel, NodeId, PartitionId, QuotaEdit, RegisterBroker,
+    AlterAcls, AlterScramCredentials, AssignDirectories, BrokerEpoch, BrokerId, BrokerSession,
+    Command, ConfigAction, CreateTopic, DirectoryAssignment, DirectoryId, EnableKafka,
+    FailDirectories, FeatureLevel, NodeId, PartitionId, QuotaEdit, QuotaUpdate, RegisterBroker,
     Rejection, TopicConfigs, TopicId, TopicLayout,
 };
 use uuid::Uuid;
@@ -86,7 +86,8 @@ fn acls() -> Vec<Command> {
         permission: Permission::Deny,
     };
     // PostgreSQL compresses index entries, so only random text shows that the longest key fits.
-    let (mut rng, letters) = (Rng::new(1), Vec::from_iter(('A'..='Z').chain('a'..='z')));
+    let letters: Vec<char> = ('A'..='Z').chain('a'..='z').collect();
+    let mut rng = Rng::new(1);
     let mut random =
         |length: usize| -> String { (0..length).filter_map(|_| rng.pick(&letters)).collect() };
     let (name, user) = (
@@ -105,7 +106,7 @@ fn quotas_and_credential() -> Vec<Command> {
     let quota = |entity, name: &str, value: &str| {
         let (name, value) = (name.to_owned(), Some(value.to_owned()));
         let edits = vec![QuotaEdit { name, value }];
-        Command::AlterClientQuota(AlterClientQuota { entity, edits })
+        Command::AlterClientQuotas(QuotaUpdate { entity, edits }.into())
     };
     let client = QuotaEntity {
         user: named(HOSTILE),

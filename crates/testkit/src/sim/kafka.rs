@@ -12,8 +12,8 @@ use dmq_metadata::kafka::{
     ScramCredential, ScramMechanism, ScramUser, Voter,
 };
 use dmq_metadata::{
-    AlterAcls, AlterClientQuota, AlterScramCredentials, Command, EnableKafka, FeatureLevel, Noop,
-    QuotaEdit, SetKafkaVoters,
+    AlterAcls, AlterScramCredentials, Command, EnableKafka, FeatureLevel, Noop, QuotaEdit,
+    QuotaUpdate, SetKafkaVoters,
 };
 use dmq_raft::{DirectoryId, NodeId, Role};
 use dmq_replica::{FeedInput, View};
@@ -81,7 +81,7 @@ pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Comman
         Command::EnableKafka(EnableKafka { id_base, voters })
     } else if rng.once_in(3) {
         Command::SetKafkaVoters(SetKafkaVoters { voters })
-    } else if rng.once_in(3) {
+    } else if rng.once_in(4) {
         Command::Noop(Noop)
     } else {
         security_command(rng)
@@ -122,16 +122,19 @@ fn security_command(rng: &mut Rng) -> Command {
             }
             Command::AlterScramCredentials(alter)
         }
-        _ => Command::AlterClientQuota(AlterClientQuota {
-            entity: QuotaEntity {
-                user: Some(EntityName::Named(name)),
-                ..QuotaEntity::default()
-            },
-            edits: vec![QuotaEdit {
-                name: "producer_byte_rate".to_owned(),
-                value: is_set.then(|| rng.between(1, 3).to_string()),
-            }],
-        }),
+        _ => Command::AlterClientQuotas(
+            QuotaUpdate {
+                entity: QuotaEntity {
+                    user: Some(EntityName::Named(name)),
+                    ..QuotaEntity::default()
+                },
+                edits: vec![QuotaEdit {
+                    name: "producer_byte_rate".to_owned(),
+                    value: is_set.then(|| rng.between(1, 3).to_string()),
+                }],
+            }
+            .into(),
+        ),
     }
 }
 

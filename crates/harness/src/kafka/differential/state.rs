@@ -6,6 +6,9 @@ use std::fmt::{self, Debug, Display};
 use dmq_metadata::kafka::{AclOperation, PatternType, Permission, ResourceType};
 use uuid::Uuid;
 
+/// The iterations, followed by the salt and both keys.
+type Credential = (i32, [Vec<u8>; 3]);
+
 /// Kafka's resource types.
 pub(super) const TOPIC: i8 = 2;
 pub(super) const BROKER: i8 = 4;
@@ -19,8 +22,8 @@ pub(super) struct State {
     pub(super) configs: BTreeMap<(i8, String, String), String>,
     pub(super) features: BTreeMap<String, i16>,
     pub(super) acls: BTreeMap<Uuid, Acl>,
-    /// The iterations, salt and both keys of each user and mechanism.
-    pub(super) credentials: BTreeMap<(String, i8), (i32, [Vec<u8>; 3])>,
+    /// By user and mechanism.
+    pub(super) credentials: BTreeMap<(String, i8), Credential>,
     pub(super) quotas: BTreeMap<(Entity, String), f64>,
 }
 

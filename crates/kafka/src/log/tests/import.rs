@@ -6,7 +6,7 @@ use dmq_metadata::kafka::{
     ScramCredential, ScramMechanism, ScramUser,
 };
 use dmq_metadata::{
-    AlterAcls, AlterClientQuota, AlterScramCredentials, Command, Image, QuotaEdit, Scope,
+    AlterAcls, AlterScramCredentials, Command, Image, QuotaEdit, QuotaUpdate, Scope,
 };
 
 use super::properties::draw;
@@ -102,8 +102,8 @@ fn secure(cluster: &mut Cluster) {
     let delete = Vec::new();
     let alter = AlterScramCredentials { upsert, delete };
     cluster.expect(Command::AlterScramCredentials(alter));
-    let alter = AlterClientQuota { entity, edits };
-    cluster.expect(Command::AlterClientQuota(alter));
+    let alter = QuotaUpdate { entity, edits };
+    cluster.expect(Command::AlterClientQuotas(alter.into()));
 }
 
 #[test]

@@ -6,11 +6,11 @@ use dmq_metadata::kafka::{
     QuotaEntity, Registration, ResourceType, ScramCredential, ScramMechanism, ScramUser,
 };
 use dmq_metadata::{
-    AlterAcls, AlterClientQuota, AlterClientQuotas, AlterConfigs, AlterReassignment,
-    AlterScramCredentials, BrokerId, BrokerIncarnation, Command, ConfigAction, ConfigEdit,
-    ConfigResource, ConfirmKafkaRecovery, CreatePartitions, DeleteTopic, Listener, Noop,
-    PartitionId, QuotaEdit, RegisterBroker, Scope, SetKafkaVoters, TopicConfigs, TopicRef,
-    UnregisterBroker, UpdateKafkaFeatures,
+    AlterAcls, AlterClientQuotas, AlterConfigs, AlterReassignment, AlterScramCredentials, BrokerId,
+    BrokerIncarnation, Command, ConfigAction, ConfigEdit, ConfigResource, ConfirmKafkaRecovery,
+    CreatePartitions, DeleteTopic, Listener, Noop, PartitionId, QuotaEdit, QuotaUpdate,
+    RegisterBroker, Scope, SetKafkaVoters, TopicConfigs, TopicRef, UnregisterBroker,
+    UpdateKafkaFeatures,
 };
 use uuid::Uuid;
 
@@ -120,7 +120,7 @@ fn security(rng: &mut Rng) -> Command {
                 name: "request_percentage".into(),
                 value: is_put.then(|| format!("{}.5", rng.below(3))),
             };
-            let entities = [None, Some(EntityName::Default)].map(|client_id| AlterClientQuota {
+            let entities = [None, Some(EntityName::Default)].map(|client_id| QuotaUpdate {
                 entity: QuotaEntity {
                     user: Some(EntityName::Named(name.into())),
                     client_id,

@@ -5,8 +5,8 @@ use dmq_metadata::kafka::{
     ScramCredential, ScramMechanism, ScramUser, Voter,
 };
 use dmq_metadata::{
-    AlterAcls, AlterClientQuota, AlterScramCredentials, Command, DirectoryId, EnableKafka, NodeId,
-    QuotaEdit,
+    AlterAcls, AlterScramCredentials, Command, DirectoryId, EnableKafka, NodeId, QuotaEdit,
+    QuotaUpdate,
 };
 use serde_json::{Value, json};
 
@@ -106,12 +106,9 @@ async fn kafka_quotas_are_listed_with_their_entities() {
     };
     let (name, value) = ("request_percentage".to_owned(), Some("12.5".to_owned()));
     let edits = vec![QuotaEdit { name, value }];
-    server
-        .member
-        .commit(Command::AlterClientQuota(AlterClientQuota {
-            entity,
-            edits,
-        }));
+    server.member.commit(Command::AlterClientQuotas(
+        QuotaUpdate { entity, edits }.into(),
+    ));
     let entity = json!({ "user": "ann", "client-id": null });
     let quota = json!({ "entity": entity, "name": "request_percentage", "value": 12.5 });
     let page = server.get("/kafka/quotas").await.json();
