@@ -12,11 +12,11 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use kafka_protocol::protocol::StrBytes;
 
+pub(crate) use self::scram::hmac_algorithm;
 use crate::api::API_VERSIONS;
+use crate::auth::ANONYMOUS;
 use crate::failure::Failure;
 use crate::frame::{Body, Encoded, FrameError, Request, Responder};
-
-const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// A SASL mechanism that the listener can offer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -21,6 +21,7 @@ use crate::context::Context;
 use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::refusal::Refuse as _;
+use crate::sasl::hmac_algorithm;
 
 const PACKING: Packing<Edit> = Packing {
     changes_max: SCRAM_CHANGES_MAX,
@@ -102,10 +103,7 @@ fn upsertion(item: &ScramCredentialUpsertion) -> Result<Edit, Failure> {
     if item.salted_password.is_empty() {
         return Err(unacceptable("the salted password is empty"));
     }
-    let algorithm = match user.mechanism {
-        ScramMechanism::Sha256 => hmac::HMAC_SHA256,
-        ScramMechanism::Sha512 => hmac::HMAC_SHA512,
-    };
+    let algorithm = hmac_algorithm(user.mechanism);
     let key = hmac::Key::new(algorithm, &item.salted_password);
     let client_key = hmac::sign(&key, b"Client Key");
     let stored_key = digest::digest(algorithm.digest_algorithm(), client_key.as_ref());

@@ -73,7 +73,7 @@ impl Challenge {
             return Err(failed("the nonce or the channel binding does not match"));
         }
         let credential = &self.credential;
-        let algorithm = algorithm(credential.user.mechanism);
+        let algorithm = hmac_algorithm(credential.user.mechanism);
         let transcript = format!("{},{signed}", self.transcript);
         let signature = sign(algorithm, &credential.stored_key, &transcript);
         let pairs = proof.iter().zip(&signature);
@@ -139,7 +139,7 @@ fn unescape(name: &str) -> Result<String, Failure> {
 fn decoy(user: ScramUser, model: Option<&ScramCredential>) -> ScramCredential {
     let secret = model.map_or(&[][..], |model| &model.server_key[..]);
     let label = format!("decoy {} {}", user.mechanism.as_str(), user.name);
-    let random = sign(algorithm(user.mechanism), secret, &label);
+    let random = sign(hmac_algorithm(user.mechanism), secret, &label);
     ScramCredential {
         user,
         salt: salt_like_kafka(&random),
@@ -169,7 +169,7 @@ fn salt_like_kafka(random: &[u8]) -> Vec<u8> {
     salt
 }
 
-fn algorithm(mechanism: ScramMechanism) -> hmac::Algorithm {
+pub(crate) fn hmac_algorithm(mechanism: ScramMechanism) -> hmac::Algorithm {
     match mechanism {
         ScramMechanism::Sha256 => hmac::HMAC_SHA256,
         ScramMechanism::Sha512 => hmac::HMAC_SHA512,
