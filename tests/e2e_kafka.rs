@@ -61,13 +61,12 @@ fn follow_guide(cluster: &mut Cluster) -> anyhow::Result<()> {
 }
 
 fn listener_is_protected(cluster: &mut Cluster) -> anyhow::Result<()> {
-    let (ns, servers) = (cluster.quorum.namespace(), controllers(&cluster.quorum)?);
-    let (_, port) = servers.rsplit_once(':').context("no port is published")?;
+    let ns = cluster.quorum.namespace();
     let ports = "--output=jsonpath={.items[*].spec.ingress[*].ports[*].port}";
     let allowed = kubectl(&["get", "networkpolicies", "-n", ns, ports])?;
     ensure!(
-        allowed.split(' ').any(|it| it == port),
-        "the NetworkPolicies allow {allowed}, but not {port}"
+        allowed.split(' ').any(|it| it == "kafka"),
+        "the NetworkPolicies allow the ports {allowed}, but not kafka"
     );
 
     certificate_is_accepted(cluster)?;
@@ -177,7 +176,10 @@ fn rotate_ca(cluster: &mut Cluster) -> anyhow::Result<()> {
     until("the client's pod has the new certificate", || {
         Ok((cluster.client_keystore()? == new.trim_end()).then_some(()))
     })?;
-    certificate_is_accepted(cluster)
+    // The kubelet may update the client's pod before those of the nodes.
+    until("the nodes accept the new certificate", || {
+        certificate_is_accepted(cluster).map(Some)
+    })
 }
 
 /// The controller is one of the members that leave.
@@ -197,8 +199,8 @@ fn scale(quorum: &Quorum, replicas: usize) -> anyhow::Result<()> {
 
 fn promote(cluster: &Cluster, pod: &str) -> anyhow::Result<()> {
     let quorum = &cluster.quorum;
-    let ordinal = pod.trim_start_matches("meta-");
-    let line = format!("kubectl dmq promote {ordinal} -n {}", quorum.namespace());
+    let (ordinal, ns) = (pod.trim_start_matches("meta-"), quorum.namespace());
+    let line = format!("kubectl dmq promote {ordinal} -q meta -n {ns}");
     settle(quorum)?;
     until(&format!("{pod} is the controller"), || {
         if quorum.leader()?.0 == pod {

@@ -21,8 +21,8 @@ const LEVEL: u32 = 6;
 /// The nodes leave a certificate or CA at most this long before it expires; see [`is_urgent`].
 const LAST_DAY: SignedDuration = SignedDuration::from_hours(24);
 
-/// Returns the next step for the listener's Secrets. The nodes trust a CA before brokers get a
-/// certificate from it.
+/// Returns the next step for the listener's Secrets. A CA is written to the nodes' Secret before
+/// brokers get a certificate from it, but nothing confirms that the nodes have loaded it.
 pub(super) fn rotation(observed: &Observed, secrets: &PortSecrets) -> Rotation {
     let (kafka, now) = (&observed.security.kafka, observed.now);
     if secrets.spec.mode == CertificateSource::Disabled {
