@@ -426,6 +426,7 @@
     - {kafka: {superUsers: ["User:"]}}
     - {kafka: {superUsers: ["User:a "]}}
     - {kafka: {superUsers: ["User: a"]}}
+    - {kafka: {superUsers: ["User:a,User:b"]}}
     - {kafka: {superUsers: ["User:a, User:b"]}}
     - {kafka: {superUsers: ["User:a", "User:b;User:ANONYMOUS"]}}
     - {kafka: {superUsers: ["User:a\nUser:b"]}}
