@@ -346,6 +346,9 @@ fn partition(topic_id: TopicId, number: u32, row: PartitionRow) -> Partition {
         [id] => u32::try_from(id).ok().map(BrokerId),
         _ => None,
     };
+    // KRaft keeps a replica here after a reassignment has removed it, but never elects it.
+    let mut eligible = row.eligible.into_vec();
+    eligible.retain(|id| row.replicas.contains(id));
     let directories = row.directories.iter().map(|id| Some(DirectoryId(*id)));
     Partition {
         topic_id,
@@ -358,7 +361,7 @@ fn partition(topic_id: TopicId, number: u32, row: PartitionRow) -> Partition {
         partition_epoch: PartitionEpoch(row.partition_epoch),
         recovery: row.recovery,
         reassignment,
-        eligible: Eligible::new(row.eligible.into_vec(), last_leader),
+        eligible: Eligible::new(eligible, last_leader),
     }
 }
 

@@ -205,6 +205,18 @@ fn eligible_replicas_are_imported_until_they_are_cleared() {
 }
 
 #[test]
+fn eligible_replica_that_a_reassignment_removed_is_ignored() {
+    // KRaft writes this when a reassignment completes with an ISR below the minimum.
+    let moved = row(&[change(&[
+        (0, &ids(&[1])),
+        (2, &ids(&[1, 3])),
+        (6, &ids(&[2, 3])),
+    ])]);
+    assert_eq!(moved.replicas, [BrokerId(1), BrokerId(3)]);
+    assert_eq!(moved.eligible_replicas(), [BrokerId(3)]);
+}
+
+#[test]
 fn broker_changes_are_replayed() {
     let unfence = record(8, 0, &[&[0, 0, 0, 1], &BROKER_EPOCH], &[]);
     let online = [&[2][..], &[2; 16]].concat();
