@@ -126,6 +126,8 @@ fn import_of_unusable_input_names_the_cause_and_writes_nothing() -> anyhow::Resu
     fails("c1/meta.properties", &["not a directory"])?;
     let inside = "kafka import --output=c1/b c1";
     expect(dir, inside, 2, &["must be outside"])?;
+    let inside = "kafka export --controllers=1@127.0.0.1:9093 --output=c1/b c1";
+    expect(dir, inside, 2, &["must be outside"])?;
 
     controller(dir, 2, 1, &[])?;
     let lock = fs::File::create(dir.join("c2/.lock"))?;

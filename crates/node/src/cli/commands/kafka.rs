@@ -3,7 +3,9 @@
 mod export;
 mod import;
 
-use crate::exit::Failure;
+use std::path::Path;
+
+use crate::exit::{Exit, Failure};
 
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KafkaCommand {
@@ -18,4 +20,31 @@ pub fn kafka(command: &KafkaCommand) -> Result<(), Failure> {
         KafkaCommand::Import(args) => import::import(args),
         KafkaCommand::Export(args) => export::export(args),
     }
+}
+
+fn directory_of(path: &Path) -> &Path {
+    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    parent.unwrap_or(Path::new("."))
+}
+
+/// Fails before the slow part if `output` cannot be created, or would modify one of the sources.
+fn check_output(
+    output: &Path,
+    sources: impl IntoIterator<Item = impl AsRef<Path>>,
+) -> Result<(), Failure> {
+    let usage = |reason: &str| {
+        let message = format!("--output={}: {reason}", output.display());
+        Failure::new(Exit::Usage, message)
+    };
+    if output.symlink_metadata().is_ok() {
+        return Err(usage("it already exists; choose another name"));
+    }
+    let directory = directory_of(output).canonicalize();
+    let directory = directory.map_err(|error| usage(&format!("invalid directory: {error}")))?;
+    let sources = sources.into_iter();
+    let mut sources = sources.filter_map(|source| source.as_ref().canonicalize().ok());
+    if sources.any(|source| directory.starts_with(source)) {
+        return Err(usage("it must be outside the source directories"));
+    }
+    Ok(())
 }

@@ -12,6 +12,7 @@ use dmq_log::{Disk as _, FileDisk, random_directory_id};
 use dmq_metadata::{Image, ListenerName};
 
 use self::source::Source;
+use super::{check_output, directory_of};
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
 use crate::exit::{Exit, Failure};
@@ -57,11 +58,7 @@ fn listener_name(text: &str) -> Result<ListenerName, String> {
 
 /// Validates everything first, and then creates the output directory in one step.
 pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
-    if args.output.symlink_metadata().is_ok() {
-        let output = args.output.display();
-        let message = format!("{output} already exists; choose another --output");
-        return Err(Failure::new(Exit::Usage, message));
-    }
+    check_output(&args.output, &args.sources)?;
     let source = progress::during("1/2 reading snapshot and log", || Source::read(args))?;
     let image = &source.image;
     let current = image.kafka_voters().into_iter().next();
@@ -94,8 +91,7 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
 }
 
 fn write(output: &Path, files: &Export) -> io::Result<()> {
-    let parent = output.parent().filter(|it| !it.as_os_str().is_empty());
-    let parent = parent.unwrap_or(Path::new("."));
+    let parent = directory_of(output);
     let mut staging = tempfile::Builder::new()
         .suffix(".part")
         .permissions(Permissions::from_mode(DIRECTORY_MODE))

@@ -11,6 +11,7 @@ use dmq_log::{Disk as _, FileDisk};
 use dmq_replica::Backup;
 
 use self::source::Source;
+use super::{check_output, directory_of};
 use crate::cli::commands::backup::print_summary;
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
@@ -44,7 +45,7 @@ pub(super) fn import(args: &ImportArgs) -> Result<(), Failure> {
     let sources = args.directories.iter().map(|path| Source::open(path));
     let sources = sources.collect::<Result<Vec<_>, _>>()?;
     if let Some(output) = &args.output {
-        check_output(output, &sources)?;
+        check_output(output, sources.iter().map(|it| &it.root))?;
     }
     let source = most_up_to_date(&sources)?;
     let replay = source.replay()?;
@@ -71,30 +72,6 @@ pub(super) fn import(args: &ImportArgs) -> Result<(), Failure> {
     };
     print_summary(output, &write(output, imported)?)?;
     print(report::next_steps(output, &options.cluster_id))
-}
-
-fn directory_of(file: &Path) -> &Path {
-    let parent = file.parent().filter(|it| !it.as_os_str().is_empty());
-    parent.unwrap_or(Path::new("."))
-}
-
-/// Fails before the slow part if the file cannot be created.
-fn check_output(output: &Path, sources: &[Source]) -> Result<(), Failure> {
-    let usage = |reason: &str| {
-        let message = format!("--output={}: {reason}", output.display());
-        Failure::new(Exit::Usage, message)
-    };
-    if output.symlink_metadata().is_ok() {
-        return Err(usage("the file already exists; choose another name"));
-    }
-    let directory = directory_of(output).canonicalize();
-    let directory = directory.map_err(|error| usage(&format!("invalid directory: {error}")))?;
-    if sources.iter().any(|it| directory.starts_with(&it.root)) {
-        return Err(usage(
-            "the file must be outside the controllers' directories",
-        ));
-    }
-    Ok(())
 }
 
 /// Returns the directory that KRaft would elect. If a majority is given, it has every committed
