@@ -87,7 +87,11 @@ fn import_writes_a_private_backup_that_restores_without_a_last_incarnation() -> 
     ensure!(fs::read_dir(dir)?.count() == 2, "the dry run wrote a file");
 
     let import = format!("kafka import {MINIMUM} --output=b c1 c2");
-    let parts = ["node 2, up to offset 3 in epoch 2", "dmq-metadata restore"];
+    let parts = [
+        "node 2, up to offset 3 in epoch 2",
+        "dmq-metadata restore",
+        "delete this file",
+    ];
     let printed = expect(dir, &import, 0, &parts)?;
     ensure!(!printed.contains("warning"), "{printed}");
     ensure!(fs::metadata(dir.join("b"))?.permissions().mode() & 0o777 == 0o600);

@@ -170,6 +170,8 @@ pub(super) fn next_steps(output: &Path, cluster: &ClusterId) -> String {
          on Kubernetes, name the file in spec.bootstrap.restoreFrom instead\n  \
          2. start the nodes with `kafka.port` set: dmq-metadata serve --config FILE\n  \
          3. once all brokers run and `dmqctl kafka status` lists none as held: dmqctl kafka \
-         confirm-recovery --force-cluster-id={cluster}"
+         confirm-recovery --force-cluster-id={cluster}\n  \
+         4. take a backup of the quorum, and delete this file; restoring it again without \
+         --last-incarnation would reuse offsets and producer IDs"
     )
 }
