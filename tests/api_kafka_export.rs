@@ -133,7 +133,8 @@ async fn export_rejects_bad_sources_and_controllers() -> anyhow::Result<()> {
         let line = format!("kafka export --controllers={controllers} data/node-1");
         expect_rejected(&quorum, &line, 2, part)?;
     }
-    expect(&quorum, &format!("{node} --output=a/b"), 1, "cannot write")?;
+    let no_parent = format!("{node} --output=a/b");
+    expect(&quorum, &no_parent, 2, "invalid directory")?;
 
     // The directory has a snapshot from the backup, and the newer topic in its log.
     let line = format!("{node} --listener-name=kraft --output=log");
