@@ -1,7 +1,9 @@
 //! Executes the requests that are translated into commands.
 
+use std::sync::Arc;
+
 use dmq_kafka::auth::Client;
-use dmq_kafka::{Call, Encoded, Failure, Outcome, Requires, ResponseError};
+use dmq_kafka::{Call, Encoded, Failure, Outcome, Plan, Requires, ResponseError};
 use dmq_metadata::{Command, Envelope, Principal};
 
 use super::quorum;
@@ -12,7 +14,7 @@ use crate::runtime::member::now;
 
 impl Service {
     /// Fails if the request as a whole was not executed.
-    pub(super) async fn call(&self, call: &Call, client: &Client) -> Result<Encoded, Failure> {
+    pub(super) async fn call(&self, call: &Arc<Call>, client: &Client) -> Result<Encoded, Failure> {
         let term = match call.requires() {
             Requires::Nothing => None,
             Requires::Leader | Requires::NoHeldBroker => Some(self.active_term().await?),
@@ -22,10 +24,7 @@ impl Service {
                            kafka status`";
             return Err(Failure::new(ResponseError::RequestTimedOut, message));
         }
-        let plan = {
-            let (view, quorum) = self.state();
-            call.plan(&self.context(&view, &quorum, client))
-        };
+        let plan = self.plan(Arc::clone(call), client.clone()).await?;
         if let Some(term) = term
             && (plan.commands.is_empty() || plan.validate_only)
         {
@@ -45,6 +44,17 @@ impl Service {
             &self.context(&view, &quorum, client),
             outcomes,
         ))
+    }
+
+    /// Runs on a blocking thread, because a large request needs many ACL lookups even if all of it is
+    /// denied, and must not delay heartbeats.
+    async fn plan(&self, call: Arc<Call>, client: Client) -> Result<Plan<Encoded>, Failure> {
+        let service = self.clone();
+        blocking(move || {
+            let (view, quorum) = service.state();
+            call.plan(&service.context(&view, &quorum, &client))
+        })
+        .await
     }
 
     /// Proposes one command at a time, so that a large request does not hold up other clients.
@@ -114,8 +124,13 @@ impl Service {
             };
             dmq_metadata::preview(&view.image, &envelope).map_err(Failure::from)
         };
-        tokio::task::spawn_blocking(move || commands.into_iter().map(preview).collect::<Vec<_>>())
-            .await
-            .map_err(|error| Failure::new(ResponseError::UnknownServerError, error.to_string()))
+        blocking(move || commands.into_iter().map(preview).collect()).await
     }
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Failure> {
+    let result = tokio::task::spawn_blocking(work).await;
+    result.map_err(|error| Failure::new(ResponseError::UnknownServerError, error.to_string()))
 }

@@ -44,11 +44,14 @@ impl Service {
                 let response = self.heartbeat(&request, responder, client).await;
                 responder.encode(&response.unwrap_or_else(|failure| heartbeat::refusal(&failure)))
             }
-            Body::Call(call) => self.call(&call, client).await.unwrap_or_else(|failure| {
-                let (request, reason) = (responder.name(), &failure.message);
-                tracing::debug!(request, reason, "rejected a Kafka request");
-                call.refuse(&failure)
-            }),
+            Body::Call(call) => {
+                let call = Arc::new(call);
+                self.call(&call, client).await.unwrap_or_else(|failure| {
+                    let (request, reason) = (responder.name(), &failure.message);
+                    tracing::debug!(request, reason, "rejected a Kafka request");
+                    call.refuse(&failure)
+                })
+            }
             Body::Sasl(message) => message.refuse(responder),
             Body::Rejected(frame) => Ok(frame),
         }
