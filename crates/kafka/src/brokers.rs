@@ -17,7 +17,7 @@ use kafka_protocol::messages::{
 
 pub(crate) use self::alter_partition::alter_partition;
 pub(crate) use self::directories::assign_directories;
-pub(crate) use self::registration::register;
+pub(crate) use self::registration::{SECURITY_PROTOCOLS, register};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome, item_outcomes};
 use crate::plan::Plan;

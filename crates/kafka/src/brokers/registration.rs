@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use crate::plan::Plan;
 
 /// Indexed by Kafka's ID for the protocol.
-const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+pub(crate) const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 pub(crate) fn register(
     request: &BrokerRegistrationRequest,

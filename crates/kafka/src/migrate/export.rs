@@ -21,9 +21,6 @@ use crate::log::batch::Writer;
 use crate::log::int64;
 use crate::log::records::{self, Record};
 
-/// The subdirectory of `metadata.log.dir` that holds the checkpoint.
-pub const PARTITION_DIRECTORY: &str = "__cluster_metadata-0";
-
 /// A KRaft controller, written as `ID@HOST:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Controller {

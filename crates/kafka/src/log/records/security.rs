@@ -1,7 +1,7 @@
 //! The records for ACLs, SCRAM credentials and client quotas.
 
 use bytes::BufMut;
-use dmq_metadata::kafka::{Acl, EntityName, Quota, QuotaKey, ScramCredential, ScramUser, acl_id};
+use dmq_metadata::kafka::{Acl, Quota, QuotaKey, ScramCredential, ScramUser, acl_id};
 use dmq_metadata::{Image, Property, PropertyKey, Scope};
 use uuid::Uuid;
 

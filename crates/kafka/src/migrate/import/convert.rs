@@ -19,14 +19,13 @@ use super::records::QuotaId;
 use super::replay::Replay;
 use super::rows::{BrokerRow, Endpoint, PartitionRow};
 use super::state::{State, TOPIC};
+use crate::brokers::SECURITY_PROTOCOLS;
 
 // Kafka's other config resource types.
 const BROKER: i8 = 4;
 const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 
-/// Indexed by Kafka's ID for the protocol.
-const SECURITY_PROTOCOLS: [&str; 4] = ["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 /// The topic configs that Kafka 4.0 removed. They stay in the log after an upgrade, with no effect.
 const REMOVED_TOPIC_CONFIGS: [&str; 3] = [
     "message.downconversion.enable",

@@ -7,7 +7,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
-use dmq_kafka::migrate::export::{self, Controller, Export, ExportError, PARTITION_DIRECTORY};
+use dmq_kafka::migrate::PARTITION_DIRECTORY;
+use dmq_kafka::migrate::export::{self, Controller, Export, ExportError};
 use dmq_log::{Disk as _, FileDisk, random_directory_id};
 use dmq_metadata::{Image, ListenerName};
 

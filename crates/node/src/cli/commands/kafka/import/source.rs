@@ -6,6 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 
+use dmq_kafka::migrate::PARTITION_DIRECTORY;
 use dmq_kafka::migrate::import::{Files, MetaProperties, Position, ReadError, Replay, Scan};
 use indicatif::ProgressBar;
 use rustix::process::{Flock, FlockType, fcntl_getlk};
@@ -14,7 +15,6 @@ use serde::Deserialize;
 use crate::cli::progress;
 use crate::exit::{Exit, Failure};
 
-const PARTITION: &str = "__cluster_metadata-0";
 const META_PROPERTIES: &str = "meta.properties";
 /// The most that is read of `meta.properties` and `quorum-state`, which have a few lines.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
@@ -60,11 +60,13 @@ impl Source {
             let reason = "not a directory; pass the controller's `metadata.log.dir`";
             return Err(invalid(given, reason));
         }
-        let parent = path.parent().filter(|_| path.ends_with(PARTITION));
+        let parent = path
+            .parent()
+            .filter(|_| path.ends_with(PARTITION_DIRECTORY));
         let root = parent.unwrap_or(&path).to_owned();
         let meta = meta_properties(&root)?;
         check_stopped(&root)?;
-        let partition = root.join(PARTITION);
+        let partition = root.join(PARTITION_DIRECTORY);
         let names = match names_in(&partition) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             names => names.map_err(|error| invalid(&partition, error))?,
@@ -72,7 +74,7 @@ impl Source {
         let files = Files::select(&names);
         if files == Files::default() {
             let reason = format!(
-                "there is no metadata log in {PARTITION}; pass the `metadata.log.dir` of a \
+                "there is no metadata log in {PARTITION_DIRECTORY}; pass the `metadata.log.dir` of a \
                  controller that has run, which defaults to the first of its `log.dirs`"
             );
             return Err(invalid(&root, reason));
@@ -124,7 +126,7 @@ impl Source {
     }
 
     fn path(&self, name: &str) -> PathBuf {
-        self.root.join(PARTITION).join(name)
+        self.root.join(PARTITION_DIRECTORY).join(name)
     }
 
     fn read(
