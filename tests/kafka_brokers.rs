@@ -131,6 +131,11 @@ async fn soak_with_random_faults_loses_no_record() -> anyhow::Result<()> {
     let cluster = Cluster::new(Quorum::start(&options.with_kafka().with_links()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
+        for broker in &mut cluster.brokers {
+            let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+            broker.set("authorizer.class.name", authorizer);
+            broker.set("super.users", "User:ANONYMOUS");
+        }
         cluster.start_brokers().await?;
         faults::start_load(cluster).await?;
         soak::run(cluster).await?;
@@ -146,6 +151,7 @@ async fn migration_of_a_static_quorum_loses_nothing_in_either_direction() -> any
         distribution: Distribution::oldest()?,
         nodes: 3,
         is_static: true,
+        tracks_eligible_replicas: false,
         id_bases: [100, 100, 100],
     };
     Box::pin(migration::round_trip(case)).await
@@ -158,6 +164,7 @@ async fn migration_of_a_dynamic_quorum_loses_nothing_in_either_direction() -> an
         distribution: Distribution::newest()?,
         nodes: 1,
         is_static: false,
+        tracks_eligible_replicas: true,
         id_bases: [100, 9000, 200],
     };
     Box::pin(migration::round_trip(case)).await

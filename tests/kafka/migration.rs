@@ -33,6 +33,8 @@ pub(crate) struct Case {
     pub(crate) nodes: u32,
     /// Whether the brokers and the first controllers have `controller.quorum.voters`.
     pub(crate) is_static: bool,
+    /// Whether the first controllers track eligible replicas. Kafka 4.0 does not by default.
+    pub(crate) tracks_eligible_replicas: bool,
     /// The ID bases of the first controllers, of our nodes, and of the exported controllers.
     pub(crate) id_bases: [u32; 3],
 }
@@ -89,8 +91,7 @@ impl<'a> Trip<'a> {
         let settings = [&shared[..], &own[..]].concat();
         let kraft = Controllers::new(&case.distribution, &dir.join("kraft"), &voters, &settings)?;
         let arguments: &[&str] = if case.is_static {
-            // Kafka 4.0 does not track eligible replicas by default.
-            &["--feature", "eligible.leader.replicas.version=1"]
+            &[]
         } else {
             &["--standalone"]
         };
@@ -159,7 +160,8 @@ impl<'a> Trip<'a> {
         self.cluster.run(&["load-progress"]).await?;
         let (dir, sources) = (self.cluster.quorum.dir(), self.kraft.dirs.clone());
         let (file, base) = (format!("import-{round}.backup"), self.case.id_bases[1]);
-        let import = format!("kafka import --node-id-base={base} --output={file}");
+        let import =
+            format!("kafka import --node-id-base={base} --min-insync-replicas=2 --output={file}");
         let printed = self.command(&format!("{import} --dry-run"), &sources)?;
         ensure!(!dir.join(&file).exists(), "a dry run wrote:\n{printed}");
         self.command(&import, &sources)?;
@@ -224,7 +226,23 @@ impl<'a> Trip<'a> {
 
     async fn verify(&mut self, before: &State, round: u32) -> anyhow::Result<()> {
         self.cluster.step("comparing the state, and changing it");
-        let after = self.state().await?;
+        let mut after = self.state().await?;
+        if self.lacks_eligible_replicas(round) {
+            let added = [
+                "eligible.leader.replicas.version=1",
+                "min.insync.replicas=2",
+            ];
+            ensure!(
+                added.iter().all(|it| after.text.contains(it)),
+                "{}",
+                after.text
+            );
+            let is_added = |line: &str| {
+                added.iter().any(|it| line.ends_with(it)) && !before.text.contains(line)
+            };
+            let kept: Vec<&str> = after.text.lines().filter(|line| !is_added(line)).collect();
+            after.text = kept.join("\n");
+        }
         let (old, new) = (&before.text, &after.text);
         ensure!(old == new, "the state changed from\n{old}\n\nto\n{new}");
         for (partition, epoch) in &before.leader_epochs {
@@ -235,6 +253,11 @@ impl<'a> Trip<'a> {
             );
         }
         self.change(round).await
+    }
+
+    /// The first import turns eligible replicas on, together with a cluster-wide minimum ISR.
+    fn lacks_eligible_replicas(&self, round: u32) -> bool {
+        round == 1 && !self.case.tracks_eligible_replicas
     }
 
     /// Changes every kind of metadata through the current controller.
@@ -277,8 +300,13 @@ impl<'a> Trip<'a> {
         self.running = 2;
         let reassign = ["start-reassignment", &moving, "1,2"];
         self.cluster.run(&reassign).await?;
+        let candidates = if self.lacks_eligible_replicas(round) {
+            "isr=[2] eligible=[]"
+        } else {
+            "isr=[] eligible=[2]"
+        };
         let expected = [
-            format!("partition {offline} 0 leader=-1 replicas=[2] isr=[] eligible=[2]"),
+            format!("partition {offline} 0 leader=-1 replicas=[2] {candidates}"),
             format!("reassignment {moving}-0 adding=[2] removing=[0]"),
         ];
         let mut last = String::new();

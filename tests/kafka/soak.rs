@@ -9,6 +9,9 @@ use dmq_testkit::dice::SeededRng;
 use crate::cluster::Cluster;
 use crate::faults;
 
+/// The time between faults, in which the cluster only runs under load.
+const INTERVAL: Duration = Duration::from_secs(20);
+
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     PauseController,
@@ -66,6 +69,11 @@ pub(crate) async fn run(cluster: &mut Cluster) -> anyhow::Result<()> {
         let fault = choices[rng.below(choices.len())];
         inject(cluster, fault, rng.below(cluster.brokers.len())).await?;
         delete_other_topics(cluster).await?;
+        let action = ["--add", "--remove --force"][rng.below(2)];
+        let acl = format!("--allow-principal User:u{} --topic load", rng.below(10));
+        let arguments = format!("{action} {acl}");
+        cluster.tool("AclCommand", &arguments).await?;
+        tokio::time::sleep(INTERVAL).await;
     }
     report_memory(cluster)
 }
