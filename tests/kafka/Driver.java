@@ -697,7 +697,8 @@ public class Driver {
 
         /** Reads the topic from its current leaders, and compares it with what clients saw. */
         String verify() throws Exception {
-            var expected = List.of(Map.copyOf(acknowledged), Map.copyOf(consumed));
+            // `Map.copyOf` takes quadratic time here, because the positions have dense hash codes.
+            var expected = List.of(new HashMap<>(acknowledged), new HashMap<>(consumed));
             Map<Position, String> stored = new HashMap<>();
             long[] counts = new long[partitions];
             for (var record : Clients.read(topic, "read_uncommitted")) {
