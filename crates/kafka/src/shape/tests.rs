@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use dmq_ids::Rng;
-use kafka_protocol::protocol::{Decodable, Encodable};
+use kafka_protocol::protocol::Request;
 
 use super::{Field, Reader, layouts};
 use crate::api::{APIS, Api};
@@ -18,7 +18,7 @@ const WORDS: [&str; 7] = [
     "__cluster_metadata",
 ];
 
-pub(crate) fn recode<Q: Decodable + Encodable>(bytes: &mut Bytes, version: i16) -> Option<Vec<u8>> {
+pub(crate) fn recode<Q: Request>(bytes: &mut Bytes, version: i16) -> Option<Vec<u8>> {
     let (mut again, version) = (Vec::new(), version.min(Q::VERSIONS.max));
     let request = Q::decode(bytes, version).ok()?;
     request.encode(&mut again, version).ok()?;
