@@ -619,7 +619,7 @@ spec:
                           reason: FieldValueInvalid
                           rule: "!has(self.checksum) || self.checksum.matches('^[0-9a-fA-F]{64}$')"
                       lastIncarnation:
-                        description: The last `incarnation` that the old quorum reported in `GET /quorum`, such as 2-00c0ffee00c0ffee. Required if that quorum was restored or recovered after the backup was taken; otherwise the new quorum reuses epochs that brokers have already seen. Always required if the quorum serves Kafka.
+                        description: The last `incarnation` that the old quorum reported in `GET /quorum`, such as 2-00c0ffee00c0ffee. Required if that quorum was restored or recovered after the backup was taken; otherwise the new quorum reuses epochs that brokers have already seen. Always required if the quorum serves Kafka, except for a backup written by `kafka import`.
                         maxLength: 40
                         minLength: 1
                         type: string
@@ -797,6 +797,223 @@ spec:
                   messageExpression: "\"digest is '\" + self.digest + \"', but must be sha256: followed by 64 hexadecimal digits\""
                   reason: FieldValueInvalid
                   rule: "!has(self.digest) || self.digest.matches('^sha256:[a-f0-9]{64}$')"
+              kafka:
+                description: Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the defaults. The brokers' settings are published in the ConfigMap and the Secret `<name>-kafka`. Requires version 0.2.0 and feature level 6. Adding this field triggers a rolling restart, and it cannot be removed.
+                properties:
+                  allowEveryoneIfNoAclFound:
+                    default: false
+                    description: If true, enables the authorizer and allows access to any resource that has no ACL. Changes trigger a rolling restart.
+                    type: boolean
+                  brokerSecretRef:
+                    description: Secret with the brokers' certificate in `Secrets` mode. It must contain `tls.crt` with the subject `CN=<name>-broker`, `tls.key` in PKCS#8 format, and `ca.crt`.
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  clients:
+                    description: NetworkPolicy peers allowed to reach the port, at most 32. By default, all sources are allowed.
+                    items:
+                      properties:
+                        ipBlock:
+                          properties:
+                            cidr:
+                              type: string
+                            except:
+                              items:
+                                type: string
+                              type: array
+                          required:
+                          - cidr
+                          type: object
+                        namespaceSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                          type: object
+                        podSelector:
+                          properties:
+                            matchExpressions:
+                              items:
+                                properties:
+                                  key:
+                                    type: string
+                                  operator:
+                                    type: string
+                                  values:
+                                    items:
+                                      type: string
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              type: object
+                          type: object
+                      type: object
+                    maxItems: 32
+                    type: array
+                  nodeIdBase:
+                    default: 9000
+                    description: Added to the node IDs 1 to 7 to form the IDs that Kafka sees, which no broker may use. Immutable.
+                    format: int32
+                    maximum: 2147483639
+                    minimum: 0
+                    type: integer
+                  port:
+                    default: 9094
+                    description: Port of the listener, from 1 to 65535. Immutable.
+                    format: int32
+                    maximum: 65535
+                    minimum: 1
+                    type: integer
+                  saslMechanisms:
+                    description: SASL mechanisms for clients without a certificate. `PLAIN` checks the accounts of `spec.auth`. Changes trigger a rolling restart.
+                    items:
+                      description: A SASL mechanism.
+                      enum:
+                      - PLAIN
+                      - SCRAM-SHA-256
+                      - SCRAM-SHA-512
+                      type: string
+                    maxItems: 3
+                    type: array
+                    x-kubernetes-list-type: set
+                  superUsers:
+                    description: Principals that bypass ACLs, such as `User:admin`, at most 64. Setting any enables the authorizer, and adds the principal of the brokers' certificate. Changes trigger a rolling restart.
+                    items:
+                      maxLength: 512
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
+                  tls:
+                    default:
+                      authorityDays: 1825
+                      certificateDays: 90
+                      mode: SelfManaged
+                    description: Mutual TLS, with a CA of its own. Has the same fields as `spec.tls.peers`. `authorityDays` is also the lifetime of the brokers' certificate. `mode` cannot be changed to or from `Disabled`.
+                    properties:
+                      authorityDays:
+                        default: 1825
+                        format: int32
+                        maximum: 36500
+                        minimum: 3
+                        type: integer
+                      certificateDays:
+                        default: 90
+                        format: int32
+                        maximum: 3650
+                        minimum: 1
+                        type: integer
+                      commonName:
+                        maxLength: 64
+                        type: string
+                      issuerRef:
+                        properties:
+                          group:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          kind:
+                            maxLength: 63
+                            minLength: 1
+                            type: string
+                          name:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                      keyType:
+                        enum:
+                        - ECDSA
+                        - RSA2048
+                        - RSA3072
+                        - RSA4096
+                        type: string
+                      mode:
+                        default: SelfManaged
+                        enum:
+                        - SelfManaged
+                        - CertManager
+                        - Secrets
+                        - Disabled
+                        type: string
+                      secretRef:
+                        properties:
+                          name:
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                        required:
+                        - name
+                        type: object
+                    type: object
+                    x-kubernetes-validations:
+                    - message: issuerRef is required in mode CertManager and is not allowed in other TLS-enabled modes
+                      reason: FieldValueInvalid
+                      rule: self.mode == 'Disabled' || has(self.issuerRef) == (self.mode == 'CertManager')
+                    - message: secretRef is required in mode Secrets and is not allowed in other TLS-enabled modes
+                      reason: FieldValueInvalid
+                      rule: self.mode == 'Disabled' || has(self.secretRef) == (self.mode == 'Secrets')
+                    - message: commonName and keyType apply only in mode CertManager
+                      reason: FieldValueInvalid
+                      rule: self.mode in ['CertManager', 'Disabled'] || !has(self.commonName) && !has(self.keyType)
+                    - fieldPath: .authorityDays
+                      message: authorityDays must be at least three times certificateDays, so that no certificate outlives its CA
+                      reason: FieldValueInvalid
+                      rule: self.mode != 'SelfManaged' || self.authorityDays >= 3 * self.certificateDays
+                type: object
+                x-kubernetes-validations:
+                - message: brokerSecretRef is required in TLS mode Secrets and is not allowed in other TLS-enabled modes
+                  reason: FieldValueInvalid
+                  rule: self.tls.mode == 'Disabled' || has(self.brokerSecretRef) == (self.tls.mode == 'Secrets')
+                - message: each of superUsers must be one User:name, without semicolons, control characters or spaces around the name
+                  reason: FieldValueInvalid
+                  rule: "!has(self.superUsers) || self.superUsers.all(user, user.matches('^User:[^;[:cntrl:]]+$') && !user.matches('^User: | $|, *User:'))"
+                - message: saslMechanisms requires superUsers, or any user could read all metadata
+                  reason: FieldValueInvalid
+                  rule: "!(has(self.saslMechanisms) && size(self.saslMechanisms) > 0) || (has(self.superUsers) && size(self.superUsers) > 0)"
+                - message: without TLS, the authorizer would reject the brokers; set saslMechanisms or add User:ANONYMOUS to superUsers
+                  reason: FieldValueInvalid
+                  rule: self.tls.mode != 'Disabled' || !((has(self.superUsers) && size(self.superUsers) > 0) || self.allowEveryoneIfNoAclFound) || (has(self.saslMechanisms) && size(self.saslMechanisms) > 0) || (has(self.superUsers) && 'User:ANONYMOUS' in self.superUsers)
+                - message: port and nodeIdBase cannot be changed, because brokers depend on them
+                  reason: FieldValueForbidden
+                  rule: self.port == oldSelf.port && self.nodeIdBase == oldSelf.nodeIdBase
+                - message: tls.mode cannot be changed to or from Disabled, because that would disconnect every broker
+                  reason: FieldValueForbidden
+                  rule: (self.tls.mode == 'Disabled') == (oldSelf.tls.mode == 'Disabled')
+                - message: keep superUsers or allowEveryoneIfNoAclFound, because existing ACLs would otherwise lock out the brokers
+                  reason: FieldValueForbidden
+                  rule: ((has(self.superUsers) && size(self.superUsers) > 0) || self.allowEveryoneIfNoAclFound) || !((has(oldSelf.superUsers) && size(oldSelf.superUsers) > 0) || oldSelf.allowEveryoneIfNoAclFound)
               monitoring:
                 description: Prometheus Operator integration. Set to `{}` to enable both scraping and alerts. Disabled if omitted.
                 properties:
@@ -2424,6 +2641,21 @@ spec:
             - message: clusterDomain cannot be changed, added or removed, because it is part of the peer addresses
               reason: FieldValueForbidden
               rule: has(self.clusterDomain) == has(oldSelf.clusterDomain) && (!has(self.clusterDomain) || self.clusterDomain == oldSelf.clusterDomain)
+            - message: kafka cannot be removed, because brokers depend on it; if you are applying an older manifest, add the current spec.kafka to it
+              reason: FieldValueForbidden
+              rule: has(self.kafka) || !has(oldSelf.kafka)
+            - message: kafka.port must differ from restPort, raftPort and the reserved ports 8090 to 8093
+              reason: FieldValueInvalid
+              rule: "!has(self.kafka) || !(self.kafka.port in [self.service.restPort, self.service.raftPort, 8090, 8091, 8092, 8093])"
+            - message: kafka.tls.mode must not be Disabled while auth is required, because the listener would bypass authentication
+              reason: FieldValueInvalid
+              rule: "!has(self.kafka) || self.kafka.tls.mode != 'Disabled' || !(has(self.auth) && self.auth.required)"
+            - message: "the SASL mechanism PLAIN requires auth with required: true"
+              reason: FieldValueInvalid
+              rule: "!has(self.kafka) || !has(self.kafka.saslMechanisms) || !('PLAIN' in self.kafka.saslMechanisms) || (has(self.auth) && self.auth.required)"
+            - message: kafka.clients requires networkPolicy.enabled
+              reason: FieldValueInvalid
+              rule: "!has(self.kafka) || self.networkPolicy.enabled || !(has(self.kafka.clients) && size(self.kafka.clients) > 0)"
           status:
             default: {}
             description: Most recently observed state of the quorum. The operator writes it only when it changes.
