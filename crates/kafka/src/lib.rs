@@ -14,6 +14,7 @@ mod frame;
 pub mod log;
 pub mod migrate;
 mod plan;
+mod ratio;
 mod refusal;
 pub mod sasl;
 mod shape;

@@ -19,6 +19,7 @@ use super::{batch, distinct, invalid_request, status};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::plan::Plan;
+use crate::ratio::without_exponent;
 
 /// Kafka's codes for the config operations.
 const SET: i8 = 0;
@@ -191,7 +192,7 @@ fn edit(
     Ok(ConfigEdit {
         name: name.to_string(),
         action,
-        value: value.to_owned(),
+        value: without_exponent(&name, value).into_owned(),
     })
 }
 

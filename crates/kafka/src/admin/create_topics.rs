@@ -20,6 +20,7 @@ use crate::auth::Access;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::plan::Plan;
+use crate::ratio::without_exponent;
 
 /// The count that asks for the cluster's default, or that accompanies an explicit assignment.
 const UNSET: i32 = -1;
@@ -134,8 +135,9 @@ fn configs(topic: &CreatableTopic) -> Result<TopicConfigs, Failure> {
             let message = "a topic config has a null value; omit it to use the default";
             return Err(Failure::new(ResponseError::InvalidConfig, message));
         };
-        pairs.push((config.name.as_str(), value.as_str()));
+        pairs.push((config.name.as_str(), without_exponent(&config.name, value)));
     }
+    let pairs = pairs.iter().map(|(name, value)| (*name, value.as_ref()));
     Ok(TopicConfigs::parse_with_kafka(pairs)?)
 }
 

@@ -20,6 +20,7 @@ use super::replay::Replay;
 use super::rows::{BrokerRow, Endpoint, PartitionRow};
 use super::state::{State, TOPIC};
 use crate::brokers::SECURITY_PROTOCOLS;
+use crate::ratio::without_exponent;
 
 // Kafka's other config resource types.
 const BROKER: i8 = 4;
@@ -95,6 +96,7 @@ impl Replay {
         conversion.leave("records of an open metadata transaction", open);
         conversion.features();
         conversion.default_minimum(options.min_insync_replicas);
+        conversion.rewrite_ratios();
         conversion.configs();
         conversion.brokers(options.id_base);
         conversion.topics();
@@ -169,6 +171,12 @@ impl Conversion {
             (Some(_), _) => return,
         };
         self.problems.add(Fix::MinIsr, &text);
+    }
+
+    fn rewrite_ratios(&mut self) {
+        for (name, value) in self.state.configs.values_mut().flatten() {
+            *value = without_exponent(name, value).into_owned();
+        }
     }
 
     /// Converts the configs of everything but topics. The defaults have the first name.
