@@ -2,6 +2,7 @@
 
 use anyhow::{bail, ensure};
 use clap::Subcommand;
+use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse};
 use dmq_api::rest::quorum::QuorumResponse;
 
@@ -28,13 +29,15 @@ impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let quorum: QuorumResponse = connection.read("/quorum").await?;
         let status = status(connection, &quorum).await?;
+        let unchecked = unchecked_brokers(connection, &status).await?;
         let Self::ConfirmRecovery { force_cluster_id } = self else {
-            return show(&status, format);
+            return show(&status, &unchecked, format);
         };
         ensure!(status.enabled, "the cluster does not serve Kafka brokers");
         let mut response = ConfirmRecoveryResponse { confirmed: false };
         if status.recovery_unconfirmed {
-            check_force(&status, &quorum.cluster_id, force_cluster_id.as_deref())?;
+            let given = force_cluster_id.as_deref();
+            check_force(&status, &unchecked, &quorum.cluster_id, given)?;
             response = connection.client.confirm_kafka_recovery().await?.body;
         }
         format.one(&response, response.confirmed, || {
@@ -62,17 +65,52 @@ async fn status(connection: &Connection, quorum: &QuorumResponse) -> anyhow::Res
     Ok(status)
 }
 
+/// Returns the brokers that may have seen lost changes without being held. A hold starts with a
+/// fetch, and a broker that is stopped, cut off or denied is fenced instead.
+async fn unchecked_brokers(
+    connection: &Connection,
+    status: &KafkaResponse,
+) -> anyhow::Result<Vec<u32>> {
+    if !status.recovery_unconfirmed {
+        return Ok(Vec::new());
+    }
+    let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
+    let is_held = |id: &u32| status.held_brokers.iter().any(|held| held.id == *id);
+    let fenced = brokers.iter().filter(|broker| broker.fenced);
+    Ok(fenced
+        .map(|broker| broker.id)
+        .filter(|id| !is_held(id))
+        .collect())
+}
+
+fn describe_unchecked(brokers: &[u32]) -> String {
+    if brokers.is_empty() {
+        return joined(brokers);
+    }
+    format!(
+        "{} (fenced, so they may have seen lost changes too)",
+        joined(brokers)
+    )
+}
+
 /// Fails with the consequences of confirming, unless the user has named the cluster.
-fn check_force(status: &KafkaResponse, cluster: &str, given: Option<&str>) -> anyhow::Result<()> {
+fn check_force(
+    status: &KafkaResponse,
+    unchecked: &[u32],
+    cluster: &str,
+    given: Option<&str>,
+) -> anyhow::Result<()> {
     match given {
         Some(given) if given == cluster => Ok(()),
         Some(given) => bail!("nothing was changed: this is cluster {cluster}, not {given}"),
         None => bail!(
             "nothing was changed. Once you confirm, every broker that has seen lost changes \
              deletes the data of the topics that the quorum does not have, and partitions that \
-             moved in the meantime may be served empty.\nHeld brokers: {}\nCopy any data that you \
-             need, then run this command again with --force-cluster-id={cluster}",
-            held(status)
+             moved in the meantime may be served empty.\nHeld brokers: {}\nUnchecked brokers: \
+             {}\nCopy any data that you need, then run this command again with \
+             --force-cluster-id={cluster}",
+            held(status),
+            describe_unchecked(unchecked)
         ),
     }
 }
@@ -84,7 +122,7 @@ fn held(status: &KafkaResponse) -> String {
     joined(status.held_brokers.iter().map(|broker| broker.id))
 }
 
-fn show(status: &KafkaResponse, format: Format) -> anyhow::Result<()> {
+fn show(status: &KafkaResponse, unchecked: &[u32], format: Format) -> anyhow::Result<()> {
     let state = if status.enabled {
         "enabled"
     } else {
@@ -94,7 +132,7 @@ fn show(status: &KafkaResponse, format: Format) -> anyhow::Result<()> {
         if !status.enabled {
             return line("Kafka is disabled; set kafka.port on every node to enable it");
         }
-        key_values(&summary(status))?;
+        key_values(&summary(status, unchecked))?;
         line("")?;
         let rows = status.voters.iter().map(|voter| {
             vec![
@@ -107,12 +145,13 @@ fn show(status: &KafkaResponse, format: Format) -> anyhow::Result<()> {
     })
 }
 
-fn summary(status: &KafkaResponse) -> Vec<(&'static str, String)> {
+fn summary(status: &KafkaResponse, unchecked: &[u32]) -> Vec<(&'static str, String)> {
     let mut pairs = vec![("End offset", status.end_offset.to_string())];
     let features = status.features.iter();
     pairs.extend(features.map(|(name, level)| ("Feature", format!("{name}={level}"))));
     pairs.push(("Held brokers", held(status)));
     if status.recovery_unconfirmed {
+        pairs.push(("Unchecked brokers", describe_unchecked(unchecked)));
         let advice = "not confirmed; see `dmqctl kafka confirm-recovery`";
         pairs.push(("Recovery", advice.to_owned()));
     }
@@ -139,13 +178,14 @@ mod tests {
 
     #[test]
     fn recovery_is_confirmed_only_with_the_cluster_id() {
-        let check = |given| check_force(&holding(), "prod", given);
+        let check = |given| check_force(&holding(), &[5], "prod", given);
         assert!(check(Some("prod")).is_ok());
         assert!(check(Some("test")).is_err());
         let text = check(None).unwrap_err().to_string();
         for part in [
             "deletes the data",
-            "brokers: 0,2",
+            "Held brokers: 0,2",
+            "Unchecked brokers: 5 (fenced",
             "--force-cluster-id=prod",
         ] {
             assert!(text.contains(part), "{text}");
@@ -159,6 +199,6 @@ mod tests {
             held_brokers: Vec::new(),
             ..holding()
         };
-        assert!(summary(&status).contains(&("Held brokers", "unknown".to_owned())));
+        assert!(summary(&status, &[]).contains(&("Held brokers", "unknown".to_owned())));
     }
 }
