@@ -126,6 +126,7 @@ fn import_of_unusable_input_names_the_cause_and_writes_nothing() -> anyhow::Resu
     };
     controller(dir, 1, 1, &[b"\x01\x63\x00\x00"])?;
     fails("c1", &["unknown record type 99", "--min-insync-replicas"])?;
+    fails("c1 c1/", &["second directory of node 1"])?;
     fails("missing", &["missing: No such file"])?;
     fails("c1/meta.properties", &["not a directory"])?;
     let inside = "kafka import --output=c1/b c1";

@@ -3,6 +3,7 @@
 mod report;
 mod source;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -88,6 +89,12 @@ fn most_up_to_date(sources: &[Source]) -> Result<&Source, Failure> {
             other.root.display(),
             other.meta.cluster_id
         );
+        return Err(Failure::new(Exit::DataDirectory, message));
+    }
+    let mut nodes = BTreeSet::new();
+    if let Some(again) = sources.iter().find(|it| !nodes.insert(it.meta.node_id)) {
+        let (path, node) = (again.root.display(), again.meta.node_id);
+        let message = format!("{path} is a second directory of node {node}; give each node once");
         return Err(Failure::new(Exit::DataDirectory, message));
     }
     if others.is_empty() {

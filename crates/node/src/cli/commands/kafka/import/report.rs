@@ -98,6 +98,11 @@ pub(super) fn contents(imported: &Imported) -> String {
         ),
         format!("  next producer ID: {}", imported.next_producer_id),
     ];
+    let mut quotas = image.quotas();
+    if quotas.any(|quota| quota.key.name == "controller_mutation_rate") {
+        let warning = "warning: controller_mutation_rate quotas are kept, but not enforced";
+        lines.push(warning.to_owned());
+    }
     let left_behind = imported.left_behind.iter();
     lines.extend(left_behind.map(|(what, count)| format!("  left behind: {what}: {count}")));
     lines.join("\n")
@@ -169,7 +174,7 @@ pub(super) fn next_steps(output: &Path, cluster: &ClusterId) -> String {
          --config FILE --node-id N --all-nodes {output}\n     \
          on Kubernetes, name the file in spec.bootstrap.restoreFrom instead\n  \
          2. start the nodes with `kafka.port` set: dmq-metadata serve --config FILE\n  \
-         3. once all brokers run and `dmqctl kafka status` lists none as held: dmqctl kafka \
+         3. once `dmqctl kafka status` lists no broker as held or unchecked: dmqctl kafka \
          confirm-recovery --force-cluster-id={cluster}\n  \
          4. take a backup of the quorum, and delete this file; restoring it again without \
          --last-incarnation would reuse offsets and producer IDs"

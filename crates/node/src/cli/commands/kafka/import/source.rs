@@ -22,9 +22,10 @@ const BUFFER_BYTES: usize = 256 << 10;
 
 const CHECKPOINT_ADVICE: &str = "leave this directory out, and import those of the other \
                                  controllers";
-const SEGMENT_ADVICE: &str = "if the controller crashed, start it and stop it gracefully, so that \
-                              Kafka repairs the end of its log. Otherwise leave this directory \
-                              out, and import those of the other controllers";
+const SEGMENT_ADVICE: &str = "copy the directory again, in case a file is missing or incomplete. \
+                              If the controller crashed, keep a copy, and start it and stop it \
+                              gracefully, so that Kafka repairs the end of its log. Otherwise \
+                              leave this directory out, and import those of the other controllers";
 
 pub(super) struct Source {
     /// The directory that has `meta.properties`, without symbolic links.
