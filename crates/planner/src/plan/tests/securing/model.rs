@@ -277,7 +277,7 @@ impl Secured {
                     Some((self.mounted(TlsPort::Clients).authorities, self.seen.now));
             }
             SecretChange::RecordKafkaTrust { trusted, signers } => {
-                self.record_kafka_trust(trusted, &signers)
+                self.record_kafka_trust(trusted, &signers);
             }
             SecretChange::PublishKafka => self.publish_kafka(),
             SecretChange::Request(_)
