@@ -1,6 +1,7 @@
 //! Wires all components together and runs a node from startup to shutdown.
 
 mod data;
+mod exposure;
 mod file_alarms;
 mod housekeeping;
 pub mod lifecycle;
@@ -19,7 +20,7 @@ use dmq_replica::{DriverInput, ExitReason};
 use tokio::runtime;
 use tokio::sync::watch;
 
-use crate::config::{Config, KafkaConfig, Sources};
+use crate::config::{Config, Sources};
 use crate::exit::{Exit, Failure};
 use crate::net::listener::Listener;
 use crate::peer::PeerTls;
@@ -68,7 +69,7 @@ pub async fn serve(
         .map_err(|error| Failure::new(Exit::Usage, error))?;
     let java = config.java.clone().map(Java::load).transpose();
     let java = java.map_err(|error| Failure::new(Exit::Usage, error))?;
-    warn_of_exposure(&config);
+    exposure::warn(&config);
     preflight::warn_without_ca_file(&config, &accounts);
     let ports = Ports::bind(&config)?;
     let opened = tokio::select! {
@@ -148,51 +149,6 @@ async fn notify_when_drained(
     }
     driver.push_always(DriverInput::Drained);
     std::future::pending().await
-}
-
-/// Warns about unprotected ports that other machines can reach.
-fn warn_of_exposure(config: &Config) {
-    let address = config.server.host;
-    if config
-        .kafka
-        .as_ref()
-        .is_some_and(KafkaConfig::exposes_tokens)
-    {
-        tracing::warn!(%address, "the Kafka port accepts SASL PLAIN without TLS, so tokens can be intercepted; set \
-             `tls.kafka.mode` to `required`");
-    }
-    if !config.listens_beyond_loopback() {
-        return;
-    }
-    if config.accounts_file.is_none() {
-        tracing::warn!(%address, "REST authentication is disabled, so any client can read and write; see \
-             docs/guides/secure.md");
-    } else if !config
-        .server_tls
-        .as_ref()
-        .is_some_and(|tls| tls.is_required)
-    {
-        tracing::warn!(%address, "the REST port accepts plaintext, so tokens can be intercepted");
-    }
-    if config.java.is_some() && config.accounts_file.is_some() {
-        tracing::warn!(%address, "the Java broker routes do not require an account; see docs/guides/java-brokers.md");
-    }
-    if let Some(kafka) = &config.kafka
-        && !kafka.authenticates_clients()
-    {
-        let problem = if kafka.tls.as_ref().is_some_and(|tls| tls.is_required) {
-            "requires neither client certificates nor SASL"
-        } else {
-            "accepts plaintext"
-        };
-        tracing::warn!(%address, "the Kafka port {problem}, so anyone who can reach it can change topics and read \
-             sensitive configs, unless ACLs prevent it; see docs/guides/secure-kafka.md");
-    }
-    if !config.peer_tls.as_ref().is_some_and(|tls| tls.is_required) {
-        let peers = "TLS is not required on the peer port, so anyone who can reach it has full control; \
-             see docs/guides/secure.md";
-        tracing::warn!(%address, "{peers}");
-    }
 }
 
 /// The REST, peer and Kafka servers.
