@@ -12,7 +12,8 @@ use serde_json::json;
 
 use crate::disk;
 use crate::http::request_once;
-use crate::ours::{self, NODES, PREFIX, Quorum, post};
+use crate::ours::{self, NODES, PREFIX, Quorum};
+use crate::outage::create_topics;
 use crate::process::say;
 use crate::server::{Server, free_ports, wait_for};
 
@@ -58,14 +59,7 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
     })
     .await?;
     ours::register_fake_brokers(port, BROKERS).await?;
-    for first in (0..partitions).step_by(TOPIC_PARTITIONS as usize) {
-        let topic = json!({
-            "topicName": format!("topic-{first}"),
-            "numPartitions": TOPIC_PARTITIONS.min(partitions - first),
-            "replicationFactor": 3,
-        });
-        post(port, "/topics", &topic).await?;
-    }
+    create_topics(port, partitions, TOPIC_PARTITIONS).await?;
     quorum.wait_for_sync().await?;
     let sizes = quorum
         .processes()

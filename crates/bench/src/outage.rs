@@ -61,7 +61,7 @@ async fn trial(
     brokers.wait_until_unfenced().await?;
     let port = quorum.rest_port(controller);
     let started = Instant::now();
-    create(port, partitions).await?;
+    create_topics(port, partitions, TOPIC_PARTITIONS).await?;
     let term = quorum.wait_for_sync().await?;
     say(&format!(
         "created {partitions} partitions in {:.1?}",
@@ -82,11 +82,15 @@ async fn trial(
     Ok(row)
 }
 
-async fn create(port: u16, partitions: u32) -> anyhow::Result<()> {
-    for first in (0..partitions).step_by(TOPIC_PARTITIONS as usize) {
+pub(crate) async fn create_topics(
+    port: u16,
+    partitions: u32,
+    per_topic: u32,
+) -> anyhow::Result<()> {
+    for first in (0..partitions).step_by(per_topic as usize) {
         let topic = json!({
             "topicName": format!("topic-{first}"),
-            "numPartitions": TOPIC_PARTITIONS.min(partitions - first),
+            "numPartitions": per_topic.min(partitions - first),
             "replicationFactor": 3,
         });
         post(port, "/topics", &topic).await?;
