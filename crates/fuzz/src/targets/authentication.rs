@@ -1,10 +1,9 @@
 //! Fuzzes what the Kafka listener reads to authenticate a client.
 
 use bytes::Bytes;
-use dmq_kafka::messages::{RequestHeader, SaslAuthenticateRequest, SaslHandshakeRequest};
-use dmq_kafka::protocol::{self, Encodable as _};
+use dmq_kafka::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use dmq_kafka::sasl::{Environment, Mechanism, Session, Step};
-use dmq_kafka::{Request, subject};
+use dmq_kafka::{Request, protocol, subject};
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism, ScramUser};
 
 use crate::{Target, Verdict};
@@ -104,13 +103,7 @@ fn exchange(input: &[u8]) -> Verdict {
 }
 
 fn send<Q: protocol::Request>(session: &mut Session<'_>, request: &Q) -> Step {
-    let (mut bytes, version) = (Vec::new(), Q::VERSIONS.max);
-    RequestHeader::default()
-        .with_request_api_key(Q::KEY)
-        .with_request_api_version(version)
-        .encode(&mut bytes, Q::header_version(version))
-        .unwrap();
-    request.encode(&mut bytes, version).unwrap();
+    let bytes = super::kafka::encode(request, Q::VERSIONS.max);
     let request = Request::decode(bytes.into()).unwrap();
     session.step(&request, &OneUser).unwrap()
 }

@@ -56,7 +56,7 @@ fn check_responses(call: &Call) {
     call.refuse(&failure).unwrap();
 }
 
-fn encode<Q: protocol::Request>(request: &Q, version: i16) -> Vec<u8> {
+pub(super) fn encode<Q: protocol::Request>(request: &Q, version: i16) -> Vec<u8> {
     let mut bytes = Vec::new();
     RequestHeader::default()
         .with_request_api_key(Q::KEY)
