@@ -39,7 +39,7 @@ pub struct Client {
     pub address: IpAddr,
 }
 
-/// Why a request was turned away. Responses often have no room for this.
+/// Why a request was denied or rejected. Responses often have no room for this.
 #[derive(Clone, Copy, Debug)]
 pub enum Notice<'a> {
     /// The client lacks a right on the named resource.

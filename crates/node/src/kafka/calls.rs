@@ -46,8 +46,8 @@ impl Service {
         ))
     }
 
-    /// Runs on a blocking thread, because a large request needs many ACL lookups even if all of it is
-    /// denied, and must not delay heartbeats.
+    /// Runs on a blocking thread, because a large request needs many ACL lookups even if all of it
+    /// is denied, and must not delay heartbeats.
     async fn plan(&self, call: Arc<Call>, client: Client) -> Result<Plan<Encoded>, Failure> {
         let service = self.clone();
         blocking(move || {

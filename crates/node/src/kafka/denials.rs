@@ -1,4 +1,4 @@
-//! Logs why Kafka requests were turned away, without letting a client flood the log.
+//! Logs why Kafka requests were denied or rejected, without letting a client flood the log.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
