@@ -2,10 +2,11 @@
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
+use crate::commands::{brokers, check, features, kafka, partitions, quorum, topics, watch};
 use crate::connect::Connection;
+use crate::contexts;
 use crate::options::{Options, Target};
 use crate::output::{Format, with_notice, write};
-use crate::{brokers, check, contexts, features, kafka, partitions, quorum, topics, watch};
 
 /// Inspect and manage the metadata of a DMQ cluster.
 #[derive(Parser)]

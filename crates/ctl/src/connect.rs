@@ -256,7 +256,7 @@ mod tests {
 
     #[test]
     fn response_from_another_cluster_incarnation_or_node_is_rejected() {
-        let quorum = crate::quorum::tests::view();
+        let quorum = crate::commands::quorum::tests::view();
         let senders = [
             ("dmq", "1", 2),
             ("dmq", "1", 1),
@@ -272,7 +272,7 @@ mod tests {
 
     #[test]
     fn member_urls_are_never_downgraded_to_plaintext() {
-        let view = crate::quorum::tests::view();
+        let view = crate::commands::quorum::tests::view();
         let found: Vec<String> = urls("https://given:1", &view).collect();
         assert_eq!(found, ["https://node:8080"]);
     }

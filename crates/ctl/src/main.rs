@@ -2,29 +2,19 @@
 //! `kubectl` plugin.
 //!
 //! Suggested reading order: `args` and `options`; `contexts`, `connect` and `survey`, which select
-//! the quorum; the module of each command; `output` and `table`; `advice`; `plugin`.
+//! the quorum; `commands`; `output` and `table`; `advice`; `plugin`.
 
 mod advice;
 mod args;
-mod brokers;
-mod check;
+mod commands;
 mod connect;
 mod contexts;
-mod features;
-mod kafka;
-mod members;
 mod options;
 mod output;
-mod partitions;
 mod plugin;
 mod printable;
-mod quorum;
-mod rejoin;
 mod survey;
 mod table;
-mod topic_lookup;
-mod topics;
-mod watch;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -35,7 +25,7 @@ fn main() -> ExitCode {
     match run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) if error.is::<output::StdoutClosed>() => ExitCode::SUCCESS,
-        Err(error) if error.is::<check::Unhealthy>() => ExitCode::FAILURE,
+        Err(error) if error.is::<commands::check::Unhealthy>() => ExitCode::FAILURE,
         Err(error) => {
             output::note(&format!("error: {}", advice::explain(&error)));
             ExitCode::FAILURE

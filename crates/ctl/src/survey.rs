@@ -138,7 +138,7 @@ mod tests {
     use futures::stream;
 
     use super::*;
-    use crate::quorum::tests::view;
+    use crate::commands::quorum::tests::view;
 
     /// Runs a survey in which `a` responds first, `b` responds with the given identity, and a third
     /// address hangs.

@@ -11,8 +11,8 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::forward::Forwarder;
+use crate::commands::quorum::disk_cell;
 use crate::output::{key_values, line, note, or_dash};
-use crate::quorum::disk_cell;
 use crate::table::Table;
 
 const EVENTS_SHOWN: usize = 5;
@@ -284,7 +284,7 @@ mod tests {
             json!({"id": 1, "podName": "meta-0", "endpoint": "", "since": "2026-01-01T00:00:00Z"});
         let status =
             serde_json::from_value(json!({"observedGeneration": 2, "leader": leader})).unwrap();
-        let views = Views::from([("meta-0".to_owned(), crate::quorum::tests::view())]);
+        let views = Views::from([("meta-0".to_owned(), crate::commands::quorum::tests::view())]);
         assert_eq!(outdated(&status, Some(2), &views), None);
         assert!(
             outdated(&status, Some(3), &views)

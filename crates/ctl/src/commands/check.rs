@@ -11,9 +11,9 @@ use futures::future::join_all;
 use serde_json::json;
 
 use crate::advice::explain;
+use crate::commands::quorum::{State, percent_used, state};
 use crate::connect::Connection;
 use crate::output::{Format, line, note, or_dash, write};
-use crate::quorum::{State, percent_used, state};
 
 /// Matches the threshold of the `DmqDiskAlmostFull` alert.
 const DISK_PERCENT_MAX: u64 = 85;
@@ -180,7 +180,7 @@ mod tests {
     use dmq_api::rest::quorum::DiskResponse;
 
     use super::*;
-    use crate::quorum::tests::view;
+    use crate::commands::quorum::tests::view;
 
     #[test]
     fn reported_alarms_are_ignored_once_the_member_is_down() {

@@ -4,11 +4,11 @@ use clap::Subcommand;
 use dmq_api::rest::summary::{PartitionList, TopicPartition};
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 
+use crate::commands::rejoin::Rejoin;
+use crate::commands::topic_lookup;
 use crate::connect::Connection;
 use crate::output::{Format, joined, or_dash};
-use crate::rejoin::Rejoin;
 use crate::table::Table;
-use crate::topic_lookup;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {

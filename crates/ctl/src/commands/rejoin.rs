@@ -13,9 +13,9 @@ use dmq_api::rest::summary::TopicPartition;
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 use http::Method;
 
+use crate::commands::{partitions, topic_lookup};
 use crate::connect::Connection;
 use crate::output::{Format, note};
-use crate::{partitions, topic_lookup};
 
 /// Maximum number of partitions per request.
 const BATCH_SIZE: usize = 1000;

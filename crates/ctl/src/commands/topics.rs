@@ -6,11 +6,11 @@ use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest, TopicList, TopicRes
 use http::HeaderValue;
 use serde_json::json;
 
+use crate::commands::partitions;
+use crate::commands::topic_lookup::{get, name};
 use crate::connect::Connection;
 use crate::output::{Format, key_values, line, time};
-use crate::partitions;
 use crate::table::Table;
-use crate::topic_lookup::{get, name};
 
 #[derive(Subcommand)]
 pub(crate) enum Command {

@@ -88,9 +88,11 @@ impl Command {
                 format.one(&done, done.leader_id, || line(&message))
             }
             Self::Add { address, voter } => {
-                crate::members::add(connection, &address, voter, format).await
+                crate::commands::members::add(connection, &address, voter, format).await
             }
-            Self::Remove { node } => crate::members::remove(connection, node, format).await,
+            Self::Remove { node } => {
+                crate::commands::members::remove(connection, node, format).await
+            }
             Self::Snapshot => {
                 let taken = connection.client.take_snapshot().await?.body;
                 let message = format!(
