@@ -18,6 +18,8 @@ mod faults;
 mod forwarded;
 #[path = "kafka/migration.rs"]
 mod migration;
+#[path = "kafka/moves.rs"]
+mod moves;
 #[path = "kafka/restore.rs"]
 mod restore;
 #[path = "kafka/secure.rs"]
@@ -71,6 +73,24 @@ async fn acknowledged_records_survive_controller_and_broker_faults() -> anyhow::
         faults::restart_nodes(cluster).await?;
         faults::change_voters(cluster).await?;
         faults::restart_brokers(cluster).await?;
+        faults::finish_load(cluster).await
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn drain_and_rebalance_lose_no_record_and_keep_the_minimum_isr() -> anyhow::Result<()> {
+    let cluster = Cluster::new(Quorum::start(&QuorumOptions::default().with_kafka()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        let start = moves::start_load(cluster).await?;
+        moves::rebalance(cluster).await?;
+        moves::drain(cluster).await?;
+        moves::exchange_plans(cluster).await?;
+        moves::change_replication_factor(cluster).await?;
+        moves::isr_never_fell_below_minimum(cluster, start).await?;
         faults::finish_load(cluster).await
     };
     cluster.test(steps).await

@@ -1,0 +1,163 @@
+//! Steps that move replicas with `dmqctl` while a producer writes with `acks=all`. Every replica is
+//! needed for `min.insync.replicas`, so a move that drops one too early blocks writes.
+
+use std::process::Stdio;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::client::{ChangePosition, Client};
+use dmq_api::rest::changes::ChangedRow;
+use dmq_harness::terminal::Shell;
+
+use crate::cluster::{Cluster, Partition};
+use crate::faults::LOAD;
+
+const MIN_INSYNC_REPLICAS: usize = 2;
+/// Leaves broker 2 empty, and lets broker 0 lead everything.
+const SKEWED: &str = "0:1,0:1,0:1,0:1,0:1,0:1";
+
+/// Starts the load, and returns the position from which to check the ISRs.
+pub(crate) async fn start_load(cluster: &mut Cluster) -> anyhow::Result<ChangePosition> {
+    cluster.step("starting the load on two of three brokers");
+    cluster.create(LOAD, SKEWED).await?;
+    let set = format!("configs set topic {LOAD} min.insync.replicas={MIN_INSYNC_REPLICAS}");
+    dmqctl(cluster, &set).await?;
+    cluster.run(&["load-start", LOAD]).await?;
+    cluster.run(&["load-progress"]).await?;
+    let (client, _) = controller(cluster).await?;
+    Ok(ChangePosition::of(&client.state().await?.body))
+}
+
+pub(crate) async fn rebalance(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("rebalancing");
+    dmqctl(cluster, "rebalance --wave-size 2 --throttle 10MB").await?;
+    expect_load(cluster, [(4, 2), (4, 2), (4, 2)]).await?;
+    let describe = "--describe --entity-type brokers --entity-name 2";
+    let broker = cluster.tool("ConfigCommand", describe).await?;
+    let describe = format!("--describe --entity-type topics --entity-name {LOAD}");
+    let configs = broker + &cluster.tool("ConfigCommand", &describe).await?;
+    ensure!(!configs.contains("throttled"), "{configs}");
+    Ok(())
+}
+
+/// Kills the controller as soon as the drain has changed a partition.
+pub(crate) async fn drain(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("draining broker 0 across a controller failover");
+    let before = cluster.partitions(LOAD).await?;
+    let shell = shell(cluster)?;
+    let drain = run(&shell, "brokers drain 0 --wave-size 1 --throttle 10MB");
+    let failover = async {
+        let has_begun = async |it: &mut Cluster| Ok(it.partitions(LOAD).await? != before);
+        cluster.until("the drain begins", has_begun).await?;
+        let old = cluster.quorum.controller().await?;
+        let node = cluster.quorum.node(old)?;
+        node.kill()?;
+        node.start()?;
+        node.wait_until_ready().await
+    };
+    tokio::try_join!(drain, failover)?;
+    expect_load(cluster, [(0, 0), (6, 3), (6, 3)]).await?;
+
+    let create = "--create --topic wide --partitions 1 --replication-factor 3";
+    let created = cluster.tool("TopicCommand", create).await;
+    let error = created.err().context("a cordoned broker got a replica")?;
+    ensure!(error.to_string().contains("cordoned"), "{error}");
+    dmqctl(cluster, "brokers uncordon 0").await
+}
+
+/// Executes our plan with Kafka's tool, and then that tool's rollback plan with `dmqctl`.
+pub(crate) async fn exchange_plans(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("exchanging plans with kafka-reassign-partitions");
+    let file = cluster.quorum.dir().join("plan.json");
+    let path = file.display();
+    dmqctl(cluster, &format!("rebalance --dry-run --save-plan {path}")).await?;
+    let execute = format!("--execute --reassignment-json-file {path}");
+    let output = cluster.tool("ReassignPartitionsCommand", &execute).await?;
+    let is_spread =
+        |all: &[Partition]| load_of(all, 0).0 == 4 && all.iter().all(|it| it.replicas.len() == 2);
+    cluster.agree(LOAD, "is spread", is_spread).await?;
+
+    let rollback = output.lines().find(|line| line.starts_with('{'));
+    std::fs::write(&file, rollback.with_context(|| output.clone())?)?;
+    dmqctl(cluster, &format!("reassignments execute {path}")).await?;
+    expect_load(cluster, [(0, 0), (6, 3), (6, 3)]).await
+}
+
+pub(crate) async fn change_replication_factor(cluster: &mut Cluster) -> anyhow::Result<()> {
+    for (factor, replicas) in [(3, 6), (2, 4)] {
+        cluster.step(&format!("changing the replication factor to {factor}"));
+        let alter = format!("topics alter {LOAD} --replication-factor {factor}");
+        dmqctl(cluster, &alter).await?;
+        let is_even = |all: &[Partition]| (0..3).all(|id| load_of(all, id).0 == replicas);
+        cluster.agree(LOAD, "is even", is_even).await?;
+        cluster.run(&["load-progress"]).await?;
+    }
+    Ok(())
+}
+
+/// Replays every change since `start`, because polling could miss a short dip.
+pub(crate) async fn isr_never_fell_below_minimum(
+    cluster: &mut Cluster,
+    start: ChangePosition,
+) -> anyhow::Result<()> {
+    let (client, url) = controller(cluster).await?;
+    let end = client.state().await?.body.index;
+    let mut stream = client.changes_of(&url, start).await?;
+    let mut checked = 0;
+    while stream.position().index < end {
+        let event = stream.next().await?.context("the change stream ended")?;
+        for row in event.changes {
+            if let ChangedRow::Partition { partition, .. } = row {
+                let is_writable =
+                    partition.leader_id.is_some() && partition.isr.len() >= MIN_INSYNC_REPLICAS;
+                ensure!(is_writable, "at index {}: {partition:?}", event.index);
+                checked += 1;
+            }
+        }
+    }
+    ensure!(checked > 0, "the change stream has no partition changes");
+    cluster.step(&format!(
+        "all {checked} partition changes kept the minimum ISR"
+    ));
+    Ok(())
+}
+
+/// Waits until brokers 0 to 2 have these numbers of replicas and leaders, and verifies the records.
+async fn expect_load(cluster: &mut Cluster, loads: [(usize, usize); 3]) -> anyhow::Result<()> {
+    let holds = |all: &[Partition]| [0, 1, 2].map(|id| load_of(all, id)) == loads;
+    cluster
+        .agree(LOAD, &format!("has {loads:?}"), holds)
+        .await?;
+    cluster.run(&["load-progress"]).await?;
+    cluster.run(&["load-verify"]).await.map(drop)
+}
+
+/// Returns the numbers of replicas and leaders on a broker.
+fn load_of(partitions: &[Partition], broker: u32) -> (usize, usize) {
+    let held = partitions.iter().filter(|it| it.replicas.contains(&broker));
+    let led = partitions.iter().filter(|it| it.leader == Some(broker));
+    (held.count(), led.count())
+}
+
+async fn controller(cluster: &mut Cluster) -> anyhow::Result<(Client, String)> {
+    let id = cluster.quorum.controller().await?;
+    let url = format!("http://127.0.0.1:{}", cluster.quorum.node(id)?.rest_port);
+    Ok((Client::new([&url])?, url))
+}
+
+fn shell(cluster: &mut Cluster) -> anyhow::Result<Shell> {
+    Shell::new(&format!("127.0.0.1:{}", cluster.quorum.node(1)?.rest_port))
+}
+
+async fn dmqctl(cluster: &mut Cluster, arguments: &str) -> anyhow::Result<()> {
+    run(&shell(cluster)?, arguments).await
+}
+
+/// A move waits forever for a stuck broker, so `timeout` turns that into a failure with output.
+async fn run(shell: &Shell, arguments: &str) -> anyhow::Result<()> {
+    let command = shell.command(&format!("exec timeout 300 dmqctl {arguments}"));
+    let mut command = tokio::process::Command::from(command);
+    let output = command.stdin(Stdio::null()).output().await?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "dmqctl {arguments}: {errors}");
+    Ok(())
+}
