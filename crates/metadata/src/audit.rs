@@ -1,5 +1,5 @@
-//! Audit events for the node's log: topic deletions, broker lifecycle changes, unclean elections
-//! and changes to how Kafka is served and to its ACLs, credentials and quotas.
+//! Audit events for the node's log: topic deletions, broker lifecycle changes, cordons, unclean
+//! elections and changes to how Kafka is served and to its ACLs, credentials and quotas.
 //!
 //! Events are derived from the rows that an entry wrote. They therefore cover batches and
 //! transactions, and rejected or deduplicated requests produce none.
@@ -11,7 +11,7 @@ use std::ops::Range;
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::command::{Command, Operation};
-use crate::ids::LogIndex;
+use crate::ids::{BrokerId, LogIndex};
 use crate::image::Image;
 use crate::kafka::history::LOST_OFFSETS;
 use crate::kafka::voters::ID_BASE;
@@ -52,6 +52,8 @@ pub enum Action {
     BrokerFenced,
     BrokerUnfenced,
     BrokerUnregistered,
+    BrokerCordoned,
+    BrokerUncordoned,
     /// A replica that may be missing committed records became leader.
     UncleanElection,
     KafkaEnabled,
@@ -123,6 +125,16 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
             }
             Change::PutPartition(new) if has_unclean && is_unclean(before, new) => {
                 add(Action::UncleanElection, 1, &|| partition_name(before, new));
+            }
+            Change::PutProperty(cordon) if cordon.scope == Scope::Cordons => {
+                add(Action::BrokerCordoned, 0, &|| cordon.name.clone());
+            }
+            Change::DeleteProperty(key) if key.scope == Scope::Cordons => {
+                // Unregistering a broker also removes its cordon, but has its own event.
+                let id = key.name.parse().ok().map(BrokerId);
+                if id.and_then(|id| after.broker(id)).is_some() {
+                    add(Action::BrokerUncordoned, 0, &|| key.name.clone());
+                }
             }
             _ => {
                 if let Some((action, name)) = security_subject(row) {
@@ -246,6 +258,8 @@ impl fmt::Display for Event {
             Action::BrokerFenced => ("fenced", "broker"),
             Action::BrokerUnfenced => ("unfenced", "broker"),
             Action::BrokerUnregistered => ("unregistered", "broker"),
+            Action::BrokerCordoned => ("cordoned", "broker"),
+            Action::BrokerUncordoned => ("uncordoned", "broker"),
             Action::UncleanElection => (
                 "unclean leader election may have lost acknowledged records of",
                 "partition",
@@ -274,7 +288,7 @@ impl fmt::Display for Event {
 mod tests {
     use super::*;
     use crate::tests::fixtures::{
-        Cluster, assigned, by_name, create, create_topic, delete, register, registration,
+        Cluster, assigned, by_name, cordon, create, create_topic, delete, register, registration,
         unclean_topic,
     };
     use crate::{
@@ -327,6 +341,10 @@ mod tests {
         check(cluster, fence.clone(), &["fenced broker 2 [0]"]);
         check(cluster, fence, &[]);
         check(cluster, unfence, &["unfenced broker 2 [2]"]);
+        check(cluster, cordon(2, true), &["cordoned broker 2 [0]"]);
+        check(cluster, cordon(2, true), &[]);
+        check(cluster, cordon(2, false), &["uncordoned broker 2 [0]"]);
+        cluster.expect(cordon(2, true));
         let broker_id = BrokerId(2);
         let unregister = Command::UnregisterBroker(UnregisterBroker { broker_id });
         check(cluster, unregister, &["unregistered broker 2 [2]"]);

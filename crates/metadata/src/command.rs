@@ -25,6 +25,7 @@ mod noop;
 mod operation;
 mod register_broker;
 mod register_controller;
+mod set_cordon;
 mod set_feature_level;
 mod set_flags;
 mod table;
@@ -57,6 +58,7 @@ pub use self::kafka_voters::SetKafkaVoters;
 pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
+pub use self::set_cordon::SetCordon;
 pub use self::set_flags::SetFlags;
 pub use self::transaction::{Comparison, Relation, Subject, Transaction};
 pub use self::unregister_broker::UnregisterBroker;
@@ -136,6 +138,8 @@ table::commands! { context:
     ALTER_SCRAM_CREDENTIALS since 6: AlterScramCredentials(alter: AlterScramCredentials) => alter.decide(context);
     /// Sets and removes the quotas of Kafka's clients.
     ALTER_CLIENT_QUOTAS since 6: AlterClientQuotas(alter: AlterClientQuotas) => alter.decide(context);
+    /// Cordons or uncordons a broker.
+    SET_CORDON since 6: SetCordon(set: SetCordon) => set.decide(context);
 }
 
 impl Command {

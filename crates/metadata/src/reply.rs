@@ -56,6 +56,8 @@ pub enum Reply {
     Noop(Noop),
     /// The number of rows that a Kafka command changed.
     KafkaUpdated(u32),
+    /// Whether the broker's cordon changed.
+    CordonSet(bool),
 }
 
 wire_enum! {
@@ -64,7 +66,7 @@ wire_enum! {
         BrokerUnfenced, FeatureLevelSet, SessionsChanged, BrokerUnregistered, BrokerShuttingDown,
         PartitionsCreated, PartitionReassigned, ConfigsAltered, ProducerIdsAllocated, FlagsSet,
         BatchDone, TransactionDone, GroupFound, GroupDeleted, ControllerRegistered, Noop,
-        KafkaUpdated,
+        KafkaUpdated, CordonSet,
     }
     Kind::Rejected(_) => return Err(malformed("reply", "unexpected rejection")),
 }

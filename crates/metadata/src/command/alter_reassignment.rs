@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
+use super::set_cordon::check_not_cordoned;
 use crate::changes::Change;
 use crate::election::successor;
 use crate::ids::{BrokerId, FeatureLevel, PartitionId};
@@ -98,6 +99,8 @@ impl AlterReassignment {
         if let Some(broker) = self.target.iter().find(|id| image.broker(**id).is_none()) {
             return Err(invalid(broker, "the broker is not registered"));
         }
+        let added = self.target.iter().filter(|id| !old.is_replica(**id));
+        check_not_cordoned(image, "replicas", added)?;
         let needed = image.min_insync_replicas(old.topic_id);
         if self.target.len() < original.len().min(needed as usize) {
             let rule =

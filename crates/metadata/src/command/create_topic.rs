@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
+use super::set_cordon::check_not_cordoned;
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::config::{TopicConfigs, conflicts};
@@ -196,16 +197,41 @@ pub(super) fn lay_out(
     match layout {
         TopicLayout::Assigned(assigned) => {
             check_registered(context.image, assigned)?;
+            check_not_cordoned(context.image, "assignments", assigned.iter().flatten())?;
             Ok(assigned.clone())
         }
         TopicLayout::Automatic {
             partitions,
             replication_factor,
         } => {
-            let candidates: Vec<Candidate> = context.image.brokers().map(candidate).collect();
+            let candidates = candidates(context.image, *replication_factor)?;
             placement::place(context.seed, &candidates, *partitions, *replication_factor)
         }
     }
+}
+
+/// Returns the brokers that accept new replicas. If cordons leave too few, the rejection says so.
+fn candidates(image: &Image, replication_factor: u32) -> Result<Vec<Candidate>, Rejection> {
+    let cordoned = image.cordoned_brokers();
+    let open = image.brokers().filter(|row| !cordoned.contains(&row.id));
+    let open: Vec<Candidate> = open.map(candidate).collect();
+    let Some(first) = cordoned.first() else {
+        return Ok(open);
+    };
+    let cause = match cordoned.len() - 1 {
+        0 => format!("broker {first} is cordoned"),
+        more => format!("broker {first} and {more} more are cordoned"),
+    };
+    let rule = if count(open.len()) < replication_factor {
+        let (left, all) = (open.len(), open.len() + cordoned.len());
+        format!("only {left} of {all} registered broker(s) accept new replicas, because {cause}")
+    } else if open.iter().all(|broker| broker.fenced) {
+        format!("no leader can be elected, because {cause} and all others are fenced")
+    } else {
+        return Ok(open);
+    };
+    let (code, field) = (RejectionCode::InvalidReplicationFactor, "replicationFactor");
+    Err(Rejection::new(code, field, replication_factor, &rule))
 }
 
 fn candidate(broker: &Arc<Broker>) -> Candidate {

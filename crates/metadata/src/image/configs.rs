@@ -1,6 +1,6 @@
 //! Resolves effective config values and their sources.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Image;
@@ -9,7 +9,7 @@ use crate::config::{
     TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
 };
 use crate::controller::{ControllerRegistration, FIELDS};
-use crate::ids::{DirectoryId, FeatureLevel, NodeId, TopicId};
+use crate::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
 use crate::property::Property;
 use crate::scope::Scope;
 use crate::topic::Topic;
@@ -71,7 +71,7 @@ impl Image {
     }
 
     /// Iterates over the cluster-wide defaults, and then over the configs of each broker.
-    pub(crate) fn broker_configs(&self) -> impl Iterator<Item = &Property> {
+    pub fn broker_configs(&self) -> impl Iterator<Item = &Property> {
         let rows = self.properties.values().map(|row| &**row);
         rows.take_while(|row| matches!(row.scope, Scope::Broker(_)))
     }
@@ -80,6 +80,19 @@ impl Image {
     pub fn flags(&self) -> impl Iterator<Item = &str> {
         let last_scope = self.properties.range(Scope::Flags.key("")..);
         last_scope.map(|(key, _)| key.name.as_str())
+    }
+
+    /// Whether the broker is cordoned, so that it gets no new replicas.
+    pub fn is_cordoned(&self, broker: BrokerId) -> bool {
+        let name = broker.to_string();
+        self.property(&Scope::Cordons, &name).is_some()
+    }
+
+    /// Returns the cordoned brokers, all of which are registered.
+    pub fn cordoned_brokers(&self) -> BTreeSet<BrokerId> {
+        let rows = self.configs_in(&Scope::Cordons);
+        rows.filter_map(|row| row.name.parse().ok().map(BrokerId))
+            .collect()
     }
 
     /// Iterates over the nodes that have a [registration](ControllerRegistration), in ID order.

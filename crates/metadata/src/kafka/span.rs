@@ -116,6 +116,6 @@ fn has_record(scope: &Scope, name: &str) -> bool {
         | Scope::ScramCredentials
         | Scope::KafkaFeatures => true,
         Scope::Kafka => name == VOTERS,
-        Scope::User(_) | Scope::Controller(_) | Scope::Flags => false,
+        Scope::User(_) | Scope::Controller(_) | Scope::Cordons | Scope::Flags => false,
     }
 }

@@ -155,6 +155,7 @@ fn level_6_record_counts_are_stable() {
         (Command::FenceBroker(cluster.session(2)), 1 + 5),
         (delete("a"), 1),
         (register(3), 1),
+        (crate::tests::fixtures::cordon(3, true), 0),
         (Command::UnregisterBroker(UnregisterBroker { broker_id }), 1),
         (set("brokers/1", "num.io.threads", "4"), 1),
         (Command::AlterConfigs(unset), 1),

@@ -208,7 +208,10 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
             let command = Command::draw(&mut rng).unwrap();
             let is_exempt = matches!(
                 command,
-                Command::SetFlags(_) | Command::RegisterController(_) | Command::RegisterBroker(_)
+                Command::SetFlags(_)
+                    | Command::SetCordon(_)
+                    | Command::RegisterController(_)
+                    | Command::RegisterBroker(_)
             );
             let is_kafka_state = matches!(
                 command,

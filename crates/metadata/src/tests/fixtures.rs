@@ -292,6 +292,13 @@ pub(crate) fn register(id: u32) -> Command {
     Command::RegisterBroker(registration(id))
 }
 
+pub(crate) fn cordon(id: u32, cordoned: bool) -> Command {
+    Command::SetCordon(crate::SetCordon {
+        broker_id: BrokerId(id),
+        cordoned,
+    })
+}
+
 pub(crate) fn racked(id: u32, rack: &str) -> Command {
     Command::RegisterBroker(RegisterBroker {
         rack: Some(Rack::parse(rack).unwrap()),

@@ -481,6 +481,17 @@ fn check_epochs(before: &Image, after: &Image) {
     assert!(after.feature_level() >= before.feature_level());
 }
 
+/// Checks that only registered brokers are cordoned, and that none of them gained a replica.
+fn check_cordons(before: &Image, after: &Image) {
+    for id in after.cordoned_brokers() {
+        assert!(after.broker(id).is_some(), "{id}");
+        for row in after.partitions_on_any(&[id]) {
+            let old = before.partition(row.topic_id, row.partition_id);
+            assert!(old.is_some_and(|old| old.is_replica(id)), "{id}: {row:?}");
+        }
+    }
+}
+
 fn envelope(cluster: &Cluster, command: Command, key: Option<(u8, u8)>) -> Envelope {
     let mut envelope = cluster.envelope(command);
     envelope.idempotency = key.map(|(key, fingerprint)| crate::Idempotency {
@@ -527,6 +538,7 @@ fn run(cluster: &mut Cluster, twin: &mut Image, rows: &mut Rows, turn: &Turn) {
     rows.take(&applied.changes);
     assert!(cluster.image.rows().eq(rows.all()));
     check_image(&cluster.image);
+    check_cordons(&before, &cluster.image);
     // A batch or transaction can change a partition twice, so its epochs may increase by more than
     // one. Batch operations are checked individually below.
     if !matches!(

@@ -4,8 +4,8 @@ use dmq_metadata::{
     AlterConfigs, AlterReassignment, BrokerFeatures, BrokerId, BrokerIncarnation, BrokerSession,
     Command, ConfigAction, ConfigEdit, ConfigResource, ControllerRegistration, CreateTopic,
     DeleteGroup, DirectoryId, FeatureLevel, FindOrCreateGroup, Listener, NodeId, PartitionId,
-    RegisterBroker, RegisterController, Rejection, Scope, SetFlags, TopicConfigs, TopicId,
-    TopicLayout, TopicRef, preview,
+    RegisterBroker, RegisterController, Rejection, Scope, SetCordon, SetFlags, TopicConfigs,
+    TopicId, TopicLayout, TopicRef, preview,
 };
 use uuid::Uuid;
 
@@ -14,7 +14,7 @@ use super::{Backend, assert_at, bring_to};
 use crate::StoreError;
 
 /// Queries against [`controller_history`] and their expected results.
-pub const VIEW_EXPECTATIONS: [(&str, i64); 10] = [
+pub const VIEW_EXPECTATIONS: [(&str, i64); 11] = [
     (
         "SELECT partition_id FROM partition_overview WHERE last_known_leader IS NULL \
          AND CAST(eligible_leader_replicas AS text) IN ('[3]', '{3}')",
@@ -47,6 +47,10 @@ pub const VIEW_EXPECTATIONS: [(&str, i64); 10] = [
     ),
     (
         "SELECT count(*) FROM cluster_properties WHERE name = 'ssl.key.password' AND value IS NULL",
+        1,
+    ),
+    (
+        "SELECT count(*) FROM cluster_properties WHERE scope = 'cordons' AND name = '2'",
         1,
     ),
     (
@@ -149,6 +153,10 @@ fn commands() -> Result<Vec<Command>, Rejection> {
         Command::SetFlags(SetFlags {
             on: vec!["x".parse()?],
             off: Vec::new(),
+        }),
+        Command::SetCordon(SetCordon {
+            broker_id: BrokerId(2),
+            cordoned: true,
         }),
         controller(1, Some("http://old:8080")),
         controller(1, Some("https://o'brien:8080")),

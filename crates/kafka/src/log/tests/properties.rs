@@ -9,7 +9,7 @@ use dmq_metadata::{
     AlterAcls, AlterClientQuotas, AlterConfigs, AlterReassignment, AlterScramCredentials, BrokerId,
     BrokerIncarnation, Command, ConfigAction, ConfigEdit, ConfigResource, ConfirmKafkaRecovery,
     CreatePartitions, DeleteTopic, Listener, Noop, PartitionId, QuotaEdit, QuotaUpdate,
-    RegisterBroker, Scope, SetKafkaVoters, TopicConfigs, TopicRef, UnregisterBroker,
+    RegisterBroker, Scope, SetCordon, SetKafkaVoters, TopicConfigs, TopicRef, UnregisterBroker,
     UpdateKafkaFeatures,
 };
 use uuid::Uuid;
@@ -73,6 +73,10 @@ pub(super) fn draw(cluster: &Cluster, rng: &mut Rng) -> Command {
             let updates = vec![update];
             Command::UpdateKafkaFeatures(UpdateKafkaFeatures { updates })
         }
+        13 if rng.once_in(2) => Command::SetCordon(SetCordon {
+            broker_id: BrokerId(id),
+            cordoned: rng.once_in(2),
+        }),
         13 => Command::Noop(Noop),
         _ => security(rng),
     }

@@ -52,6 +52,9 @@ pub fn left_behind(image: &Image) -> Vec<String> {
             broker.id
         )
     }));
+    lines.extend(image.cordoned_brokers().iter().map(|id| {
+        format!("the cordon of broker {id} is dropped, so KRaft will place new replicas on it")
+    }));
     let groups = image.groups().count();
     if groups > 0 {
         lines.push(format!(

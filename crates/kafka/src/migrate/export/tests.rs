@@ -193,6 +193,11 @@ fn report_separates_controller_settings_from_what_is_left_behind() {
     );
     let mut image = with_kafka(image);
     set(&mut image, Scope::Broker(None), "num.partitions", "12");
+    let cordon = dmq_metadata::SetCordon {
+        broker_id: BrokerId(7),
+        cordoned: true,
+    };
+    run(&mut image, Command::SetCordon(cordon));
 
     let controllers: [Controller; 2] = ["1@a:1".parse().unwrap(), "2@[::1]:2".parse().unwrap()];
     assert_eq!(
@@ -207,6 +212,7 @@ fn report_separates_controller_settings_from_what_is_left_behind() {
         "brokers/default: log.segment.bytes is withheld",
         "users/default: controller_mutation_rate=5",
         "broker 7 registered over REST",
+        "the cordon of broker 7 is dropped",
     ];
     assert_eq!(lines.len(), starts.len(), "{lines:?}");
     for (line, start) in lines.iter().zip(starts) {

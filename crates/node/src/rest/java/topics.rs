@@ -108,14 +108,17 @@ impl Create {
 /// Requires enough online brokers for all replicas. Java brokers never report ISR changes, so a
 /// replica on a fenced broker would stay out of sync.
 fn check_online(image: &Image, replication_factor: u32) -> Result<(), ApiError> {
-    let online = image.active_brokers().len();
-    if replication_factor as usize <= online {
+    let mut brokers = image.active_brokers();
+    let online = brokers.len();
+    brokers.retain(|id| !image.is_cordoned(*id));
+    if replication_factor as usize <= brokers.len() {
         return Ok(());
     }
-    let (value, rule) = (
-        replication_factor.to_string(),
-        format!("only {online} broker(s) are online"),
-    );
+    let value = replication_factor.to_string();
+    let rule = match online - brokers.len() {
+        0 => format!("only {online} broker(s) are online"),
+        cordoned => format!("{cordoned} of the {online} online broker(s) are cordoned"),
+    };
     Err(ApiError::of_field(
         Code::InvalidReplicationFactor,
         "replicationFactor",
@@ -222,4 +225,25 @@ fn partition(image: &Image, topic: &Topic, row: &Partition) -> Value {
         "leader": convert::named_leader(row).as_ref().and_then(node),
         "replicas": nodes(&row.replicas), "isr": nodes(&row.isr), "startOffset": 0, "endOffset": 0,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_metadata::SetCordon;
+
+    use super::*;
+    use crate::rest::java::fixtures::Cluster;
+
+    #[test]
+    fn cordoned_brokers_do_not_count_towards_the_replication_factor() {
+        let mut cluster = Cluster::new(100);
+        cluster.commit(Command::SetCordon(SetCordon {
+            broker_id: BrokerId(1),
+            cordoned: true,
+        }));
+        assert!(check_online(&cluster.image, 2).is_ok());
+        let error = check_online(&cluster.image, 3).unwrap_err();
+        let cause = "1 of the 3 online broker(s) are cordoned";
+        assert!(error.problem().detail.ends_with(cause), "{error:?}");
+    }
 }

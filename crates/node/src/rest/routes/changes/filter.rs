@@ -116,6 +116,7 @@ fn is_internal(scope: &Scope) -> bool {
             | Scope::ClientQuotas
             | Scope::ScramCredentials
             | Scope::Controller(_)
+            | Scope::Cordons
             | Scope::Kafka
             | Scope::KafkaFeatures
     )
@@ -200,6 +201,7 @@ mod tests {
             (Scope::Acls, false),
             (Scope::ClientQuotas, false),
             (Scope::ScramCredentials, false),
+            (Scope::Cordons, false),
             (Scope::User(None), true),
         ] {
             let deletion = Change::DeleteProperty(scope.key("name"));
