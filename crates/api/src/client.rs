@@ -5,6 +5,8 @@ mod changes;
 mod download;
 mod error;
 mod events;
+mod kafka;
+mod plans;
 mod retry;
 mod tls;
 mod transport;
@@ -69,6 +71,8 @@ struct Call {
     path: String,
     body: Option<Bytes>,
     key: Option<HeaderValue>,
+    /// Marks a read that takes long, whatever its method, and sets the timeout of each attempt.
+    slow_read: Option<Duration>,
 }
 
 impl Client {
@@ -207,9 +211,10 @@ impl Client {
         loop {
             let node = self.choose(target, round);
             let left = ends.saturating_duration_since(Instant::now());
+            let timeout = call.slow_read.unwrap_or_else(|| left.min(ATTEMPT_TIMEOUT));
             let can_fail_over = call.is_idempotent() && self.nodes.len() > 1;
             let ended = tokio::select! {
-                ended = self.attempt(&node, call, left.min(ATTEMPT_TIMEOUT)) => ended,
+                ended = self.attempt(&node, call, timeout) => ended,
                 silence = self.until_unresponsive(&node), if can_fail_over => Err(silence),
             };
             let failure = match ended {
@@ -314,12 +319,13 @@ impl Call {
             path: path.to_owned(),
             body,
             key: None,
+            slow_read: None,
         }
     }
 
     /// Whether the call is safe to retry after an unknown outcome.
     fn is_idempotent(&self) -> bool {
-        self.method == Method::GET || self.key.is_some()
+        self.method == Method::GET || self.key.is_some() || self.slow_read.is_some()
     }
 }
 

@@ -57,6 +57,10 @@ fn seeds() -> Vec<Vec<u8>> {
         r#"{"operations": [{"deleteTopic": {"topicName": "a"}}, {"createPartitions": {"topicName": "b", "count": 2}}]}"#.to_owned(),
         r#"{"compare": [{"field": "leaderId", "op": "LESS", "value": 0, "topicName": "a", "partitionId": 0}],
             "then": [{"electLeader": {"topicName": "a", "partitionId": 0, "type": "UNCLEAN"}}], "else": []}"#.to_owned(),
+        r#"{"create": [{"resourceType": "TOPIC", "patternType": "LITERAL", "resourceName": "a", "principal": "User:b",
+            "host": "*", "operation": "READ", "permission": "ALLOW"}], "delete": []}"#.to_owned(),
+        r#"{"entity": {"user": "a", "client-id": null}, "set": {"request_percentage": 12.5}, "delete": ["b"]}"#.to_owned(),
+        r#"{"goal": "DRAIN", "brokers": [1, 2], "topics": ["a"], "replicationFactor": null}"#.to_owned(),
         r"{}".to_owned(),
     ];
     bodies.into_iter().map(String::into_bytes).collect()

@@ -7,7 +7,9 @@ use dmq_api::rest::batch::{
 use dmq_api::rest::brokers::{HeartbeatRequest, ProducerIdsRequest, RegisterBrokerRequest};
 use dmq_api::rest::configs::AlterConfigsRequest;
 use dmq_api::rest::features::SetFeaturesRequest;
+use dmq_api::rest::kafka::{AlterAclsRequest, AlterQuotasRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
+use dmq_api::rest::plans::PlanRequest;
 use dmq_api::rest::quorum::{InitializeRequest, TransferRequest};
 use dmq_api::rest::topics::{
     CreatePartitionsRequest, CreateTopicRequest, ElectLeaderRequest, UpdatePartitionRequest,
@@ -22,7 +24,7 @@ use super::extract::json;
 pub type ReadBody = fn(&[u8]) -> Result<Vec<u8>, String>;
 
 /// A parser for every request body type, keyed by type name.
-pub const BODIES: [(&str, ReadBody); 19] = [
+pub const BODIES: [(&str, ReadBody); 22] = [
     ("CreateTopicRequest", read::<CreateTopicRequest>),
     ("UpdatePartitionRequest", read::<UpdatePartitionRequest>),
     ("ElectLeaderRequest", read::<ElectLeaderRequest>),
@@ -43,7 +45,10 @@ pub const BODIES: [(&str, ReadBody); 19] = [
         "CancelReassignmentsRequest",
         read::<CancelReassignmentsRequest>,
     ),
+    ("PlanRequest", read::<PlanRequest>),
     ("AlterConfigsRequest", read::<AlterConfigsRequest>),
+    ("AlterAclsRequest", read::<AlterAclsRequest>),
+    ("AlterQuotasRequest", read::<AlterQuotasRequest>),
     ("TransactionRequest", read::<TransactionRequest>),
 ];
 

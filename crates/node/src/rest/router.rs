@@ -22,8 +22,8 @@ use super::error::ApiError;
 use super::http::controller_port;
 use super::openapi::{Description, describe_errors};
 use super::routes::{
-    batch, brokers, changes, cluster, configs, controller, events, features, health, kafka,
-    membership, partitions, probes, quorum, snapshots, summary, topics, transaction, ui,
+    batch, brokers, changes, cluster, configs, controller, events, features, health, kafka, load,
+    membership, partitions, plans, probes, quorum, snapshots, summary, topics, transaction, ui,
 };
 use super::state::{App, Routes};
 use super::{Surface, java};
@@ -55,7 +55,7 @@ pub(super) fn required_role(method: &Method, template: &str) -> Option<Role> {
     let path = template.strip_prefix(PREFIX)?;
     Some(if is_for_admins(method, template) {
         Role::Admin
-    } else if method.is_safe() {
+    } else if plans::is_read(method, template) {
         Role::Reader
     } else if BROKER_ROUTES.contains(&(method.as_str(), path)) {
         Role::Broker
@@ -138,6 +138,8 @@ fn metadata_routes() -> Vec<Routes> {
         transaction::routes(),
         summary::routes(),
         brokers::routes(),
+        load::routes(),
+        plans::routes(),
         configs::routes(),
         changes::routes(),
         cluster::routes(),

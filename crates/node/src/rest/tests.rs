@@ -18,6 +18,7 @@ mod kafka_state;
 mod key_limits;
 mod members;
 mod openapi;
+mod plans;
 mod probes;
 mod registration;
 mod shapes;

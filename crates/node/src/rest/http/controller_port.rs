@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use super::forward::{BufferedRequest, Sent};
 use crate::rest::error::ApiError;
 use crate::rest::extract::{body, query_pairs};
-use crate::rest::routes::confirm;
+use crate::rest::routes::{confirm, plans};
 use crate::rest::state::App;
 use crate::runtime::status::PublishedStatus;
 
@@ -108,9 +108,10 @@ pub(in crate::rest) async fn send(
 
 /// Forwards the request once and decides whether it can be retried.
 async fn forward_once(app: &App, controller: NodeId, request: &BufferedRequest) -> Attempt {
+    let is_read = plans::is_read(&request.parts.method, request.parts.uri.path());
     match send(app, controller, request).await {
         Sent::Answered(response) => classify(response).await,
-        Sent::Unanswered(reason) if !request.parts.method.is_safe() => {
+        Sent::Unanswered(reason) if !is_read => {
             Attempt::Done(ApiError::from(RequestError::Undecided(reason)).into_response())
         }
         Sent::Not(reason) | Sent::Unanswered(reason) => {

@@ -18,11 +18,13 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 27] = [
+const CHANGES: [(&str, &str); 31] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("PATCH /configs/{type}/{name}", "writer"),
     ("PATCH /configs/users/{name}", "admin"),
+    ("PATCH /kafka/acls", "admin"),
+    ("PATCH /kafka/quotas", "admin"),
     ("POST /elections", "writer"),
     ("POST /partitions:alter", "broker"),
     ("POST /producer-ids", "broker"),
@@ -30,6 +32,8 @@ const CHANGES: [(&str, &str); 27] = [
     ("POST /topics:batch", "writer"),
     ("POST /txn", "writer"),
     ("DELETE /brokers/{id}", "writer"),
+    ("DELETE /brokers/{id}/cordon", "writer"),
+    ("PUT /brokers/{id}/cordon", "writer"),
     ("DELETE /quorum/observers/{id}", "admin"),
     ("DELETE /topics/{topic}", "writer"),
     ("GET /quorum/snapshots/latest", "admin"),

@@ -238,6 +238,21 @@ async fn unknown_outcome_is_retried_for_reads_but_not_for_writes() {
 }
 
 #[tokio::test]
+async fn unanswered_plan_is_retried_like_a_read() {
+    let (unresponsive, mut seen) = unresponsive().await;
+    let (_controller, url, _stop) = controller().await;
+    let port = Port::with_peers(&[&unresponsive, &url]).await;
+    let election = async {
+        seen.changed().await.unwrap();
+        port.follows(Some(3));
+    };
+    let body = r#"{"goal":"DRAIN","brokers":[99]}"#;
+    let sent = port.send(Method::POST, "/reassignments:plan", body);
+    let (planned, ()) = tokio::join!(sent, election);
+    assert_problem(planned, 404, "BROKER_ID_NOT_REGISTERED").await;
+}
+
+#[tokio::test]
 async fn request_fails_with_no_leader_when_there_is_no_controller() {
     let port = Port::with_peers(&[]).await;
     port.follows(None);
