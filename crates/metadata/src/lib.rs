@@ -12,6 +12,7 @@
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
+//! - `health`: the definition of each partition state.
 //! - `audit`: the events that a node logs.
 //!
 //! Applying an entry must give the same outcome on every node, with every version and database.
@@ -35,6 +36,7 @@ pub mod encoding;
 mod envelope;
 mod group;
 mod hash;
+mod health;
 mod ids;
 mod image;
 pub mod kafka;
@@ -69,6 +71,7 @@ pub use directories::Directories;
 pub use envelope::Envelope;
 pub use group::Group;
 pub use hash::row_hash;
+pub use health::{PartitionState, StateCounts};
 pub use ids::*;
 pub use image::{Brokers, ConfigSource, Counts, DescribedConfig, Image};
 pub use names::{

@@ -97,16 +97,6 @@ impl Partition {
         reassignment.map_or(&self.replicas, |reassignment| &reassignment.target)
     }
 
-    /// Whether the ISR is smaller than the replica set. As in Kafka, replicas being added by a
-    /// reassignment are not required.
-    pub fn is_under_replicated(&self) -> bool {
-        let reassignment = self.reassignment.as_ref();
-        self.isr.len()
-            < reassignment.map_or(self.replicas.len(), |reassignment| {
-                reassignment.original.len()
-            })
-    }
-
     /// Returns the preferred leader, which is the first replica.
     pub fn preferred_leader(&self) -> Option<BrokerId> {
         self.replicas.first().copied()

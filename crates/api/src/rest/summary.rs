@@ -27,7 +27,7 @@ pub struct SummaryQuery {
     pub search: Option<String>,
 }
 
-/// Response to `GET /summary`.
+/// The basic fields of the response to `GET /summary`. [`super::health::ClusterSummary`] has all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
@@ -48,8 +48,7 @@ pub struct Summary {
     pub state_budget_bytes: Option<u64>,
     /// Number of topics that match `search`.
     pub matching_topics: u64,
-    /// The matching topics, sorted by offline partitions, then by under-replicated partitions, then
-    /// by name.
+    /// The matching topics, by default with the worst-affected first.
     pub topics: Vec<TopicHealth>,
 }
 

@@ -29,6 +29,17 @@ SELECT topic, partition_id, replicas, isr, eligible_leader_replicas, last_known_
 FROM partition_overview
 WHERE offline;
 
+-- The minimum is capped at the number of replicas, and an offline partition is always below it.
+CREATE OR REPLACE VIEW under_min_isr_partitions AS
+SELECT topic, partition_id, leader, isr, min_insync_replicas
+FROM (SELECT t.name AS topic, p.partition_id, p.leader, p.isr,
+             least(CAST(coalesce(c.value, d.value, '1') AS bigint), cardinality(p.replicas)) AS min_insync_replicas
+      FROM partitions p
+      JOIN topics t USING (topic_id)
+      LEFT JOIN topic_configs c ON c.topic_id = p.topic_id AND c.name = 'min.insync.replicas'
+      LEFT JOIN cluster_properties d ON d.scope = 'brokers/default' AND d.name = 'min.insync.replicas') AS sized
+WHERE leader IS NULL OR cardinality(isr) < min_insync_replicas;
+
 -- The name of an ACL or a quota holds fields separated by |. Within a field, | is %7C and % is %25.
 CREATE VIEW acls AS
 SELECT split_part(name, '|', 1) AS resource_type,

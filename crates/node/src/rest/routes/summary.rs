@@ -1,16 +1,16 @@
 //! Routes that scan all partitions: the summary, the partition list and the reassignment list.
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::summary::{
-    ListPartitionsQuery, PartitionList, Summary, SummaryQuery, TOPICS_MAX, TopicHealth,
-    TopicPartition,
+use dmq_api::rest::health::{
+    self, ClusterSummary, ClusterSummaryQuery, PartitionStatus, PartitionStatusList,
+    PartitionStatusQuery, TopicOrder, TopicStatus,
 };
+use dmq_api::rest::summary::{TOPICS_MAX, TopicHealth, TopicPartition};
 use dmq_api::status::Code;
-use dmq_metadata::{Image, Partition, TopicName};
+use dmq_metadata::{BrokerId, Image, Partition, PartitionState, Rejection, TopicName};
 use dmq_replica::View;
 use serde::Serialize;
 use tokio::sync::Semaphore;
@@ -39,23 +39,22 @@ pub(in crate::rest) fn routes() -> Vec<Routes> {
     ]
 }
 
-/// Counts offline and under-replicated partitions, and lists the most affected topics.
+/// Counts the partitions in each state, and lists the topics, by default the most affected first.
 #[utoipa::path(
     get, path = "/summary", tag = "topics", operation_id = "getSummary",
-    params(SummaryQuery),
-    responses((status = 200, description = "The summary", body = Summary), ValidationFailed, ReadErrors)
+    params(ClusterSummaryQuery),
+    responses((status = 200, description = "The summary", body = ClusterSummary), ValidationFailed, ReadErrors)
 )]
 async fn get_summary(
     State(handle): State<Handle>,
-    Params(query): Params<SummaryQuery>,
+    Params(query): Params<ClusterSummaryQuery>,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, TOPICS_MAX)?;
     let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
-    let search = query.search.unwrap_or_default().trim().to_ascii_lowercase();
     let view = handle.read(freshness).await?;
     let state_budget = handle.status().state_budget;
     scan(view, move |image| {
-        summary(image, &search, limit, state_budget)
+        summary(image, &query, limit, state_budget)
     })
     .await
 }
@@ -63,22 +62,23 @@ async fn get_summary(
 /// Lists partitions across all topics, one page at a time.
 #[utoipa::path(
     get, path = "/partitions", tag = "topics", operation_id = "listPartitions",
-    params(ListPartitionsQuery),
-    responses((status = 200, description = "A page of partitions", body = PartitionList), StateNotRetained, ReadErrors)
+    params(PartitionStatusQuery),
+    responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
 )]
 async fn list_partitions(
     State(app): State<App>,
-    Params(query): Params<ListPartitionsQuery>,
+    Params(query): Params<PartitionStatusQuery>,
 ) -> Result<Response, ApiError> {
     let limit = page_length(query.limit, PARTITIONS_MAX)?;
     let after = query.after.as_deref().map(position).transpose()?;
+    let only = query.topic.as_deref().map(topic_name).transpose()?;
     let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
     let view = app
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
     scan(view, move |image| {
-        page(image, &query, after.as_ref(), limit)
+        page(image, &query, only.as_ref(), after.as_ref(), limit)
     })
     .await
 }
@@ -88,19 +88,19 @@ async fn list_partitions(
 /// Equivalent to `GET /partitions?reassigning=true`.
 #[utoipa::path(
     get, path = "/reassignments", tag = "partitions", operation_id = "listReassignments",
-    params(ListPartitionsQuery),
-    responses((status = 200, description = "A page of partitions", body = PartitionList), StateNotRetained, ReadErrors)
+    params(PartitionStatusQuery),
+    responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
 )]
 async fn list_reassignments(
     app: State<App>,
-    Params(mut query): Params<ListPartitionsQuery>,
+    Params(mut query): Params<PartitionStatusQuery>,
 ) -> Result<Response, ApiError> {
     query.reassigning = Some(true);
     list_partitions(app, Params(query)).await
 }
 
 /// Builds the response on a blocking thread, so that the scan does not delay broker heartbeats.
-async fn scan<T: Serialize>(
+pub(super) async fn scan<T: Serialize>(
     view: Arc<View>,
     body: impl FnOnce(&Image) -> T + Send + 'static,
 ) -> Result<Response, ApiError> {
@@ -114,78 +114,128 @@ async fn scan<T: Serialize>(
         .map_err(|error| ApiError::new(Code::Internal, error.to_string()))?
 }
 
-fn summary(image: &Image, search: &str, limit: usize, state_budget: Option<u64>) -> Summary {
-    let (mut matching, mut all_under_replicated) = (Vec::new(), 0);
+fn summary(
+    image: &Image,
+    query: &ClusterSummaryQuery,
+    limit: usize,
+    state_budget: Option<u64>,
+) -> ClusterSummary {
+    let search = query.search.as_deref().unwrap_or_default();
+    let search = search.trim().to_ascii_lowercase();
+    let mut summary = ClusterSummary {
+        total_topics: image.counts().topics as u64,
+        total_partitions: image.counts().partitions as u64,
+        state_bytes: image.state_bytes(),
+        state_budget_bytes: state_budget,
+        ..ClusterSummary::default()
+    };
+    let mut matching = Vec::new();
     for topic in image.topics_by_name(None) {
-        let (mut offline, mut under_replicated) = (0, 0);
-        for partition in image.partitions_of(topic.id) {
-            offline += u32::from(partition.leader.is_none());
-            under_replicated += u32::from(partition.is_under_replicated());
-        }
-        all_under_replicated += u64::from(under_replicated);
-        if topic.name.as_str().to_ascii_lowercase().contains(search) {
-            matching.push((offline, under_replicated, topic));
+        let counts = image.count_states(image.partitions_of(topic.id));
+        summary.offline_partitions += u64::from(counts.offline);
+        summary.under_min_isr_partitions += u64::from(counts.under_min_isr);
+        summary.under_replicated_partitions += u64::from(counts.under_replicated);
+        summary.reassigning_partitions += u64::from(counts.reassigning);
+        if topic.name.as_str().to_ascii_lowercase().contains(&search) {
+            matching.push((topic, counts));
         }
     }
     // The sort is stable, so ties stay in name order.
-    matching.sort_by_key(|&(offline, under_replicated, _)| Reverse((offline, under_replicated)));
-    let topics = matching
-        .iter()
-        .take(limit)
-        .map(|&(offline, under_replicated, topic)| TopicHealth {
+    matching.sort_by(|(a, a_counts), (b, b_counts)| {
+        let order = match query.sort.unwrap_or_default() {
+            TopicOrder::Health => b_counts.cmp(a_counts),
+            TopicOrder::Name => a.name.cmp(&b.name),
+            TopicOrder::Partitions => a.partition_count.cmp(&b.partition_count),
+            TopicOrder::ReplicationFactor => a.replication_factor.cmp(&b.replication_factor),
+        };
+        if query.descending == Some(true) {
+            order.reverse()
+        } else {
+            order
+        }
+    });
+    summary.matching_topics = matching.len() as u64;
+    let rest = matching.iter().skip(query.offset.unwrap_or(0) as usize);
+    let topics = rest.take(limit).map(|&(topic, counts)| TopicStatus {
+        health: TopicHealth {
             topic: convert::topic_summary(topic),
-            offline_partitions: offline,
-            under_replicated_partitions: under_replicated,
-        });
-    let counts = image.counts();
-    Summary {
-        total_topics: counts.topics as u64,
-        total_partitions: counts.partitions as u64,
-        offline_partitions: counts.offline_partitions as u64,
-        under_replicated_partitions: all_under_replicated,
-        state_bytes: image.state_bytes(),
-        state_budget_bytes: state_budget,
-        matching_topics: matching.len() as u64,
-        topics: topics.collect(),
-    }
+            offline_partitions: counts.offline,
+            under_replicated_partitions: counts.under_replicated,
+        },
+        under_min_isr_partitions: counts.under_min_isr,
+        reassigning_partitions: counts.reassigning,
+    });
+    summary.topics = topics.collect();
+    summary
 }
 
 fn page(
     image: &Image,
-    query: &ListPartitionsQuery,
+    query: &PartitionStatusQuery,
+    only: Option<&TopicName>,
     after: Option<&(TopicName, u32)>,
     limit: usize,
-) -> PartitionList {
+) -> PartitionStatusList {
     let resumed =
         after.and_then(|(name, number)| Some((image.topic_by_name(name)?, Some(*number))));
     let later = image
         .topics_by_name(after.map(|(name, _)| name))
         .map(|topic| (topic, None));
-    let mut matching = resumed.into_iter().chain(later).flat_map(|(topic, last)| {
-        let min_insync = image.min_insync_replicas(topic.id) as usize;
+    let topics = resumed.into_iter().chain(later);
+    let topics = topics.filter(|(topic, _)| only.is_none_or(|name| *name == topic.name));
+    let mut matching = topics.flat_map(|(topic, last)| {
+        let min_insync = image.min_insync_replicas(topic.id);
         image
             .partitions_of(topic.id)
             .filter(move |row| Some(row.partition_id.0) > last && is_wanted(row, min_insync, query))
-            .map(|row| TopicPartition {
-                topic_name: topic.name.to_string(),
-                partition: convert::partition(row),
-            })
+            .map(move |row| partition_status(&topic.name, row, min_insync))
     });
     let partitions: Vec<_> = matching.by_ref().take(limit).collect();
-    let last = matching.next().and(partitions.last());
+    let last = matching.next().and(partitions.last()).map(|last| &last.row);
     let next = last.map(|last| format!("{}:{}", last.topic_name, last.partition.partition_id));
-    PartitionList { partitions, next }
+    PartitionStatusList { partitions, next }
 }
 
-/// Whether the partition matches any enabled filter. Everything matches if no filter is enabled.
-fn is_wanted(partition: &Partition, min_insync: usize, query: &ListPartitionsQuery) -> bool {
+/// Whether the partition is on the selected broker and in one of the selected states. Selecting
+/// none selects all.
+fn is_wanted(partition: &Partition, min_insync: u32, query: &PartitionStatusQuery) -> bool {
     let filters = [
-        (query.offline, partition.leader.is_none()),
-        (query.under_replicated, partition.is_under_replicated()),
-        (query.under_min_isr, partition.isr.len() < min_insync),
-        (query.reassigning, partition.reassignment.is_some()),
+        (query.offline, PartitionState::Offline),
+        (query.under_min_isr, PartitionState::UnderMinIsr),
+        (query.under_replicated, PartitionState::UnderReplicated),
+        (query.reassigning, PartitionState::Reassigning),
     ];
-    filters.contains(&(Some(true), true)) || filters.iter().all(|(is_on, _)| *is_on != Some(true))
+    let selected = || filters.iter().filter(|(is_on, _)| *is_on == Some(true));
+    let is_in_state = selected().next().is_none()
+        || selected().any(|(_, state)| partition.is_in_state(*state, min_insync));
+    let broker = query.broker.map(BrokerId);
+    is_in_state && broker.is_none_or(|broker| partition.is_replica(broker))
+}
+
+fn partition_status(topic: &TopicName, partition: &Partition, min_insync: u32) -> PartitionStatus {
+    PartitionStatus {
+        row: TopicPartition {
+            topic_name: topic.to_string(),
+            partition: convert::partition(partition),
+        },
+        state: match partition.state(min_insync) {
+            PartitionState::Offline => health::PartitionState::Offline,
+            PartitionState::UnderMinIsr => health::PartitionState::UnderMinIsr,
+            PartitionState::UnderReplicated => health::PartitionState::UnderReplicated,
+            PartitionState::Reassigning => health::PartitionState::Reassigning,
+            PartitionState::InSync => health::PartitionState::InSync,
+        },
+        min_insync_replicas: partition.effective_min_isr(min_insync),
+    }
+}
+
+fn topic_name(text: &str) -> Result<TopicName, ApiError> {
+    TopicName::parse(text).map_err(|rejection| {
+        ApiError::from(Rejection {
+            field: Some("topic".to_owned()),
+            ..rejection
+        })
+    })
 }
 
 fn position(text: &str) -> Result<(TopicName, u32), ApiError> {

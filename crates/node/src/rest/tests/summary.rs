@@ -56,6 +56,7 @@ async fn summary_lists_unhealthy_topics_first() {
     for (query, matching) in [("search=+oL", 1), ("limit=1", 3)] {
         let expected = json!({
             "totalTopics": 3, "totalPartitions": 6, "offlinePartitions": 1, "underReplicatedPartitions": 2,
+            "underMinIsrPartitions": 1, "reassigningPartitions": 0,
             "stateBytes": 3 * 352 + 3 * 512 + 6 * 288 + 9 * 56, "stateBudgetBytes": null,
             "matchingTopics": matching, "topics": [all["topics"][0]],
         });
@@ -67,6 +68,27 @@ async fn summary_lists_unhealthy_topics_first() {
 }
 
 #[tokio::test]
+async fn summary_is_sorted_and_paged_with_ties_in_name_order() {
+    let server = degraded().await;
+    for (query, expected) in [
+        ("sort=health&descending=true", json!(["a", "b", "c-Old"])),
+        ("sort=name&descending=true", json!(["c-Old", "b", "a"])),
+        ("sort=partitions", json!(["a", "c-Old", "b"])),
+        ("sort=replicationFactor", json!(["a", "c-Old", "b"])),
+        (
+            "sort=replicationFactor&descending=true",
+            json!(["b", "a", "c-Old"]),
+        ),
+        ("sort=name&offset=1&limit=1", json!(["b"])),
+        ("offset=4294967295", json!([])),
+    ] {
+        let page = server.get(&format!("/summary?{query}")).await.json();
+        assert_eq!(column(&page["topics"], "topicName"), expected, "{query}");
+        assert_eq!(page["matchingTopics"], 3);
+    }
+}
+
+#[tokio::test]
 async fn pagination_returns_each_partition_once_at_any_page_size() {
     let server = degraded().await;
     for (filter, expected) in [
@@ -74,6 +96,11 @@ async fn pagination_returns_each_partition_once_at_any_page_size() {
         ("offline=true", "c-Old:1"),
         ("underReplicated=true", "b:0 b:2"),
         ("offline=true&underReplicated=true", "b:0 b:2 c-Old:1"),
+        ("underMinIsr=true", "c-Old:1"),
+        ("topic=b", "b:0 b:1 b:2"),
+        ("broker=2", "b:0 b:2 c-Old:1"),
+        ("broker=1&offline=true&underReplicated=true", "b:0 b:2"),
+        ("broker=2&topic=c-Old", "c-Old:1"),
     ] {
         for limit in 1..=7 {
             let (mut seen, mut after) = (Vec::new(), Some(String::new()));
@@ -109,6 +136,7 @@ async fn invalid_parameter_is_named_in_the_error() {
         ("/partitions?after=a", "after"),
         ("/partitions?after=a:-1", "after"),
         ("/partitions?limit=10001", "limit"),
+        ("/partitions?topic=a/b", "topic"),
         ("/summary?limit=0", "limit"),
     ] {
         assert_eq!(
