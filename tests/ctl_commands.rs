@@ -1,5 +1,10 @@
 //! Runs `dmqctl` against real nodes, with output to a pipe and to a terminal.
 
+#[path = "ctl/health.rs"]
+mod health;
+#[path = "ctl/members.rs"]
+mod members;
+
 use std::fs;
 
 use dmq_harness::local::{

@@ -62,6 +62,7 @@ async fn peer_tls_can_be_enabled_and_disabled_without_downtime() -> anyhow::Resu
             load.progress(20).await?;
         }
         if mode == "required" {
+            check_certificate_expiry_is_reported(&mut quorum).await?;
             check_plaintext_peer_is_rejected(&mut quorum).await?;
         }
     }
@@ -70,6 +71,20 @@ async fn peer_tls_can_be_enabled_and_disabled_without_downtime() -> anyhow::Resu
     quorum.applied(history.last_index()).await?;
     quorum.same_state_everywhere().await?;
     check_exactly_once(&quorum.rest(controller)?, &history).await
+}
+
+/// Checks that every node reports when the certificate of each member expires.
+async fn check_certificate_expiry_is_reported(quorum: &mut Quorum) -> anyhow::Result<()> {
+    for id in 1..=3 {
+        let rest = quorum.rest(id)?;
+        wait_until("the verdict has three expiry dates", async || {
+            let health = rest.get("/quorum/health").await?.json;
+            let has_expiry = |at: usize| health["members"][at]["certificateExpiresAt"].is_i64();
+            Ok((0..3).all(has_expiry).then_some(()))
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 /// Checks that a quorum that requires TLS rejects a plaintext node, and logs the rejection only

@@ -4,12 +4,13 @@
 //! Suggested reading order: [`cli`], [`config`], [`server`] (all the wiring), [`runtime`] (the
 //! components and their queues), [`peer`] (networking between members), [`projector`] (the
 //! database), `controller` (leader-only work), [`rest`] (HTTP), `kafka` (Kafka brokers), [`net`]
-//! (listeners and TLS), [`metrics`].
+//! (listeners and TLS), `health` (the verdict on the quorum), [`metrics`].
 
 pub mod cli;
 pub mod config;
 mod controller;
 pub mod exit;
+mod health;
 pub mod identity;
 mod kafka;
 pub mod metrics;
@@ -71,7 +72,7 @@ fn dispatch(command: CliCommand) -> Result<(), Failure> {
             log_warnings();
             runtimes::run(|_| shutdown::unless_stopped_blocking(move || commands::kafka(&command)))
         }
-        CliCommand::Token => commands::token(),
+        CliCommand::Token(args) => commands::token(&args),
         CliCommand::Log(LogCommand::Verify(place)) => commands::verify_log(&place.path),
         CliCommand::Log(LogCommand::Dump(place)) => commands::dump_log(&place.path),
         CliCommand::Snapshot(SnapshotCommand::Dump(place)) => commands::dump_snapshot(&place.path),

@@ -14,7 +14,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_api::rest::quorum::DiskResponse;
-use dmq_metadata::Counts;
+use dmq_metadata::{Counts, Image, StateCounts};
 use dmq_replica::{Counters, Status};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
@@ -123,9 +123,9 @@ impl Metrics {
         self.status.observe_disk(disk);
     }
 
-    /// Updates the state size and state budget gauges.
-    pub fn observe_state(&self, status: &Status, image: &dmq_metadata::Image) {
-        self.status.observe_state(status, image);
+    /// Updates the gauges of the state size, the state budget and the partition states.
+    pub fn observe_state(&self, status: &Status, image: &Image, states: Option<StateCounts>) {
+        self.status.observe_state(status, image, states);
     }
 
     /// Updates the validity gauges of a port's certificate. `valid` is in Unix seconds.

@@ -1,4 +1,4 @@
-//! Thresholds that the node and the operator use to assess member health.
+//! How the node, `dmqctl` and the operator assess member health.
 
 use std::ops::{Add, Div};
 
@@ -7,6 +7,61 @@ use std::ops::{Add, Div};
 pub const LAG_MAX: u64 = 1_000;
 /// A member counts as down if the controller has not heard from it for longer than this.
 pub const CONTACT_MAX_MS: u64 = 2_000;
+
+/// The health of a member, as the controller sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberState {
+    /// Responsive and caught up.
+    Up,
+    /// Responsive, but not caught up.
+    Behind,
+    /// Not responding.
+    Down,
+}
+
+impl MemberState {
+    /// Judges a member by the time since it last responded, and by its lag.
+    pub const fn of(last_contact_ms: Option<u64>, lag: Option<u64>) -> Self {
+        match (last_contact_ms, lag) {
+            (Some(..=CONTACT_MAX_MS), Some(..=LAG_MAX)) => Self::Up,
+            (Some(..=CONTACT_MAX_MS), _) => Self::Behind,
+            _ => Self::Down,
+        }
+    }
+
+    /// Returns the name used by the REST API and `dmqctl`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Up => "Up",
+            Self::Behind => "Behind",
+            Self::Down => "Down",
+        }
+    }
+
+    /// Describes what is wrong with node `id` in this state, if anything.
+    pub fn problem(self, id: u32, lag: Option<u64>) -> Option<String> {
+        match self {
+            Self::Up => None,
+            Self::Behind => Some(format!(
+                "node {id} is {} entries behind; check its disk and network",
+                lag.unwrap_or_default()
+            )),
+            Self::Down => Some(format!(
+                "node {id} is not responding to the controller; start or replace it"
+            )),
+        }
+    }
+}
+
+/// Describes an active alarm of node `id`.
+pub fn alarm_problem(id: u32, alarm: &str) -> String {
+    format!("node {id} has raised alarm {alarm}; check its log")
+}
+
+/// Returns how many more of `voters` can fail when `up` of them are up.
+pub fn failures_tolerated(voters: usize, up: usize) -> usize {
+    up.saturating_sub(majority(voters))
+}
 
 /// Returns the size of a majority of `voters`.
 pub fn majority<N: From<u8> + Add<Output = N> + Div<Output = N>>(voters: N) -> N {

@@ -18,6 +18,7 @@ use crate::rest::brokers::{
 use crate::rest::changes::ChangeEvent;
 use crate::rest::controller::ControllerResponse;
 use crate::rest::features::{FeaturesResponse, SetFeaturesRequest, StateHashResponse};
+use crate::rest::health::QuorumHealth;
 use crate::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse};
 use crate::rest::membership::{Membership, ObserverRequest, VotersRequest};
 use crate::rest::quorum::{
@@ -37,6 +38,11 @@ impl Client {
     /// Returns one node's view of the quorum.
     pub async fn quorum_of(&self, node: &str) -> Result<Answer<QuorumResponse>, ClientError> {
         self.ask(node, "/quorum").await
+    }
+
+    /// Returns the controller's verdict on the quorum, as relayed by the first node that responds.
+    pub async fn quorum_health(&self) -> Result<Answer<QuorumHealth>, ClientError> {
+        self.read("/quorum/health").await
     }
 
     /// Creates a topic.
@@ -254,7 +260,11 @@ impl Client {
     }
 
     /// Sends a GET request to one node without a timeout, for streaming responses.
-    async fn stream(&self, node: &str, path: &str) -> Result<reqwest::Response, ClientError> {
+    pub(super) async fn stream(
+        &self,
+        node: &str,
+        path: &str,
+    ) -> Result<reqwest::Response, ClientError> {
         let mut request = self.http.get(format!("{}{PREFIX}{path}", address(node)?));
         if let Some(token) = &self.token {
             request = request.header(AUTHORIZATION, token.clone());

@@ -4,14 +4,14 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use dmq_api::rest::health::ClusterSummary;
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
-use dmq_api::rest::summary::Summary;
-use dmq_settings::quorum::CONTACT_MAX_MS;
+use dmq_settings::quorum::{CONTACT_MAX_MS, MemberState as State, alarm_problem};
 use futures::future::join_all;
 use serde_json::json;
 
 use crate::advice::explain;
-use crate::commands::quorum::{State, percent_used, state};
+use crate::commands::quorum::{percent_used, state};
 use crate::connect::Connection;
 use crate::output::{Format, line, note, or_dash, write};
 
@@ -80,16 +80,10 @@ async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u3
     let (mut reasons, mut unchecked) = (Vec::new(), Vec::new());
     for voter in &view.voters {
         let (id, own) = (voter.id, own_of(voter));
-        match state(&view, voter) {
-            Some(State::Down) => reasons.push(format!(
-                "node {id} is not responding to the controller; start or replace it"
-            )),
-            Some(State::Behind) => reasons.push(format!(
-                "node {id} is {} entries behind; check its disk and network",
-                or_dash(voter.lag)
-            )),
-            _ if own.is_none() => unchecked.push(id),
-            _ => {}
+        match state(&view, voter).and_then(|state| state.problem(id, voter.lag)) {
+            Some(problem) => reasons.push(problem),
+            None if own.is_none() => unchecked.push(id),
+            None => {}
         }
         reasons.extend(own.into_iter().flat_map(of_node));
     }
@@ -127,7 +121,7 @@ fn reported_alarms(view: &QuorumResponse, member: &MemberResponse) -> Vec<String
 }
 
 fn of_alarms(id: u32, alarms: &[String]) -> Vec<String> {
-    let reason = |alarm: &String| format!("node {id} has raised alarm {alarm}; check its log");
+    let reason = |alarm: &String| alarm_problem(id, alarm);
     alarms.iter().map(reason).collect()
 }
 
@@ -156,9 +150,11 @@ fn of_node(own: &QuorumResponse) -> Vec<String> {
     reasons
 }
 
-fn of_partitions(summary: &Summary) -> impl Iterator<Item = String> + use<> {
+/// A partition that is only being reassigned is not a problem.
+fn of_partitions(summary: &ClusterSummary) -> impl Iterator<Item = String> + use<> {
     let counts = [
         (summary.offline_partitions, "offline"),
+        (summary.under_min_isr_partitions, "under-min-isr"),
         (summary.under_replicated_partitions, "under-replicated"),
     ];
     counts

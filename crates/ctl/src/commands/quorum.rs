@@ -1,11 +1,15 @@
 //! The `quorum` subcommand.
 
+use std::time::Duration;
+
 use anyhow::Context as _;
 use clap::Subcommand;
 use dmq_api::rest::controller::{ControllerResponse, NodeState};
+use dmq_api::rest::health::QuorumHealth;
 use dmq_api::rest::quorum::{DiskResponse, MemberResponse, QuorumResponse, TransferRequest};
 use dmq_api::rest::summary::Summary;
-use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX, majority};
+use dmq_settings::quorum as rules;
+pub(crate) use dmq_settings::quorum::MemberState as State;
 use futures::future::{join, join_all};
 use serde::Serialize;
 
@@ -27,14 +31,18 @@ pub(crate) enum Command {
     },
     /// Take a snapshot on the controller.
     Snapshot,
-    /// Add a running node as an observer. On Kubernetes, change spec.replicas instead.
+    /// Add a running node as an observer or a voter. On Kubernetes, change spec.replicas instead.
     Add {
         /// REST address of the new node.
         #[arg(value_name = "URL")]
         address: String,
-        /// Promote an observer that has caught up to a voter.
+        /// Wait until the node has caught up, then make it a voter in place of any voter with the
+        /// same ID. Safe to run again.
         #[arg(long)]
         voter: bool,
+        /// With --voter, give up after this many seconds without progress.
+        #[arg(long, value_name = "SECONDS", default_value_t = 30, requires = "voter")]
+        progress_timeout: u64,
     },
     /// Remove an observer or a voter. On Kubernetes, change spec.replicas instead.
     Remove {
@@ -43,23 +51,16 @@ pub(crate) enum Command {
     },
 }
 
-/// The health of a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) enum State {
-    Up,
-    Behind,
-    Down,
-}
-
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Member<'a> {
     #[serde(flatten)]
     seen: &'a MemberResponse,
     role: &'static str,
-    state: State,
+    state: &'static str,
     version: Option<String>,
     disk: Option<DiskResponse>,
+    certificate_expires_at: Option<i64>,
 }
 
 impl Command {
@@ -87,8 +88,13 @@ impl Command {
                 );
                 format.one(&done, done.leader_id, || line(&message))
             }
-            Self::Add { address, voter } => {
-                crate::commands::members::add(connection, &address, voter, format).await
+            Self::Add {
+                address,
+                voter,
+                progress_timeout,
+            } => {
+                let timeout = voter.then(|| Duration::from_secs(progress_timeout));
+                crate::commands::members::add(connection, &address, timeout, format).await
             }
             Self::Remove { node } => {
                 crate::commands::members::remove(connection, node, format).await
@@ -108,11 +114,10 @@ impl Command {
 /// Returns a member's health as the controller sees it, or `None` if `view` is not the
 /// controller's.
 pub(crate) fn state(view: &QuorumResponse, member: &MemberResponse) -> Option<State> {
-    let state = match (member.last_contact_ms, member.lag) {
-        _ if member.id == view.node_id => State::Up,
-        (Some(..=CONTACT_MAX_MS), Some(..=LAG_MAX)) => State::Up,
-        (Some(..=CONTACT_MAX_MS), _) => State::Behind,
-        _ => State::Down,
+    let state = if member.id == view.node_id {
+        State::Up
+    } else {
+        State::of(member.last_contact_ms, member.lag)
     };
     (view.state == NodeState::Leader).then_some(state)
 }
@@ -181,7 +186,7 @@ fn status(view: &QuorumResponse, state_size: Option<String>, format: Format) -> 
 fn failures_tolerated(view: &QuorumResponse) -> Option<usize> {
     let is_up = |voter: &&MemberResponse| shown_state(view, voter, false) == State::Up;
     let up = view.voters.iter().filter(is_up).count();
-    (view.state == NodeState::Leader).then(|| up.saturating_sub(majority(view.voters.len())))
+    (view.state == NodeState::Leader).then(|| rules::failures_tolerated(view.voters.len(), up))
 }
 
 async fn members(
@@ -195,43 +200,47 @@ async fn members(
         .flatten()
         .filter(|old| !view.voters.contains(old));
     let all = view.voters.iter().chain(leaving).chain(&view.observers);
-    let members = join_all(all.map(|seen| member(connection, view, seen))).await;
-    let rows = members.iter().map(
-        |Member {
-             seen,
-             role,
-             state,
-             version,
-             disk,
-         }| {
-            vec![
-                seen.id.to_string(),
-                (*role).to_owned(),
-                format!("{state:?}"),
-                or_dash(seen.lag),
-                or_dash(version.as_ref()),
-                disk_cell(*disk),
-                or_dash(seen.url.as_ref()),
-                or_dash(seen.peer_address.as_ref()),
-                seen.directory_id.to_string(),
-            ]
-        },
-    );
-    format.list(
-        &members,
-        &Table::new(
-            "ID ROLE STATE LAG VERSION DISK-USED URL",
-            "PEER DIRECTORY",
-            rows,
-        ),
-        "members",
-    )
+    // The controller's verdict also covers the members that are not reachable from here.
+    let health: Option<QuorumHealth> = connection
+        .ask(Some(&connection.url), "/quorum/health")
+        .await;
+    let members = join_all(all.map(|seen| member(connection, view, seen, health.as_ref()))).await;
+    let is_wide = format == Format::Wide;
+    let rows = members.iter().map(|member| member.cells(is_wide));
+    let wide = if is_wide { "PEER DIRECTORY" } else { "" };
+    let columns = format!("ID ROLE STATE LAG VERSION DISK-USED URL {wide} CERT-EXPIRES");
+    format.list(&members, &Table::new(&columns, "", rows), "members")
+}
+
+impl Member<'_> {
+    /// Returns the table row. The expiry follows the wide columns, whose positions scripts rely on.
+    fn cells(&self, is_wide: bool) -> Vec<String> {
+        let seen = self.seen;
+        let mut cells = vec![
+            seen.id.to_string(),
+            self.role.to_owned(),
+            self.state.to_owned(),
+            or_dash(seen.lag),
+            or_dash(self.version.as_ref()),
+            disk_cell(self.disk),
+            or_dash(seen.url.as_ref()),
+        ];
+        if is_wide {
+            cells.push(or_dash(seen.peer_address.as_ref()));
+            cells.push(seen.directory_id.to_string());
+        }
+        let expiry = self.certificate_expires_at;
+        let expiry = expiry.and_then(|time| jiff::Timestamp::from_millisecond(time).ok());
+        cells.push(or_dash(expiry.map(|time| time.strftime("%Y-%m-%d"))));
+        cells
+    }
 }
 
 async fn member<'a>(
     connection: &Connection,
     view: &QuorumResponse,
     seen: &'a MemberResponse,
+    health: Option<&QuorumHealth>,
 ) -> Member<'a> {
     let (info, own) = join(
         connection.ask_member::<ControllerResponse>(seen, "/controller"),
@@ -245,11 +254,14 @@ async fn member<'a>(
     } else {
         "Follower"
     };
+    let reported = health.and_then(|health| health.members.iter().find(|it| it.id == seen.id));
+    let version = info.map(|info| info.version);
     Member {
         seen,
         role,
-        state: shown_state(view, seen, own.is_some()),
-        version: info.map(|info| info.version),
+        state: shown_state(view, seen, own.is_some()).name(),
+        version: version.or_else(|| reported?.version.clone()),
+        certificate_expires_at: reported.and_then(|it| it.certificate_expires_at),
         disk: own.and_then(|own| own.disk),
     }
 }
@@ -267,6 +279,7 @@ fn shown_state(view: &QuorumResponse, member: &MemberResponse, is_reachable: boo
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX};
     use serde_json::json;
 
     use super::*;
@@ -311,6 +324,23 @@ pub(crate) mod tests {
         assert_eq!(failures_tolerated(&view), Some(1));
         view.voters[2].matched_index = Some(0);
         assert_eq!(failures_tolerated(&view), Some(0));
+    }
+
+    #[test]
+    fn certificate_expiry_is_the_last_column_in_both_widths() {
+        let view = view();
+        for (expiry, expected) in [(Some(1_798_553_350_556), "2026-12-29"), (None, "-")] {
+            let member = Member {
+                seen: &view.voters[0],
+                role: "Controller",
+                state: "Up",
+                version: None,
+                disk: None,
+                certificate_expires_at: expiry,
+            };
+            assert_eq!(member.cells(false)[7..], [expected]);
+            assert_eq!(member.cells(true)[9..], [expected]);
+        }
     }
 
     #[test]

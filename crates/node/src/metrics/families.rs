@@ -4,7 +4,7 @@
 use std::sync::atomic::AtomicU64;
 
 use dmq_api::rest::quorum::DiskResponse;
-use dmq_metadata::{Counts, FeatureLevel};
+use dmq_metadata::{Counts, FeatureLevel, StateCounts};
 use dmq_raft::{MemberId, Role};
 use dmq_replica::Status;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeMetric, MetricEncoder};
@@ -160,6 +160,8 @@ gauges! {
     /// Gauges whose value is not always known.
     Measured of Count {
         raft_healthy_voters: "Number of voters that are responsive and caught up; reported by the controller only",
+        controller_under_replicated_partitions: "Number of partitions whose ISR is smaller than the replica set, not counting replicas that are being added",
+        controller_under_min_isr_partitions: "Number of partitions that are offline or whose ISR is below its minimum size",
         controller_state_bytes: "Estimated memory used by the metadata, excluding idempotency records, in bytes",
         controller_dedup_bytes: "Estimated memory used by idempotency records, in bytes",
         controller_state_budget_bytes: "Smallest metadata memory budget among the voters and this node, in bytes",
@@ -244,8 +246,20 @@ impl StatusGauges {
         self.observe_members(status);
     }
 
-    pub(super) fn observe_state(&self, status: &Status, image: &dmq_metadata::Image) {
+    pub(super) fn observe_state(
+        &self,
+        status: &Status,
+        image: &dmq_metadata::Image,
+        states: Option<StateCounts>,
+    ) {
         let measured = &self.measured;
+        let states = states.filter(|_| status.readable);
+        measured
+            .controller_under_replicated_partitions
+            .set(states.map(|states| states.under_replicated.into()));
+        measured
+            .controller_under_min_isr_partitions
+            .set(states.map(|states| states.under_min_isr.into()));
         let size = status.readable.then(|| image.state_bytes());
         measured.controller_state_bytes.set(size);
         let records = status.readable.then(|| image.dedup_bytes());

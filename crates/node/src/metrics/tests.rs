@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_api::rest::quorum::DiskResponse;
-use dmq_metadata::{ClusterId, Counts, Image, Incarnation};
+use dmq_metadata::{ClusterId, Counts, Image, Incarnation, StateCounts};
 use dmq_raft::{Configuration, DirectoryId, LogIndex, MemberId, NodeId, Role};
 use dmq_replica::{AlarmKind, MemberIdentity, Status};
 use http::{Method, StatusCode};
@@ -21,7 +21,8 @@ fn manual_lists_every_metric() {
     let metrics = Metrics::new();
     let status = controller_with_an_alarm();
     metrics.observe_status(&status, Counts::default());
-    metrics.observe_state(&status, &Image::new(ClusterId::parse("dmq").unwrap()));
+    let image = Image::new(ClusterId::parse("dmq").unwrap());
+    metrics.observe_state(&status, &image, Some(StateCounts::default()));
     metrics.observe_disk(Some(DiskResponse {
         size_bytes: 2,
         available_bytes: 1,

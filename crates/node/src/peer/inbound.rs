@@ -4,6 +4,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use dmq_api::peer::{self as proto, raft_server::Raft};
+use dmq_api::rest::health::QuorumHealth;
 use dmq_log::FileDisk;
 use dmq_raft::{LogIndex, MemberId, NodeId};
 use dmq_replica::{Claim, DriverInput};
@@ -11,8 +12,11 @@ use futures::Stream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::convert::message_from_proto;
-use super::handshake::{HandshakeError, LocalPeer, check_address, check_hello};
+use super::handshake::{
+    HandshakeError, LocalPeer, check_address, check_hello, incarnation_to_proto,
+};
 use super::inputs::inputs_of;
+use super::learned::Offer;
 use super::rival;
 use super::snapshot_receive::{self, SnapshotReceiver};
 use super::socket::RemoteEnd;
@@ -34,9 +38,16 @@ pub struct Inbound {
     pub excludes: Box<dyn Fn(MemberId) -> Option<LogIndex> + Send + Sync>,
     /// Returns the claim that this node reports to rivals.
     pub claim: Box<dyn Fn() -> Option<Claim> + Send + Sync>,
+    /// Returns the members' addresses.
+    pub addresses: Box<dyn Fn() -> Vec<Offer> + Send + Sync>,
+    /// Returns the controller, if this node knows it and is in service.
+    pub controller: Box<dyn Fn() -> Option<NodeId> + Send + Sync>,
     pub snapshots: Arc<SnapshotReceiver<FileDisk>>,
     /// Called when a peer makes a call, so that the link to it can reconnect immediately.
     pub heard: Box<dyn Fn(NodeId) + Send + Sync>,
+    /// Records a member's details, and returns the verdict on the quorum if this node is the
+    /// controller.
+    pub verdict: Box<dyn Fn(MemberId, proto::MemberDetails) -> Option<QuorumHealth> + Send + Sync>,
 }
 
 /// The peer gRPC service. Clones share the same state.
@@ -66,7 +77,7 @@ impl Raft for RaftService {
     ) -> Result<Response<proto::HelloReply>, Status> {
         let end = end_of(&request);
         if let Some((rival, info)) = rival::caller(&self.0.own, request.get_ref()) {
-            check_certificate(&info, &end)?;
+            check_certificate(info.member.node, &end)?;
             // Safe to drop if the queue is full, because the rival will call again.
             drop(self.0.driver.push(DriverInput::RivalCalled(rival)));
             return Ok(Response::new(proto::HelloReply {
@@ -75,7 +86,7 @@ impl Raft for RaftService {
             }));
         }
         let info = check_hello(&self.0.own, request.get_ref()).map_err(rejected)?;
-        check_certificate(&info, &end)?;
+        check_certificate(info.member.node, &end)?;
         if let Some(source) = end.address {
             self.0
                 .book
@@ -108,6 +119,61 @@ impl Raft for RaftService {
             Err(error) if error.retriable() => Err(Status::unavailable(error.to_string())),
             Err(error) => Err(Status::already_exists(error.to_string())),
         }
+    }
+
+    async fn health(
+        &self,
+        request: Request<proto::HealthRequest>,
+    ) -> Result<Response<proto::HealthReply>, Status> {
+        let end = end_of(&request);
+        let proto::HealthRequest { address, details } = request.into_inner();
+        let address = address.ok_or_else(|| malformed(ConvertError::Missing("address")))?;
+        let details = details.ok_or_else(|| malformed(ConvertError::Missing("details")))?;
+        // Unlike other calls, a poll is no new connection, so the driver need not hear of it.
+        let info = check_address(&self.0.own, &address).map_err(rejected)?;
+        check_certificate(&info, &end)?;
+        let verdict = (self.0.verdict)(info.member, details)
+            .ok_or_else(|| Status::unavailable("this node is not the controller"))?;
+        let verdict =
+            serde_json::to_string(&verdict).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(proto::HealthReply { verdict }))
+    }
+
+    async fn exchange_addresses(
+        &self,
+        request: Request<proto::AddressesRequest>,
+    ) -> Result<Response<proto::AddressesReply>, Status> {
+        let end = end_of(&request);
+        let request = request.into_inner();
+        let caller = self.0.identify(request.address.as_ref(), &end)?;
+        let own = Offer::from_proto(&proto::KnownAddress {
+            node_id: caller.member.node.0,
+            host: request.host,
+            port: request.port,
+            connected: true,
+        });
+        self.0.book.claim(own.map_err(malformed)?.address);
+        let members = (self.0.addresses)().into_iter().map(Offer::into_proto);
+        Ok(Response::new(proto::AddressesReply {
+            members: members.collect(),
+        }))
+    }
+
+    async fn describe(
+        &self,
+        request: Request<proto::DescribeRequest>,
+    ) -> Result<Response<proto::DescribeReply>, Status> {
+        let end = end_of(&request);
+        let (request, own) = (request.into_inner(), &self.0.own.identity);
+        if request.cluster_id != own.cluster.as_str() {
+            let (ours, theirs) = (own.cluster.to_string(), request.cluster_id);
+            return Err(rejected(HandshakeError::Cluster { ours, theirs }));
+        }
+        check_certificate(NodeId(request.node_id), &end)?;
+        Ok(Response::new(proto::DescribeReply {
+            incarnation: Some(incarnation_to_proto(own.incarnation)),
+            controller_id: (self.0.controller)().map_or(0, |node| node.0),
+        }))
     }
 
     async fn control(
@@ -159,16 +225,25 @@ impl Inbound {
         self.own.hello_reply((self.initialized)(), (self.pinned)())
     }
 
-    /// Validates a call's address header against this node and the caller's certificate. Returns
-    /// the caller.
+    /// Validates a call's address header against this node and the caller's certificate.
+    fn identify(
+        &self,
+        address: Option<&proto::PeerAddress>,
+        end: &RemoteEnd,
+    ) -> Result<PeerInfo, Status> {
+        let address = address.ok_or_else(|| malformed(ConvertError::Missing("address")))?;
+        let info = check_address(&self.own, address).map_err(rejected)?;
+        check_certificate(info.member.node, end)?;
+        Ok(info)
+    }
+
+    /// Identifies the caller, records its details and returns it.
     fn check(
         &self,
         address: Option<&proto::PeerAddress>,
         end: &RemoteEnd,
     ) -> Result<MemberId, Status> {
-        let address = address.ok_or_else(|| malformed(ConvertError::Missing("address")))?;
-        let info = check_address(&self.own, address).map_err(rejected)?;
-        check_certificate(&info, end)?;
+        let info = self.identify(address, end)?;
         let member = info.member;
         self.note(info);
         Ok(member)
@@ -222,8 +297,7 @@ impl Inbound {
 }
 
 /// Checks that the caller's certificate, if it has one, names the node that it claims to be.
-fn check_certificate(info: &PeerInfo, end: &RemoteEnd) -> Result<(), Status> {
-    let claimed = info.member.node;
+fn check_certificate(claimed: NodeId, end: &RemoteEnd) -> Result<(), Status> {
     match &end.nodes {
         Some(nodes) if !nodes.contains(&claimed) => {
             let nodes = nodes.to_vec();
@@ -318,10 +392,33 @@ pub(super) mod tests {
             pinned: Box::new(|| None),
             excludes: Box::new(|_| None),
             claim: Box::new(|| None),
+            addresses: Box::new(Vec::new),
+            controller: Box::new(|| None),
             snapshots: receiving(root),
             heard: Box::new(|_| {}),
+            verdict: Box::new(|_, _| None),
         });
         (service, driver, inbox)
+    }
+
+    #[tokio::test]
+    async fn address_is_claimed_only_by_the_node_that_the_certificate_names() {
+        let temporary = tempfile::tempdir().unwrap();
+        let (service, _clients, _inbox) = service(&temporary.path().join("node-1"));
+        for (certified, claims) in [(3, 0), (2, 1)] {
+            let mut request = Request::new(proto::AddressesRequest {
+                address: Some(local_peer(2).address(member(1))),
+                host: "127.0.0.1".to_owned(),
+                port: 9093,
+            });
+            request.extensions_mut().insert(RemoteEnd {
+                nodes: Some([NodeId(certified)].into()),
+                ..RemoteEnd::default()
+            });
+            let response = service.exchange_addresses(request).await;
+            assert_eq!(response.is_ok(), claims == 1);
+            assert_eq!(service.0.book.take_claims().len(), claims);
+        }
     }
 
     #[test]

@@ -23,7 +23,8 @@ use super::http::controller_port;
 use super::openapi::{Description, describe_errors};
 use super::routes::{
     batch, brokers, changes, cluster, configs, controller, events, features, health, kafka, load,
-    membership, partitions, plans, probes, quorum, snapshots, summary, topics, transaction, ui,
+    membership, partitions, plans, probes, quorum, quorum_health, snapshots, summary, topics,
+    transaction, ui,
 };
 use super::state::{App, Routes};
 use super::{Surface, java};
@@ -144,6 +145,7 @@ fn metadata_routes() -> Vec<Routes> {
         changes::routes(),
         cluster::routes(),
         quorum::routes(),
+        quorum_health::routes(),
         snapshots::routes(),
         membership::routes(),
         events::routes(),

@@ -23,6 +23,7 @@ pub(super) mod partitions;
 pub(super) mod plans;
 pub(super) mod probes;
 pub(super) mod quorum;
+pub(super) mod quorum_health;
 pub(super) mod snapshots;
 pub(super) mod submit;
 pub(super) mod summary;

@@ -23,6 +23,7 @@ pub use self::error::HandleError;
 use super::change_buffer::ChangeLog;
 use super::status::PublishedStatus;
 use crate::controller::quota::Quotas;
+use crate::health::Health;
 use crate::kafka::Kafka;
 
 /// A command to propose. The controller adds the request ID, log time and random seed.
@@ -133,6 +134,7 @@ struct Shared {
     member: Arc<dyn Member>,
     status: watch::Receiver<Arc<PublishedStatus>>,
     quotas: Quotas,
+    health: Health,
     kafka: Option<Arc<Kafka>>,
 }
 
@@ -152,6 +154,7 @@ impl Handle {
             member,
             status,
             quotas: Quotas::default(),
+            health: Health::default(),
             kafka,
         }))
     }
@@ -164,6 +167,11 @@ impl Handle {
     /// Returns the quota usage that this node has tracked as the controller.
     pub(crate) fn quotas(&self) -> &Quotas {
         &self.0.quotas
+    }
+
+    /// Returns what this node knows about the health of the cluster.
+    pub(crate) fn health(&self) -> &Health {
+        &self.0.health
     }
 
     /// Returns the most recently published status.

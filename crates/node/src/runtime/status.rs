@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use dmq_raft::{LogIndex, MemberId, NodeId, PeerStatus, Term};
 use dmq_replica::Status;
-use dmq_settings::quorum::{CONTACT_MAX_MS, LAG_MAX};
+use dmq_settings::quorum::MemberState;
 
 use super::handle::HandleError;
 use crate::config::{KafkaEndpoint, TICK};
@@ -159,18 +159,30 @@ impl StatusView {
 
 /// Counts the voters that are responsive and caught up, including the controller.
 pub fn healthy_voters(status: &Status) -> u64 {
-    let keeps_up = |progress: PeerStatus| {
-        let is_responsive = last_contact(progress)
-            .is_some_and(|elapsed| elapsed.as_millis() <= CONTACT_MAX_MS.into());
-        let lag = status.last.index.0.saturating_sub(progress.matched.0);
-        is_responsive && has_confirmed(progress) && lag <= LAG_MAX
-    };
     let voters = status.configuration.1.voters.iter();
-    voters
-        .filter(|voter| {
-            **voter == status.identity.member || status.progress(**voter).is_some_and(keeps_up)
-        })
-        .count() as u64
+    let is_up = |voter: &&MemberId| member_state(status, **voter, false) == MemberState::Up;
+    voters.filter(is_up).count() as u64
+}
+
+/// Judges a member from the controller's status. One that has acknowledged nothing is never up. It
+/// is down unless it is receiving a snapshot or is otherwise known to be running.
+pub fn member_state(status: &Status, member: MemberId, is_running: bool) -> MemberState {
+    if member == status.identity.member {
+        return MemberState::Up;
+    }
+    let Some(peer) = status.progress(member) else {
+        return MemberState::Down;
+    };
+    let contact_ms = last_contact(peer).and_then(|time| u64::try_from(time.as_millis()).ok());
+    let lag = status.last.index.0.saturating_sub(peer.matched.0);
+    let state = MemberState::of(contact_ms, Some(lag));
+    if has_confirmed(peer) {
+        state
+    } else if state != MemberState::Down && (is_running || peer.in_snapshot) {
+        MemberState::Behind
+    } else {
+        MemberState::Down
+    }
 }
 
 /// Whether a member has acknowledged an entry to this controller. Until it has, [`last_contact`]

@@ -13,7 +13,9 @@ use super::data::Opened;
 use super::housekeeping;
 use crate::config::{Config, Reloads};
 use crate::exit::{Exit, Failure};
+use crate::health;
 use crate::metrics::Metrics;
+use crate::peer::discovery::{Discovery, member_addresses};
 use crate::peer::{
     AddressBook, Inbound, LinkContext, Links, LocalPeer, RaftService, SnapshotReceiver,
 };
@@ -219,12 +221,24 @@ impl Parts {
         tokio::spawn(Arc::clone(&self.links).follow(context))
     }
 
+    /// Builds the task that learns the addresses of peers.
+    pub(super) fn discovery(&self) -> Discovery {
+        Discovery {
+            own: Arc::clone(&self.own),
+            book: self.book.clone(),
+            links: Arc::clone(&self.links),
+            handle: self.handle.clone(),
+            directory: self.data_dir.path().to_owned(),
+        }
+    }
+
     /// Builds the gRPC service that handles requests from peers.
     pub(super) fn service(&self) -> RaftService {
         let status = self.handle.watch_status();
         let (handle, claims) = (self.handle.clone(), self.handle.clone());
         let data_dir = self.data_dir.clone();
         let links = Arc::clone(&self.links);
+        let (judge, tls) = (self.handle.clone(), self.tls.clone());
         RaftService::new(Inbound {
             own: Arc::clone(&self.own),
             book: self.book.clone(),
@@ -233,9 +247,27 @@ impl Parts {
             pinned: Box::new(move || data_dir.pinned().ok().flatten()),
             excludes: Box::new(move |member| handle.status().excludes(member)),
             claim: Box::new(move || claims.status().claim),
+            addresses: Box::new(move || member_addresses(&members.status(), &book, &linked)),
+            controller: Box::new(move || {
+                let status = leader.status();
+                let is_in_service = status.out_of_service().is_none();
+                status.leader_node().filter(|_| is_in_service)
+            }),
             snapshots: Arc::new(SnapshotReceiver::new(Arc::clone(&self.snapshots))),
             heard: Box::new(move |node| links.wake(node)),
+            verdict: Box::new(move |from, details| {
+                let health = judge.health();
+                health.serve_poll(&judge.status(), &tls, from, details)
+            }),
         })
+    }
+
+    /// Spawns the tasks that follow the health of the members and brokers.
+    pub(super) fn watch_health(&self) -> [JoinHandle<()>; 2] {
+        let (links, own) = (Arc::clone(&self.links), Arc::clone(&self.own));
+        let members = health::watch_members(self.handle.clone(), links, own, self.tls.clone());
+        let brokers = health::watch_brokers(self.handle.clone());
+        [tokio::spawn(members), tokio::spawn(brokers)]
     }
 
     /// Waits until the driver or another component ends the node. The driver's reason takes

@@ -71,7 +71,7 @@ impl NodeTls {
     }
 
     /// Returns the name and certificate validity period of each TLS port.
-    pub(in crate::rest) fn validities(&self) -> impl Iterator<Item = (&'static str, Range<u64>)> {
+    pub(crate) fn validities(&self) -> impl Iterator<Item = (&'static str, Range<u64>)> {
         let ports = [
             ("peers", &self.peers.0),
             ("server", &self.server.0),

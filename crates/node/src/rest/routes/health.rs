@@ -1,5 +1,6 @@
 //! Liveness and readiness probes, metrics, and the OpenAPI document.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::State;
@@ -80,8 +81,10 @@ fn up() -> Result<Response, ApiError> {
 )]
 pub(in crate::rest) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiError> {
     let (status, view) = (app.handle.status(), app.handle.view());
+    let health = app.handle.health();
+    let states = health.partition_states(Arc::clone(&view)).await;
     app.metrics.observe_status(&status, view.image.counts());
-    app.metrics.observe_state(&status, &view.image);
+    app.metrics.observe_state(&status, &view.image, states);
     let (unclean, timed_out) = (
         view.image.unclean_elections(),
         status.counters.sessions_timed_out,

@@ -477,6 +477,8 @@ async fn local_reads_succeed_without_a_quorum() {
         "/controller",
         "/quorum",
         "/quorum/events",
+        "/quorum/health",
+        "/quorum/health/events",
         "//readyz",
         "//metrics",
     ] {

@@ -1,0 +1,325 @@
+//! The health of the cluster, as every node reports it.
+//!
+//! Only the controller tracks the members, so the other nodes poll it for its verdict and report
+//! their own version and certificate expiry in the same call. They use the peer connection, because
+//! that works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
+
+mod events;
+mod verdict;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+
+use dmq_api::peer::{HealthRequest, MemberDetails};
+use dmq_api::rest::health::{HealthEvents, QuorumHealth, QuorumStatus};
+use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
+use dmq_replica::View;
+
+use self::events::Recorder;
+use crate::peer::{Connection, Links, LocalPeer};
+use crate::rest::NodeTls;
+use crate::runtime::handle::Handle;
+use crate::runtime::status::PublishedStatus;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a verdict or a member's details remain valid. Covers a few failed polls.
+const AGE_MAX: Duration = Duration::from_secs(3);
+const VERSION_CHARS_MAX: usize = 64;
+
+/// What this node knows about the health of the cluster.
+#[derive(Debug, Default)]
+pub(crate) struct Health {
+    known: Mutex<Known>,
+    /// The latest count of partition states. The lock allows one scan at a time.
+    states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    /// What the members reported when they last polled this node.
+    details: BTreeMap<MemberId, (MemberDetails, Instant)>,
+    polled: Option<Polled>,
+    events: Recorder,
+}
+
+/// The result of the last poll that the controller responded to.
+#[derive(Debug)]
+struct Polled {
+    controller: MemberId,
+    /// `None` if the controller's release gives no verdict.
+    verdict: Option<QuorumHealth>,
+    asked_at: Instant,
+}
+
+impl Health {
+    /// Returns the controller's verdict, or the reason why this node does not have it.
+    pub(crate) fn verdict(&self, status: &PublishedStatus, tls: &NodeTls) -> QuorumHealth {
+        self.known()
+            .verdict(status, own_details(tls), Instant::now())
+    }
+
+    /// Records the details of a polling member. Returns the verdict if this node is the controller.
+    pub(crate) fn serve_poll(
+        &self,
+        status: &PublishedStatus,
+        tls: &NodeTls,
+        from: MemberId,
+        mut details: MemberDetails,
+    ) -> Option<QuorumHealth> {
+        if !status.is_leader() {
+            return None;
+        }
+        details.version = details.version.chars().take(VERSION_CHARS_MAX).collect();
+        let (mut known, now) = (self.known(), Instant::now());
+        known.details.insert(from, (details, now));
+        let (_, members) = &status.configuration;
+        known.details.retain(|member, _| members.is_member(member));
+        Some(known.verdict(status, own_details(tls), now))
+    }
+
+    pub(crate) fn events(&self) -> HealthEvents {
+        self.known().events.history()
+    }
+
+    /// Counts the partition states in `view` on a blocking thread, unless they have already been
+    /// counted at that index or a later one.
+    pub(crate) async fn partition_states(&self, view: Arc<View>) -> Option<StateCounts> {
+        let mut latest = Arc::clone(&self.states).lock_owned().await;
+        let index = view.image.index();
+        if let Some((_, counts)) = (*latest).filter(|(counted_at, _)| *counted_at >= index) {
+            return Some(counts);
+        }
+        let scan = tokio::task::spawn_blocking(move || {
+            let counts = view.image.count_states(view.image.partitions());
+            *latest = Some((index, counts));
+            counts
+        });
+        scan.await.ok()
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Known {
+    fn verdict(&self, status: &PublishedStatus, own: MemberDetails, now: Instant) -> QuorumHealth {
+        let is_recent = |time: Instant| now.saturating_duration_since(time) <= AGE_MAX;
+        let mut details = BTreeMap::from([(status.identity.member, own)]);
+        let node = status.node();
+        let unknown = |problem| verdict::missing(status, &details, QuorumStatus::Unknown, problem);
+        if let Some(reason) = status.out_of_service() {
+            return unknown(format!("node {node} is out of service: {reason}"));
+        }
+        if status.is_leader() {
+            let recent = self.details.iter().filter(|(_, (_, at))| is_recent(*at));
+            details.extend(recent.map(|(member, (reported, _))| (*member, reported.clone())));
+            return verdict::assess(status, &details);
+        }
+        let Some(controller) = status.leader else {
+            let problem = format!(
+                "node {node} has no controller; check that a majority of the voters is running \
+                 and reachable"
+            );
+            return verdict::missing(status, &details, QuorumStatus::Unavailable, problem);
+        };
+        let is_valid = |it: &&Polled| it.controller == controller && is_recent(it.asked_at);
+        let polled = self.polled.as_ref().filter(is_valid);
+        match polled.map(|polled| &polled.verdict) {
+            Some(Some(verdict)) => QuorumHealth {
+                node_id: node.0,
+                ..verdict.clone()
+            },
+            Some(None) => unknown(format!(
+                "the controller, node {}, runs a release that does not report the health of the \
+                 quorum; upgrade it, or run `dmqctl check`",
+                controller.node
+            )),
+            None => unknown(format!(
+                "node {node} has no recent health report from the controller, node {}",
+                controller.node
+            )),
+        }
+    }
+}
+
+fn own_details(tls: &NodeTls) -> MemberDetails {
+    let expiry = tls.validities().map(|(_, valid)| valid.end).min();
+    MemberDetails {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        certificate_expires_at: expiry
+            .and_then(|seconds| i64::try_from(seconds).ok()?.checked_mul(1_000)),
+    }
+}
+
+/// Polls the controller and records lost and returning members, until the node exits.
+pub(crate) async fn watch_members(
+    handle: Handle,
+    links: Arc<Links>,
+    own: Arc<LocalPeer>,
+    tls: NodeTls,
+) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        // A node has no connection to itself, so the controller does not poll.
+        let controller = handle.status().leader;
+        if let Some(connection) = controller.and_then(|member| links.connection(member))
+            && let Some(polled) = poll(connection, &own, own_details(&tls)).await
+        {
+            handle.health().known().polled = Some(polled);
+        }
+        let verdict = handle.health().verdict(&handle.status(), &tls);
+        let mut known = handle.health().known();
+        known.events.observe_members(&verdict, now_ms());
+    }
+}
+
+async fn poll(
+    mut connection: Connection,
+    own: &LocalPeer,
+    details: MemberDetails,
+) -> Option<Polled> {
+    let (controller, asked_at) = (connection.member, Instant::now());
+    let request = HealthRequest {
+        address: Some(own.address(controller)),
+        details: Some(details),
+    };
+    let response = tokio::time::timeout(AGE_MAX, connection.client.health(request)).await;
+    let verdict = match response.ok()? {
+        Ok(reply) => Some(serde_json::from_str(&reply.get_ref().verdict).ok()?),
+        Err(error) if error.code() == tonic::Code::Unimplemented => None,
+        Err(error) => {
+            tracing::debug!(%error, "failed to get the controller's health report");
+            return None;
+        }
+    };
+    Some(Polled {
+        controller,
+        verdict,
+        asked_at,
+    })
+}
+
+/// Records changes to the brokers, until the node exits. The log that is replayed at startup
+/// produces no events, because those changes are not new.
+pub(crate) async fn watch_brokers(handle: Handle) {
+    let mut status = handle.watch_status();
+    let mut seen: Option<Brokers> = None;
+    while status.changed().await.is_ok() {
+        if !status.borrow_and_update().ready {
+            continue;
+        }
+        let brokers = handle.view().image.broker_rows().clone();
+        if seen.as_ref().is_some_and(|seen| seen.ptr_eq(&brokers)) {
+            continue;
+        }
+        let sessions = brokers
+            .values()
+            .map(|broker| (broker.id.0, (broker.epoch.0, broker.fenced)))
+            .collect();
+        seen = Some(brokers);
+        let mut known = handle.health().known();
+        known.events.observe_brokers(sessions, now_ms());
+    }
+}
+
+fn now_ms() -> i64 {
+    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
+    i64::try_from(since_epoch.unwrap_or_default().as_millis()).unwrap_or(i64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_raft::Role;
+    use dmq_replica::AlarmKind;
+
+    use super::verdict::tests::{controller, member};
+    use super::*;
+
+    /// Returns the status of node 2, which follows `leader`.
+    fn follower(leader: Option<u32>) -> PublishedStatus {
+        let mut published = controller(3);
+        let status = &mut published.status;
+        (status.role, status.leader) = (Role::Follower, leader.map(member));
+        status.identity.member = member(2);
+        published
+    }
+
+    fn polled(verdict: Option<QuorumHealth>, asked_at: Instant) -> Known {
+        Known {
+            polled: Some(Polled {
+                controller: member(1),
+                verdict,
+                asked_at,
+            }),
+            ..Known::default()
+        }
+    }
+
+    #[test]
+    fn follower_relays_only_a_recent_verdict_of_its_current_controller() {
+        let now = Instant::now();
+        let healthy = verdict::assess(&controller(3), &BTreeMap::new());
+        let known = polled(Some(healthy.clone()), now);
+        let ask = |status: &PublishedStatus, age: Duration| {
+            known.verdict(status, MemberDetails::default(), now + age)
+        };
+        let relayed = ask(&follower(Some(1)), AGE_MAX);
+        assert_eq!(
+            (relayed.node_id, relayed.status),
+            (2, QuorumStatus::Healthy)
+        );
+        assert_eq!(relayed.members, healthy.members);
+
+        let mut removed = follower(Some(1));
+        let alarms = &mut removed.status.alarms;
+        alarms.insert(AlarmKind::Removed, "it was removed".to_owned());
+        for (status, age, expected) in [
+            (follower(Some(1)), AGE_MAX * 2, QuorumStatus::Unknown),
+            (follower(Some(3)), Duration::ZERO, QuorumStatus::Unknown),
+            (removed, Duration::ZERO, QuorumStatus::Unknown),
+            (follower(None), Duration::ZERO, QuorumStatus::Unavailable),
+        ] {
+            let got = ask(&status, age);
+            assert_eq!((got.status, got.from_controller), (expected, false));
+            assert_eq!((got.failures_tolerated, got.problems.len()), (None, 1));
+            assert_eq!(got.members[0].state, "Unknown");
+        }
+    }
+
+    #[test]
+    fn follower_of_an_older_controller_asks_for_an_upgrade() {
+        let now = Instant::now();
+        let got = polled(None, now).verdict(&follower(Some(1)), MemberDetails::default(), now);
+        assert_eq!(got.status, QuorumStatus::Unknown);
+        assert!(got.problems[0].contains("upgrade it"), "{got:?}");
+    }
+
+    #[test]
+    fn controller_keeps_only_recent_details_of_members() {
+        let (health, status, tls) = (Health::default(), controller(3), NodeTls::default());
+        let details = MemberDetails {
+            version: "9.9.9".to_owned(),
+            certificate_expires_at: Some(7),
+        };
+        health.serve_poll(&status, &tls, member(9), details.clone());
+        let got = health.serve_poll(&status, &tls, member(2), details.clone());
+        let members = got.unwrap().members;
+        let versions: Vec<_> = members.iter().map(|it| it.version.as_deref()).collect();
+        assert_eq!(
+            versions,
+            [Some(env!("CARGO_PKG_VERSION")), Some("9.9.9"), None]
+        );
+        assert_eq!(members[1].certificate_expires_at, Some(7));
+        assert_eq!(health.known().details.len(), 1);
+
+        let later = Instant::now() + AGE_MAX * 2;
+        let got = health.known().verdict(&status, details.clone(), later);
+        assert_eq!(got.members[1].version, None);
+        assert_eq!(
+            health.serve_poll(&follower(Some(1)), &tls, member(3), details),
+            None
+        );
+    }
+}

@@ -1,0 +1,166 @@
+//! Derives health events by comparing successive observations of the members and brokers.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use dmq_api::rest::health::{HealthEvent, HealthEventKind as Kind, HealthEvents, QuorumHealth};
+use dmq_settings::quorum::MemberState;
+
+/// Number of events retained, which covers a rolling restart of 300 brokers. They take 24 KiB.
+const HISTORY_MAX: usize = 1_024;
+
+/// The epoch of each registered broker, and whether it is fenced.
+type Sessions = BTreeMap<u32, (u64, bool)>;
+
+/// The recent events, and the observations that the next ones are compared with.
+#[derive(Debug, Default)]
+pub(super) struct Recorder {
+    events: VecDeque<HealthEvent>,
+    /// The members that were down in the last verdict.
+    down: BTreeSet<u32>,
+    /// The members whose last event is `MemberLost`.
+    lost: BTreeSet<u32>,
+    brokers: Option<Sessions>,
+}
+
+impl Recorder {
+    /// Records lost and returning members. A member is lost once it is down in two successive
+    /// verdicts, because a new controller has briefly heard from no member at all.
+    pub(super) fn observe_members(&mut self, verdict: &QuorumHealth, now: i64) {
+        if !verdict.from_controller {
+            self.down.clear();
+            return;
+        }
+        let members = || verdict.members.iter();
+        let down = members().filter(|member| member.state == MemberState::Down.name());
+        let down: BTreeSet<u32> = down.map(|member| member.id).collect();
+        self.lost.retain(|id| members().any(|it| it.id == *id));
+        for id in members().map(|member| member.id) {
+            if !down.contains(&id) {
+                if self.lost.remove(&id) {
+                    self.record(Kind::MemberReturned, id, now);
+                }
+            } else if self.down.contains(&id) && self.lost.insert(id) {
+                self.record(Kind::MemberLost, id, now);
+            }
+        }
+        self.down = down;
+    }
+
+    /// Records how the brokers have changed. The first observation only sets the baseline.
+    pub(super) fn observe_brokers(&mut self, after: Sessions, now: i64) {
+        if let Some(before) = self.brokers.take() {
+            for id in before.keys().filter(|id| !after.contains_key(*id)) {
+                self.record(Kind::BrokerUnregistered, *id, now);
+            }
+            for (&id, &(epoch, is_fenced)) in &after {
+                let same = before.get(&id).filter(|(old, _)| *old == epoch);
+                if same.is_none() {
+                    self.record(Kind::BrokerRegistered, id, now);
+                }
+                // A new registration starts out fenced.
+                match (same.is_none_or(|(_, was_fenced)| *was_fenced), is_fenced) {
+                    (false, true) => self.record(Kind::BrokerFenced, id, now),
+                    (true, false) => self.record(Kind::BrokerUnfenced, id, now),
+                    _ => {}
+                }
+            }
+        }
+        self.brokers = Some(after);
+    }
+
+    pub(super) fn history(&self) -> HealthEvents {
+        HealthEvents {
+            events: self.events.iter().copied().collect(),
+        }
+    }
+
+    fn record(&mut self, kind: Kind, id: u32, timestamp: i64) {
+        let sequence = self.events.back().map_or(0, |last| last.sequence) + 1;
+        if self.events.len() == HISTORY_MAX {
+            self.events.pop_front();
+        }
+        self.events.push_back(HealthEvent {
+            sequence,
+            timestamp,
+            kind,
+            id,
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::health::verdict::assess;
+    use crate::health::verdict::tests::controller;
+
+    fn recorded(recorder: &Recorder) -> Vec<(Kind, u32)> {
+        recorder.events.iter().map(|it| (it.kind, it.id)).collect()
+    }
+
+    #[test]
+    fn member_is_lost_once_after_two_verdicts_and_then_returns() {
+        let (lost, returned) = ((Kind::MemberLost, 3), (Kind::MemberReturned, 3));
+        for (states, expected) in [
+            ("Up Down Up Down Behind", vec![]),
+            ("Down Unknown Down", vec![]),
+            ("Down Down Down Unknown Down Down", vec![lost]),
+            (
+                "Up Down Down Behind Up Down Down",
+                vec![lost, returned, lost],
+            ),
+            ("Down Down Removed Up", vec![lost]),
+        ] {
+            let mut recorder = Recorder::default();
+            for state in states.split(' ') {
+                let mut verdict = assess(&controller(3), &BTreeMap::new());
+                verdict.from_controller = state != "Unknown";
+                state.clone_into(&mut verdict.members[2].state);
+                verdict.members.retain(|member| member.state != "Removed");
+                recorder.observe_members(&verdict, 0);
+            }
+            assert_eq!(recorded(&recorder), expected, "{states}");
+        }
+    }
+
+    #[test]
+    fn broker_changes_are_recorded_after_the_first_observation() {
+        let mut recorder = Recorder::default();
+        let before = [
+            (1, (1, false)),
+            (2, (2, true)),
+            (3, (3, false)),
+            (4, (4, true)),
+        ];
+        recorder.observe_brokers(before.into(), 0);
+        let after = [
+            (1, (1, true)),
+            (2, (2, false)),
+            (3, (9, false)),
+            (5, (8, true)),
+        ];
+        recorder.observe_brokers(after.into(), 0);
+        recorder.observe_brokers(after.into(), 0);
+        assert_eq!(
+            recorded(&recorder),
+            [
+                (Kind::BrokerUnregistered, 4),
+                (Kind::BrokerFenced, 1),
+                (Kind::BrokerUnfenced, 2),
+                (Kind::BrokerRegistered, 3),
+                (Kind::BrokerUnfenced, 3),
+                (Kind::BrokerRegistered, 5),
+            ]
+        );
+    }
+
+    #[test]
+    fn history_keeps_the_latest_events() {
+        let mut recorder = Recorder::default();
+        for _ in 0..=HISTORY_MAX {
+            recorder.record(Kind::BrokerFenced, 1, 0);
+        }
+        let events = recorder.history().events;
+        assert_eq!((events.len(), events[0].sequence), (HISTORY_MAX, 2));
+    }
+}

@@ -1,0 +1,136 @@
+//! Checks that every node and every tool reports the same health.
+
+use anyhow::Context as _;
+use dmq_api::rest::health::{
+    HealthEventKind, HealthEvents, PartitionStatusList, QuorumHealth, QuorumStatus,
+};
+use dmq_harness::local::{Quorum, wait_until};
+use reqwest::Method;
+use serde_json::json;
+
+use super::{sample_quorum, wait_for_check};
+
+/// Waits until `node` reports the given status and number of tolerated failures.
+async fn wait_for_verdict(
+    quorum: &mut Quorum,
+    node: u32,
+    expected: (QuorumStatus, Option<u32>),
+) -> anyhow::Result<QuorumHealth> {
+    let rest = quorum.rest(node)?;
+    wait_until(&format!("node {node} reports {expected:?}"), async || {
+        let health: QuorumHealth = rest.get("/quorum/health").await?.success()?.body()?;
+        // Running members report their version when they first poll a new controller.
+        let mut running = health.members.iter().filter(|it| it.state == "Up");
+        let is_complete = running.all(|member| member.version.is_some());
+        let matches = (health.status, health.failures_tolerated) == expected;
+        Ok((matches && is_complete).then_some(health))
+    })
+    .await
+}
+
+/// Waits until the last event about member or broker `id` on `node` is of the given kind.
+async fn wait_for_event(
+    quorum: &mut Quorum,
+    node: u32,
+    (kind, id): (HealthEventKind, u32),
+) -> anyhow::Result<()> {
+    let rest = quorum.rest(node)?;
+    wait_until(&format!("node {node} records {kind:?} {id}"), async || {
+        let history: HealthEvents = rest.get("/quorum/health/events").await?.body()?;
+        let last = history.events.iter().rfind(|event| event.id == id);
+        Ok(last.is_some_and(|event| event.kind == kind).then_some(()))
+    })
+    .await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn survivors_report_that_no_more_failures_are_tolerated() -> anyhow::Result<()> {
+    let (mut quorum, _shell) = sample_quorum(3).await?;
+    for node in 1..=3 {
+        wait_for_verdict(&mut quorum, node, (QuorumStatus::Healthy, Some(1))).await?;
+    }
+    let killed = quorum.controller().await?;
+    let survivors = quorum.others(killed);
+    quorum.fence_broker().await?;
+    quorum.node(killed)?.kill()?;
+    for &node in &survivors {
+        wait_for_event(&mut quorum, node, (HealthEventKind::BrokerFenced, 103)).await?;
+        wait_for_event(&mut quorum, node, (HealthEventKind::MemberLost, killed)).await?;
+        let health = wait_for_verdict(&mut quorum, node, (QuorumStatus::Degraded, Some(0))).await?;
+        assert_eq!((health.node_id, health.from_controller), (node, true));
+        let lost = format!("node {killed} is not responding");
+        let mut problems = health.problems.iter();
+        assert!(problems.any(|it| it.starts_with(&lost)), "{health:?}");
+    }
+
+    quorum.node(killed)?.start()?;
+    for &node in &survivors {
+        wait_for_event(&mut quorum, node, (HealthEventKind::MemberReturned, killed)).await?;
+        wait_for_verdict(&mut quorum, node, (QuorumStatus::Healthy, Some(1))).await?;
+    }
+
+    quorum.node(killed)?.kill()?;
+    quorum.node(survivors[0])?.kill()?;
+    let alone = (QuorumStatus::Unavailable, None);
+    let health = wait_for_verdict(&mut quorum, survivors[1], alone).await?;
+    assert!(!health.from_controller, "{health:?}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn summary_filters_check_and_metrics_agree_on_partition_states() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    for topic in [
+        json!({"topicName": "moving", "assignments": [[101]]}),
+        json!({"topicName": "strict", "assignments": [[101, 103]], "configs": {"min.insync.replicas": "2"}}),
+    ] {
+        quorum.post("/topics", &topic).await?;
+    }
+    let moves =
+        json!({"partitions": [{"topicName": "moving", "partitionId": 0, "replicas": [102]}]});
+    assert_eq!(rest.put("/reassignments", &moves).await?.json["failed"], 0);
+    wait_for_check(&shell, &[]).await?;
+
+    quorum.fence_broker().await?;
+    let summary = rest.get("/summary?consistency=linearizable").await?;
+    let metrics = rest.send(Method::GET, "/metrics", None, &[]).await?.text;
+    for (filter, metric, expected) in [
+        ("offline", "offline", "sessions:1=Offline"),
+        (
+            "underMinIsr",
+            "under_min_isr",
+            "sessions:1=Offline strict:0=UnderMinIsr",
+        ),
+        (
+            "underReplicated",
+            "under_replicated",
+            "orders:1=UnderReplicated orders:2=UnderReplicated strict:0=UnderMinIsr",
+        ),
+        ("reassigning", "reassigning", "moving:0=Reassigning"),
+    ] {
+        let path = format!("/partitions?{filter}=true");
+        let page: PartitionStatusList = rest.get(&path).await?.body()?;
+        let listed = page.partitions.iter().map(|it| {
+            let (topic, number) = (&it.row.topic_name, it.row.partition.partition_id);
+            format!("{topic}:{number}={}", it.state)
+        });
+        assert_eq!(listed.collect::<Vec<_>>().join(" "), expected);
+
+        let (count, field) = (page.partitions.len() as u64, format!("{filter}Partitions"));
+        assert_eq!(summary.number(&field)?, count, "{field}");
+        let topics = summary.json["topics"].as_array().context("no topics")?;
+        let sum: Option<u64> = topics.iter().map(|topic| topic[&field].as_u64()).sum();
+        assert_eq!(sum, Some(count), "{field}");
+        let sample = format!("dmq_controller_{metric}_partitions {count}");
+        assert!(metrics.lines().any(|line| line == sample), "{sample}");
+    }
+    let reasons = [
+        "offline partitions: 1;",
+        "under-min-isr partitions: 2;",
+        "under-replicated partitions: 3;",
+    ];
+    wait_for_check(&shell, &reasons).await
+}
