@@ -127,11 +127,8 @@ impl Raft for RaftService {
     ) -> Result<Response<proto::HealthReply>, Status> {
         let end = end_of(&request);
         let proto::HealthRequest { address, details } = request.into_inner();
-        let address = address.ok_or_else(|| malformed(ConvertError::Missing("address")))?;
+        let info = self.0.identify(address.as_ref(), &end)?;
         let details = details.ok_or_else(|| malformed(ConvertError::Missing("details")))?;
-        // Unlike other calls, a poll is no new connection, so the driver need not hear of it.
-        let info = check_address(&self.0.own, &address).map_err(rejected)?;
-        check_certificate(&info, &end)?;
         let verdict = (self.0.verdict)(info.member, details)
             .ok_or_else(|| Status::unavailable("this node is not the controller"))?;
         let verdict =
