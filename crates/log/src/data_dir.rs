@@ -10,6 +10,7 @@
 //!   recovered     the origin of a directory created by a forced recovery
 //!   restored      the backup that the directory was restored from
 //!   superseded    why the node yielded to another quorum of the same cluster
+//!   peers         peer addresses that the node has learned; written by the server
 //!   log/          segments and spare segments
 //!   snapshots/    snapshot files
 //! ```

@@ -39,7 +39,7 @@ pub enum CliCommand {
     #[command(subcommand)]
     Kafka(commands::KafkaCommand),
     /// Generate a bearer token and its hash for `auth.file`
-    Token,
+    Token(TokenArgs),
     /// Inspect the Raft log of a stopped node
     #[command(subcommand)]
     Log(LogCommand),
@@ -217,6 +217,12 @@ pub struct FormatArgs {
     /// Succeed without changes if the directory is already formatted with the same identity
     #[arg(long)]
     pub if_empty: bool,
+    /// Get the incarnation from the running quorum, through the other nodes in the configuration
+    #[arg(long, conflicts_with = "incarnation")]
+    pub join: bool,
+    /// With --join, move the stopped node's data directory aside and format a new one
+    #[arg(long, requires = "join", conflicts_with_all = ["if_empty", "incarnation"])]
+    pub replace: bool,
 }
 
 impl FormatArgs {
@@ -283,18 +289,32 @@ pub struct RecoverArgs {
 pub struct BackupArgs {
     /// Backup file to write
     pub file: PathBuf,
-    /// REST URL of any node
-    #[arg(long, default_value = "http://localhost:8080")]
+    /// Address of any node's REST port, as a URL or as host:port
+    #[arg(long, default_value = "localhost:8080")]
     pub url: String,
-    /// File containing an admin token; required unless the node is on this machine
+    /// File containing an admin token, which can also be set in `DMQ_TOKEN`; required unless the
+    /// node is on this machine or accepts the client certificate
     #[arg(long, value_name = "FILE", value_parser = path())]
     pub token_file: Option<PathBuf>,
-    /// PEM file with the CA certificate; required for an HTTPS URL
+    /// PEM file with the CAs to trust for HTTPS, instead of the system trust store
     #[arg(long, value_name = "FILE", value_parser = path())]
     pub ca_file: Option<PathBuf>,
+    /// PEM file with a client certificate, followed by any intermediates
+    #[arg(long, value_name = "FILE", value_parser = path())]
+    pub cert_file: Option<PathBuf>,
+    /// PEM file with the certificate's private key, unless --cert-file contains it
+    #[arg(long, value_name = "FILE", value_parser = path())]
+    pub key_file: Option<PathBuf>,
     /// Overwrite the file if it exists
     #[arg(long)]
     pub force: bool,
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct TokenArgs {
+    /// Write the token to this new file, which only its owner can read, and print only the hash
+    #[arg(long, value_name = "FILE", value_parser = path())]
+    pub token_file: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, Args)]

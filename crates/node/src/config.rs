@@ -37,6 +37,7 @@ pub use load::{load, of_text};
 pub use memory::MemoryConfig;
 pub use paths::expand;
 pub use sources::Sources;
+pub(crate) use values::is_host;
 
 /// Duration of one Raft tick. All Raft timings are rounded to a multiple of it.
 pub const TICK: Duration = Duration::from_millis(10);

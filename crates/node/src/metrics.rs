@@ -187,7 +187,7 @@ impl RaftMetrics {
             unknown_voters: controller::gauge(
                 registry,
                 "number_unknown_voter_connections",
-                "Number of voters that have no address in this node's configuration",
+                "Number of voters for which this node has no configured or learned address",
             ),
             election: seconds(
                 registry,

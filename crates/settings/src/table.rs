@@ -70,7 +70,7 @@ settings! {
         "Cluster ID, 1-64 characters from [A-Za-z0-9_-]; assigned by --bootstrap and must match \
          the data directory afterwards";
     CLUSTER_NODES = "dmq.kraft.cluster.nodes", Nodes, "",
-        "Peer addresses of all nodes, as [{id: 1, host: localhost, port: 9093}, ...]";
+        "Peer addresses of this node and others, as [{id: 1, host: localhost, port: 9093}, ...]";
     ELECTION_TIMEOUT_MS = "dmq.kraft.raft.election-timeout-ms", Number(30, 600_000), "1000",
         "Election timeout, randomised in [t, 2t); must be at least three heartbeat intervals";
     HEARTBEAT_INTERVAL_MS = "dmq.kraft.raft.heartbeat-interval-ms", Number(10, 60_000), "150",

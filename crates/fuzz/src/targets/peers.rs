@@ -4,7 +4,7 @@ use dmq_api::peer as proto;
 use dmq_metadata::{ClusterId, FeatureLevel, Incarnation};
 use dmq_node::identity::NodeIdentity;
 use dmq_node::peer::{
-    LocalPeer, check_address, check_hello, inputs_of, member_from_proto, message_from_proto,
+    LocalPeer, Offer, check_address, check_hello, inputs_of, member_from_proto, message_from_proto,
     message_to_proto, report_from_proto, report_to_proto,
 };
 use prost::Message as _;
@@ -27,6 +27,7 @@ fn run(input: &[u8]) -> Verdict {
         .or(hello(input))
         .or(address(input))
         .or(part(input))
+        .or(known_address(input))
 }
 
 fn member(node_id: u32) -> proto::Member {
@@ -124,6 +125,16 @@ fn hello(input: &[u8]) -> Verdict {
         Err(error) => refused(&error),
         Ok(hello) => match check_hello(&local_node(), &hello) {
             Ok(info) => Verdict::accepted(&info),
+            Err(rejection) => Verdict::refused(&rejection),
+        },
+    }
+}
+
+fn known_address(input: &[u8]) -> Verdict {
+    match proto::KnownAddress::decode(input) {
+        Err(error) => refused(&error),
+        Ok(known) => match Offer::from_proto(&known) {
+            Ok(offer) => Verdict::accepted(&offer),
             Err(rejection) => Verdict::refused(&rejection),
         },
     }

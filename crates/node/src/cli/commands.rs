@@ -25,8 +25,8 @@ use crate::exit::Failure;
 /// Prints the next steps after starting a new incarnation with a single member.
 fn print_next_steps(identity: &Identity) -> Result<(), Failure> {
     print(format_args!(
-        "next: start this node with `dmq-metadata serve`, then format empty data directories for \
-         the other nodes with --incarnation={} and add them as voters",
+        "next: start this node with `dmq-metadata serve`, then format the other nodes with \
+         `--join --replace` (or empty ones with --incarnation={}) and add them as voters",
         identity.incarnation
     ))
 }

@@ -1,46 +1,111 @@
-//! The peer address book: addresses from the config, plus details learned from handshakes.
+//! The peer address book: addresses from the config and from peers, plus details from handshakes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use dmq_raft::NodeId;
 use tokio::sync::watch;
 
 use super::PeerInfo;
 use super::connect::fallback;
+use super::learned::{LEARNED_MAX, Offer};
 use crate::config::{NodeAddress, authority};
 
-/// Configured peer addresses and the latest handshake from each peer. Clones share the same state.
+/// Peer addresses and the latest handshake from each peer. Clones share the same state.
 #[derive(Clone, Debug)]
 pub struct AddressBook {
+    origins: Arc<Mutex<Origins>>,
+    /// The addresses in use.
     addresses: watch::Sender<Arc<BTreeMap<NodeId, NodeAddress>>>,
     heard: Arc<RwLock<BTreeMap<NodeId, PeerInfo>>>,
     sources: watch::Sender<BTreeMap<NodeId, IpAddr>>,
 }
 
+/// The addresses, by where they came from.
+#[derive(Debug, Default)]
+struct Origins {
+    configured: Vec<NodeAddress>,
+    /// Used only for nodes that are not configured.
+    learned: Vec<NodeAddress>,
+    /// Addresses that callers announced as their own, until discovery considers them.
+    claimed: BTreeMap<NodeId, NodeAddress>,
+}
+
 impl AddressBook {
     pub fn new(nodes: &[NodeAddress]) -> Self {
-        Self {
-            addresses: watch::Sender::new(index(nodes)),
+        let book = Self {
+            origins: Arc::default(),
+            addresses: watch::Sender::default(),
             heard: Arc::default(),
             sources: watch::Sender::default(),
-        }
+        };
+        book.replace(nodes);
+        book
     }
 
-    /// Replaces the configured addresses and returns whether they changed.
+    /// Replaces the configured addresses and returns whether the addresses in use changed.
     pub fn replace(&self, nodes: &[NodeAddress]) -> bool {
-        let new = index(nodes);
+        let mut origins = self.origins();
+        origins.configured = nodes.to_vec();
+        self.publish(&origins)
+    }
+
+    /// Replaces the addresses learned from peers.
+    pub(super) fn set_learned(&self, nodes: Vec<NodeAddress>) {
+        let mut origins = self.origins();
+        origins.learned = nodes;
+        self.publish(&origins);
+    }
+
+    fn publish(&self, origins: &Origins) -> bool {
+        let mut new = BTreeMap::new();
+        for node in origins.learned.iter().chain(&origins.configured) {
+            new.insert(node.id, node.clone());
+        }
         self.addresses.send_if_modified(|old| {
-            let changed = *old != new;
-            *old = new;
+            let changed = **old != new;
+            *old = Arc::new(new);
             changed
         })
     }
 
-    /// Subscribes to the configured addresses.
+    /// Records the address that an authenticated caller announced as its own.
+    pub(super) fn claim(&self, address: NodeAddress) {
+        let mut origins = self.origins();
+        if origins.claimed.len() < LEARNED_MAX {
+            origins.claimed.insert(address.id, address);
+        }
+    }
+
+    /// Returns the claims since the previous call.
+    pub(super) fn take_claims(&self) -> Vec<Offer> {
+        let claimed = std::mem::take(&mut self.origins().claimed);
+        let offer = |address| Offer {
+            address,
+            is_live: true,
+        };
+        claimed.into_values().map(offer).collect()
+    }
+
+    /// Returns the nodes whose address is configured.
+    pub(super) fn configured(&self) -> BTreeSet<NodeId> {
+        let origins = self.origins();
+        origins.configured.iter().map(|node| node.id).collect()
+    }
+
+    fn origins(&self) -> MutexGuard<'_, Origins> {
+        self.origins.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Subscribes to the addresses in use.
     pub fn addresses(&self) -> watch::Receiver<Arc<BTreeMap<NodeId, NodeAddress>>> {
         self.addresses.subscribe()
+    }
+
+    /// Returns the address of a node's peer listener.
+    pub(super) fn address(&self, node: NodeId) -> Option<NodeAddress> {
+        self.addresses.borrow().get(&node).cloned()
     }
 
     /// Returns the `host:port` of a node's peer listener.
@@ -110,16 +175,26 @@ impl AddressBook {
     }
 }
 
-fn index(nodes: &[NodeAddress]) -> Arc<BTreeMap<NodeId, NodeAddress>> {
-    Arc::new(nodes.iter().map(|node| (node.id, node.clone())).collect())
-}
-
 #[cfg(test)]
 mod tests {
     use dmq_metadata::FeatureLevel;
     use dmq_raft::{DirectoryId, MemberId};
 
     use super::*;
+
+    #[test]
+    fn configured_address_takes_precedence_over_a_learned_one() {
+        let at = |host: &str| NodeAddress {
+            id: NodeId(4),
+            host: host.to_owned(),
+            port: 9093,
+        };
+        let book = AddressBook::new(&[at("configured")]);
+        book.set_learned(vec![at("learned")]);
+        assert_eq!(book.address(NodeId(4)), Some(at("configured")));
+        assert!(book.replace(&[]));
+        assert_eq!(book.address(NodeId(4)), Some(at("learned")));
+    }
 
     #[test]
     fn kafka_address_changes_only_with_a_reply_to_hello() {

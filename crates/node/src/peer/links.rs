@@ -27,6 +27,12 @@ impl Links {
         (connection.member == to).then_some(connection)
     }
 
+    /// Returns all open connections.
+    pub fn connections(&self) -> Vec<Connection> {
+        let links = self.read();
+        links.values().filter_map(PeerLink::connection).collect()
+    }
+
     pub fn is_connected(&self, node: NodeId) -> bool {
         self.read()
             .get(&node)

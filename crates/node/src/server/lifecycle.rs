@@ -106,10 +106,10 @@ impl EmptyNode {
             ),
             BootstrapState::Exists => tracing::warn!(
                 "this node is empty, but the quorum exists, so it will not be bootstrapped \
-                 again. To add this node, send POST /api/v1/metadata/quorum/observers to the \
-                 controller with id {node}, directoryId {directory} and the \
-                 expectedMembershipIndex. On Kubernetes, the Stalled condition lists the \
-                 commands to run"
+                 again. To add this node, run `dmqctl quorum add URL --voter` with its REST \
+                 address, or send POST /api/v1/metadata/quorum/observers to the controller with \
+                 id {node}, directoryId {directory} and the expectedMembershipIndex. On \
+                 Kubernetes, the Stalled condition lists the commands to run"
             ),
             BootstrapState::Incomplete(missing) => {
                 let missing: Vec<String> =

@@ -238,9 +238,9 @@ impl Parts {
         let (handle, claims) = (self.handle.clone(), self.handle.clone());
         let data_dir = self.data_dir.clone();
         let links = Arc::clone(&self.links);
+        let (judge, tls) = (self.handle.clone(), self.tls.clone());
         let (members, leader) = (self.handle.clone(), self.handle.clone());
         let (book, linked) = (self.book.clone(), Arc::clone(&self.links));
-        let (judge, tls) = (self.handle.clone(), self.tls.clone());
         RaftService::new(Inbound {
             own: Arc::clone(&self.own),
             book: self.book.clone(),

@@ -1,15 +1,17 @@
 //! The `format` command: writes a node's identity to an empty data directory.
 
 use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use dmq_log::{DataDir, FileDisk, FormatOptions, Formatted, Identity, random_directory_id};
-use dmq_metadata::{ClusterId, Incarnation, NodeId};
+use dmq_log::{DataDir, Disk, FileDisk, FormatOptions, Formatted, Identity, random_directory_id};
+use dmq_metadata::{ClusterId, DirectoryId, Incarnation, MemberId, NodeId};
 
 use super::print;
 use crate::cli::FormatArgs;
-use crate::config::{IdentityConfig, Sources, node_dir};
+use crate::config::{self, IdentityConfig, Sources, node_dir};
 use crate::exit::{Exit, Failure};
+use crate::identity::NodeIdentity;
+use crate::peer::{PeerTls, join};
 
 /// Formats the data directory and prints the result.
 pub fn format(args: &FormatArgs) -> Result<(), Failure> {
@@ -19,10 +21,26 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
     if config.is_pod {
         reject_other_nodes(&config.log_dir, config.node_id)?;
     }
+    let replaces = args.replace && root.exists();
+    let lock = replaces.then(|| lock_stopped(&root)).transpose()?;
+    let incarnation = if args.join {
+        ask_quorum(&sources, &config.cluster_id)?
+    } else {
+        args.incarnation
+    };
+    if replaces {
+        let kept = move_aside(&root)?;
+        // A closed stdout must not end the command halfway.
+        drop(print(format_args!(
+            "{}: the previous data directory; delete it once the node is a voter again",
+            kept.display()
+        )));
+    }
+    drop(lock);
     let formatted = format_directory(
         &root,
         &config.cluster_id,
-        args.incarnation,
+        incarnation,
         config.node_id,
         args.if_empty,
     )?;
@@ -31,6 +49,64 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
         Formatted::Already(identity) => ("unchanged, already formatted", identity),
     };
     print(format_args!("{}: {what} ({identity})", root.display()))
+}
+
+/// Asks the other configured nodes for the incarnation, with this node's peer certificate. Blocks
+/// the calling thread.
+fn ask_quorum(sources: &Sources, cluster: &ClusterId) -> Result<Incarnation, Failure> {
+    let mut config = config::load(sources)?;
+    let node = config.node_id;
+    config.nodes.retain(|peer| peer.id != node);
+    if config.nodes.is_empty() {
+        let message = "cannot join the quorum: `dmq.kraft.cluster.nodes` lists only this node; \
+                       add a running member to it";
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    // Certificates name only the cluster and the node, so the rest of the identity is not needed.
+    let own = NodeIdentity {
+        cluster: cluster.clone(),
+        incarnation: Incarnation::FIRST,
+        member: MemberId {
+            node,
+            directory: DirectoryId::from_u128(0),
+        },
+    };
+    let tls = PeerTls::new(config.peer_tls.as_ref(), &own)
+        .map_err(|error| Failure::new(Exit::Usage, error))?;
+    tokio::runtime::Handle::current()
+        .block_on(join::incarnation(cluster, node, &config.nodes, &tls))
+        .map_err(|reason| Failure::failed(format!("cannot join the quorum: {reason}")))
+}
+
+/// Takes the lock that a running node holds. The directory is not opened, as it may be damaged.
+fn lock_stopped(root: &Path) -> Result<<FileDisk as Disk>::Lock, Failure> {
+    let failure = |reason: &dyn std::fmt::Display| {
+        let message = format!("cannot replace {}: {reason}", root.display());
+        Failure::new(Exit::DataDirectory, message)
+    };
+    FileDisk
+        .lock(&root.join("lock"))
+        .map_err(|error| failure(&error))?
+        .ok_or_else(|| failure(&"it is locked by another process; stop the node first"))
+}
+
+/// Renames the directory and returns its new path. It is not deleted, because it would be needed
+/// for a recovery if the other members failed before the new one has caught up.
+fn move_aside(root: &Path) -> Result<PathBuf, Failure> {
+    let name = |number: u32| root.with_extension(format!("before-replace-{number}"));
+    let mut number = 1;
+    while name(number).exists() {
+        number += 1;
+    }
+    let kept = name(number);
+    std::fs::rename(root, &kept).map_err(|error| {
+        let message = format!(
+            "cannot move {} aside: {error}; empty it yourself, then format it without --replace",
+            root.display()
+        );
+        Failure::new(Exit::DataDirectory, message)
+    })?;
+    Ok(kept)
 }
 
 /// Fails if a pod's volume holds another node's directory. That means that the node ID base changed

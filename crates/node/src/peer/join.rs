@@ -1,0 +1,98 @@
+//! Asks a running quorum for its incarnation, on behalf of a node that is not formatted yet.
+
+use std::time::{Duration, Instant};
+
+use dmq_api::peer as proto;
+use dmq_metadata::{ClusterId, Incarnation};
+use dmq_raft::NodeId;
+use futures::future::join_all;
+use tonic::{Code, Status};
+
+use super::PeerTls;
+use super::connect::{Target, dial, within};
+use super::connection_log::LinkError;
+use crate::config::NodeAddress;
+
+/// How long to wait for a node that knows the controller. Covers several elections.
+const TIMEOUT: Duration = Duration::from_secs(15);
+const RETRY_DELAY: Duration = Duration::from_millis(250);
+
+/// A node's incarnation, or `None` if it knows no controller.
+type Report = Result<Option<Incarnation>, LinkError>;
+
+/// Returns the incarnation of the quorum that `peers` belong to. Only nodes that know a controller
+/// count, because a node left over from before a recovery still has the old incarnation.
+///
+/// # Errors
+/// Fails if no peer knows a controller, or if the peers belong to different quorums.
+pub async fn incarnation(
+    cluster: &ClusterId,
+    own: NodeId,
+    peers: &[NodeAddress],
+    tls: &PeerTls,
+) -> Result<Incarnation, String> {
+    let started = Instant::now();
+    loop {
+        let calls = peers.iter().map(|to| Box::pin(ask(cluster, own, to, tls)));
+        let reports = join_all(calls).await;
+        let mut found = reports.iter().flatten().flatten().copied();
+        if let Some(first) = found.next() {
+            if found.all(|other| other == first) {
+                return Ok(first);
+            }
+            return Err(format!(
+                "the nodes belong to different quorums ({}); stop the nodes of the outdated one",
+                describe(peers, &reports)
+            ));
+        }
+        let is_rejected = |report: &Report| matches!(report, Err(LinkError::Rejected(_)));
+        if reports.iter().all(is_rejected) || started.elapsed() >= TIMEOUT {
+            return Err(format!(
+                "no node reported a controller ({}); check that `dmq.kraft.cluster.nodes` lists a \
+                 running member of cluster `{cluster}`",
+                describe(peers, &reports)
+            ));
+        }
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+}
+
+async fn ask(cluster: &ClusterId, own: NodeId, peer: &NodeAddress, tls: &PeerTls) -> Report {
+    let target = Target {
+        node: peer.id,
+        address: peer.authority(),
+        tls: tls.clone(),
+    };
+    let mut client = dial(&target).await?;
+    let request = proto::DescribeRequest {
+        cluster_id: cluster.to_string(),
+        node_id: own.0,
+    };
+    let call = async { client.describe(request).await.map_err(explain) };
+    let reply = within(call).await?.into_inner();
+    // The joining node is not running, so a peer that names it has not noticed that yet.
+    let is_led = ![0, own.0].contains(&reply.controller_id);
+    let incarnation = reply.incarnation.filter(|_| is_led);
+    Ok(incarnation.map(|proto::Incarnation { number, nonce }| Incarnation { number, nonce }))
+}
+
+fn explain(status: Status) -> Status {
+    if status.code() == Code::Unimplemented {
+        let text = "its release does not support --join; upgrade it, or pass --incarnation";
+        return Status::failed_precondition(text);
+    }
+    status
+}
+
+fn describe(peers: &[NodeAddress], reports: &[Report]) -> String {
+    let line = |(peer, report): (&NodeAddress, &Report)| {
+        let state = match report {
+            Ok(Some(incarnation)) => format!("incarnation {incarnation}"),
+            Ok(None) => "no controller".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        format!("node {} at {}: {state}", peer.id.0, peer.authority())
+    };
+    let lines: Vec<String> = peers.iter().zip(reports).map(line).collect();
+    lines.join("; ")
+}
