@@ -1,5 +1,7 @@
 //! Runs `dmqctl` against real nodes, with output to a pipe and to a terminal.
 
+#[path = "ctl/admin.rs"]
+mod admin;
 #[path = "ctl/health.rs"]
 mod health;
 #[path = "ctl/members.rs"]

@@ -91,7 +91,6 @@ async fn dmqctl_adds_and_removes_members() -> anyhow::Result<()> {
         quorum.add(id).await?;
     }
     let (second, third) = (url(&mut quorum, 2)?, url(&mut quorum, 3)?);
-    shell.exits(1, &format!("dmqctl quorum add {second} --voter"))?;
     let printed = change(&shell, &format!("dmqctl quorum add {second}")).await?;
     assert_eq!(printed, "voters: 1; observers: 2\n");
     change(&shell, &format!("dmqctl quorum add {third}")).await?;

@@ -1,60 +1,77 @@
 //! `quorum add` and `quorum remove`: membership changes outside Kubernetes.
 
+mod promotion;
+
+use std::time::{Duration, Instant};
+
 use anyhow::{Context as _, ensure};
-use dmq_api::rest::membership::{Membership, ObserverRequest, VotersRequest};
+use dmq_api::certificates::explain;
+use dmq_api::client::ClientError;
+use dmq_api::rest::membership::{Membership, VotersRequest};
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse, VoterBody};
 
 use crate::connect::{Connection, normalize_url};
 use crate::output::{Format, joined, line};
 
-/// Adds the node at `url` as an observer or, with `vote`, promotes it from observer to voter.
+/// Adds the node at `url` as an observer. With `promote_within`, also makes it a voter, unless it
+/// makes no progress for that long.
 pub(crate) async fn add(
     connection: &Connection,
     url: &str,
-    vote: bool,
+    promote_within: Option<Duration>,
     format: Format,
 ) -> anyhow::Result<()> {
     let url = normalize_url(url, connection.url.starts_with("https"))?;
-    let asked = connection
-        .client
-        .ask::<QuorumResponse>(&url, "/quorum")
-        .await;
-    let node = asked
-        .with_context(|| format!("cannot identify the node at {url}"))?
-        .body;
-    let view: QuorumResponse = connection.read("/quorum").await?;
+    let node = identify(connection, &url, promote_within.unwrap_or_default())
+        .await
+        .with_context(|| format!("cannot identify the node at {url}"))?;
+    let view = current_view(connection).await?;
     let (theirs, ours) = (&node.cluster_id, &view.cluster_id);
     ensure!(
         theirs == ours,
-        "{url} belongs to cluster {theirs}, not to cluster {ours}"
+        "{url} belongs to cluster {theirs}, not to cluster {ours}; check the address, or stop \
+         that node, set its `dmq.kraft.cluster.id` to {ours} and format it with `dmq-metadata \
+         format --join --replace`"
     );
     let (theirs, ours) = (&node.incarnation, &view.incarnation);
     ensure!(
         theirs == ours,
-        "{url} has incarnation {theirs}, but the quorum has {ours}; wipe that node and format it \
-         with --incarnation={ours}"
+        "{url} has incarnation {theirs}, but the quorum has {ours}; stop that node and format it \
+         with `dmq-metadata format --join --replace`, or wipe it and format it with \
+         --incarnation={ours}"
     );
-    let expected_membership_index = Some(view.committed_membership_index);
-    let done = if vote {
-        let mut voters = voters_without(&view, node.node_id);
-        voters.push(VoterBody {
-            id: node.node_id,
-            directory_id: node.directory_id,
-        });
-        let request = VotersRequest {
-            voters: Some(voters),
-            expected_membership_index,
-        };
-        connection.client.change_voters(&request).await?
-    } else {
-        let request = ObserverRequest {
-            id: Some(node.node_id),
-            directory_id: Some(node.directory_id),
-            expected_membership_index,
-        };
-        connection.client.add_observer(&request).await?
+    let node = VoterBody {
+        id: node.node_id,
+        directory_id: node.directory_id,
     };
-    show(&done.body, format)
+    let members = match promote_within {
+        Some(timeout) => Box::pin(promotion::run(connection, &url, node, timeout)).await?,
+        None => promotion::add_observer(connection, &view, node).await?,
+    };
+    show(&members, format)
+}
+
+/// Fetches a node's own view. Waits up to `timeout` for a node that is still starting.
+async fn identify(
+    connection: &Connection,
+    url: &str,
+    timeout: Duration,
+) -> Result<QuorumResponse, ClientError> {
+    let started = Instant::now();
+    loop {
+        match connection.client.ask(url, "/quorum").await {
+            Err(error @ ClientError::Transport(_))
+                if explain(&error).is_none() && started.elapsed() < timeout => {}
+            result => return result.map(|response| response.body),
+        }
+        tokio::time::sleep(promotion::POLL_INTERVAL).await;
+    }
+}
+
+/// Reads the membership that a change is based on, which must not be stale even with `--local`.
+async fn current_view(connection: &Connection) -> Result<QuorumResponse, ClientError> {
+    let path = "/quorum?consistency=linearizable";
+    Ok(connection.client.read(path).await?.body)
 }
 
 /// Removes a node from the quorum, whether it is an observer or a voter.
@@ -63,7 +80,7 @@ pub(crate) async fn remove(
     node: u32,
     format: Format,
 ) -> anyhow::Result<()> {
-    let view: QuorumResponse = connection.read("/quorum").await?;
+    let view = current_view(connection).await?;
     let index = view.committed_membership_index;
     if view.observers.iter().any(|observer| observer.id == node) {
         connection.client.remove_observer(node, index).await?;
@@ -82,11 +99,14 @@ pub(crate) async fn remove(
     format.one(&removed, node, || line(&format!("node {node} removed")))
 }
 
+fn body(member: &MemberResponse) -> VoterBody {
+    VoterBody {
+        id: member.id,
+        directory_id: member.directory_id,
+    }
+}
+
 fn voters_without(view: &QuorumResponse, node: u32) -> Vec<VoterBody> {
-    let body = |voter: &MemberResponse| VoterBody {
-        id: voter.id,
-        directory_id: voter.directory_id,
-    };
     view.voters
         .iter()
         .filter(|voter| voter.id != node)

@@ -60,6 +60,19 @@ impl Quorum {
         self.start_empty(id).await
     }
 
+    /// Writes a config file that lists only this node and `seeds`, and leaves those of the other
+    /// nodes alone. A standby becomes a regular node, but is neither formatted nor started.
+    pub fn configure_alone(&mut self, id: u32, seeds: &[u32]) -> anyhow::Result<()> {
+        if let Some(at) = self.standbys.iter().position(|node| node.id == id) {
+            self.nodes.push(self.standbys.remove(at));
+        }
+        let mut known = self.ports.clone();
+        known.retain(|(other, _)| *other == id || seeds.contains(other));
+        let new = self.dir().join("book.new");
+        std::fs::write(&new, configuration(id, &known, &self.links, &self.options)?)?;
+        Ok(std::fs::rename(new, self.configuration_file(id))?)
+    }
+
     /// Wipes the disk of a killed node and restarts it with a new directory ID.
     pub async fn wipe(&mut self, id: u32) -> anyhow::Result<()> {
         self.wipe_for(id, FIRST).await
