@@ -80,8 +80,9 @@ create_sample_data() {
 # Follows the guide for replacing a member.
 replace_nodes_2_and_3() {
   for id in 2 3; do
-    wipe-node
+    stop-node
     format-node
+    start-node
     add-node
   done
 }
