@@ -1,5 +1,6 @@
 //! A typed REST client that discovers the controller and retries requests when it is safe to.
 
+mod backup;
 mod calls;
 mod changes;
 mod download;
@@ -8,6 +9,8 @@ mod events;
 mod kafka;
 mod plans;
 mod retry;
+mod rows;
+mod setup;
 mod tls;
 mod transport;
 
@@ -22,11 +25,13 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub use self::backup::{BackupError, BackupFile, VerifiedBackup};
 pub use self::changes::{ChangePosition, ChangeStream};
 pub use self::download::{SnapshotDownload, SnapshotHead};
 pub use self::error::ClientError;
 pub use self::events::{EventStream, SILENCE_MAX, SseParser};
 use self::retry::{Backoff, Failure, Step};
+pub use self::setup::{SetupError, TlsFlags, normalize_address};
 pub use self::tls::{http_builder, trusting};
 use self::transport::transport;
 use crate::problem::Problem;

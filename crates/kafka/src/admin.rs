@@ -33,6 +33,7 @@ use dmq_metadata::{BrokerId, Image, Partition, PartitionId, Topic, TopicName, To
 use kafka_protocol::protocol::StrBytes;
 use kafka_protocol::{ResponseError, messages};
 
+pub use self::acls::check_acl_host;
 pub(crate) use self::acls::{create_acls, delete_acls, describe_acls};
 pub(crate) use self::alter_configs::{
     alter_configs, alter_configs_directly, incremental_alter_configs,

@@ -22,6 +22,7 @@ pub mod snapshot;
 pub mod subject;
 mod versions;
 
+pub use admin::check_acl_host;
 pub use brokers::heartbeat;
 pub use call::{Call, Requires};
 pub use context::{Context, Quorum, ReplicaState};

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::query::Consistency;
+use super::topics::ConfigValue;
 
 /// Response to `GET /kafka`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -109,8 +110,8 @@ pub struct KafkaAclList {
 }
 
 /// A rule that allows or denies an operation on Kafka resources.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct KafkaAcl {
     /// `TOPIC`, `GROUP`, `CLUSTER`, `TRANSACTIONAL_ID`, `DELEGATION_TOKEN` or `USER`.
     pub resource_type: String,
@@ -126,6 +127,29 @@ pub struct KafkaAcl {
     pub operation: String,
     /// `ALLOW` or `DENY`.
     pub permission: String,
+}
+
+/// Body of `PATCH /kafka/acls`. The changes are applied atomically.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct AlterAclsRequest {
+    /// ACLs to create. Those that already exist are skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub create: Option<Vec<KafkaAcl>>,
+    /// ACLs to delete. Every field must match exactly. Those that do not exist are skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delete: Option<Vec<KafkaAcl>>,
+}
+
+/// Response to `PATCH /kafka/acls`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct AlterAclsResponse {
+    /// Number of ACLs that were created or deleted.
+    pub changed: u32,
+    /// Whether the responding node's authorizer is on after the change. While it is off, every
+    /// Kafka client may do everything.
+    pub authorizer_enabled: bool,
 }
 
 /// Query parameters of `GET /kafka/quotas`.
@@ -178,4 +202,26 @@ pub struct KafkaQuota {
     pub name: String,
     /// The limit, in the quota's own unit.
     pub value: f64,
+}
+
+/// Body of `PATCH /kafka/quotas`. The changes are applied atomically.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct AlterQuotasRequest {
+    /// The `user`, the `client-id`, both, or the `ip` that the quotas apply to. A null name selects
+    /// the default.
+    pub entity: BTreeMap<String, Option<String>>,
+    /// Quotas to set, such as `producer_byte_rate`. Each value is a number greater than 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub set: Option<BTreeMap<String, ConfigValue>>,
+    /// Names of the quotas to delete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delete: Option<Vec<String>>,
+}
+
+/// Response to `PATCH /kafka/quotas`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AlterQuotasResponse {
+    /// Number of quotas that changed.
+    pub changed: u32,
 }

@@ -178,12 +178,13 @@ fn parse(creation: &AclCreation, image: &Image) -> Result<Acl, Failure> {
         permission: known("permission", permission, Permission::from_code)?,
     };
     acl.check()?;
-    check_host(&acl.host, image)?;
+    check_acl_host(&acl.host, image)?;
     Ok(acl)
 }
 
-/// An older broker would never match a subnet, and so ignore an ACL that denies one.
-fn check_host(host: &str, image: &Image) -> Result<(), Failure> {
+/// Checks the host of a new ACL. An older broker would never match a subnet, and so ignore an ACL
+/// that denies one.
+pub fn check_acl_host(host: &str, image: &Image) -> Result<(), Failure> {
     if host.is_empty() {
         Err(invalid_request("the host is empty; use * for any host"))
     } else if !host.contains('/') {

@@ -1,5 +1,6 @@
 //! Routes for the state of the Kafka listener, and for confirming a recovery.
 
+mod alter;
 mod lists;
 
 use axum::extract::State;

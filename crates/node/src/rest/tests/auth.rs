@@ -59,6 +59,8 @@ fn admin_routes_match_the_expected_list() {
         [
             "PATCH /configs/users/1",
             "PUT /features",
+            "PATCH /kafka/acls",
+            "PATCH /kafka/quotas",
             "POST /kafka:confirm-recovery",
             "POST /quorum/leader:transfer",
             "POST /quorum/observers",

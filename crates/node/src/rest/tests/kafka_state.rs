@@ -1,4 +1,4 @@
-//! Tests the lists of Kafka's ACLs and quotas, and the config messages of a cluster with Kafka.
+//! Tests the routes for Kafka's ACLs and quotas, and the config messages of a cluster with Kafka.
 
 use dmq_metadata::kafka::{
     Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
@@ -10,7 +10,7 @@ use dmq_metadata::{
 };
 use serde_json::{Value, json};
 
-use super::fake::TestServer;
+use super::fake::{TestResponse, TestServer, request_with};
 
 fn serving() -> TestServer {
     let server = TestServer::new();
@@ -113,6 +113,131 @@ async fn kafka_quotas_are_listed_with_their_entities() {
     let quota = json!({ "entity": entity, "name": "request_percentage", "value": 12.5 });
     let page = server.get("/kafka/quotas").await.json();
     assert_eq!(page, json!({ "quotas": [quota], "next": null }));
+}
+
+async fn patch(server: &TestServer, path: &str, body: &Value) -> TestResponse {
+    server.json("PATCH", path, &body.to_string()).await
+}
+
+/// Returns a valid ACL in the spelling of Kafka's tools, with one field replaced.
+fn acl_with(field: &str, value: &str) -> Value {
+    let mut acl = json!({
+        "resourceType": "topic", "patternType": "Prefixed", "resourceName": "new",
+        "principal": "User:cy", "host": "*", "operation": "DescribeConfigs", "permission": "allow",
+    });
+    acl[field] = value.into();
+    acl
+}
+
+#[tokio::test]
+async fn kafka_acl_is_not_created_first_without_super_users() {
+    let body = json!({ "create": [acl_with("host", "*")] });
+    for (server, cause) in [
+        (serving(), "kafka.super-users"),
+        (TestServer::new(), "does not serve Kafka"),
+    ] {
+        for path in ["/kafka/acls", "/kafka/acls?validateOnly=true"] {
+            let got = patch(&server, path, &body).await;
+            let problem = got.assert_problem(422, "INVALID_REQUEST");
+            assert!(problem.detail.contains(cause), "{got:?}");
+        }
+        assert!(server.member.proposed.lock().unwrap().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn kafka_acls_are_altered_once_per_idempotency_key() {
+    let server = with_acls();
+    let first = server.get("/kafka/acls?limit=1").await.json();
+    let body = json!({ "create": [acl_with("host", "*")], "delete": first["acls"] });
+    let expected = json!({ "changed": 2, "authorizerEnabled": true });
+    let preview = patch(&server, "/kafka/acls?validateOnly=true", &body).await;
+    assert_eq!(preview.json(), expected);
+    assert_eq!(names(&server, "").await, ["a", "a", "b|ü%", "c"]);
+    for _ in 0..2 {
+        let key = [("idempotency-key", "one")];
+        let request = request_with("PATCH", "/kafka/acls", &body.to_string(), &key);
+        assert_eq!(server.send(request).await.json(), expected);
+    }
+    assert_eq!(names(&server, "").await, ["a", "b|ü%", "new", "c"]);
+    let again = patch(&server, "/kafka/acls", &body).await;
+    assert_eq!(again.json()["changed"], 0);
+}
+
+#[tokio::test]
+async fn kafka_acl_deletion_reports_that_the_authorizer_turns_off() {
+    let server = with_acls();
+    let all = server.get("/kafka/acls").await.json();
+    let (last, others) = all["acls"].as_array().unwrap().split_last().unwrap();
+    for (delete, changed, is_on) in [(json!(others), 3, true), (json!([last]), 1, false)] {
+        let got = patch(&server, "/kafka/acls", &json!({ "delete": delete })).await;
+        let expected = json!({ "changed": changed, "authorizerEnabled": is_on });
+        assert_eq!(got.json(), expected);
+    }
+}
+
+#[tokio::test]
+async fn kafka_acl_rejection_names_the_item_and_changes_nothing() {
+    let server = with_acls();
+    for (field, value) in [
+        ("resourceType", "queue"),
+        ("patternType", "MATCH"),
+        ("resourceName", ""),
+        ("principal", "cy"),
+        ("host", ""),
+        ("host", "192.0.2.0/99"),
+        ("operation", "ANY"),
+        ("permission", "maybe"),
+    ] {
+        let body = json!({ "create": [acl_with("host", "*"), acl_with(field, value)] });
+        let got = patch(&server, "/kafka/acls", &body).await;
+        let problem = got.assert_problem(422, "INVALID_REQUEST");
+        assert_eq!(problem.field, Some(format!("create[1].{field}")));
+    }
+    let body = json!({ "create": [acl_with("expires", "never")] });
+    let got = patch(&server, "/kafka/acls", &body).await;
+    got.assert_problem(400, "UNKNOWN_FIELD");
+    assert_eq!(names(&server, "").await.len(), 4);
+}
+
+#[tokio::test]
+async fn kafka_quotas_are_set_and_deleted_however_a_number_is_written() {
+    let server = serving();
+    let entity = json!({ "user": "ann", "client-id": null });
+    for (value, changed) in [(json!(1000), 1), (json!(" 1e3 "), 0), (json!(1000.0), 0)] {
+        let body = json!({ "entity": entity, "set": { "Producer_Byte_Rate": value } });
+        let got = patch(&server, "/kafka/quotas", &body).await;
+        assert_eq!(got.json(), json!({ "changed": changed }));
+    }
+    let quota = json!({ "entity": entity, "name": "producer_byte_rate", "value": 1000.0 });
+    let page = server.get("/kafka/quotas").await.json();
+    assert_eq!(page["quotas"], json!([quota]));
+    let body = json!({ "entity": entity, "delete": ["producer_byte_rate"] });
+    let got = patch(&server, "/kafka/quotas", &body).await;
+    assert_eq!(got.json(), json!({ "changed": 1 }));
+}
+
+#[tokio::test]
+async fn kafka_quota_rejection_names_the_field() {
+    let (server, user) = (serving(), json!({ "user": "ann" }));
+    let rate = |value: Value| json!({ "entity": user, "set": { "producer_byte_rate": value } });
+    for (body, field) in [
+        (json!({ "entity": {} }), "entity"),
+        (json!({ "entity": { "users": "ann" } }), "entity"),
+        (json!({ "entity": { "user": "ann", "ip": null } }), "entity"),
+        (json!({ "entity": { "ip": "localhost" } }), "ip"),
+        (json!({ "entity": user, "set": { "rate": 1 } }), "key"),
+        (json!({ "entity": user, "delete": ["rate"] }), "key"),
+        (rate(json!(0)), "producer_byte_rate"),
+        (rate(json!(1.5)), "producer_byte_rate"),
+        (rate(json!("NaN")), "producer_byte_rate"),
+        (rate(json!("1 MB")), "producer_byte_rate"),
+    ] {
+        let got = patch(&server, "/kafka/quotas", &body).await;
+        let problem = got.assert_problem(422, "INVALID_REQUEST");
+        assert_eq!(problem.field.as_deref(), Some(field), "{body}");
+    }
+    assert!(server.member.proposed.lock().unwrap().is_empty());
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ use dmq_metadata::kafka::{Acl, Quota, ResourceType};
 use dmq_metadata::{Image, Property, Scope};
 use utoipa_axum::routes;
 
+use super::alter;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{Params, read_request};
 use crate::rest::http::respond;
@@ -20,7 +21,10 @@ use crate::rest::state::{App, Routes};
 const LIMIT_MAX: u32 = 1_000;
 
 pub(super) fn routes() -> [Routes; 2] {
-    [routes!(list_acls), routes!(list_quotas)]
+    [
+        routes!(list_acls, alter::alter_acls),
+        routes!(list_quotas, alter::alter_quotas),
+    ]
 }
 
 /// Lists Kafka's ACLs, ordered by resource, one page at a time.
@@ -118,16 +122,8 @@ impl Page {
     }
 }
 
-/// Accepts the spellings of Kafka's tools, such as `TRANSACTIONAL_ID` and `transactional-id`.
 fn resource_type(text: &str) -> Result<ResourceType, ApiError> {
-    let letters = |name: &str| name.trim().replace(['_', '-'], "").to_ascii_uppercase();
-    let mut all = ResourceType::ALL.iter().copied();
-    all.find(|kind| letters(kind.as_str()) == letters(text))
-        .ok_or_else(|| {
-            let known: Vec<&str> = ResourceType::ALL.iter().map(|it| it.as_str()).collect();
-            let rule = format!("must be one of {}", known.join(", "));
-            ApiError::invalid("resourceType", text, &rule)
-        })
+    alter::one_of("resourceType", text, ResourceType::ALL)
 }
 
 fn to_acl(acl: Acl) -> KafkaAcl {

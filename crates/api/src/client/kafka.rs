@@ -1,0 +1,31 @@
+//! Typed methods that change Kafka's ACLs and client quotas. They require the admin role.
+
+use http::Method;
+
+use super::{Answer, Client, ClientError};
+use crate::rest::kafka::{
+    AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse,
+};
+
+impl Client {
+    /// Creates and deletes Kafka ACLs atomically. With `validate_only`, nothing is changed.
+    pub async fn alter_kafka_acls(
+        &self,
+        request: &AlterAclsRequest,
+        validate_only: bool,
+    ) -> Result<Answer<AlterAclsResponse>, ClientError> {
+        let path = format!("/kafka/acls?validateOnly={validate_only}");
+        self.write(Method::PATCH, &path, Some(request)).await
+    }
+
+    /// Sets and deletes the Kafka client quotas of one entity atomically. With `validate_only`,
+    /// nothing is changed.
+    pub async fn alter_kafka_quotas(
+        &self,
+        request: &AlterQuotasRequest,
+        validate_only: bool,
+    ) -> Result<Answer<AlterQuotasResponse>, ClientError> {
+        let path = format!("/kafka/quotas?validateOnly={validate_only}");
+        self.write(Method::PATCH, &path, Some(request)).await
+    }
+}
