@@ -7,6 +7,9 @@ mod health;
 #[path = "ctl/members.rs"]
 mod members;
 
+#[path = "ctl/moves.rs"]
+mod moves;
+
 use std::fs;
 
 use dmq_harness::local::{

@@ -2,7 +2,7 @@
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use crate::commands::{brokers, check, features, kafka, partitions, quorum, topics, watch};
+use crate::commands::{reassignments, rebalance, acls, backup, brokers, check, configs, features, kafka, partitions, quorum, quotas, topics, watch};
 use crate::connect::Connection;
 use crate::contexts;
 use crate::options::{Options, Target};
@@ -33,6 +33,8 @@ enum Command {
     /// Inspect the listener for Apache Kafka brokers, or confirm a recovery.
     #[command(subcommand)]
     Kafka(kafka::Command),
+    /// Save a verified backup of the metadata to a file. Requires the admin role.
+    Backup(backup::Command),
     /// Stream changes to the controller, brokers and topics.
     Watch,
     /// Check cluster health. Exits with 0 if healthy and 1 otherwise.
@@ -50,21 +52,35 @@ enum Command {
 /// Commands shared by `dmqctl` and the `kubectl` plugin.
 #[derive(Subcommand)]
 pub(crate) enum Metadata {
-    /// List, describe, create and delete topics.
+    /// List, describe, create, alter and delete topics.
     #[command(subcommand, alias = "topic")]
     Topics(topics::Command),
-    /// List partitions, or return a Java broker's replicas to the ISR.
+    /// List partitions, elect leaders, or return a Java broker's replicas to the ISR.
     #[command(subcommand, alias = "partition")]
     Partitions(partitions::Command),
-    /// List and describe brokers.
+    /// List, describe, cordon, drain and unregister brokers.
     #[command(subcommand, alias = "broker")]
     Brokers(brokers::Command),
+    /// Even out replicas and leaders across the brokers. Run it again to resume.
+    Rebalance(rebalance::Rebalance),
+    /// List, wait for and cancel the moves of partitions, or execute a plan file.
+    #[command(subcommand, alias = "reassignment")]
+    Reassignments(reassignments::Command),
+    /// Show and change the configs of topics, brokers, users and groups.
+    #[command(subcommand, alias = "config")]
+    Configs(configs::Command),
+    /// List, set and remove the quotas of Kafka clients.
+    #[command(subcommand, alias = "quota")]
+    Quotas(quotas::Command),
+    /// List, add and remove Kafka ACLs.
+    #[command(subcommand, alias = "acl")]
+    Acls(Box<acls::Command>),
 }
 
 impl Args {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self.command {
-            Command::Watch => self.dispatch().await,
+            Command::Backup(_) | Command::Watch => self.dispatch().await,
             _ => with_notice(self.options.timeout, Box::pin(self.dispatch())).await,
         }
     }
@@ -78,6 +94,7 @@ impl Args {
             Command::Quorum(command) => command.run(&connect().await?, format).await,
             Command::Features(command) => command.run(&connect().await?, format).await,
             Command::Kafka(command) => command.run(&connect().await?, format).await,
+            Command::Backup(command) => command.run(&connect().await?, format).await,
             Command::Watch => watch::run(connect().await?, format).await,
             Command::Check => {
                 let connection = match contexts::access(&self.target) {
@@ -101,7 +118,12 @@ impl Metadata {
         match self {
             Self::Topics(command) => command.run(connection, format).await,
             Self::Partitions(command) => command.run(&connection, format).await,
+            Self::Configs(command) => command.run(&connection, format).await,
+            Self::Quotas(command) => command.run(&connection, format).await,
+            Self::Acls(command) => command.run(&connection, format).await,
             Self::Brokers(command) => command.run(&connection, format).await,
+            Self::Rebalance(command) => command.run(&connection, format).await,
+            Self::Reassignments(command) => command.run(&connection, format).await,
         }
     }
 }

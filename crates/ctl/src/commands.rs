@@ -1,12 +1,18 @@
 //! The commands that talk to a quorum, one module each, and their shared helpers.
 
+pub(crate) mod acls;
+pub(crate) mod backup;
 pub(crate) mod brokers;
 pub(crate) mod check;
+pub(crate) mod configs;
 pub(crate) mod features;
 pub(crate) mod kafka;
 mod members;
 pub(crate) mod partitions;
 pub(crate) mod quorum;
+pub(crate) mod quotas;
+pub(crate) mod reassignments;
+pub(crate) mod rebalance;
 mod rejoin;
 mod topic_lookup;
 pub(crate) mod topics;

@@ -123,7 +123,7 @@ fn fit(mut widths: Vec<usize>, limit: usize) -> Vec<usize> {
 /// Returns the style of a cell. `console` disables colours in a pipe and when `NO_COLOR` is set.
 fn style(heading: &str, cell: &str) -> Style {
     match (heading, cell) {
-        ("STATE", "Offline" | "Down") => Style::new().red(),
+        ("STATE", "Offline" | "UnderMinIsr" | "Down") => Style::new().red(),
         ("STATE", "UnderReplicated" | "Fenced" | "Behind" | "Unhealthy") => Style::new().yellow(),
         ("ROLE", "Controller") => Style::new().green(),
         _ => Style::new(),

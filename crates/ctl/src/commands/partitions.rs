@@ -1,9 +1,14 @@
 //! The `partitions` subcommand.
 
-use clap::Subcommand;
-use dmq_api::rest::summary::{PartitionList, TopicPartition};
-use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
+mod elect;
 
+use clap::Subcommand;
+use dmq_api::client::ClientError;
+use dmq_api::rest::health::{PartitionStatus, PartitionStatusList};
+use dmq_api::rest::summary::TopicPartition;
+use dmq_api::rest::topics::TopicResponse;
+
+use self::elect::Elect;
 use crate::commands::rejoin::Rejoin;
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
@@ -12,42 +17,146 @@ use crate::table::Table;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// List partitions, sorted by topic and partition number.
+    /// List partitions, sorted by topic and partition number. If you select several states, a
+    /// partition in any of them is listed.
     List(Filter),
+    /// Move leadership back to the preferred replicas, or elect leaders for offline partitions.
+    Elect(Elect),
     /// Return a Java broker's replicas to the ISR. Copy the leaders' files to the broker first:
     /// messages missing from a replica are lost if it becomes the leader.
     Rejoin(Rejoin),
 }
 
 #[derive(clap::Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 pub(crate) struct Filter {
     /// Show only partitions of this topic.
     #[arg(long, value_parser = topic_lookup::name)]
     topic: Option<String>,
+    /// Show only partitions that have a replica on this broker.
+    #[arg(long, value_name = "ID")]
+    broker: Option<u32>,
     /// Show partitions that have an out-of-sync replica.
     #[arg(long)]
     under_replicated: bool,
+    /// Show partitions that have too few in-sync replicas for writes with acks=all.
+    #[arg(long)]
+    under_min_isr: bool,
     /// Show partitions that have no leader.
     #[arg(long)]
     offline: bool,
+    /// Show partitions that are being reassigned.
+    #[arg(long, visible_alias = "moving")]
+    reassigning: bool,
 }
 
 impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        let filter = match self {
-            Self::List(filter) => filter,
-            Self::Rejoin(rejoin) => return rejoin.run(connection, format).await,
-        };
-        let mut partitions = match &filter.topic {
-            Some(topic) => of(&topic_lookup::get(connection, topic).await?),
-            None => of_all_topics(connection, &filter).await?,
-        };
-        partitions.retain(|row| filter.matches(&row.partition));
-        format.list(&partitions, &table(&partitions), "partitions")
+        match self {
+            Self::List(filter) => {
+                let partitions = filter.read(connection).await?;
+                format.list(&partitions, &table(&partitions, format), "partitions")
+            }
+            Self::Elect(elect) => elect.run(connection, format).await,
+            Self::Rejoin(rejoin) => rejoin.run(connection, format).await,
+        }
     }
 }
 
-pub(crate) fn of(topic: &TopicResponse) -> Vec<TopicPartition> {
+impl Filter {
+    async fn read(&self, connection: &Connection) -> anyhow::Result<Vec<PartitionStatus>> {
+        let states = [
+            (self.offline, "offline=true"),
+            (self.under_replicated, "underReplicated=true"),
+            (self.under_min_isr, "underMinIsr=true"),
+            (self.reassigning, "reassigning=true"),
+        ];
+        let selected = states.into_iter().filter(|(is_on, _)| *is_on);
+        let states: Vec<String> = selected.map(|(_, state)| state.to_owned()).collect();
+        // The lookup resolves an ID, and fails if the topic does not exist.
+        let topic = match &self.topic {
+            Some(name) => Some(topic_lookup::get(connection, name).await?),
+            None => None,
+        };
+        let name = topic.as_ref().map(|topic| &topic.topic_name);
+        let mut query = states.clone();
+        query.extend(name.map(|name| format!("topic={name}")));
+        query.extend(self.broker.map(|id| format!("broker={id}")));
+        let mut partitions = match (list(connection, &query.join("&")).await, &topic) {
+            (Err(error), Some(topic)) if is_from_older_node(&error) && states.is_empty() => {
+                with_inferred_states(&rows_of(topic))?
+            }
+            (Err(error), _) if is_from_older_node(&error) => {
+                list(connection, &states.join("&")).await?
+            }
+            (result, _) => return result,
+        };
+        partitions.retain(|PartitionStatus { row, .. }| {
+            let replicas = &row.partition.replicas;
+            name.is_none_or(|name| *name == row.topic_name)
+                && self.broker.is_none_or(|id| replicas.contains(&id))
+        });
+        Ok(partitions)
+    }
+}
+
+/// Reads all pages of `/partitions?QUERY`. With `--local`, the result may be stale.
+pub(crate) async fn list(
+    connection: &Connection,
+    query: &str,
+) -> anyhow::Result<Vec<PartitionStatus>> {
+    pages(connection, query, false).await
+}
+
+/// Like [`list`], but linearizable even with `--local`, for reads that lead to a write.
+pub(crate) async fn list_latest(
+    connection: &Connection,
+    query: &str,
+) -> anyhow::Result<Vec<PartitionStatus>> {
+    pages(connection, query, true).await
+}
+
+async fn pages(
+    connection: &Connection,
+    query: &str,
+    needs_latest: bool,
+) -> anyhow::Result<Vec<PartitionStatus>> {
+    let separator = if query.is_empty() { "" } else { "&" };
+    let (mut partitions, mut position) = (Vec::new(), Some(String::new()));
+    while let Some(after) = position {
+        let path = format!("/partitions?limit=10000{separator}{query}{after}");
+        let page: PartitionStatusList = if needs_latest {
+            let path = format!("{path}&consistency=linearizable");
+            connection.client.read(&path).await?.body
+        } else {
+            connection.read(&path).await?
+        };
+        partitions.extend(page.partitions);
+        position = page.next.map(|next| format!("&after={next}"));
+    }
+    Ok(partitions)
+}
+
+/// Reads the states of a topic's partitions, which the topic itself does not include.
+pub(crate) async fn of_topic(
+    connection: &Connection,
+    topic: &TopicResponse,
+) -> anyhow::Result<Vec<PartitionStatus>> {
+    match list(connection, &format!("topic={}", topic.topic_name)).await {
+        Err(error) if is_from_older_node(&error) => with_inferred_states(&rows_of(topic)),
+        result => result,
+    }
+}
+
+/// Whether the node rejected a list because it cannot narrow it to a topic or broker.
+fn is_from_older_node(error: &anyhow::Error) -> bool {
+    let problem = error
+        .downcast_ref::<ClientError>()
+        .and_then(ClientError::problem);
+    problem.is_some_and(|problem| matches!(&*problem.code, "INVALID_PARAMETER" | "NOT_FOUND"))
+}
+
+fn rows_of(topic: &TopicResponse) -> Vec<TopicPartition> {
     let partitions = topic.partitions.iter().cloned();
     partitions
         .map(|partition| TopicPartition {
@@ -57,65 +166,51 @@ pub(crate) fn of(topic: &TopicResponse) -> Vec<TopicPartition> {
         .collect()
 }
 
-pub(crate) fn table(partitions: &[TopicPartition]) -> Table {
-    let rows = partitions.iter().map(
-        |TopicPartition {
-             topic_name,
-             partition,
-         }| {
-            let state = match partition.leader_id {
-                None => "Offline",
-                Some(_) if is_under_replicated(partition) => "UnderReplicated",
-                Some(_) => "InSync",
-            };
-            vec![
-                topic_name.clone(),
-                partition.partition_id.to_string(),
-                state.to_owned(),
-                or_dash(partition.leader_id),
-                joined(&partition.replicas),
-                joined(&partition.isr),
+/// Gives rows that have no state the one that the client infers for an older node's rows.
+pub(super) fn with_inferred_states(
+    rows: &[TopicPartition],
+) -> anyhow::Result<Vec<PartitionStatus>> {
+    Ok(serde_json::from_slice(&serde_json::to_vec(rows)?)?)
+}
+
+/// Builds the table for `format`. The columns of a reassignment come last, so that scripts find
+/// the others in place, and the default format has them only if a partition is moving.
+pub(crate) fn table(partitions: &[PartitionStatus], format: Format) -> Table {
+    let is_wide = format == Format::Wide;
+    let is_any_moving = partitions.iter().any(|status| {
+        let partition = &status.row.partition;
+        !partition.adding_replicas.is_empty() || !partition.removing_replicas.is_empty()
+    });
+    let rows = partitions.iter().map(|status| {
+        let partition = &status.row.partition;
+        let mut row = vec![
+            status.row.topic_name.clone(),
+            partition.partition_id.to_string(),
+            status.state.to_string(),
+            or_dash(partition.leader_id),
+            joined(&partition.replicas),
+            joined(&partition.isr),
+        ];
+        if is_wide {
+            row.extend([
                 partition.leader_epoch.to_string(),
                 partition.partition_epoch.to_string(),
                 joined(&partition.eligible_leader_replicas),
-            ]
-        },
-    );
-    Table::new(
-        "TOPIC PARTITION STATE LEADER REPLICAS ISR",
-        "LEADER-EPOCH PARTITION-EPOCH ELIGIBLE",
-        rows,
-    )
-    .named_by(2)
-}
-
-async fn of_all_topics(
-    connection: &Connection,
-    filter: &Filter,
-) -> anyhow::Result<Vec<TopicPartition>> {
-    let path = format!(
-        "/partitions?limit=10000&offline={}&underReplicated={}",
-        filter.offline, filter.under_replicated
-    );
-    let (mut partitions, mut position) = (Vec::new(), Some(String::new()));
-    while let Some(after) = position {
-        let page: PartitionList = connection.read(&format!("{path}{after}")).await?;
-        partitions.extend(page.partitions);
-        position = page.next.map(|next| format!("&after={next}"));
-    }
-    Ok(partitions)
-}
-
-impl Filter {
-    fn matches(&self, partition: &PartitionResponse) -> bool {
-        let matches_all = !self.offline && !self.under_replicated;
-        matches_all
-            || (self.offline && partition.leader_id.is_none())
-            || (self.under_replicated && is_under_replicated(partition))
-    }
-}
-
-/// Whether a replica is out of sync, ignoring replicas that a reassignment is still adding.
-fn is_under_replicated(partition: &PartitionResponse) -> bool {
-    partition.isr.len() + partition.adding_replicas.len() < partition.replicas.len()
+                or_dash(Some(status.min_insync_replicas).filter(|count| *count > 0)),
+            ]);
+        }
+        if is_wide || is_any_moving {
+            row.extend([&partition.adding_replicas, &partition.removing_replicas].map(joined));
+        }
+        row
+    });
+    let more = if is_wide {
+        "LEADER-EPOCH PARTITION-EPOCH ELIGIBLE MIN-ISR ADDING REMOVING"
+    } else if is_any_moving {
+        "ADDING REMOVING"
+    } else {
+        ""
+    };
+    let headings = format!("TOPIC PARTITION STATE LEADER REPLICAS ISR {more}");
+    Table::new(&headings, "", rows).named_by(2)
 }

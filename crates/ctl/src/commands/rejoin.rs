@@ -82,7 +82,7 @@ impl Rejoin {
             note("Nothing was changed. The result would be:");
         }
         if failures.is_empty() || !rejoined.is_empty() {
-            let table = partitions::table(&rejoined);
+            let table = partitions::table(&partitions::with_inferred_states(&rejoined)?, format);
             format.list(&rejoined, &table, "out-of-sync replicas")?;
         }
         ensure!(

@@ -8,6 +8,12 @@ pub(crate) async fn get(connection: &Connection, name: &str) -> anyhow::Result<T
     connection.read(&format!("/topics/{name}")).await
 }
 
+/// Like [`get`], but linearizable even with `--local`, for reads that lead to a write.
+pub(crate) async fn latest(connection: &Connection, name: &str) -> anyhow::Result<TopicResponse> {
+    let path = format!("/topics/{name}?consistency=linearizable");
+    Ok(connection.client.read(&path).await?.body)
+}
+
 /// Checks that a topic name is safe to put in a URL path and cannot reach another route. The node
 /// validates the rest.
 pub(crate) fn name(text: &str) -> Result<String, &'static str> {

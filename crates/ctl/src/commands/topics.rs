@@ -1,11 +1,15 @@
 //! The `topics` subcommand.
 
+mod alter;
+
 use clap::Subcommand;
 use dmq_api::client::ClientError;
-use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest, TopicList, TopicResponse};
+use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest, TopicList};
 use http::HeaderValue;
 use serde_json::json;
 
+use self::alter::Alter;
+use crate::commands::configs::setting;
 use crate::commands::partitions;
 use crate::commands::topic_lookup::{get, name};
 use crate::connect::Connection;
@@ -29,6 +33,8 @@ pub(crate) enum Command {
     },
     /// Create a topic.
     Create(Create),
+    /// Add partitions to a topic, or change its replication factor.
+    Alter(Alter),
     /// Delete a topic.
     Delete {
         #[command(flatten)]
@@ -51,7 +57,7 @@ pub(crate) struct Create {
     replication_factor: u32,
     /// Topic config, such as retention.ms=86400000. May be repeated.
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = setting)]
-    config: Vec<(String, ConfigValue)>,
+    config: Vec<(String, String)>,
     /// Do not fail if the topic already exists.
     #[arg(long)]
     if_not_exists: bool,
@@ -77,8 +83,9 @@ impl Command {
     pub(crate) async fn run(self, connection: Connection, format: Format) -> anyhow::Result<()> {
         match self {
             Self::List { prefix } => list(&connection, &prefix.unwrap_or_default(), format).await,
-            Self::Get { name } => show(&get(&connection, &name).await?, format),
+            Self::Get { name } => show(&connection, &name, format).await,
             Self::Create(args) => create(connection, args, format).await,
+            Self::Alter(alter) => alter.run(&connection, format).await,
             Self::Delete { write, if_exists } => delete(connection, write, if_exists, format).await,
         }
     }
@@ -108,8 +115,13 @@ async fn list(connection: &Connection, prefix: &str, format: Format) -> anyhow::
     )
 }
 
-fn show(topic: &TopicResponse, format: Format) -> anyhow::Result<()> {
-    format.one(topic, &topic.topic_name, || {
+async fn show(connection: &Connection, name: &str, format: Format) -> anyhow::Result<()> {
+    let topic = get(connection, name).await?;
+    let statuses = match format {
+        Format::Table | Format::Wide => partitions::of_topic(connection, &topic).await?,
+        Format::Json | Format::Yaml | Format::Name => Vec::new(),
+    };
+    format.one(&topic, &topic.topic_name, || {
         let mut known = vec![
             ("Name", topic.topic_name.clone()),
             ("Id", topic.topic_id.to_string()),
@@ -123,17 +135,19 @@ fn show(topic: &TopicResponse, format: Format) -> anyhow::Result<()> {
         );
         key_values(&known)?;
         line("")?;
-        format.table(&partitions::table(&partitions::of(topic)))
+        format.table(&partitions::table(&statuses, format))
     })
 }
 
 async fn create(mut connection: Connection, args: Create, format: Format) -> anyhow::Result<()> {
     let name = args.write.name;
+    let configs = args.config.into_iter();
+    let configs = configs.map(|(key, value)| (key, ConfigValue::Text(value)));
     let request = CreateTopicRequest {
         topic_name: Some(name.clone()),
         num_partitions: Some(args.partitions),
         replication_factor: Some(args.replication_factor),
-        configs: Some(args.config.into_iter().collect()),
+        configs: Some(configs.collect()),
         ..CreateTopicRequest::default()
     };
     connection.client = connection.client.with_key(args.write.idempotency_key);
@@ -188,14 +202,4 @@ fn failed_write(error: ClientError, name: &str) -> anyhow::Error {
             "the write may or may not have been applied (check with `topics get {name}`)"
         )),
     }
-}
-
-fn setting(text: &str) -> Result<(String, ConfigValue), &'static str> {
-    let (key, value) = text
-        .split_once('=')
-        .ok_or("expected KEY=VALUE, such as retention.ms=86400000")?;
-    Ok((
-        key.trim().to_owned(),
-        ConfigValue::Text(value.trim().to_owned()),
-    ))
 }

@@ -1,0 +1,173 @@
+//! The `acls` subcommand, for Kafka's ACLs.
+
+mod entries;
+mod resources;
+
+use anyhow::ensure;
+use clap::Subcommand;
+use dmq_api::rest::kafka::{AlterAclsRequest, KafkaAcl, KafkaAclList};
+
+use self::entries::Entries;
+use self::resources::Resources;
+use crate::connect::Connection;
+use crate::output::{Format, note};
+use crate::table::Table;
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// List Kafka ACLs, optionally only those of some resources or principals.
+    List {
+        #[command(flatten)]
+        resources: Resources,
+        /// Show only the ACLs of this principal, such as User:alice. May be repeated.
+        #[arg(long)]
+        principal: Vec<String>,
+    },
+    /// Add Kafka ACLs. The first one requires kafka.super-users on the nodes.
+    Add(Change),
+    /// Remove Kafka ACLs. Use the flags with which they were added.
+    Remove {
+        #[command(flatten)]
+        change: Change,
+        /// Allow removing all ACLs of a resource, or the last ACL if that turns the authorizer off.
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Change {
+    #[command(flatten)]
+    resources: Resources,
+    #[command(flatten)]
+    entries: Entries,
+    /// Show the affected ACLs without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl Command {
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        match self {
+            Self::List {
+                resources,
+                principal,
+            } => {
+                let is_selected = resources.filter();
+                let acls = read(connection, false, |acl| {
+                    let is_theirs = |name: &String| name.trim() == acl.principal;
+                    is_selected(acl) && (principal.is_empty() || principal.iter().any(is_theirs))
+                });
+                show(&acls.await?, format)
+            }
+            Self::Add(change) => change.add(connection, format).await,
+            Self::Remove { change, force } => change.remove(connection, force, format).await,
+        }
+    }
+}
+
+impl Change {
+    async fn add(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let acls = self.entries.to_add(&self.resources)?;
+        let request = AlterAclsRequest {
+            create: Some(acls.clone()),
+            delete: None,
+        };
+        let sent = connection.client.alter_kafka_acls(&request, self.dry_run);
+        let added = sent.await?.body.changed;
+        let existing = acls.len().saturating_sub(usize::try_from(added)?);
+        show(&acls, format)?;
+        let verb = if self.dry_run { "Would add" } else { "Added" };
+        note(&format!(
+            "{verb} {added} ACL(s); {existing} already existed."
+        ));
+        Ok(())
+    }
+
+    async fn remove(
+        &self,
+        connection: &Connection,
+        force: bool,
+        format: Format,
+    ) -> anyhow::Result<()> {
+        let acls = read(connection, true, self.entries.to_remove(&self.resources)?).await?;
+        if acls.is_empty() {
+            show(&acls, format)?;
+            note(
+                "Nothing was removed. The operation, host and pattern type must match too, and \
+                 default to ALL, * and literal; see `acls list`.",
+            );
+            return Ok(());
+        }
+        let is_checked = !force && !self.dry_run;
+        ensure!(
+            !is_checked || self.entries.has_principal(),
+            "nothing was changed: without a principal, this removes all {} ACL(s) of the \
+             resources. Add --dry-run to list them, or --force to remove them",
+            acls.len()
+        );
+        let request = AlterAclsRequest {
+            create: None,
+            delete: Some(acls.clone()),
+        };
+        let client = &connection.client;
+        if is_checked {
+            let preview = client.alter_kafka_acls(&request, true).await?.body;
+            ensure!(
+                preview.authorizer_enabled,
+                "nothing was changed: removing the last ACL turns the authorizer off, so that \
+                 every Kafka client may do everything. Set kafka.super-users on every node first, \
+                 or add --force"
+            );
+        }
+        let response = client.alter_kafka_acls(&request, self.dry_run).await?.body;
+        show(&acls, format)?;
+        let verb = if self.dry_run {
+            "Would remove"
+        } else {
+            "Removed"
+        };
+        note(&format!("{verb} {} ACL(s).", response.changed));
+        if !response.authorizer_enabled {
+            note("Warning: without ACLs, the authorizer is off and allows everything.");
+        }
+        Ok(())
+    }
+}
+
+/// Reads the ACLs that `is_wanted` selects. `needs_latest` overrides `--local`.
+async fn read(
+    connection: &Connection,
+    needs_latest: bool,
+    is_wanted: impl Fn(&KafkaAcl) -> bool,
+) -> anyhow::Result<Vec<KafkaAcl>> {
+    let (mut acls, mut position) = (Vec::new(), Some(String::new()));
+    while let Some(after) = position {
+        let path = format!("/kafka/acls?limit=1000{after}");
+        let page: KafkaAclList = if needs_latest {
+            let path = format!("{path}&consistency=linearizable");
+            connection.client.read(&path).await?.body
+        } else {
+            connection.read(&path).await?
+        };
+        acls.extend(page.acls.into_iter().filter(&is_wanted));
+        position = page.next.map(|next| format!("&after={next}"));
+    }
+    Ok(acls)
+}
+
+fn show(acls: &[KafkaAcl], format: Format) -> anyhow::Result<()> {
+    let rows = acls.iter().cloned().map(|acl| {
+        vec![
+            acl.resource_type,
+            acl.pattern_type,
+            acl.resource_name,
+            acl.principal,
+            acl.host,
+            acl.operation,
+            acl.permission,
+        ]
+    });
+    let headings = "TYPE PATTERN RESOURCE PRINCIPAL HOST OPERATION PERMISSION";
+    format.list(&acls, &Table::new(headings, "", rows).named_by(7), "ACLs")
+}

@@ -1,0 +1,198 @@
+//! `partitions elect`: runs preferred or unclean leader elections.
+
+use std::collections::BTreeSet;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::rest::batch::{BatchResponse, ElectionItem, ElectionsRequest, OperationResult};
+use dmq_api::rest::summary::TopicPartition;
+use dmq_api::rest::topics::ElectionType;
+use http::Method;
+use serde::Serialize;
+
+use super::{list_latest, rows_of};
+use crate::commands::topic_lookup;
+use crate::connect::Connection;
+use crate::output::{Format, line, note, or_dash, write};
+use crate::table::Table;
+
+/// Maximum number of elections per request.
+const BATCH_SIZE: usize = 1000;
+/// Maximum number of failures, and of follow-up commands, in the error message.
+const LINES_MAX: usize = 20;
+const UNCLEAN_CONFIG: &str = "unclean.leader.election.enable";
+
+#[derive(clap::Args)]
+pub(crate) struct Elect {
+    /// Elect leaders for the partitions of this topic.
+    #[arg(long, value_parser = topic_lookup::name, required_unless_present = "all")]
+    topic: Option<String>,
+    /// Elect a leader for only this partition of the topic.
+    #[arg(long, value_name = "N", requires = "topic", conflicts_with = "all")]
+    partition: Option<u32>,
+    /// Elect leaders for the partitions of all topics.
+    #[arg(long, conflicts_with = "topic")]
+    all: bool,
+    /// Elect leaders for offline partitions, even replicas that are out of sync. Acknowledged
+    /// records that the new leader lacks are lost.
+    #[arg(long)]
+    unclean: bool,
+    /// Show the result without changing anything.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Outcome {
+    elected: Vec<TopicPartition>,
+    not_needed: usize,
+    failed: Vec<Failure>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Failure {
+    topic_name: String,
+    partition_id: u32,
+    code: String,
+    detail: String,
+}
+
+impl Elect {
+    pub(super) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let selected = self.selected(connection).await?;
+        let items: Vec<ElectionItem> = selected.iter().filter_map(|row| self.item(row)).collect();
+        if self.unclean && !items.is_empty() {
+            note("Warning: unclean elections lose the records that the new leaders do not have.");
+        }
+        let mut outcome = Outcome {
+            not_needed: selected.len() - items.len(),
+            ..Outcome::default()
+        };
+        let path = format!("/elections?validateOnly={}", self.dry_run);
+        for batch in items.chunks(BATCH_SIZE) {
+            let request = ElectionsRequest {
+                partitions: batch.to_vec(),
+            };
+            let sent = connection.client.write(Method::POST, &path, Some(&request));
+            let stopped = || format!("elections stopped ({})", outcome.summary());
+            let response: BatchResponse = sent.await.with_context(stopped)?.body;
+            for (item, result) in batch.iter().zip(response.results) {
+                outcome.record(item, result);
+            }
+        }
+        if self.dry_run {
+            note("Nothing was changed. The result would be:");
+        }
+        outcome.show(format)?;
+        ensure!(outcome.failed.is_empty(), outcome.explain_failures());
+        Ok(())
+    }
+
+    async fn selected(&self, connection: &Connection) -> anyhow::Result<Vec<TopicPartition>> {
+        let Some(name) = self.topic.as_ref().filter(|_| !self.all) else {
+            let all = list_latest(connection, "").await?;
+            return Ok(all.into_iter().map(|status| status.row).collect());
+        };
+        let mut rows = rows_of(&topic_lookup::latest(connection, name).await?);
+        if let Some(number) = self.partition {
+            rows.retain(|row| row.partition.partition_id == number);
+            ensure!(
+                !rows.is_empty(),
+                "topic {name} has no partition {number}; see `topics get {name}`"
+            );
+        }
+        Ok(rows)
+    }
+
+    /// Returns the election that a partition needs, if any.
+    fn item(&self, row: &TopicPartition) -> Option<ElectionItem> {
+        let partition = &row.partition;
+        let (kind, is_needed) = if self.unclean {
+            (ElectionType::Unclean, partition.leader_id.is_none())
+        } else {
+            let preferred = partition.replicas.first().copied();
+            (ElectionType::Preferred, partition.leader_id != preferred)
+        };
+        is_needed.then(|| ElectionItem {
+            topic_name: row.topic_name.clone(),
+            partition_id: partition.partition_id,
+            kind: Some(kind),
+            ..ElectionItem::default()
+        })
+    }
+}
+
+impl Outcome {
+    fn record(&mut self, item: &ElectionItem, result: OperationResult) {
+        let topic_name = item.topic_name.clone();
+        match (result.error, result.partition) {
+            (Some(error), _) if error.code != "ELECTION_NOT_NEEDED" => self.failed.push(Failure {
+                topic_name,
+                partition_id: item.partition_id,
+                code: error.code,
+                detail: error.detail,
+            }),
+            (None, Some(partition)) => self.elected.push(TopicPartition {
+                topic_name,
+                partition,
+            }),
+            _ => self.not_needed += 1,
+        }
+    }
+
+    fn summary(&self) -> String {
+        let (elected, failed) = (self.elected.len(), self.failed.len());
+        let not_needed = self.not_needed;
+        format!("{elected} elected, {not_needed} not needed, {failed} failed")
+    }
+
+    fn show(&self, format: Format) -> anyhow::Result<()> {
+        let rows = self.elected.iter().map(|row| {
+            vec![
+                row.topic_name.clone(),
+                row.partition.partition_id.to_string(),
+                or_dash(row.partition.leader_id),
+            ]
+        });
+        let table = Table::new("TOPIC PARTITION LEADER", "", rows).named_by(2);
+        if format == Format::Name {
+            return write(&table.names());
+        }
+        format.one(self, "", || {
+            format.table(&table)?;
+            line(&self.summary())
+        })
+    }
+
+    fn explain_failures(&self) -> String {
+        let count = self.failed.len();
+        let mut lines = vec![format!("failed to elect {count} leader(s):")];
+        lines.extend(self.failed.iter().take(LINES_MAX).map(|failure| {
+            let (topic, partition) = (&failure.topic_name, failure.partition_id);
+            format!("{topic}:{partition}: {}", failure.detail)
+        }));
+        if count > LINES_MAX {
+            lines.push(format!("and {} more; see -o json", count - LINES_MAX));
+        }
+        // The config is not changed on the user's behalf: it would apply to every partition of the
+        // topic, and stay on if the command were interrupted.
+        let blocked = self.failed.iter();
+        let blocked = blocked.filter(|failure| failure.detail.contains(UNCLEAN_CONFIG));
+        let topics: BTreeSet<&String> = blocked.map(|failure| &failure.topic_name).collect();
+        if !topics.is_empty() {
+            lines.push(
+                "To accept the loss of records in any offline partition of a topic, run:"
+                    .to_owned(),
+            );
+        }
+        for topic in topics.into_iter().take(LINES_MAX) {
+            lines.extend([
+                format!("  dmqctl configs set topics {topic} {UNCLEAN_CONFIG}=true"),
+                format!("  dmqctl partitions elect --unclean --topic {topic}"),
+                format!("  dmqctl configs unset topics {topic} {UNCLEAN_CONFIG}"),
+            ]);
+        }
+        lines.join("\n")
+    }
+}

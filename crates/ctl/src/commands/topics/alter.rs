@@ -1,0 +1,119 @@
+//! `topics alter`: adds partitions to a topic, or changes its replication factor.
+
+use anyhow::ensure;
+use dmq_api::rest::plans::{PlanGoal, PlanRequest};
+use dmq_api::rest::topics::{CreatePartitionsRequest, TopicResponse, TopicSummary};
+use http::Method;
+
+use super::failed_write;
+use crate::commands::topic_lookup;
+use crate::connect::Connection;
+use crate::moves;
+use crate::output::{Format, line, note};
+
+/// Kafka finds the state of a group or transaction by hashing its ID over these topics' partitions.
+const COORDINATOR_TOPICS: [&str; 3] = [
+    "__consumer_offsets",
+    "__share_group_state",
+    "__transaction_state",
+];
+
+#[derive(clap::Args)]
+#[command(
+    mut_arg("throttle", |arg| arg.requires("replication_factor")),
+    mut_arg("save_plan", |arg| arg.requires("replication_factor")),
+    mut_arg("save_rollback", |arg| arg.requires("replication_factor"))
+)]
+pub(crate) struct Alter {
+    /// Topic name, or `id:` followed by the topic's UUID.
+    #[arg(value_parser = topic_lookup::name)]
+    name: String,
+    /// New total number of partitions. It can never be lowered, and raising it changes which
+    /// partition a record's key maps to.
+    #[arg(
+        short,
+        long,
+        value_name = "N",
+        required_unless_present = "replication_factor"
+    )]
+    partitions: Option<u32>,
+    /// New number of replicas per partition. The command waits until the replicas have moved.
+    #[arg(short, long, value_name = "N")]
+    replication_factor: Option<u32>,
+    #[command(flatten)]
+    flags: moves::Flags,
+}
+
+impl Alter {
+    pub(super) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let topic = topic_lookup::latest(connection, &self.name).await?;
+        let Some(factor) = self.replication_factor else {
+            let count = self.partitions.unwrap_or(topic.num_partitions);
+            let (summary, done) = self.grow(connection, &topic, count).await?;
+            return format.one(&summary, &summary.topic_name, || line(&done));
+        };
+        let request = PlanRequest {
+            goal: PlanGoal::ReplicationFactor,
+            brokers: None,
+            topics: Some(vec![topic.topic_name.clone()]),
+            replication_factor: Some(factor),
+        };
+        if let Some(count) = self.partitions {
+            // Partitions cannot be removed again, so an impossible factor must fail first.
+            connection.client.plan(&request).await?;
+            let (_, done) = self.grow(connection, &topic, count).await?;
+            note(&done);
+            if self.flags.dry_run && count > topic.num_partitions {
+                note("The plan covers only the partitions that already exist.");
+            }
+        }
+        moves::run(connection, request, &self.flags, format).await
+    }
+
+    /// Adds partitions up to `count`, and describes the result. Having that many already is not an
+    /// error, so that an interrupted command can be run again.
+    async fn grow(
+        &self,
+        connection: &Connection,
+        topic: &TopicResponse,
+        count: u32,
+    ) -> anyhow::Result<(TopicSummary, String)> {
+        let (name, current) = (&topic.topic_name, topic.num_partitions);
+        if count == current {
+            let summary = TopicSummary {
+                topic_name: name.clone(),
+                topic_id: topic.topic_id,
+                num_partitions: current,
+                replication_factor: topic.replication_factor,
+            };
+            return Ok((
+                summary,
+                format!("topic {name} already has {count} partition(s)"),
+            ));
+        }
+        ensure!(
+            count > current,
+            "topic {name} has {current} partition(s), and partitions cannot be removed; \
+             --partitions is the new total"
+        );
+        ensure!(
+            !COORDINATOR_TOPICS.contains(&name.as_str()),
+            "cannot add partitions to {name}: Kafka would no longer find the state stored in it"
+        );
+        let request = CreatePartitionsRequest {
+            count,
+            assignments: None,
+        };
+        let (id, is_dry_run) = (topic.topic_id, self.flags.dry_run);
+        let path = format!("/topics/id:{id}/partitions?validateOnly={is_dry_run}");
+        let sent = connection.client.write(Method::POST, &path, Some(&request));
+        let summary = match sent.await {
+            Ok(response) => response.body,
+            Err(error) if is_dry_run => return Err(error.into()),
+            Err(error) => return Err(failed_write(error, name)),
+        };
+        let verb = if is_dry_run { "would grow" } else { "grew" };
+        let done = format!("topic {name} {verb} from {current} to {count} partitions");
+        Ok((summary, done))
+    }
+}
