@@ -9,6 +9,7 @@ mod args;
 mod commands;
 mod connect;
 mod contexts;
+mod moves;
 mod options;
 mod output;
 mod plugin;

@@ -3,6 +3,7 @@
 use std::fmt::{self, Display};
 use std::io::{self, ErrorKind, Write as _};
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::ValueEnum;
@@ -12,6 +13,8 @@ use crate::printable::printable;
 use crate::table::Table;
 
 const NOTICE_AFTER: Duration = Duration::from_secs(2);
+
+static IS_NOTICE_SUPPRESSED: AtomicBool = AtomicBool::new(false);
 
 /// The value of `--output`.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -109,12 +112,17 @@ pub(crate) async fn with_notice<T>(timeout: u64, command: impl Future<Output = T
     if let Ok(done) = tokio::time::timeout(NOTICE_AFTER, &mut command).await {
         return done;
     }
-    if console::user_attended_stderr() {
+    if console::user_attended_stderr() && !IS_NOTICE_SUPPRESSED.load(Ordering::Relaxed) {
         note(&format!(
             "Waiting for the quorum (timeout: {timeout} s per request)..."
         ));
     }
     command.await
+}
+
+/// Disables the notice of [`with_notice`]. A long-running command calls this once it is connected.
+pub(crate) fn suppress_notice() {
+    IS_NOTICE_SUPPRESSED.store(true, Ordering::Relaxed);
 }
 
 pub(crate) fn or_dash(value: Option<impl Display>) -> String {

@@ -3,6 +3,7 @@
 
 mod forward;
 mod kubectl;
+mod problems;
 mod report;
 mod status;
 
@@ -100,6 +101,8 @@ impl Args {
             signal(SignalKind::interrupt())?,
         );
         tokio::select! {
+            // A command that handles the signal itself must see it first.
+            biased;
             result = Box::pin(self.dispatch()) => result,
             _ = ended.recv() => bail!("terminated"),
             _ = interrupted.recv() => bail!("interrupted"),

@@ -103,6 +103,14 @@ impl Client {
         self.write(Method::POST, "/brokers", Some(request)).await
     }
 
+    /// Unregisters a broker, even if it holds the only copy of a partition.
+    pub async fn unregister_broker(&self, id: u32) -> Result<Answer<()>, ClientError> {
+        let raw = self
+            .submit(Method::DELETE, &format!("/brokers/{id}"), None::<&()>)
+            .await?;
+        Ok(raw.without_body())
+    }
+
     /// Sends a broker heartbeat.
     pub async fn heartbeat(
         &self,

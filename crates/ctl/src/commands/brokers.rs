@@ -1,21 +1,74 @@
 //! The `brokers` subcommand.
 
+use anyhow::{Context as _, ensure};
 use clap::Subcommand;
-use dmq_api::rest::brokers::BrokerResponse;
+use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
+use dmq_api::rest::plans::{BrokerLoad, LoadResponse, PlanGoal, PlanRequest};
+use serde::Serialize;
+use serde_json::json;
 
 use crate::connect::Connection;
-use crate::output::{Format, or_dash, time};
+use crate::moves;
+use crate::moves::api::Api;
+use crate::output::{Format, line, note, or_dash, time};
 use crate::table::Table;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// List registered brokers.
+    /// List registered brokers, with their replicas and leaders.
     List,
-    /// Describe a broker.
+    /// Describe a broker, with its listeners, replicas and leaders.
     Get {
         /// Broker ID.
         id: u32,
     },
+    /// Cordon brokers and move all their replicas to other brokers. Run it again to resume.
+    Drain {
+        /// Broker IDs.
+        #[arg(value_name = "ID", required = true, value_delimiter = ',')]
+        ids: Vec<u32>,
+        #[command(flatten)]
+        flags: moves::Flags,
+    },
+    /// Stop placing new replicas on a broker. It keeps the ones that it has.
+    Cordon {
+        /// Broker ID.
+        id: u32,
+    },
+    /// Allow new replicas on a cordoned broker again.
+    Uncordon {
+        /// Broker ID.
+        id: u32,
+    },
+    /// Remove a broker's registration. Drain and stop the broker first.
+    Unregister {
+        /// Broker ID.
+        id: u32,
+        /// Unregister the broker even if it holds the only copy of a partition, which loses that
+        /// partition's records.
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+/// A broker in the JSON and YAML output.
+#[derive(Serialize)]
+struct Row {
+    #[serde(flatten)]
+    broker: BrokerResponse,
+    /// Omitted if the node does not report it.
+    #[serde(flatten)]
+    usage: Option<Usage>,
+}
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Usage {
+    cordoned: bool,
+    replicas: u64,
+    leaders: u64,
+    preferred_leaders: u64,
+    only_copies: u64,
 }
 
 impl Command {
@@ -23,31 +76,147 @@ impl Command {
         match self {
             Self::List => {
                 let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
-                format.list(&brokers, &table(&brokers), "brokers")
+                let load = load(connection).await;
+                let rows: Vec<Row> = brokers.into_iter().map(|it| Row::new(it, &load)).collect();
+                format.list(&rows, &table(&rows, format), "brokers")
             }
-            Self::Get { id } => {
-                let broker = connection.read(&format!("/brokers/{id}")).await?;
-                format.list(&broker, &table(std::slice::from_ref(&broker)), "brokers")
+            Self::Get { id } => Box::pin(get(connection, id, format)).await,
+            Self::Drain { mut ids, flags } => {
+                ids.sort_unstable();
+                ids.dedup();
+                let request = PlanRequest {
+                    goal: PlanGoal::Drain,
+                    brokers: Some(ids),
+                    topics: None,
+                    replication_factor: None,
+                };
+                moves::run(connection, request, &flags, format).await
+            }
+            Self::Cordon { id } => cordon(Api::new(connection), id, true, format).await,
+            Self::Uncordon { id } => cordon(Api::new(connection), id, false, format).await,
+            Self::Unregister { id, force } => {
+                Box::pin(unregister(connection, id, force, format)).await
             }
         }
     }
 }
 
-fn table(brokers: &[BrokerResponse]) -> Table {
-    let rows = brokers.iter().map(|broker| {
+impl Row {
+    fn new(broker: BrokerResponse, load: &[BrokerLoad]) -> Self {
+        let own = load.iter().find(|load| load.id == broker.id);
+        let usage = own.map(|load| Usage {
+            cordoned: load.cordoned,
+            replicas: load.replicas,
+            leaders: load.leaders,
+            preferred_leaders: load.preferred_leaders,
+            only_copies: load.only_copies,
+        });
+        Self { broker, usage }
+    }
+}
+
+/// Returns the brokers' load if the node reports it. `list` and `get` also work with older nodes.
+async fn load(connection: &Connection) -> Vec<BrokerLoad> {
+    let load = connection.read::<LoadResponse>("/load").await;
+    load.unwrap_or_default().brokers
+}
+
+async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result<()> {
+    let broker = connection.read(&format!("/brokers/{id}")).await?;
+    let row = Row::new(broker, &load(connection).await);
+    format.list(&row, &table(std::slice::from_ref(&row), format), "brokers")?;
+    if matches!(format, Format::Table | Format::Wide) && !row.broker.listeners.is_empty() {
+        line("")?;
+        format.table(&listeners(&row.broker.listeners))?;
+    }
+    Ok(())
+}
+
+async fn cordon(api: Api<'_>, id: u32, is_cordoned: bool, format: Format) -> anyhow::Result<()> {
+    api.load().await?;
+    api.cordon(id, is_cordoned).await?;
+    let state = if is_cordoned {
+        "cordoned"
+    } else {
+        "uncordoned"
+    };
+    format.one(&json!({"id": id, "cordoned": is_cordoned}), id, || {
+        line(&format!("broker {id} {state}"))
+    })
+}
+
+async fn unregister(
+    connection: &Connection,
+    id: u32,
+    force: bool,
+    format: Format,
+) -> anyhow::Result<()> {
+    let load = Api::new(connection).load().await?;
+    let broker = (load.iter().find(|it| it.id == id && it.registered))
+        .with_context(|| format!("broker {id} is not registered; see `brokers list`"))?;
+    ensure!(
+        force || broker.only_copies == 0,
+        "broker {id} holds the only complete copy of {} partition(s), whose records would be \
+         lost\nRun `brokers drain {id}` first, or add --force if its data is gone for good.",
+        broker.only_copies
+    );
+    let unregistered = connection.client.unregister_broker(id).await;
+    unregistered.with_context(|| format!("failed to unregister broker {id}"))?;
+    if broker.replicas > 0 {
+        note(&format!(
+            "warning: broker {id} is still assigned {} replica(s). Run `brokers drain {id}` to \
+             replace them, or start a new broker with the same ID.",
+            broker.replicas
+        ));
+    }
+    if !broker.fenced {
+        note(&format!(
+            "warning: broker {id} is still running. Stop it, or it may register again."
+        ));
+    }
+    format.one(&json!({"id": id, "registered": false}), id, || {
+        line(&format!("broker {id} unregistered"))
+    })
+}
+
+fn table(rows: &[Row], format: Format) -> Table {
+    let is_wide = format == Format::Wide;
+    let rows = rows.iter().map(|Row { broker, usage }| {
         let state = match (broker.fenced, broker.shutting_down) {
             (true, _) => "Fenced",
             (false, true) => "Stopping",
             (false, false) => "Online",
         };
-        vec![
+        let mut cells = vec![
             broker.id.to_string(),
             state.to_owned(),
             broker.address.clone(),
             or_dash(broker.rack.as_ref()),
-            broker.broker_epoch.to_string(),
-            time(broker.registered_at),
+        ];
+        if is_wide {
+            cells.extend([broker.broker_epoch.to_string(), time(broker.registered_at)]);
+        }
+        cells.extend([
+            or_dash(usage.map(|it| if it.cordoned { "yes" } else { "no" })),
+            or_dash(usage.map(|it| it.replicas)),
+            or_dash(usage.map(|it| it.leaders)),
+        ]);
+        cells
+    });
+    // Scripts may rely on the positions of the wide columns, so they precede the newer ones.
+    let wide = if is_wide { "EPOCH REGISTERED" } else { "" };
+    let columns = format!("ID STATE ADDRESS RACK {wide} CORDONED REPLICAS LEADERS");
+    Table::new(&columns, "", rows)
+}
+
+fn listeners(listeners: &[ListenerBody]) -> Table {
+    let rows = listeners.iter().map(|listener| {
+        vec![
+            listener.name.clone(),
+            listener.host.clone(),
+            listener.port.to_string(),
+            or_dash(listener.security_protocol.as_ref()),
         ]
     });
-    Table::new("ID STATE ADDRESS RACK", "EPOCH REGISTERED", rows)
+    Table::new("LISTENER HOST PORT PROTOCOL", "", rows)
 }

@@ -1,0 +1,30 @@
+//! The `rebalance` subcommand.
+
+use dmq_api::rest::plans::{PlanGoal, PlanRequest};
+
+use crate::commands::topic_lookup;
+use crate::connect::Connection;
+use crate::moves;
+use crate::output::Format;
+
+#[derive(clap::Args)]
+pub(crate) struct Rebalance {
+    /// Move only the replicas of this topic. Can be repeated.
+    #[arg(long = "topic", value_name = "NAME", value_delimiter = ',')]
+    #[arg(value_parser = topic_lookup::name)]
+    topics: Vec<String>,
+    #[command(flatten)]
+    flags: moves::Flags,
+}
+
+impl Rebalance {
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let request = PlanRequest {
+            goal: PlanGoal::Rebalance,
+            brokers: None,
+            topics: Some(self.topics).filter(|topics| !topics.is_empty()),
+            replication_factor: None,
+        };
+        moves::run(connection, request, &self.flags, format).await
+    }
+}

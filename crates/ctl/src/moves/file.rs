@@ -1,0 +1,307 @@
+//! Reads and writes plans in the JSON format of `kafka-reassign-partitions`.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use anyhow::{Context as _, bail, ensure};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::Value;
+
+use super::listed;
+use super::replicas::Key;
+
+/// Enough for a million partitions with long topic names.
+const BYTES_MAX: u64 = 256 << 20;
+const ANY_LOG_DIR: &str = "any";
+/// The headings that Kafka's tool prints around its plans.
+const HEADINGS: [&str; 2] = [
+    "Current partition replica",
+    "Proposed partition reassignment",
+];
+
+/// The replicas that a partition should have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Assignment {
+    pub(super) key: Key,
+    pub(super) replicas: Vec<u32>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, expecting = "an object with \"partitions\"")]
+struct Document {
+    version: Option<Number>,
+    partitions: Option<Vec<Entry>>,
+    /// Identifies the input of Kafka's `--generate`, which is easily mistaken for a plan.
+    topics: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize)]
+#[serde(
+    deny_unknown_fields,
+    expecting = "an object with \"topic\", \"partition\" and \"replicas\""
+)]
+struct Entry {
+    topic: String,
+    partition: Number,
+    replicas: Vec<Number>,
+    log_dirs: Option<Vec<String>>,
+}
+
+/// A non-negative Java `int`, with or without quotes.
+#[derive(Deserialize)]
+#[serde(try_from = "Value")]
+struct Number(u32);
+
+impl TryFrom<Value> for Number {
+    type Error = String;
+
+    fn try_from(value: Value) -> Result<Self, String> {
+        let text = match value {
+            Value::String(text) => text,
+            other => other.to_string(),
+        };
+        let number = text.trim().parse::<i32>().ok();
+        let number = number.and_then(|number| u32::try_from(number).ok());
+        let invalid =
+            || format!("expected a whole number from 0 to 2147483647, found `{text:.40}`");
+        number.map(Self).ok_or_else(invalid)
+    }
+}
+
+/// Reads a plan from a file, or from standard input if the path is `-`.
+pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Assignment>> {
+    let bytes = if path == Path::new("-") {
+        read_at_most(io::stdin().lock(), BYTES_MAX)
+    } else {
+        let file = File::open(path).map_err(anyhow::Error::from);
+        file.and_then(|file| read_at_most(file, BYTES_MAX))
+    };
+    let plan = bytes.and_then(|bytes| parse(&bytes));
+    plan.with_context(|| format!("failed to read the plan {}", path.display()))
+}
+
+fn read_at_most(reader: impl Read, limit: u64) -> anyhow::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let length = reader.take(limit + 1).read_to_end(&mut bytes)?;
+    ensure!(
+        length as u64 <= limit,
+        "it is larger than {} MiB; split it into several plans",
+        limit >> 20
+    );
+    Ok(bytes)
+}
+
+fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Assignment>> {
+    let wide = utf16(bytes)?;
+    let text = match &wide {
+        Some(text) => text.as_str(),
+        None => str::from_utf8(bytes).context("it is neither UTF-8 nor UTF-16")?,
+    };
+    let text = text.trim_start_matches('\u{feff}');
+    ensure!(!text.trim().is_empty(), "it is empty");
+    ensure!(
+        !HEADINGS.iter().any(|heading| text.contains(heading)),
+        "it contains the whole output of kafka-reassign-partitions; keep only one plan, usually \
+         the JSON below \"Proposed partition reassignment configuration\""
+    );
+    let document: Document = serde_json::from_str(text)?;
+    if let Some(Number(version)) = document.version {
+        ensure!(
+            version == 1,
+            "version {version} is not supported; expected 1"
+        );
+    }
+    ensure!(
+        document.topics.is_none(),
+        "it lists \"topics\" to move, not \"partitions\"; use `rebalance --topic` to plan those"
+    );
+    let entries = document.partitions.context("it has no \"partitions\"")?;
+    let (mut assignments, mut seen, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    for entry in entries {
+        let assignment = Assignment {
+            key: Key::new(entry.topic.trim(), entry.partition.0),
+            replicas: entry.replicas.iter().map(|number| number.0).collect(),
+        };
+        if !seen.insert(assignment.key()) {
+            problems.push(format!("{}: the partition is listed twice", assignment.key));
+        } else if let Err(problem) = check(&assignment.replicas, entry.log_dirs.as_deref()) {
+            problems.push(format!("{}: {problem}", assignment.key));
+        }
+        assignments.push(assignment);
+    }
+    ensure!(
+        problems.is_empty(),
+        "invalid entries:\n{}",
+        listed(problems)
+    );
+    Ok(assignments)
+}
+
+fn check(replicas: &[u32], log_dirs: Option<&[String]>) -> anyhow::Result<()> {
+    ensure!(!replicas.is_empty(), "\"replicas\" is empty");
+    let mut seen = BTreeSet::new();
+    if let Some(id) = replicas.iter().find(|id| !seen.insert(**id)) {
+        bail!("broker {id} is listed twice");
+    }
+    let Some(log_dirs) = log_dirs else {
+        return Ok(());
+    };
+    let is_real = |dir: &&String| !dir.trim().eq_ignore_ascii_case(ANY_LOG_DIR);
+    if let Some(dir) = log_dirs.iter().find(is_real) {
+        bail!(
+            "dmqctl cannot choose the log directory '{dir}'; replace it with \"any\", or use \
+             kafka-reassign-partitions"
+        );
+    }
+    ensure!(
+        log_dirs.len() == replicas.len(),
+        "\"log_dirs\" and \"replicas\" differ in length; remove \"log_dirs\""
+    );
+    Ok(())
+}
+
+/// Decodes UTF-16, which Windows PowerShell writes by default. Returns `None` for other encodings.
+fn utf16(bytes: &[u8]) -> anyhow::Result<Option<String>> {
+    let unit: fn([u8; 2]) -> u16 = match bytes {
+        [0xff, 0xfe, ..] | [_, 0, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] | [0, _, ..] => u16::from_be_bytes,
+        _ => return Ok(None),
+    };
+    let (pairs, rest) = bytes.as_chunks::<2>();
+    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
+    let text = text.ok().filter(|_| rest.is_empty());
+    text.map(Some).context("it is not valid UTF-16")
+}
+
+/// Formats a plan with one partition per line.
+pub(super) fn render(assignments: impl Iterator<Item = Assignment>) -> String {
+    let line = |Assignment { key, replicas }| {
+        let log_dirs = Value::from(vec![ANY_LOG_DIR; replicas.len()]);
+        format!(
+            "\n  {{\"topic\":{},\"partition\":{},\"replicas\":{},\"log_dirs\":{log_dirs}}}",
+            Value::from(key.topic),
+            key.partition,
+            Value::from(replicas)
+        )
+    };
+    let lines: Vec<String> = assignments.map(line).collect();
+    format!("{{\"version\":1,\"partitions\":[{}\n]}}\n", lines.join(","))
+}
+
+impl Assignment {
+    pub(super) fn key(&self) -> Key {
+        self.key.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::moves::tests::seeded;
+
+    fn with_entries(entries: &str) -> String {
+        format!(r#"{{"version":1,"partitions":[{entries}]}}"#)
+    }
+
+    #[test]
+    fn plan_may_have_quoted_numbers_stray_spaces_and_no_version() {
+        let text = r#"{"partitions":[{"topic":" a ","partition":"3","replicas":[" 2",1],"log_dirs":["ANY","any"]}]}"#;
+        let expected = Assignment {
+            key: Key::new("a", 3),
+            replicas: vec![2, 1],
+        };
+        assert_eq!(parse(text.as_bytes()).unwrap(), [expected]);
+    }
+
+    #[test]
+    fn plan_error_names_the_cause() {
+        let good = r#"{"topic":"a","partition":0,"replicas":[1]}"#;
+        let entry = |rest: &str| with_entries(&format!(r#"{{"topic":"a","partition":0,{rest}}}"#));
+        let generated = format!(
+            "Current partition replica assignment\n{}",
+            with_entries(good)
+        );
+        for (text, cause) in [
+            (" \r\n".to_owned(), "empty"),
+            (generated, "whole output"),
+            (r#"{"version":2,"partitions":[]}"#.to_owned(), "version 2"),
+            (
+                r#"{"topics":[{"topic":"a"}]}"#.to_owned(),
+                "rebalance --topic",
+            ),
+            ("{}".to_owned(), "no \"partitions\""),
+            (
+                with_entries(&format!("{good},{good}")),
+                "a:0: the partition is listed twice",
+            ),
+            (
+                with_entries(&format!("{good},")),
+                "trailing comma at line 1",
+            ),
+            (entry(r#""replicas":[]"#), "is empty"),
+            (entry(r#""replicas":[1,1]"#), "broker 1 is listed twice"),
+            (entry(r#""replicas":[-1]"#), "found `-1`"),
+            (entry(r#""replicas":[1],"replicas":[2]"#), "duplicate field"),
+            (
+                entry(r#""replicas":[1],"log_dirs":["/data/1"]"#),
+                "'/data/1'",
+            ),
+            (entry(r#""replicas":[1],"log_dirs":[]"#), "differ in length"),
+            (entry(r#""replicas":[1],"logDirs":[]"#), "`logDirs`"),
+        ] {
+            let error = format!("{:#}", parse(text.as_bytes()).unwrap_err());
+            assert!(error.contains(cause), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn plan_above_the_size_limit_is_rejected_without_reading_it_all() {
+        let error = read_at_most(io::repeat(b' '), 1 << 20).unwrap_err();
+        assert!(error.to_string().contains("larger than 1 MiB"));
+        assert_eq!(read_at_most(&b"{}"[..], 2).unwrap(), b"{}");
+    }
+
+    proptest! {
+        #![proptest_config(seeded())]
+
+        #[test]
+        fn plan_survives_a_round_trip_in_every_encoding(
+            drawn in prop::collection::btree_map(
+                ("[a-zA-Z0-9._\"é-]{1,8}", 0..0x8000_0000_u32),
+                prop::sample::subsequence(vec![0_u32, 1, 2, 101, 0x7fff_ffff], 1..5).prop_shuffle(),
+                0..6,
+            ),
+            bom in "\u{feff}?",
+            newline in "\r?\n",
+        ) {
+            let assignment = |((topic, partition), replicas)| Assignment {
+                key: Key { topic, partition },
+                replicas,
+            };
+            let plan: Vec<Assignment> = drawn.into_iter().map(assignment).collect();
+            let text = format!("{bom}{}", render(plan.iter().cloned()).replace('\n', &newline));
+            for bytes in [
+                text.as_bytes().to_vec(),
+                text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+                text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+            ] {
+                prop_assert_eq!(&parse(&bytes).unwrap(), &plan);
+            }
+        }
+
+        #[test]
+        fn damaged_plan_is_rejected_or_still_valid(at in 0..60_usize, byte in any::<u8>()) {
+            let entry = r#"{"topic":"a","partition":0,"replicas":[1,2]}"#;
+            let mut bytes = with_entries(entry).into_bytes();
+            bytes[at] = byte;
+            if let Ok(plan) = parse(&bytes) {
+                prop_assert_eq!(&parse(render(plan.iter().cloned()).as_bytes()).unwrap(), &plan);
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Reports the progress of reassignments on stderr: a bar on a terminal, and occasional lines
+//! otherwise.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use dmq_api::client::ClientError;
+use dmq_api::rest::topics::PartitionResponse;
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+
+use super::replicas::Key;
+use super::waits::{self, Brokers, JAVA_HINT, Reason, Wait};
+use crate::output::note;
+
+const TEMPLATE: &str = "{spinner} {bar:20} {pos}/{len} ({elapsed}) {wide_msg}";
+const POLL_MIN: Duration = Duration::from_millis(50);
+const POLL_MAX: Duration = Duration::from_secs(1);
+/// The interval between status lines, and how long it takes for moves to count as stalled.
+const LINE_INTERVAL: Duration = Duration::from_secs(15);
+/// Outlasts the five minutes for which a full table of idempotency records can block writes.
+const OUTAGE_MAX: Duration = Duration::from_mins(6);
+
+pub(crate) struct Progress {
+    bar: ProgressBar,
+    /// When a move last started or completed.
+    changed_at: Instant,
+    counts: (usize, usize),
+    last_line: Option<Instant>,
+    /// The waits that have been reported and still apply.
+    reported: BTreeSet<Wait>,
+    noted: BTreeSet<String>,
+    failing_since: Option<Instant>,
+}
+
+impl Progress {
+    pub(crate) fn start() -> Self {
+        let style = ProgressStyle::with_template(TEMPLATE);
+        let bar = ProgressBar::new(0)
+            .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+            .with_finish(ProgressFinish::AndClear);
+        if !bar.is_hidden() {
+            bar.enable_steady_tick(Duration::from_millis(200));
+        }
+        Self {
+            bar,
+            changed_at: Instant::now(),
+            counts: (0, 0),
+            last_line: None,
+            reported: BTreeSet::new(),
+            noted: BTreeSet::new(),
+            failing_since: None,
+        }
+    }
+
+    /// Shows how many moves are done, and what the moving partitions wait for.
+    pub(crate) fn show<'a>(
+        &mut self,
+        (done, total): (usize, usize),
+        moving: impl Iterator<Item = (&'a Key, &'a PartitionResponse)>,
+        brokers: &Brokers,
+    ) {
+        let (mut waiting, mut count) = (BTreeMap::<Wait, Vec<&Key>>::new(), 0);
+        for (key, partition) in moving {
+            count += 1;
+            for wait in waits::of(partition, brokers) {
+                waiting.entry(wait).or_default().push(key);
+            }
+        }
+        if self.counts != (done, count) {
+            (self.counts, self.changed_at) = ((done, count), Instant::now());
+        }
+        self.bar.set_length(total as u64);
+        self.bar.set_position(done as u64);
+        let first = waiting
+            .iter()
+            .next()
+            .map(|(wait, keys)| describe(*wait, keys));
+        self.bar.set_message(first.unwrap_or_default());
+        let is_due = self
+            .last_line
+            .is_none_or(|at| at.elapsed() >= LINE_INTERVAL);
+        if is_due && count > 0 && self.bar.is_hidden() {
+            note(&format!(
+                "{done} of {total} moves done, {count} in progress"
+            ));
+            self.last_line = Some(Instant::now());
+        }
+        // Catching up is normal, so it is worth a line only once nothing else happens.
+        let is_stalled = self.changed_at.elapsed() >= LINE_INTERVAL;
+        self.reported.retain(|wait| waiting.contains_key(wait));
+        for (wait, keys) in &waiting {
+            if (is_stalled || wait.reason != Reason::CatchingUp) && self.reported.insert(*wait) {
+                self.bar.suspend(|| note(&describe(*wait, keys)));
+            }
+            if is_stalled && wait.may_need_rejoin(brokers) {
+                self.note_once(JAVA_HINT.to_owned());
+            }
+        }
+    }
+
+    pub(crate) fn note_once(&mut self, text: String) {
+        if !self.noted.contains(&text) {
+            self.bar.suspend(|| note(&text));
+            self.noted.insert(text);
+        }
+    }
+
+    /// Returns `None` for a timeout that is worth retrying. The moves continue while the quorum is
+    /// unavailable, so an outage longer than `--timeout` should not end the command.
+    pub(crate) fn tolerate<T>(&mut self, outcome: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
+        let error = match outcome {
+            Ok(value) => {
+                self.failing_since = None;
+                return Ok(Some(value));
+            }
+            Err(error) => error,
+        };
+        let is_timeout = matches!(
+            error.downcast_ref::<ClientError>(),
+            Some(ClientError::Deadline { .. })
+        );
+        let is_first = self.failing_since.is_none();
+        let since = *self.failing_since.get_or_insert_with(Instant::now);
+        if !is_timeout || since.elapsed() >= OUTAGE_MAX {
+            return Err(error);
+        }
+        if is_first {
+            let text = format!("A request timed out ({}); retrying.", error.root_cause());
+            self.bar.suspend(|| note(&text));
+        }
+        Ok(None)
+    }
+
+    /// Waits before the next poll, for longer if nothing has changed recently.
+    pub(crate) async fn pause(&self) {
+        let delay = (self.changed_at.elapsed() / 4).clamp(POLL_MIN, POLL_MAX);
+        tokio::time::sleep(delay).await;
+    }
+}
+
+fn describe(wait: Wait, keys: &[&Key]) -> String {
+    match keys {
+        [] => String::new(),
+        [key] => format!("{key} waits for {wait}"),
+        [key, others @ ..] => format!("{key} and {} more wait for {wait}", others.len()),
+    }
+}

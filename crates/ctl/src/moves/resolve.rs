@@ -1,0 +1,160 @@
+//! Turns the assignments of a plan file into moves, given the state of the cluster.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, ensure};
+use dmq_api::rest::controller::CompactClusterResponse;
+use dmq_api::rest::plans::{Load, PlanResponse, PlannedLoad, PlannedMove};
+use dmq_api::rest::topics::TopicResponse;
+
+use super::file::Assignment;
+use super::listed;
+use super::replicas::target;
+
+/// Skips the partitions that already have their replicas or are moving to them, so that executing a
+/// file again resumes it.
+pub(super) fn plan(
+    assignments: &[Assignment],
+    cluster: &CompactClusterResponse,
+) -> anyhow::Result<PlanResponse> {
+    let topics: BTreeMap<&str, &TopicResponse> = (cluster.topics.iter())
+        .map(|topic| (topic.topic_name.as_str(), topic))
+        .collect();
+    let racks: BTreeMap<u32, Option<String>> = (cluster.brokers.iter())
+        .map(|broker| (broker.id, broker.rack.clone()))
+        .collect();
+    let (mut moves, mut problems) = (Vec::<PlannedMove>::new(), Vec::new());
+    for assignment in assignments {
+        let topic = topics.get(assignment.key.topic.as_str()).copied();
+        match to_move(assignment, topic, |id| racks.contains_key(&id)) {
+            Ok(step) => moves.extend(step),
+            Err(problem) => problems.push(format!("{}: {problem}", assignment.key)),
+        }
+    }
+    ensure!(
+        problems.is_empty(),
+        "the plan does not fit this cluster, so nothing was changed:\n{}",
+        listed(problems)
+    );
+    let mut before: BTreeMap<u32, Load> = racks.keys().map(|id| (*id, Load::default())).collect();
+    for partition in cluster.topics.iter().flat_map(|topic| &topic.partitions) {
+        count(&mut before, &target(partition), 1);
+    }
+    let mut after = before.clone();
+    for step in &moves {
+        count(&mut after, &step.from, -1);
+        count(&mut after, &step.to, 1);
+    }
+    let brokers = after.into_iter().map(|(id, after)| PlannedLoad {
+        id,
+        rack: racks.get(&id).cloned().flatten(),
+        before: before.get(&id).copied().unwrap_or_default(),
+        after,
+    });
+    Ok(PlanResponse {
+        moves,
+        brokers: brokers.collect(),
+        warnings: Vec::new(),
+    })
+}
+
+fn to_move(
+    assignment: &Assignment,
+    topic: Option<&TopicResponse>,
+    is_registered: impl Fn(u32) -> bool,
+) -> anyhow::Result<Option<PlannedMove>> {
+    let topic = topic.context("the topic does not exist")?;
+    let partition = topic.partitions.get(assignment.key.partition as usize);
+    let last = topic.num_partitions.saturating_sub(1);
+    let partition = partition.with_context(|| format!("the topic's last partition is {last}"))?;
+    let from = target(partition);
+    if from == assignment.replicas {
+        return Ok(None);
+    }
+    for &id in &assignment.replicas {
+        ensure!(is_registered(id), "broker {id} is not registered");
+    }
+    Ok(Some(PlannedMove {
+        topic_name: topic.topic_name.clone(),
+        topic_id: topic.topic_id,
+        partition_id: partition.partition_id,
+        from,
+        to: assignment.replicas.clone(),
+    }))
+}
+
+fn count(loads: &mut BTreeMap<u32, Load>, replicas: &[u32], change: i64) {
+    for (position, id) in replicas.iter().enumerate() {
+        let load = loads.entry(*id).or_default();
+        load.replicas = load.replicas.saturating_add_signed(change);
+        if position == 0 {
+            load.leaders = load.leaders.saturating_add_signed(change);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::moves::replicas::Key;
+    use crate::moves::tests::{broker, partition, step};
+
+    /// Partition 0 of `t1` is on brokers 1 and 2, and partition 1 is moving from 1 to 3.
+    fn resolved(entries: &[(&str, u32, [u32; 2])]) -> anyhow::Result<PlanResponse> {
+        let moving = json!({"partitionId": 1, "replicas": [3, 2, 1], "addingReplicas": [3], "removingReplicas": [1]});
+        let topic = json!({
+            "topicName": "t1", "topicId": Uuid::from_u128(1), "numPartitions": 2,
+            "replicationFactor": 2, "createdAt": 0, "configs": {},
+            "partitions": [partition(&json!({})), partition(&moving)],
+        });
+        let cluster = json!({
+            "version": 1, "clusterId": "c", "totalPartitions": 2, "topics": [topic],
+            "brokers": [broker(1, false), broker(2, false), broker(3, false)],
+        });
+        let assignments = entries.iter().map(|(topic, number, replicas)| Assignment {
+            key: Key::new(topic, *number),
+            replicas: replicas.to_vec(),
+        });
+        plan(
+            &assignments.collect::<Vec<_>>(),
+            &serde_json::from_value(cluster)?,
+        )
+    }
+
+    #[test]
+    fn resolved_plan_skips_started_moves_and_counts_the_load() {
+        let plan = resolved(&[("t1", 0, [2, 3]), ("t1", 1, [3, 2])]).unwrap();
+        assert_eq!(plan.moves, [step(1, 0, &[1, 2], &[2, 3])]);
+        let loads = plan
+            .brokers
+            .iter()
+            .map(|PlannedLoad { before, after, .. }| {
+                [
+                    before.replicas,
+                    after.replicas,
+                    before.leaders,
+                    after.leaders,
+                ]
+            });
+        assert_eq!(
+            loads.collect::<Vec<_>>(),
+            [[1, 0, 1, 0], [2, 2, 0, 1], [1, 2, 1, 1]]
+        );
+    }
+
+    #[test]
+    fn resolved_plan_reports_every_unknown_name() {
+        let entries = [("t2", 0, [1, 2]), ("t1", 2, [1, 2]), ("t1", 0, [1, 9])];
+        let error = resolved(&entries).unwrap_err().to_string();
+        for cause in [
+            "t2:0: the topic does not",
+            "t1:2: the topic's last",
+            "t1:0: broker 9",
+        ] {
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! Drains, rebalances and plan files. The brokers are fakes, so a move completes only when a test
+//! reports its new replicas as in sync.
+
+use std::fs;
+
+use anyhow::Context as _;
+use dmq_api::rest::plans::{BrokerLoad, LoadResponse, ThrottlesResponse};
+use dmq_api::rest::summary::{PartitionList, TopicPartition};
+use dmq_harness::local::{Process, Rest, wait_until};
+use dmq_harness::terminal::Shell;
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::{has, sample_quorum};
+
+/// Starts `dmqctl`, and waits until it reports a move in progress.
+async fn start(shell: &Shell, log: &str, arguments: &str) -> anyhow::Result<Process> {
+    let mut command = shell.command(&format!("exec dmqctl {arguments}"));
+    let process = Process::start(&mut command, shell.dir().join(log))?;
+    prints(&process, " in progress").await?;
+    Ok(process)
+}
+
+async fn prints(process: &Process, part: &str) -> anyhow::Result<()> {
+    let probe = async || Ok(process.output().contains(part).then_some(()));
+    let seen = wait_until(part, probe).await;
+    seen.with_context(|| process.output())
+}
+
+async fn moving(rest: &Rest) -> anyhow::Result<Vec<TopicPartition>> {
+    let list: PartitionList = rest.get("/reassignments").await?.success()?.body()?;
+    Ok(list.partitions)
+}
+
+async fn throttles(rest: &Rest) -> anyhow::Result<ThrottlesResponse> {
+    rest.get("/reassignments/throttles")
+        .await?
+        .success()?
+        .body()
+}
+
+async fn load(rest: &Rest) -> anyhow::Result<Vec<BrokerLoad>> {
+    let load: LoadResponse = rest.get("/load").await?.success()?.body()?;
+    Ok(load.brokers)
+}
+
+/// Plays the leaders of the moving partitions until `process` has exited successfully, and checks
+/// that at most `wave_size` partitions move at a time.
+async fn finish(rest: &Rest, process: &mut Process, wave_size: usize) -> anyhow::Result<()> {
+    let status = wait_until("the moves complete", async || {
+        let rows = moving(rest).await?;
+        assert!(rows.len() <= wave_size, "{rows:?}");
+        for TopicPartition {
+            topic_name,
+            partition,
+        } in rows
+        {
+            let leader = partition.leader_id.context("no leader")?;
+            let broker = rest.get(&format!("/brokers/{leader}")).await?;
+            let report = json!({
+                "brokerId": leader, "brokerEpoch": broker.number("brokerEpoch")?,
+                "leaderEpoch": partition.leader_epoch, "partitionEpoch": partition.partition_epoch,
+                "isr": partition.replicas,
+            });
+            let path = format!("/topics/{topic_name}/partitions/{}", partition.partition_id);
+            // A report that is rejected is repeated in the next round.
+            rest.patch(&path, &report).await?;
+        }
+        process.exit_status()
+    })
+    .await?;
+    assert!(status.success(), "{}", process.output());
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn drain_resumes_after_a_kill_and_survives_a_failover() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(3).await?;
+    let drain = "brokers drain 103 --throttle 1MB --wave-size 1";
+    start(&shell, "first", drain).await?.kill()?;
+    let mut second = start(&shell, "second", drain).await?;
+
+    let old = quorum.controller().await?;
+    quorum.node(old)?.kill()?;
+    let others: Vec<u32> = (1..=3).filter(|node| *node != old).collect();
+    let controller = quorum.controller_among(&others).await?;
+    let rest = quorum.rest(controller)?;
+    let set = throttles(&rest).await?;
+    assert_eq!(set.topics.len(), 1);
+    let drained = set.brokers.iter().find(|broker| broker.id == 103);
+    assert_eq!(drained.and_then(|it| it.leader_rate), Some(1_000_000));
+
+    finish(&rest, &mut second, 1).await?;
+    has(&second.output(), &["broker 103 drained"]);
+    let brokers = load(&rest).await?;
+    assert_eq!((brokers[2].replicas, brokers[2].cordoned), (0, true));
+    assert!(brokers.iter().all(|it| it.leaders == it.preferred_leaders));
+    assert_eq!(throttles(&rest).await?, ThrottlesResponse::default());
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn drain_changes_nothing_unless_it_can_run_and_stops_when_cancelled() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let before = load(&rest).await?;
+    let dry_run = shell.out("dmqctl brokers drain 103 --dry-run --throttle 1MB")?;
+    has(&dry_run, &["3 -> 0", "2 -> 0", "3 replicas to copy"]);
+    has(
+        &shell.exits(1, "dmqctl brokers drain 102 103")?,
+        &["failed to plan"],
+    );
+    let rate = json!({"set": {"leader.replication.throttled.rate": 7000}});
+    rest.patch("/configs/brokers/103", &rate).await?.success()?;
+    let conflict = shell.exits(1, "dmqctl brokers drain 103 --throttle 1MB")?;
+    has(&conflict, &["would overwrite", "broker 103"]);
+    assert_eq!(load(&rest).await?, before);
+
+    shell.out("dmqctl reassignments cancel --all")?;
+    assert_eq!(throttles(&rest).await?.brokers[0].leader_rate, Some(7000));
+    let rate = json!({"delete": ["leader.replication.throttled.rate"]});
+    rest.patch("/configs/brokers/103", &rate).await?.success()?;
+
+    let mut drain = start(
+        &shell,
+        "drain",
+        "brokers drain 103 --throttle 1MB --wave-size 1",
+    )
+    .await?;
+    assert_eq!(
+        shell.out("dmqctl reassignments cancel --topic audit")?,
+        "0 reassignments cancelled\n"
+    );
+    assert_eq!(
+        shell.out("dmqctl reassignments cancel --all")?,
+        "1 reassignment cancelled\n"
+    );
+    assert_eq!(drain.wait().await?.code(), Some(1));
+    has(
+        &drain.output(),
+        &["another client cancelled", "stays cordoned"],
+    );
+    assert!(moving(&rest).await?.is_empty());
+    assert_eq!(throttles(&rest).await?, ThrottlesResponse::default());
+
+    let broker: Value = serde_json::from_str(&shell.out("dmqctl brokers get 103 -o json")?)?;
+    assert!(broker["cordoned"] == true && broker["replicas"] == 3 && broker["status"] == "ONLINE");
+    assert_eq!(
+        shell.out("dmqctl brokers uncordon 103")?,
+        "broker 103 uncordoned\n"
+    );
+    assert_eq!(load(&rest).await?, before);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn plan_file_is_validated_throttled_and_rolled_back() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let before = load(&rest).await?;
+    let write = |name: &str, second_topic: &str| {
+        let plan = json!({"version": 1, "partitions": [
+            {"topic": "audit", "partition": 0, "replicas": [103, 101]},
+            {"topic": second_topic, "partition": 0, "replicas": [102, 101]},
+        ]});
+        fs::write(shell.dir().join(name), plan.to_string())
+    };
+    write("typo.json", "order")?;
+    let rejected = shell.exits(1, "dmqctl reassignments execute - < typo.json")?;
+    has(&rejected, &["order:0: the topic does not exist"]);
+    assert_eq!(load(&rest).await?, before);
+
+    write("plan.json", "orders")?;
+    let execute = "reassignments execute plan.json --throttle 1MiB/s --save-rollback undo.json";
+    let mut first = start(&shell, "first", execute).await?;
+    first.signal(Signal::TERM)?;
+    assert_eq!(first.wait().await?.code(), Some(1));
+    has(
+        &first.output(),
+        &["audit:0 to 103,101", "same command again"],
+    );
+    assert!(
+        throttles(&rest).await?.topics[0]
+            .follower
+            .starts_with("0:103,")
+    );
+
+    let mut wait = start(&shell, "wait", "reassignments wait").await?;
+    finish(&rest, &mut wait, 1).await?;
+    assert_eq!(throttles(&rest).await?, ThrottlesResponse::default());
+
+    // The plan is complete, but `audit:0` finished unwatched and still needs its election.
+    has(
+        &shell.exits(0, &format!("dmqctl {execute}"))?,
+        &["0 partitions reassigned", "exists already"],
+    );
+    assert!(
+        load(&rest)
+            .await?
+            .iter()
+            .all(|it| it.leaders == it.preferred_leaders)
+    );
+
+    let mut undo = start(&shell, "undo", "reassignments execute undo.json").await?;
+    finish(&rest, &mut undo, 1).await?;
+    assert_eq!(load(&rest).await?, before);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn rebalance_evens_out_replicas_and_leaders() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let topic = json!({"topicName": "skewed", "assignments": vec![[101, 102]; 12]});
+    rest.post("/topics", &topic).await?.success()?;
+    let mut rebalance = start(&shell, "rebalance", "rebalance --wave-size 2").await?;
+    finish(&rest, &mut rebalance, 2).await?;
+    for broker in load(&rest).await? {
+        assert!(
+            (11..=12).contains(&broker.replicas) && broker.leaders == 6,
+            "{broker:?}"
+        );
+    }
+    assert_eq!(shell.out("dmqctl rebalance --dry-run -o name")?, "");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn stuck_move_names_its_broker_and_only_copy_needs_force() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let plan = json!({"partitions": [{"topic": "audit", "partition": 0, "replicas": [101, 103]}]});
+    fs::write(shell.dir().join("plan.json"), plan.to_string())?;
+    let execute = start(&shell, "execute", "reassignments execute plan.json").await?;
+    let list = shell.exits(0, "dmqctl reassignments list")?;
+    has(
+        &list,
+        &["0/1", "broker 103 (catching up)", "partitions rejoin"],
+    );
+    quorum.fence_broker().await?;
+    prints(&execute, "audit:0 waits for broker 103 (fenced)").await?;
+
+    let denied = shell.exits(1, "dmqctl brokers unregister 103")?;
+    has(&denied, &["only complete copy of 1 partition", "--force"]);
+    let forced = shell.exits(0, "dmqctl brokers unregister 103 --force")?;
+    has(
+        &forced,
+        &["broker 103 unregistered", "still assigned 4 replica"],
+    );
+    prints(&execute, "audit:0 waits for broker 103 (not registered)").await?;
+
+    let running = shell.exits(0, "dmqctl brokers unregister 102 --force")?;
+    has(&running, &["still running"]);
+    assert_eq!(shell.out("dmqctl brokers list -o name")?, "101\n");
+    Ok(())
+}
