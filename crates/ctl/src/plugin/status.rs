@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataClusterStatus as Status;
-use dmq_crd::condition::{PAUSED, READY, RECONCILING, STALLED, UP_TO_DATE};
+use dmq_crd::condition::RECONCILING;
 use dmq_crd::status::Role;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::forward::Forwarder;
+use super::problems::{is_hibernated, problems, unstated};
 use crate::commands::quorum::disk_cell;
 use crate::output::{key_values, line, note, or_dash};
 use crate::table::Table;
@@ -110,7 +111,7 @@ fn overview(status: &Status, now: Timestamp) -> Vec<(&'static str, String)> {
     });
     let work = status
         .condition(RECONCILING)
-        .map(|condition| condition.message.clone());
+        .and_then(|condition| unstated(status, &problems(status), &condition.message));
     vec![
         (
             "Status",
@@ -139,7 +140,11 @@ fn members(status: &Status, views: &Views) -> Table {
             Role::Learner => "Observer".to_owned(),
             other => format!("{other:?}"),
         };
-        let state = if member.healthy { "Up" } else { "Unhealthy" };
+        let state = match (member.healthy, is_hibernated(status)) {
+            (true, _) => "Up",
+            (false, true) => "Stopped",
+            (false, false) => "Unhealthy",
+        };
         vec![
             member.pod_name.clone(),
             role,
@@ -157,29 +162,6 @@ fn members(status: &Status, views: &Views) -> Table {
         "NODE-ID REVISION",
         rows,
     )
-}
-
-/// Lists the conditions that need attention, followed by each member's problem.
-fn problems(status: &Status) -> Vec<String> {
-    let conditions = status
-        .conditions
-        .iter()
-        .filter(|condition| match &*condition.type_ {
-            STALLED | PAUSED => condition.status == "True",
-            // These duplicate the other conditions or the current operation.
-            READY | RECONCILING => false,
-            // A rolling update that is not running is waiting for approval or for its maintenance
-            // window.
-            UP_TO_DATE => condition.status == "False" && status.operation.is_none(),
-            _ => condition.status == "False",
-        });
-    let conditions =
-        conditions.map(|it| format!("{}={} ({}): {}", it.type_, it.status, it.reason, it.message));
-    let members = status
-        .members
-        .iter()
-        .filter_map(|member| Some(format!("{}: {}", member.pod_name, member.message.as_ref()?)));
-    conditions.chain(members).collect()
 }
 
 /// Returns a warning if the stored status may be stale. Most of the output comes from that status,
@@ -255,7 +237,7 @@ mod tests {
             ("BackupHealthy", "False"),
             ("Stalled", "True"),
         ];
-        let conditions = conditions.map(|(kind, status)| json!({"type": kind, "status": status, "reason": "Why", "message": "do this", "lastTransitionTime": then}));
+        let conditions = conditions.map(|(kind, status)| json!({"type": kind, "status": status, "reason": format!("Why{kind}"), "message": format!("fix {kind}"), "lastTransitionTime": then}));
         let operation = json!({"type": "Restart", "podName": "meta-1", "podUid": "u", "reason": "new image", "startedAt": then});
         let status = serde_json::from_value(
             json!({"observedGeneration": 1, "conditions": conditions, "operation": operation}),
@@ -264,8 +246,8 @@ mod tests {
         assert_eq!(
             problems(&status),
             [
-                "BackupHealthy=False (Why): do this",
-                "Stalled=True (Why): do this"
+                "Stalled=True (WhyStalled): fix Stalled",
+                "BackupHealthy=False (WhyBackupHealthy): fix BackupHealthy"
             ]
         );
         let shown = overview(&status, "2026-01-01T00:05:30Z".parse().unwrap());
