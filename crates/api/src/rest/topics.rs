@@ -118,6 +118,21 @@ pub struct PartitionResponse {
     pub last_known_leader_id: Option<u32>,
 }
 
+impl PartitionResponse {
+    /// Whether the partition has no leader.
+    pub const fn is_offline(&self) -> bool {
+        self.leader_id.is_none()
+    }
+
+    /// Whether the partition counts as under-replicated in `GET /summary`. Use this for the rows of
+    /// the change stream, which carry no state.
+    pub fn is_under_replicated(&self) -> bool {
+        let adding = self.adding_replicas.len();
+        let original = self.replicas.len().saturating_sub(adding);
+        dmq_metadata::is_under_replicated(self.isr.len(), original)
+    }
+}
+
 /// Body of `POST /topics/{topic}/partitions`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]

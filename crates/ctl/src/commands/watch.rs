@@ -1,164 +1,224 @@
-//! The `watch` subcommand: polls the cluster state and prints what changed.
+//! The `watch` subcommand: follows the change stream and prints what changed.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+mod mirror;
 
-use dmq_api::rest::brokers::BrokerResponse;
+use std::time::Duration;
+
+use anyhow::ensure;
+use dmq_api::client::{ChangePosition, ClientError};
 use dmq_api::rest::controller::ControllerResponse;
-use dmq_api::rest::summary::{Summary, TOPICS_MAX, TopicHealth};
+use dmq_api::status::Code;
 use jiff::Timestamp;
 use serde_json::json;
+use tokio::time::sleep;
 
+use self::mirror::{Change, Mirror};
 use crate::advice::explain;
 use crate::connect::Connection;
-use crate::output::{Format, line, note, time, write, yaml};
+use crate::output::{Format, StdoutClosed, line, note, time, write, yaml};
 
-/// Minimum interval between polls.
-const POLL_INTERVAL_MIN: Duration = Duration::from_millis(500);
-/// Maximum interval between polls. Slow nodes are polled less often.
-const POLL_INTERVAL_MAX: Duration = Duration::from_secs(5);
+/// Interval between checks of the controller, and between attempts to resume.
+const INTERVAL: Duration = Duration::from_millis(500);
 const CONTROLLER: &str = "controller";
 const NO_CONTROLLER: &str = "none";
 
-/// A description of each object's state, keyed by a name such as `topic/orders`.
-#[derive(Clone, Default)]
-struct ClusterState {
-    index: u64,
-    objects: BTreeMap<String, String>,
+/// The topics and brokers that have been reported, and the position to resume from.
+struct Follower {
+    format: Format,
+    mirror: Mirror,
+    position: ChangePosition,
+    /// Whether a node has reported that the changes after `position` are gone.
+    is_compacted: bool,
+    /// Whether a failure has been reported and no event has arrived since.
+    is_lost: bool,
 }
 
-/// Polls until the user interrupts the process.
+/// Prints changes until the user interrupts the process.
 pub(crate) async fn run(mut connection: Connection, format: Format) -> anyhow::Result<()> {
-    let mut before = poll(&connection, &ClusterState::default()).await?;
-    print(format, (CONTROLLER, "present", &before.objects[CONTROLLER]))?;
-    let (mut interval, mut is_lost) = (POLL_INTERVAL_MIN, false);
+    let mut controller = read_controller(&connection).await?;
+    // A local read lets the command start while the quorum has no majority.
+    let (mirror, position) = read_snapshot(&connection, "local").await?;
+    print(format, &Change::new(CONTROLLER, "present", &controller))?;
+    let mut follower = Follower {
+        format,
+        mirror,
+        position,
+        is_compacted: false,
+        is_lost: false,
+    };
     loop {
-        tokio::time::sleep(interval).await;
-        let started = Instant::now();
-        match poll(&connection, &before).await {
-            Ok(now) => {
-                changes(&before, &now).try_for_each(|change| print(format, change))?;
-                (before, is_lost) = (now, false);
-                interval = (started.elapsed() * 4).clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
-                // A partitioned node still responds but sees no changes, so try another one.
-                if before.objects[CONTROLLER] == NO_CONTROLLER {
-                    connection = connection.reopen().await;
-                }
+        let ended = Box::pin(follower.follow(&connection, &mut controller)).await;
+        if let Err(error) = ended {
+            follower.note_failure(&connection.url, error)?;
+            sleep(INTERVAL).await;
+        }
+        connection = connection.reopen().await;
+    }
+}
+
+impl Follower {
+    /// Follows one node until it fails or has no controller. A partitioned node still responds but
+    /// sees no changes, so another node may be more up to date.
+    async fn follow(
+        &mut self,
+        connection: &Connection,
+        controller: &mut String,
+    ) -> anyhow::Result<()> {
+        let format = self.format;
+        check_controller(connection, controller, format).await?;
+        if self.position.incarnation.as_ref() != Some(&connection.first.incarnation) {
+            let cause = "the quorum has a new incarnation";
+            self.resynchronise(connection, cause).await?;
+        } else if self.is_compacted {
+            let cause = "the node no longer has the changes since the last event";
+            self.resynchronise(connection, cause).await?;
+        }
+        tokio::select! {
+            result = self.stream(connection) => result,
+            result = while_led(connection, controller, format) => result,
+        }
+    }
+
+    async fn stream(&mut self, connection: &Connection) -> anyhow::Result<()> {
+        let Connection { client, url, .. } = connection;
+        let mut stream = client.changes_of(url, self.position.clone()).await?;
+        while let Some(event) = stream.next().await? {
+            if std::mem::take(&mut self.is_lost) {
+                let index = self.position.index;
+                note(&format!("Resumed at {url}, after index {index}."));
             }
-            Err(error) => {
-                if !is_lost {
-                    let why = explain(&error);
-                    note(&format!(
-                        "{}: {}; trying all members",
-                        connection.url,
-                        why.lines().next().unwrap_or_default()
-                    ));
-                }
-                (connection, is_lost) = (connection.reopen().await, true);
+            for change in self.mirror.apply(event.changes) {
+                print(self.format, &change)?;
             }
+            self.position.index = event.index;
+        }
+        anyhow::bail!("the node closed the change stream")
+    }
+
+    /// Replaces the mirror with a new snapshot, and prints the differences.
+    async fn resynchronise(&mut self, connection: &Connection, cause: &str) -> anyhow::Result<()> {
+        // A lagging node's own state could be older than the changes that have been printed.
+        let (mirror, position) = read_snapshot(connection, "linearizable").await?;
+        note(&format!(
+            "Resynchronised at index {}, because {cause}. Showing the differences; changes that \
+             were reverted in the meantime are missing.",
+            position.index
+        ));
+        for change in mirror.changes_since(&self.mirror) {
+            print(self.format, &change)?;
+        }
+        (self.mirror, self.position) = (mirror, position);
+        (self.is_compacted, self.is_lost) = (false, false);
+        Ok(())
+    }
+
+    /// Reports the first of a series of failures. Returns the error if stdout is unusable.
+    fn note_failure(&mut self, url: &str, error: anyhow::Error) -> anyhow::Result<()> {
+        if error.is::<StdoutClosed>() || error.is::<std::io::Error>() {
+            return Err(error);
+        }
+        let problem = error.downcast_ref().and_then(ClientError::problem);
+        if problem.is_some_and(|problem| problem.code == Code::Compacted.as_str()) {
+            self.is_compacted = true;
+        } else if !std::mem::replace(&mut self.is_lost, true) {
+            let why = explain(&error);
+            let why = why.lines().next().unwrap_or_default();
+            note(&format!("{url}: {why}; trying all members"));
+        }
+        Ok(())
+    }
+}
+
+async fn read_snapshot(
+    connection: &Connection,
+    consistency: &str,
+) -> anyhow::Result<(Mirror, ChangePosition)> {
+    let Connection {
+        client, url, first, ..
+    } = connection;
+    let query = format!("kinds=topics,partitions,brokers&consistency={consistency}");
+    let mut mirror = Mirror::default();
+    let snapshot = client
+        .scan_state_of(url, &query, |row| mirror.load(row))
+        .await?;
+    // Older nodes do not say which log history an event belongs to.
+    let cluster_id = snapshot
+        .cluster_id
+        .unwrap_or_else(|| first.cluster_id.clone());
+    let incarnation = snapshot
+        .incarnation
+        .unwrap_or_else(|| first.incarnation.clone());
+    ensure_watched(connection, &cluster_id, &incarnation)?;
+    let position = ChangePosition {
+        cluster_id: Some(cluster_id),
+        incarnation: Some(incarnation),
+        index: snapshot.index,
+    };
+    Ok((mirror, position))
+}
+
+/// Reports changes of the controller until the node has none. Elections are not part of the change
+/// stream, so this polls.
+async fn while_led(
+    connection: &Connection,
+    controller: &mut String,
+    format: Format,
+) -> anyhow::Result<()> {
+    loop {
+        sleep(INTERVAL).await;
+        check_controller(connection, controller, format).await?;
+        if controller.as_str() == NO_CONTROLLER {
+            return Ok(());
         }
     }
 }
 
-async fn poll(connection: &Connection, before: &ClusterState) -> anyhow::Result<ClusterState> {
-    let node: ControllerResponse = connection
-        .client
-        .ask(&connection.url, "/controller")
-        .await?
-        .body;
-    // The node may have restarted as part of another quorum since the last poll.
-    let watched = &connection.first;
-    anyhow::ensure!(
-        node.cluster_id == watched.cluster_id && node.incarnation == watched.incarnation,
-        "the node now belongs to cluster {}, incarnation {}",
-        node.cluster_id,
-        node.incarnation
-    );
-    // After a failover, the new node may lag behind the previous one.
-    let mut now = if node.applied_index > before.index {
-        metadata(connection).await?
-    } else {
-        before.clone()
-    };
-    let leads = node.leader_id.map_or_else(
+async fn check_controller(
+    connection: &Connection,
+    shown: &mut String,
+    format: Format,
+) -> anyhow::Result<()> {
+    let now = read_controller(connection).await?;
+    if now != *shown {
+        print(format, &Change::new(CONTROLLER, "changed", &now))?;
+        *shown = now;
+    }
+    Ok(())
+}
+
+async fn read_controller(connection: &Connection) -> anyhow::Result<String> {
+    let Connection { client, url, .. } = connection;
+    let node: ControllerResponse = client.ask(url, "/controller").await?.body;
+    ensure_watched(connection, &node.cluster_id, &node.incarnation)?;
+    Ok(node.leader_id.map_or_else(
         || NO_CONTROLLER.to_owned(),
         |id| format!("node {id} in term {}", node.term),
+    ))
+}
+
+/// Fails if the node has restarted as part of another quorum.
+fn ensure_watched(connection: &Connection, cluster: &str, incarnation: &str) -> anyhow::Result<()> {
+    ensure!(
+        connection.first.cluster_id == cluster && connection.first.incarnation == incarnation,
+        "the node now belongs to cluster {cluster}, incarnation {incarnation}"
     );
-    now.objects.insert(CONTROLLER.to_owned(), leads);
-    Ok(now)
+    Ok(())
 }
 
-async fn metadata(connection: &Connection) -> anyhow::Result<ClusterState> {
-    let Connection { client, url, .. } = connection;
-    let summary = client
-        .ask::<Summary>(url, &format!("/summary?limit={TOPICS_MAX}"))
-        .await?;
-    anyhow::ensure!(
-        summary.body.total_topics <= TOPICS_MAX.into(),
-        "watch supports at most {TOPICS_MAX} topics"
-    );
-    let brokers: Vec<BrokerResponse> = client.ask(url, "/brokers").await?.body;
-    Ok(ClusterState {
-        index: summary.index.unwrap_or_default(),
-        objects: summary
-            .body
-            .topics
-            .iter()
-            .map(topic)
-            .chain(brokers.iter().map(broker))
-            .collect(),
-    })
-}
-
-fn topic(health: &TopicHealth) -> (String, String) {
-    let state = format!(
-        "partitions {}, offline {}, under-replicated {}",
-        health.topic.num_partitions, health.offline_partitions, health.under_replicated_partitions
-    );
-    (format!("topic/{}", health.topic.topic_name), state)
-}
-
-fn broker(broker: &BrokerResponse) -> (String, String) {
-    let state = if broker.fenced { "fenced" } else { "online" };
-    (
-        format!("broker/{}", broker.id),
-        format!(
-            "{state} at {}, epoch {}",
-            broker.address, broker.broker_epoch
-        ),
-    )
-}
-
-/// The object's name, the kind of change and the new state.
-type Change<'a> = (&'a str, &'static str, &'a str);
-
-fn changes<'a>(
-    before: &'a ClusterState,
-    now: &'a ClusterState,
-) -> impl Iterator<Item = Change<'a>> {
-    let present = now
-        .objects
-        .iter()
-        .filter_map(|(name, state)| match before.objects.get(name) {
-            None => Some((&**name, "added", &**state)),
-            Some(old) => (old != state).then_some((&**name, "changed", &**state)),
-        });
-    let gone = before
-        .objects
-        .keys()
-        .filter(|name| !now.objects.contains_key(*name));
-    present.chain(gone.map(|name| (&**name, "deleted", "")))
-}
-
-fn print(format: Format, (object, change, state): Change<'_>) -> anyhow::Result<()> {
+fn print(format: Format, change: &Change) -> anyhow::Result<()> {
+    let Change {
+        object,
+        kind,
+        state,
+    } = change;
     let time = time(Timestamp::now().as_millisecond());
-    let event = json!({"time": time, "object": object, "change": change, "state": state});
+    let event = json!({"time": time, "object": object, "change": kind, "state": state});
     match format {
         Format::Json => write(&format!("{event}\n")),
         Format::Yaml => write(&format!("---\n{}", yaml(&event)?)),
         Format::Name => line(object),
         Format::Table | Format::Wide => {
-            line(format!("{time}  {change:7}  {object}  {state}").trim_end())
+            line(format!("{time}  {kind:7}  {object}  {state}").trim_end())
         }
     }
 }
