@@ -2,6 +2,8 @@
 
 #[path = "ctl/admin.rs"]
 mod admin;
+#[path = "ctl/connect.rs"]
+mod connect;
 #[path = "ctl/health.rs"]
 mod health;
 #[path = "ctl/members.rs"]

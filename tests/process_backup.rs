@@ -196,7 +196,7 @@ async fn backup_and_restore_errors_are_clear_and_change_nothing() -> anyhow::Res
         (vec!["backup", &address, "good"], 2, "good already exists"),
         (vec!["backup", &address, "new"], 1, "Connection refused"),
         (
-            vec!["backup", "--url=localhost:1", "new"],
+            vec!["backup", "--url=ftp://localhost:1", "new"],
             2,
             "http://host:port",
         ),

@@ -102,6 +102,13 @@ pub fn hash(token: &str) -> String {
     format!("{HASH_PREFIX}{:x}", Sha256::digest(token))
 }
 
+/// Returns the token if `line` is the first line of the output of `dmq-metadata token`.
+pub fn generated_token(line: &str) -> Option<&str> {
+    let token = line.strip_prefix("token:")?.trim();
+    let is_generated = token.len() == 64 && token.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_generated.then_some(token)
+}
+
 /// Serialises accounts in the `auth.file` format.
 pub fn write(accounts: &[Account]) -> String {
     let entry = |account: &Account| {

@@ -8,7 +8,7 @@ use std::io;
 use rustls::crypto::ring;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use rustls::{CertificateError, OtherError};
+use rustls::{AlertDescription, CertificateError, OtherError};
 
 /// Why a certificate chain and a private key cannot be used together.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,16 +63,51 @@ pub fn describe(error: &(dyn Error + 'static)) -> String {
 
 /// Returns the cause and the fix if the error's source chain contains a known certificate error.
 pub fn explain(error: &(dyn Error + 'static)) -> Option<&'static str> {
-    if let Some(rustls::Error::InvalidCertificate(defect)) = error.downcast_ref::<rustls::Error>() {
-        return of_certificate(defect);
+    match tls_error(error)? {
+        rustls::Error::InvalidCertificate(defect) => of_certificate(defect),
+        _ => None,
+    }
+}
+
+/// Returns the cause and the fix if a server ended the handshake of a command-line tool because of
+/// its client certificate.
+pub fn explain_rejection(error: &(dyn Error + 'static)) -> Option<&'static str> {
+    let rustls::Error::AlertReceived(alert) = tls_error(error)? else {
+        return None;
+    };
+    Some(match alert {
+        AlertDescription::CertificateRequired => {
+            "the server requires a client certificate; pass one with --cert-file and --key-file"
+        }
+        AlertDescription::CertificateExpired => {
+            "the server rejected the client certificate because it has expired or is not valid \
+             yet; renew it, or check the clock"
+        }
+        AlertDescription::UnknownCA | AlertDescription::DecryptError => {
+            "the server rejected the client certificate because it does not trust the issuer; use \
+             a certificate from a CA in tls.server.ca-file, followed by any intermediates"
+        }
+        AlertDescription::BadCertificate
+        | AlertDescription::CertificateUnknown
+        | AlertDescription::UnsupportedCertificate => {
+            "the server rejected the client certificate; check that it allows client \
+             authentication and is not a CA certificate, or see the node's log for the cause"
+        }
+        _ => return None,
+    })
+}
+
+fn tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Error> {
+    if let Some(found) = error.downcast_ref::<rustls::Error>() {
+        return Some(found);
     }
     // `io::Error::source` skips the wrapped error, so unwrap it explicitly.
     match error
         .downcast_ref::<io::Error>()
         .and_then(io::Error::get_ref)
     {
-        Some(wrapped) => explain(wrapped),
-        None => explain(error.source()?),
+        Some(wrapped) => tls_error(wrapped),
+        None => tls_error(error.source()?),
     }
 }
 
@@ -140,5 +175,13 @@ mod tests {
         let error = io::Error::other(io::Error::other(error));
         assert!(describe(&error).contains("CA:FALSE"), "{error}");
         assert_eq!(describe(&io::Error::other("reset")), "reset");
+    }
+
+    #[test]
+    fn alert_about_a_missing_client_certificate_names_the_flags() {
+        let alert = rustls::Error::AlertReceived(AlertDescription::CertificateRequired);
+        let error = io::Error::other(alert);
+        assert!(explain_rejection(&error).unwrap().contains("--cert-file"));
+        assert_eq!(explain(&error), None);
     }
 }

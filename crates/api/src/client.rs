@@ -31,7 +31,7 @@ pub use self::download::{SnapshotDownload, SnapshotHead};
 pub use self::error::ClientError;
 pub use self::events::{EventStream, SILENCE_MAX, SseParser};
 use self::retry::{Backoff, Failure, Step};
-pub use self::setup::{SetupError, TlsFlags, normalize_address};
+pub use self::setup::{SetupError, TlsFlags, address, as_secure_as, normalize_address};
 pub use self::tls::{http_builder, trusting};
 use self::transport::transport;
 use crate::problem::Problem;
@@ -372,30 +372,6 @@ async fn rejected(response: reqwest::Response) -> Failure {
     match serde_json::from_slice::<Problem>(&body) {
         Ok(problem) => Failure::Problem(Box::new(problem), retry_after),
         Err(_) => Failure::Foreign(status),
-    }
-}
-
-/// Upgrades the leader's URL to `https://` if `asked` uses TLS. A node in permissive mode
-/// advertises `http://`, and following that would send the token in plaintext.
-pub fn as_secure_as(asked: &str, leader: String) -> String {
-    match leader.strip_prefix("http://") {
-        Some(rest) if asked.starts_with("https://") => format!("https://{rest}"),
-        _ => leader,
-    }
-}
-
-/// Validates an `http://host:port` or `https://host:port` URL and strips trailing slashes.
-pub fn address(text: &str) -> Result<String, ClientError> {
-    let trimmed = text.trim_end_matches('/');
-    let is_http = trimmed.parse::<http::Uri>().is_ok_and(|uri| {
-        matches!(uri.scheme_str(), Some("http" | "https"))
-            && uri.host().is_some()
-            && uri.path() == "/"
-    });
-    if is_http {
-        Ok(trimmed.to_owned())
-    } else {
-        Err(ClientError::InvalidAddress(text.to_owned()))
     }
 }
 

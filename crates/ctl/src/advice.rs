@@ -21,6 +21,10 @@ pub(crate) fn explain(error: &anyhow::Error) -> String {
         parts.push(format!("cannot verify the node's certificate: {defect}"));
         return parts.join(": ");
     }
+    if let Some(rejection) = dmq_api::certificates::explain_rejection(failure) {
+        parts.push(rejection.to_owned());
+        return parts.join(": ");
+    }
     let cause = error.root_cause().to_string();
     parts.push(match failure {
         ClientError::Deadline { .. } => {
@@ -55,8 +59,11 @@ fn advice(failure: &ClientError, cause: &str) -> Option<&'static str> {
 
 fn of_problem(problem: &Problem) -> Option<&'static str> {
     Some(match &*problem.code {
-        "UNAUTHENTICATED" => "Provide a valid token with DMQ_TOKEN or --token-file.",
-        "FORBIDDEN" => "Use the token of an account that has the required role.",
+        "UNAUTHENTICATED" => {
+            "Provide a valid token with DMQ_TOKEN or --token-file, or an account's client \
+             certificate with --cert-file and --key-file."
+        }
+        "FORBIDDEN" => "Use the token or certificate of an account that has the required role.",
         "UNKNOWN_TOPIC_OR_PARTITION" => "Run `topics list` to see the existing topics.",
         "TOPIC_ALREADY_EXISTS" => "Choose another name, or add --if-not-exists.",
         "INVALID_REPLICATION_FACTOR" => {

@@ -3,9 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
-use dmq_api::client::{Client, address, as_secure_as, http_builder, trusting};
-use dmq_api::rest::PREFIX;
+use dmq_api::client::{Client, as_secure_as, http_builder, normalize_address};
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
 use futures::StreamExt as _;
@@ -28,8 +26,8 @@ const GRACE: Duration = Duration::from_millis(250);
 pub(crate) struct Access {
     pub(crate) urls: Vec<String>,
     pub(crate) token: Option<String>,
-    /// Trusted CA certificates in PEM format.
-    pub(crate) ca_pem: Option<String>,
+    /// The trusted CAs and the client certificate, for HTTPS.
+    pub(crate) tls: Option<rustls::ClientConfig>,
     /// The host name that resolves to a local port-forward. If set, no other address of the quorum
     /// is reachable.
     pub(crate) forwarded_host: Option<String>,
@@ -92,6 +90,11 @@ impl Connection {
             known,
             options,
         })
+    }
+
+    /// Returns the URLs that the voters advertise.
+    pub(crate) fn voter_urls(&self) -> impl Iterator<Item = String> {
+        urls(&self.url, &self.first)
     }
 
     /// Switches to the node chosen by [`node_to_watch`], if any.
@@ -194,29 +197,8 @@ impl Connection {
 }
 
 /// Normalises a user-supplied address by adding a missing scheme and stripping the API path.
-pub(crate) fn normalize_url(text: &str, has_ca: bool) -> anyhow::Result<String> {
-    let url = text
-        .trim()
-        .trim_end_matches('/')
-        .trim_end_matches(PREFIX)
-        .to_ascii_lowercase();
-    let scheme = match (url.contains("://"), has_ca) {
-        (true, _) => "",
-        (false, true) => "https://",
-        (false, false) => "http://",
-    };
-    ensure!(
-        has_ca || !url.starts_with("https:"),
-        "{url}: HTTPS requires a CA certificate; pass it with --ca-file"
-    );
-    let port = url
-        .rsplit_once(':')
-        .and_then(|(_, port)| port.parse::<u64>().ok());
-    ensure!(
-        port.is_none_or(|port| (1..=65_535).contains(&port)),
-        "{url}: the port must be between 1 and 65535"
-    );
-    Ok(address(&format!("{scheme}{url}"))?)
+pub(crate) fn normalize_url(text: &str, is_tls: bool) -> anyhow::Result<String> {
+    Ok(normalize_address(text, is_tls)?)
 }
 
 fn is_from(response: &Value, quorum: &QuorumResponse, node: u32) -> bool {
@@ -234,8 +216,8 @@ fn urls(asked: &str, quorum: &QuorumResponse) -> impl Iterator<Item = String> {
 
 fn client(access: &Access) -> anyhow::Result<Client> {
     let mut http = http_builder();
-    if let Some(ca_pem) = &access.ca_pem {
-        http = http.tls_backend_preconfigured(trusting(ca_pem.as_bytes()).context("--ca-file")?);
+    if let Some(tls) = &access.tls {
+        http = http.tls_backend_preconfigured(tls.clone());
     }
     if let Some(host) = &access.forwarded_host {
         http = http.resolve(host, (Ipv4Addr::LOCALHOST, 0).into());
@@ -275,26 +257,5 @@ mod tests {
         let view = crate::commands::quorum::tests::view();
         let found: Vec<String> = urls("https://given:1", &view).collect();
         assert_eq!(found, ["https://node:8080"]);
-    }
-
-    #[test]
-    fn user_supplied_addresses_are_normalised() {
-        for typed in [
-            "node:80",
-            " HTTP://Node:80/\r",
-            "http://node:80/api/v1/metadata/",
-        ] {
-            assert_eq!(normalize_url(typed, false).unwrap(), "http://node:80");
-        }
-        assert_eq!(normalize_url("node:80", true).unwrap(), "https://node:80");
-        for invalid in [
-            "https://node:80",
-            "ftp://node",
-            "node/topics",
-            "a b",
-            "node:80800",
-        ] {
-            assert!(normalize_url(invalid, false).is_err(), "{invalid}");
-        }
     }
 }

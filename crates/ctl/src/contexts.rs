@@ -7,6 +7,8 @@ use std::{env, fs};
 
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
+use dmq_api::accounts::generated_token;
+use dmq_api::client::TlsFlags;
 use serde::{Deserialize, Serialize};
 
 use crate::connect::{Access, normalize_url};
@@ -21,7 +23,7 @@ const URL_DEFAULT: &str = "localhost:8080";
 pub(crate) enum Command {
     /// List contexts.
     List,
-    /// Save --url, --token-file and --ca-file as a named context.
+    /// Save --url, --token-file, --ca-file, --cert-file and --key-file as a named context.
     Set { name: String },
     /// Switch to a context.
     Use { name: String },
@@ -36,7 +38,7 @@ struct File {
     contexts: BTreeMap<String, Context>,
 }
 
-/// Stores the path of the token file instead of the token, so the contexts file holds no secrets.
+/// Stores only the paths of the token and the key, so the contexts file holds no secrets.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct Context {
@@ -45,11 +47,15 @@ struct Context {
     token_file: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
     ca_file: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cert_file: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_file: Option<PathBuf>,
 }
 
 /// Resolves the connection settings. Flags take precedence over the environment, which takes
-/// precedence over the current context. The current context's token is never sent to an address
-/// from a flag or the environment.
+/// precedence over the current context. The current context's token and certificate are never sent
+/// to an address from a flag or the environment.
 pub(crate) fn access(target: &Target) -> anyhow::Result<Access> {
     let inherited = |name| variable(name).filter(|_| target.context.is_none());
     let mut context = match (&target.context, inherited("DMQ_URL")) {
@@ -63,11 +69,11 @@ pub(crate) fn access(target: &Target) -> anyhow::Result<Access> {
         None => context.token_file.as_deref().map(token).transpose()?,
         inherited => inherited,
     };
-    let ca_pem = context.ca_file.as_deref().map(read).transpose()?;
+    let urls = context.normalized_urls()?;
     Ok(Access {
-        urls: context.normalized_urls()?,
+        tls: context.tls().load(&urls)?,
+        urls,
         token,
-        ca_pem,
         forwarded_host: None,
     })
 }
@@ -173,6 +179,8 @@ impl Context {
         for (own, flag) in [
             (&mut self.token_file, &target.token_file),
             (&mut self.ca_file, &target.ca_file),
+            (&mut self.cert_file, &target.cert_file),
+            (&mut self.key_file, &target.key_file),
         ] {
             if let Some(file) = flag {
                 *own = Some(absolute(file)?);
@@ -181,10 +189,18 @@ impl Context {
         Ok(())
     }
 
+    fn tls(&self) -> TlsFlags {
+        TlsFlags {
+            ca_file: self.ca_file.clone(),
+            cert_file: self.cert_file.clone(),
+            key_file: self.key_file.clone(),
+        }
+    }
+
     fn normalized_urls(&self) -> anyhow::Result<Vec<String>> {
         let given = self.urls.iter().filter(|url| !url.trim().is_empty());
         let urls = given
-            .map(|url| normalize_url(url, self.ca_file.is_some()))
+            .map(|url| normalize_url(url, self.tls().is_set()))
             .collect::<anyhow::Result<Vec<_>>>()?;
         ensure!(
             !urls.is_empty(),
@@ -201,16 +217,18 @@ fn path() -> Option<PathBuf> {
         .map(PathBuf::from)
 }
 
-/// Reads the token from the first line that is neither blank nor a comment.
+/// Reads the token from the first line that is neither blank nor a comment. That line may be the
+/// output of `dmq-metadata token`.
 fn token(file: &Path) -> anyhow::Result<String> {
-    let text = read(file)?;
+    let name = file.display();
+    let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
     let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-    let token = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
-    token
-        .map(str::to_owned)
-        .with_context(|| format!("{} contains no token", file.display()))
-}
-
-fn read(file: &Path) -> anyhow::Result<String> {
-    fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))
+    let line = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
+    let line = line.with_context(|| format!("{name} contains no token"))?;
+    ensure!(
+        !line.starts_with("hash:  sha256:"),
+        "{name} contains the hash of a token, which belongs in auth.file; pass the file with the \
+         token itself"
+    );
+    Ok(generated_token(line).unwrap_or(line).to_owned())
 }

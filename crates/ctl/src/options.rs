@@ -14,9 +14,15 @@ pub(crate) struct Target {
     #[arg(long, value_name = "FILE", global = true)]
     #[arg(help = "File containing a bearer token (or set DMQ_TOKEN to the token itself)")]
     pub(crate) token_file: Option<PathBuf>,
-    /// CA certificates for verifying the nodes over HTTPS.
+    /// CA certificates for verifying the nodes over HTTPS, instead of the system trust store.
     #[arg(long, value_name = "FILE", global = true)]
     pub(crate) ca_file: Option<PathBuf>,
+    /// Client certificate in PEM format, followed by any intermediates.
+    #[arg(long, value_name = "FILE", global = true)]
+    pub(crate) cert_file: Option<PathBuf>,
+    /// Private key of the client certificate, unless --cert-file contains it.
+    #[arg(long, value_name = "FILE", global = true)]
+    pub(crate) key_file: Option<PathBuf>,
     /// Use this context, ignoring `DMQ_URL` and `DMQ_TOKEN`.
     #[arg(long, value_name = "NAME", global = true)]
     pub(crate) context: Option<String>,

@@ -290,7 +290,7 @@ pub struct BackupArgs {
     /// Backup file to write
     pub file: PathBuf,
     /// Address of any node's REST port, as a URL or as host:port
-    #[arg(long, default_value = "localhost:8080")]
+    #[arg(long, default_value = "http://localhost:8080")]
     pub url: String,
     /// File containing an admin token, which can also be set in `DMQ_TOKEN`; required unless the
     /// node is on this machine or accepts the client certificate

@@ -12,6 +12,10 @@ use crate::rest::security::clean_pem;
 /// # Errors
 /// [`ClientError::InvalidAuthorities`] if `pem` contains no certificates or an invalid one.
 pub fn trusting(pem: &[u8]) -> Result<ClientConfig, ClientError> {
+    roots(pem).map(settings)
+}
+
+pub(super) fn roots(pem: &[u8]) -> Result<RootCertStore, ClientError> {
     let mut roots = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(&clean_pem(pem)) {
         let added = certificate.ok().and_then(|one| roots.add(one).ok());
@@ -20,7 +24,7 @@ pub fn trusting(pem: &[u8]) -> Result<ClientConfig, ClientError> {
     if roots.is_empty() {
         return Err(ClientError::InvalidAuthorities);
     }
-    Ok(settings(roots))
+    Ok(roots)
 }
 
 /// Returns the base builder for all HTTP clients, with no proxy and no trusted CAs. `reqwest` is
@@ -32,7 +36,7 @@ pub fn http_builder() -> reqwest::ClientBuilder {
         .tls_backend_preconfigured(tls)
 }
 
-fn settings(roots: RootCertStore) -> ClientConfig {
+pub(super) fn settings(roots: RootCertStore) -> ClientConfig {
     // Only one crypto provider is compiled in, so rustls selects it automatically.
     ClientConfig::builder()
         .with_root_certificates(roots)

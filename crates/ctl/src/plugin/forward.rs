@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
+use dmq_api::client::trusting;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{self, annotation, key, label};
@@ -108,10 +109,11 @@ impl Forwarder<'_> {
         } else {
             format!("http://127.0.0.1:{local}")
         };
+        let tls = ca_pem.map(|pem| trusting(pem.as_bytes())).transpose();
         let access = Access {
             urls: vec![url],
             token,
-            ca_pem,
+            tls: tls.context("cannot load the quorum's client CA")?,
             forwarded_host: Some(host),
         };
         Ok((Connection::open(&access, self.options).await?, child))

@@ -326,6 +326,12 @@ fn tokens(content: &[u8]) -> impl Iterator<Item = &[u8]> {
     text.split(|&byte| byte == b'\n')
         .map(<[u8]>::trim_ascii)
         .filter(|line| !line.is_empty())
+        // Clients send only the token from a file that holds the output of `dmq-metadata token`.
+        .flat_map(|line| {
+            let text = std::str::from_utf8(line).ok();
+            let generated = text.and_then(dmq_api::accounts::generated_token);
+            generated.map(str::as_bytes).into_iter().chain([line])
+        })
 }
 
 fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {

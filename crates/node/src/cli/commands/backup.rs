@@ -1,13 +1,11 @@
 //! The `backup` command: saves a fresh snapshot of a running node to a file for `restore`.
 
-use std::fs::File;
-use std::io::{self, Write};
 use std::path::Path;
 
-use dmq_api::client::{Client, ClientError, SnapshotDownload};
-use dmq_log::{Disk, FileDisk};
+use dmq_api::certificates::{explain, explain_rejection};
+use dmq_api::client::{BackupError, BackupFile, Client, ClientError, TlsFlags, normalize_address};
+use dmq_log::FileDisk;
 use dmq_replica::Backup;
-use tempfile::NamedTempFile;
 
 use super::print;
 use crate::cli::{BackupArgs, progress};
@@ -16,78 +14,71 @@ use crate::rest::auth;
 
 /// Downloads a snapshot to a temporary file, verifies it, and only then renames it into place.
 pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {
-    reject_existing(args)?;
-    let client = client(args)?;
-    let directory = match args.file.parent() {
-        Some(directory) if !directory.as_os_str().is_empty() => directory,
-        _ => Path::new("."),
+    let (client, url) = client(args)?;
+    let not_saved = |error: BackupError| match error {
+        BackupError::Exists(_) => usage(error),
+        _ => Failure::failed(error),
     };
-    let part = tempfile::Builder::new()
-        .suffix(".part")
-        .tempfile_in(directory);
-    let mut part = part.map_err(|error| cannot_write(&args.file, &error))?;
+    let file = BackupFile::create(&args.file, args.force).map_err(not_saved)?;
     let line = progress::step("1/3 taking a snapshot");
-    let download = client.snapshot_of(&args.url).await;
+    let download = client.snapshot_of(&url).await;
     drop(line);
-    let download = download.map_err(|error| request_failed(&args.url, &error))?;
-    fill(part.as_file_mut(), download, &args.file).await?;
+    let download = download.map_err(|error| request_failed(&url, &error))?;
+    let total = download.head().map_or(0, |head| head.bytes);
+    let line = progress::bytes("2/3 downloading", total);
+    let verified = file.fill(download, |bytes| line.inc(bytes)).await;
+    drop(line);
+    let verified = verified.map_err(not_saved)?;
     let backup = progress::during("3/3 verifying the backup", || {
-        Backup::read(&FileDisk, part.path())
+        Backup::read(&FileDisk, verified.temporary_path())
     })
     .map_err(Failure::failed)?;
-    place(part, args)
-        .and_then(|()| FileDisk.sync_dir(directory))
-        .map_err(|error| cannot_write(&args.file, &error))?;
+    verified.persist().map_err(not_saved)?;
     print_summary(&args.file, &backup)
 }
 
-fn reject_existing(args: &BackupArgs) -> Result<(), Failure> {
-    if args.force || !args.file.exists() {
-        return Ok(());
+/// Returns a client and the node's URL.
+fn client(args: &BackupArgs) -> Result<(Client, String), Failure> {
+    let tls = TlsFlags {
+        ca_file: args.ca_file.clone(),
+        cert_file: args.cert_file.clone(),
+        key_file: args.key_file.clone(),
+    };
+    let url = normalize_address(&args.url, tls.is_set()).map_err(usage)?;
+    let mut client = Client::new([&url]).map_err(usage)?;
+    if let Some(config) = tls.load(std::slice::from_ref(&url)).map_err(usage)? {
+        client = client.with_tls(config).map_err(usage)?;
     }
-    let file = args.file.display();
-    let message =
-        format!("{file} already exists; choose another name or add --force to overwrite it");
-    Err(Failure::new(Exit::Usage, message))
+    if let Some(token) = token(args)? {
+        client = client.with_token(&token).map_err(usage)?;
+    }
+    Ok((client, url))
 }
 
-fn client(args: &BackupArgs) -> Result<Client, Failure> {
-    let usage = |error: ClientError| Failure::new(Exit::Usage, error);
-    let mut client = Client::new([&args.url]).map_err(usage)?;
-    if let Some(file) = &args.ca_file {
-        let unusable = |reason: String| {
-            Failure::new(
-                Exit::Usage,
-                format!("--ca-file={}: {reason}", file.display()),
-            )
-        };
-        let pem = std::fs::read(file).map_err(|error| unusable(error.to_string()))?;
-        let tls = dmq_api::client::trusting(&pem).map_err(|error| unusable(error.to_string()))?;
-        client = client.with_tls(tls).map_err(usage)?;
-    } else if args.url.starts_with("https:") {
-        let message = format!(
-            "--url={}: HTTPS requires a CA certificate; pass it with --ca-file",
-            args.url
-        );
-        return Err(Failure::new(Exit::Usage, message));
-    }
+fn token(args: &BackupArgs) -> Result<Option<String>, Failure> {
     let Some(file) = &args.token_file else {
-        return Ok(client);
+        let token = std::env::var("DMQ_TOKEN").ok();
+        return Ok(token.filter(|token| !token.trim().is_empty()));
     };
-    let token = auth::first_token(file).map_err(|reason| {
-        let message = format!("--token-file={}: {reason}", file.display());
-        Failure::new(Exit::Usage, message)
-    })?;
-    client.with_token(&token).map_err(usage)
+    auth::first_token(file)
+        .map(Some)
+        .map_err(|reason| usage(format!("--token-file={}: {reason}", file.display())))
+}
+
+fn usage(message: impl std::fmt::Display) -> Failure {
+    Failure::new(Exit::Usage, message)
 }
 
 fn request_failed(url: &str, error: &ClientError) -> Failure {
+    let known = explain(error).or_else(|| explain_rejection(error));
+    let cause = known.map_or_else(|| root_cause(error), str::to_owned);
     let advice = match error.problem() {
-        Some(problem) if problem.status == 401 => "; pass an admin token with --token-file",
+        Some(problem) if problem.status == 401 => {
+            "; pass an admin token with --token-file or DMQ_TOKEN"
+        }
+        None if cause.contains("UnknownIssuer") => "; pass the node's CA with --ca-file",
         _ => "",
     };
-    let cause =
-        dmq_api::certificates::explain(error).map_or_else(|| root_cause(error), str::to_owned);
     Failure::failed(format!("{url}: {cause}{advice}"))
 }
 
@@ -114,38 +105,4 @@ pub(super) fn print_summary(file: &Path, backup: &Backup) -> Result<(), Failure>
         count("brokers"),
         info.file_bytes,
     ))
-}
-
-async fn fill(file: &mut File, mut download: SnapshotDownload, name: &Path) -> Result<(), Failure> {
-    let interrupted = |error| {
-        let cause = root_cause(&error);
-        Failure::failed(format!(
-            "the download was interrupted ({cause}); run the backup again"
-        ))
-    };
-    let line = progress::bytes(
-        "2/3 downloading",
-        download.head().map_or(0, |head| head.bytes),
-    );
-    while let Some(piece) = download.next().await.map_err(interrupted)? {
-        line.inc(piece.len() as u64);
-        file.write_all(&piece)
-            .map_err(|error| cannot_write(name, &error))?;
-    }
-    file.sync_all().map_err(|error| cannot_write(name, &error))
-}
-
-/// Renames the temporary file into place. Without `--force`, fails if the destination was created
-/// in the meantime.
-fn place(part: NamedTempFile, args: &BackupArgs) -> io::Result<()> {
-    if args.force {
-        part.persist(&args.file)?;
-    } else {
-        part.persist_noclobber(&args.file)?;
-    }
-    Ok(())
-}
-
-fn cannot_write(file: &Path, error: &io::Error) -> Failure {
-    Failure::failed(format!("cannot write {}: {error}", file.display()))
 }

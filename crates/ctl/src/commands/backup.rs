@@ -1,0 +1,90 @@
+//! The `backup` subcommand: saves a fresh snapshot to a file for `dmq-metadata restore`.
+
+use std::path::PathBuf;
+
+use anyhow::{Context as _, bail, ensure};
+use dmq_api::client::{BackupFile, ClientError, SnapshotDownload};
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use serde_json::json;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::connect::Connection;
+use crate::output::{Format, line};
+
+#[derive(clap::Args)]
+pub(crate) struct Command {
+    /// Backup file to write. Only its owner can read it.
+    file: PathBuf,
+    /// Overwrite the file if it exists.
+    #[arg(long)]
+    force: bool,
+}
+
+impl Command {
+    /// Runs the command. Handles SIGTERM and SIGINT so that the temporary file is deleted on exit.
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let mut terminated = signal(SignalKind::terminate())?;
+        let mut interrupted = signal(SignalKind::interrupt())?;
+        tokio::select! {
+            result = Box::pin(self.save(connection, format)) => result,
+            _ = terminated.recv() => bail!("terminated; no backup was written"),
+            _ = interrupted.recv() => bail!("interrupted; no backup was written"),
+        }
+    }
+
+    async fn save(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let file = BackupFile::create(&self.file, self.force)?;
+        let download = request(connection).await?;
+        let style =
+            ProgressStyle::with_template("downloading {wide_bar} {bytes} of {total_bytes}")?;
+        let bar = ProgressBar::new(download.head().map_or(0, |head| head.bytes))
+            .with_style(style)
+            .with_finish(ProgressFinish::AndClear);
+        let verified = file.fill(download, |bytes| bar.inc(bytes)).await?;
+        drop(bar);
+        let (head, name) = (verified.persist()?, self.file.display().to_string());
+        let saved = json!({
+            "file": name,
+            "clusterId": head.cluster_id,
+            "index": head.index,
+            "term": head.term,
+            "bytes": head.bytes,
+            "sha256": head.sha256,
+        });
+        format.one(&saved, &name, || {
+            line(&format!(
+                "{name}: cluster {}, up to index {} (term {}), bytes: {}, SHA-256: {}",
+                head.cluster_id, head.index, head.term, head.bytes, head.sha256
+            ))
+        })
+    }
+}
+
+/// Requests a snapshot from the node that responded first, and then from the other voters, because
+/// a node that is cut off from the controller cannot take a fresh one.
+async fn request(connection: &Connection) -> anyhow::Result<SnapshotDownload> {
+    let Connection {
+        client, url, first, ..
+    } = connection;
+    let mut result = client.snapshot_of(url).await;
+    let is_denied = |error: &ClientError| {
+        let problem = error.problem();
+        problem.is_some_and(|problem| matches!(problem.status, 401 | 403))
+    };
+    if result.as_ref().is_err_and(|error| !is_denied(error)) {
+        for other in connection.voter_urls().filter(|other| other != url) {
+            if let Ok(download) = client.snapshot_of(&other).await {
+                result = Ok(download);
+                break;
+            }
+        }
+    }
+    let download = result.with_context(|| format!("cannot take a snapshot at {url}"))?;
+    let head = download.head();
+    ensure!(
+        head.is_none_or(|head| head.cluster_id == first.cluster_id),
+        "the snapshot does not belong to cluster {}; check the members' advertised URLs",
+        first.cluster_id
+    );
+    Ok(download)
+}
