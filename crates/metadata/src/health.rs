@@ -58,15 +58,18 @@ impl Partition {
         worst.unwrap_or(InSync)
     }
 
-    /// Whether the ISR is smaller than the replica set. As in Kafka, replicas being added by a
-    /// reassignment are not required, and one that is in sync makes up for one that is not.
+    /// See [`is_under_replicated`].
     pub fn is_under_replicated(&self) -> bool {
         let reassignment = self.reassignment.as_ref();
-        self.isr.len()
-            < reassignment.map_or(self.replicas.len(), |reassignment| {
-                reassignment.original.len()
-            })
+        let original = reassignment.map_or(&self.replicas, |reassignment| &reassignment.original);
+        is_under_replicated(self.isr.len(), original.len())
     }
+}
+
+/// Whether the ISR is smaller than the replica set before any reassignment. As in Kafka, replicas
+/// being added are not required, and one that is in sync makes up for one that is not.
+pub const fn is_under_replicated(in_sync: usize, original_replicas: usize) -> bool {
+    in_sync < original_replicas
 }
 
 impl Image {

@@ -71,7 +71,7 @@ pub use directories::Directories;
 pub use envelope::Envelope;
 pub use group::Group;
 pub use hash::row_hash;
-pub use health::{PartitionState, StateCounts};
+pub use health::{PartitionState, StateCounts, is_under_replicated};
 pub use ids::*;
 pub use image::{Brokers, ConfigSource, Counts, DescribedConfig, Image};
 pub use names::{

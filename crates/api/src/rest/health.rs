@@ -77,9 +77,9 @@ impl<'de> Deserialize<'de> for PartitionStatus {
 fn inferred_state(row: &TopicPartition) -> PartitionState {
     let partition = &row.partition;
     let (adding, removing) = (&partition.adding_replicas, &partition.removing_replicas);
-    if partition.leader_id.is_none() {
+    if partition.is_offline() {
         PartitionState::Offline
-    } else if partition.isr.len() + adding.len() < partition.replicas.len() {
+    } else if partition.is_under_replicated() {
         PartitionState::UnderReplicated
     } else if !adding.is_empty() || !removing.is_empty() {
         PartitionState::Reassigning
