@@ -177,7 +177,9 @@ async fn secure_node() -> anyhow::Result<(Quorum, Shell, String)> {
     node.set("auth.file", &path("accounts.yaml"));
     node.set("auth.admin-token-file", &path("admin.txt"));
     node.start()?;
-    node.wait_until_ready().await?;
+    // The REST port has no readiness probe while there is a management port.
+    let list = "dmqctl topics list --ca-file ca.pem --token-file token";
+    wait_for_output(&shell, list, &["No topics found"]).await?;
     Ok((quorum, shell, format!("127.0.0.1:{management}")))
 }
 
