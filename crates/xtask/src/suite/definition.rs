@@ -31,7 +31,7 @@ pub(super) enum Need {
     Curl,
     /// `jq`, for the commands in the guides.
     Jq,
-    /// `openssl`, for the commands in the security guide.
+    /// `openssl`, for creating test certificates.
     Openssl,
     /// The pinned Helm version that the charts are tested with.
     Helm,

@@ -205,7 +205,7 @@ pub(super) const SUITES: [Suite; 24] = [
     Suite {
         name: "page",
         about: "the web UI in a real browser, compared with the REST API",
-        needs: &[Need::Server, Need::Memory, Need::Browser],
+        needs: &[Need::Server, Need::Memory, Need::Browser, Need::Openssl],
         long: Form::whole(120),
         shows_output: true,
         threads: Some(1),

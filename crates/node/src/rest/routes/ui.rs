@@ -7,10 +7,19 @@ use http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTE
 
 use crate::rest::state::App;
 
-const SCRIPT: &str = "text/javascript; charset=utf-8";
+/// Expands to the entry of a JavaScript module in [`FILES`].
+macro_rules! script {
+    ($name:literal) => {
+        (
+            concat!("/page/", $name),
+            "text/javascript; charset=utf-8",
+            include_str!(concat!("ui/", $name)),
+        )
+    };
+}
 
 /// Path, media type and content.
-const FILES: [(&str, &str, &str); 5] = [
+const FILES: [(&str, &str, &str); 23] = [
     (
         "/",
         "text/html; charset=utf-8",
@@ -21,9 +30,27 @@ const FILES: [(&str, &str, &str); 5] = [
         "text/css; charset=utf-8",
         include_str!("ui/style.css"),
     ),
-    ("/page/main.js", SCRIPT, include_str!("ui/main.js")),
-    ("/page/views.js", SCRIPT, include_str!("ui/views.js")),
-    ("/page/dom.js", SCRIPT, include_str!("ui/dom.js")),
+    script!("api.js"),
+    script!("chart.js"),
+    script!("dom.js"),
+    script!("format.js"),
+    script!("login.js"),
+    script!("main.js"),
+    script!("navigation.js"),
+    script!("pager.js"),
+    script!("poll.js"),
+    script!("route.js"),
+    script!("states.js"),
+    script!("verdict.js"),
+    script!("views/brokers.js"),
+    script!("views/events.js"),
+    script!("views/members.js"),
+    script!("views/overview.js"),
+    script!("views/partitions.js"),
+    script!("views/reassignments.js"),
+    script!("views/settings.js"),
+    script!("views/topics.js"),
+    script!("widgets.js"),
 ];
 
 /// Content security policy that blocks third-party resources and stops scripts from turning strings

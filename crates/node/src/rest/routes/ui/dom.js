@@ -1,40 +1,98 @@
-// DOM helpers. Strings are always inserted as text nodes, so names cannot inject HTML.
+// Builds and updates the DOM. Strings always become text nodes, so names cannot inject HTML.
 
-export const byId = (id) => document.getElementById(id);
+/** @typedef {Node | string} Child */
 
-export function element(tag, properties, ...children) {
-  const made = Object.assign(document.createElement(tag), properties);
-  made.append(...children);
+/** @param {string} id */
+export const byId = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
+
+/**
+ * Creates an element. A `data-key` attribute identifies it among its siblings across updates.
+ * @param {string} tag
+ * @param {Record<string, string | number | undefined>} attributes
+ * @param {Child[]} children
+ */
+export function element(tag, attributes, ...children) {
+  const made = document.createElement(tag);
+  for (const [name, value] of Object.entries(attributes)) {
+    if (value !== undefined) setAttribute(made, name, String(value));
+  }
+  made.append(...children.filter((child) => child !== ""));
   return made;
 }
 
-// Replaces only the children that changed, so text selection and keyboard focus survive an update.
+/**
+ * @param {HTMLElement} target
+ * @param {string} name
+ * @param {string} value
+ */
+function setAttribute(target, name, value) {
+  // The content security policy blocks the style attribute, but not the style object.
+  if (name === "style") target.style.cssText = value;
+  else target.setAttribute(name, value);
+}
+
+/**
+ * Gives an element new content. Nodes are updated in place, so that focus, scroll positions and
+ * selected text survive.
+ * @param {string} id
+ * @param {Child[]} children
+ */
 export function fill(id, ...children) {
-  const parent = byId(id);
-  const focused = parent.contains(document.activeElement) ? document.activeElement : null;
-  const next = [...element("div", {}, ...children.filter((child) => child !== "")).childNodes];
-  next.forEach((child, at) => {
-    const old = parent.childNodes[at];
-    if (!old) parent.append(child);
-    else if (!old.isEqualNode(child)) old.replaceWith(child);
+  patchChildren(byId(id), element("div", {}, ...children));
+}
+
+/**
+ * @param {Node} node
+ * @param {number} at
+ */
+function keyOf(node, at) {
+  const key = node instanceof HTMLElement ? node.dataset.key : undefined;
+  return key === undefined ? `${node.nodeName} at ${at}` : `${node.nodeName} is ${key}`;
+}
+
+/**
+ * @param {Node} parent
+ * @param {Node} model
+ */
+function patchChildren(parent, model) {
+  const unused = new Map([...parent.childNodes].map((node, at) => [keyOf(node, at), node]));
+  const wanted = [...model.childNodes].map((node, at) => {
+    const old = unused.get(keyOf(node, at));
+    unused.delete(keyOf(node, at));
+    return old ? patch(old, node) : node;
   });
-  while (parent.childNodes.length > next.length) parent.lastChild.remove();
-  if (focused && !focused.isConnected) {
-    [...parent.querySelectorAll("a")].find((link) => link.href === focused.href)?.focus({ preventScroll: true });
+  for (const node of unused.values()) node.remove();
+  wanted.forEach((node, at) => {
+    if (parent.childNodes[at] === node) return;
+    // Moving a node drops its focus and selection, so its siblings move around it instead.
+    if (!isInUse(node)) parent.insertBefore(node, parent.childNodes[at] ?? null);
+    else while (parent.childNodes[at] !== node) parent.childNodes[at].remove();
+  });
+  while (parent.childNodes.length > wanted.length) parent.lastChild?.remove();
+}
+
+/** @param {Node} node */
+function isInUse(node) {
+  const selected = getSelection()?.anchorNode ?? null;
+  return node.isConnected && (node.contains(document.activeElement) || node.contains(selected));
+}
+
+/**
+ * @param {ChildNode} node
+ * @param {ChildNode} model
+ */
+function patch(node, model) {
+  if (node.isEqualNode(model)) return node;
+  if (node instanceof HTMLElement && model instanceof HTMLElement) {
+    for (const { name, value } of model.attributes) {
+      if (node.getAttribute(name) !== value) setAttribute(node, name, value);
+    }
+    for (const name of node.getAttributeNames()) {
+      if (!model.hasAttribute(name)) node.removeAttribute(name);
+    }
+    patchChildren(node, model);
+  } else {
+    node.nodeValue = model.nodeValue;
   }
+  return node;
 }
-
-// Each cell inherits the alignment of its column heading.
-export function fillTable(id, rows) {
-  const headings = byId(id).parentNode.tHead.rows[0].cells;
-  const cell = (content, at) => element("td", { className: headings[at].className }, content ?? "–");
-  fill(id, ...rows.map((row) => element("tr", {}, ...row.map(cell))));
-}
-
-export function fillList(id, facts) {
-  const pair = ([name, value]) => element("div", {}, element("dt", {}, name), element("dd", {}, value));
-  fill(id, ...Object.entries(facts).map(pair));
-}
-
-// `tone` is "good", "warn" or "bad".
-export const toned = (tone, text) => element("span", { className: tone }, text);

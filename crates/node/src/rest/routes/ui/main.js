@@ -1,99 +1,115 @@
-// Polls the node every second, and immediately after user input. URLs are relative, so the UI works
-// behind a proxy.
+// Keeps the verdict and the current view up to date. They are polled separately, so that a slow
+// scan of the partitions never delays the verdict.
 
-import { byId } from "./dom.js";
-import { verdictOf, showEvents, showMetadata, showQuorum, showTopic, showVerdict } from "./views.js";
+import { ApiError, get, metadataReader } from "./api.js";
+import { byId, fill } from "./dom.js";
+import { admit, askForToken, handleLogin, isSigningIn } from "./login.js";
+import { arrive, handleNavigation } from "./navigation.js";
+import { poll } from "./poll.js";
+import { currentRoute, hashOf, viewOf } from "./route.js";
+import { showVerdict, verdictOf } from "./verdict.js";
+import { brokerView, brokersView } from "./views/brokers.js";
+import { overview } from "./views/overview.js";
+import { partitionsView } from "./views/partitions.js";
+import { reassignmentsView } from "./views/reassignments.js";
+import { settingsView } from "./views/settings.js";
+import { topicView, topicsView } from "./views/topics.js";
 
-const POLL_INTERVAL_MS = 1000;
-const TIMEOUT_MS = 10000;
+/** @import { Read } from "./api.js" */
+/** @import { Child } from "./dom.js" */
+/** @import { Route } from "./route.js" */
+/** @import { Status } from "./types.js" */
+/** @typedef {(route: Route, read: Read, status: Status) => Promise<Child[]>} View */
 
-// The metadata currently displayed, and the inputs it was fetched for.
-let shown = {};
-// Triggers the next poll early.
-let wake = () => {};
+/** A verdict that is older than this is withdrawn, even if no request has failed yet. */
+const VERDICT_MAX_AGE_MS = 5000;
+const NO_RESPONSE = "This node is not responding.";
 
-async function follow() {
-  for (;;) {
-    const woken = new Promise((resolve) => (wake = resolve));
-    const began = performance.now();
-    if (!document.hidden && byId("login").hidden) await refresh().catch(showFailure);
-    // Back off if the node is slow to respond.
-    setTimeout(wake, Math.min(Math.max(POLL_INTERVAL_MS, 4 * (performance.now() - began)), TIMEOUT_MS));
-    await woken;
+/** @type {Map<string, View>} */
+const VIEWS = new Map(
+  Object.entries({
+    brokers: brokersView,
+    broker: brokerView,
+    topics: topicsView,
+    topic: topicView,
+    partitions: partitionsView,
+    reassignments: reassignmentsView,
+    settings: settingsView,
+  }),
+);
+
+/** @type {Status | undefined} */
+let status;
+/** Why `status` is out of date, or empty if it is current. */
+let statusFailure = "";
+/** Why the view is out of date, or empty if it is current. */
+let viewFailure = "";
+/** The hash of the route whose data is on the screen. */
+let renderedHash = "";
+let expiry = 0;
+
+function showBanner() {
+  if (isSigningIn()) return;
+  byId("view").className = statusFailure || viewFailure ? "stale" : "";
+  if (statusFailure) {
+    const context = "Showing the last known state. The overview links to the other nodes.";
+    showVerdict({ tone: "bad", headline: statusFailure, context: status ? context : "" });
+  } else if (status) {
+    showVerdict(verdictOf(status, viewFailure ? [viewFailure] : []));
   }
 }
 
-async function refresh() {
-  const quorum = await get("quorum");
-  showQuorum(quorum);
-  showEvents((await get("quorum/events")).events);
-  Object.assign(document.querySelector("main"), { hidden: false, className: "" });
-  byId("logout").hidden = !sessionStorage.token;
-  if (quorum.state !== "UNINITIALIZED") await refreshMetadata(quorum);
-  showVerdict(...verdictOf(quorum, shown.summary));
-}
+/** @param {unknown} error */
+const isUnauthenticated = (error) => error instanceof ApiError && error.status === 401;
 
-async function refreshMetadata(quorum) {
-  const search = byId("search").value.trim();
-  const name = new URLSearchParams(location.hash.slice(1)).get("topic") ?? "";
-  const key = JSON.stringify([quorum.directoryId, quorum.appliedIndex, search, name]);
-  if (key === shown.key) return;
-  const [summary, brokers, topic] = await Promise.all([get(`summary?${new URLSearchParams({ search })}`), get("brokers"), findTopic(name)]);
-  showMetadata(summary, brokers, search);
-  showTopic(name, topic);
-  if (name && name !== shown.name) byId("topic-name").focus();
-  if (!name && shown.name) [...byId("topics").querySelectorAll("a")].find((link) => link.text === shown.name)?.focus();
-  shown = { key, summary, name };
-}
-
-async function findTopic(name) {
-  if (!name) return null;
-  return get(`topics/${encodeURIComponent(name)}`).catch((error) => ([404, 422].includes(error.status) ? null : Promise.reject(error)));
-}
-
-async function get(path) {
-  const headers = sessionStorage.token ? { Authorization: `Bearer ${sessionStorage.token}` } : {};
-  headers.Accept = "application/vnd.dmq.v1+json";
-  const response = await fetch(`api/v1/metadata/${path}`, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
-  const body = await response.json();
-  if (!response.ok) throw Object.assign(new Error(body.detail ?? response.statusText), { status: response.status });
-  return body;
-}
-
-function showFailure(error) {
-  if (error.status === 401) return askForToken(sessionStorage.token ? "Invalid token." : "This node requires a token.");
-  if (error.status) return showVerdict("bad", `Request failed: ${error.message}`);
-  document.querySelector("main").className = "stale";
-  showVerdict("bad", "This node is not responding. Showing the last known state. Use the links under Members to open another node.");
-}
-
-function askForToken(why) {
-  sessionStorage.removeItem("token");
-  showVerdict("warn", why);
-  document.querySelector("main").hidden = byId("logout").hidden = true;
-  byId("login").hidden = false;
-  byId("token").focus();
-}
-
-byId("login").addEventListener("submit", (event) => {
-  event.preventDefault();
-  // Session storage limits the token to this tab.
-  sessionStorage.token = byId("token").value.trim();
-  event.target.reset();
-  event.target.hidden = true;
-  wake();
-});
-byId("logout").addEventListener("click", () => {
-  sessionStorage.removeItem("token");
-  location.reload();
-});
-addEventListener("keydown", (event) => {
-  if (event.target.tagName === "INPUT" || event.ctrlKey || event.metaKey) return;
-  if (event.key === "Escape" && shown.name) location.hash = "";
-  if (event.key === "/") {
-    event.preventDefault();
-    byId("search").focus();
+async function refreshStatus() {
+  if (isSigningIn()) return;
+  try {
+    // One after the other, so that an invalid token counts as one failed attempt.
+    const quorum = await get("quorum");
+    const health = await get("quorum/health");
+    const isNews = !status || statusFailure !== "";
+    [status, statusFailure] = [{ quorum, health }, ""];
+    clearTimeout(expiry);
+    expiry = setTimeout(expireStatus, VERDICT_MAX_AGE_MS);
+    document.title = `${quorum.clusterId}, node ${quorum.nodeId} · DMQ Metadata`;
+    fill("node", `Cluster ${quorum.clusterId}, served by node ${quorum.nodeId}`);
+    if (!isSigningIn()) admit();
+    if (isNews) wakeView();
+  } catch (error) {
+    if (isUnauthenticated(error)) askForToken();
+    statusFailure = error instanceof ApiError ? `Request failed: ${error.message}` : NO_RESPONSE;
   }
-});
-for (const change of ["input", "hashchange", "visibilitychange"]) addEventListener(change, () => wake());
-follow();
+  showBanner();
+}
+
+function expireStatus() {
+  statusFailure ||= "Waiting for this node to respond.";
+  showBanner();
+}
+
+async function refreshView() {
+  if (!status || statusFailure || isSigningIn()) return;
+  const route = currentRoute();
+  const hash = hashOf(route);
+  try {
+    const view = VIEWS.get(viewOf(route)) ?? overview;
+    const content = await view(route, metadataReader(status.quorum), status);
+    if (hash !== hashOf(currentRoute())) return;
+    fill("view", ...content);
+    arrive(route);
+    [renderedHash, viewFailure] = [hash, ""];
+  } catch (error) {
+    if (isUnauthenticated(error)) return wakeStatus();
+    viewFailure = `Failed to load this view: ${error instanceof Error ? error.message : error}`;
+    // The last known state is useful, but not under another view's address.
+    if (hash !== renderedHash) fill("view");
+  }
+  showBanner();
+}
+
+const wakeView = poll(refreshView, 4);
+const wakeStatus = poll(refreshStatus, 0);
+handleLogin(wakeStatus);
+handleNavigation(wakeView);
+addEventListener("visibilitychange", wakeStatus);

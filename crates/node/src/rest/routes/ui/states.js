@@ -1,0 +1,79 @@
+// Names and colours of states. The server decides which state a partition is in.
+
+import { element } from "./dom.js";
+import { number } from "./format.js";
+import { badge, joined } from "./widgets.js";
+
+/** @import { Broker, Counts, Partition } from "./types.js" */
+/** @import { Tone } from "./widgets.js" */
+
+/**
+ * The partition states other than "in sync", each with its filter in `GET /partitions` and its
+ * count in `GET /summary`.
+ * @type {{state: string, filter: string, count: keyof Counts, label: string, tone: Tone}[]}
+ */
+export const PARTITION_STATES = [
+  {
+    state: "OFFLINE",
+    filter: "offline",
+    count: "offlinePartitions",
+    label: "offline",
+    tone: "bad",
+  },
+  {
+    state: "UNDER_MIN_ISR",
+    filter: "underMinIsr",
+    count: "underMinIsrPartitions",
+    label: "under min ISR",
+    tone: "bad",
+  },
+  {
+    state: "UNDER_REPLICATED",
+    filter: "underReplicated",
+    count: "underReplicatedPartitions",
+    label: "under-replicated",
+    tone: "warn",
+  },
+  {
+    state: "REASSIGNING",
+    filter: "reassigning",
+    count: "reassigningPartitions",
+    label: "reassigning",
+    tone: "info",
+  },
+];
+
+/** @param {Partition} partition */
+export function partitionState({ state }) {
+  const known = PARTITION_STATES.find((entry) => entry.state === state);
+  return known ? badge(known.tone, known.label) : state === "IN_SYNC" ? "in sync" : state;
+}
+
+/** @param {Counts} topic */
+export function topicState(topic) {
+  const badges = PARTITION_STATES.filter(({ count }) => topic[count]).map(
+    ({ count, label, tone }) => badge(tone, `${number(topic[count])} ${label}`),
+  );
+  return badges.length ? element("span", { class: "badges" }, joined(badges, " ")) : "in sync";
+}
+
+/**
+ * Lists what is unusual about a broker, most serious first.
+ * @param {Broker} broker
+ * @returns {[Tone, string][]}
+ */
+export function brokerConditions({ registered, fenced, shuttingDown, cordoned }) {
+  /** @type {[Tone, string][]} */
+  const found = [];
+  if (!registered) found.push(["bad", "not registered"]);
+  else if (fenced) found.push(["bad", "fenced"]);
+  else if (shuttingDown) found.push(["warn", "shutting down"]);
+  if (cordoned) found.push(["info", "cordoned"]);
+  return found;
+}
+
+/** @param {Broker} broker */
+export function brokerState(broker) {
+  const badges = brokerConditions(broker).map(([tone, text]) => badge(tone, text));
+  return badges.length ? joined(badges, " ") : "online";
+}

@@ -1,0 +1,103 @@
+// The list of brokers, and one broker's details.
+
+import { loadChart } from "../chart.js";
+import { dateTime, number } from "../format.js";
+import { parentOf } from "../navigation.js";
+import { PAGE_SIZE, numberedPager, offsetOf } from "../pager.js";
+import { brokerConditions, brokerState } from "../states.js";
+import { card, facts, link, note, table } from "../widgets.js";
+import { partitionsCard } from "./partitions.js";
+import { settingsCard } from "./settings.js";
+
+/** @import { Read } from "../api.js" */
+/** @import { View } from "../main.js" */
+/** @import { Broker, Load, Registration } from "../types.js" */
+/** @import { Column } from "../widgets.js" */
+
+/** @type {Column<Broker>[]} */
+const COLUMNS = [
+  { title: "Broker", sort: "id", cell: ({ id }) => link({ broker: String(id) }, id) },
+  { title: "State", sort: "state", cell: brokerState },
+  { title: "Replicas", sort: "replicas", style: "number", cell: (row) => number(row.replicas) },
+  { title: "Leaders", sort: "leaders", style: "number", cell: (row) => number(row.leaders) },
+  { title: "Address", cell: ({ address }) => address },
+  { title: "Rack", sort: "rack", cell: ({ rack }) => rack },
+];
+
+/** @param {Broker} broker */
+const urgency = (broker) =>
+  brokerConditions(broker).reduce((sum, [tone]) => sum + (tone === "info" ? 1 : 2), 0);
+
+/** @type {Map<string, (a: Broker, b: Broker) => number>} */
+const ORDERS = new Map([
+  ["id", (a, b) => a.id - b.id],
+  ["state", (a, b) => urgency(b) - urgency(a)],
+  ["replicas", (a, b) => a.replicas - b.replicas],
+  ["leaders", (a, b) => a.leaders - b.leaders],
+  ["rack", (a, b) => (a.rack ?? "").localeCompare(b.rack ?? "")],
+]);
+
+/**
+ * @param {Read} read
+ * @returns {Promise<Broker[]>}
+ */
+async function readBrokers(read) {
+  /** @type {[{brokers: Load[]}, Registration[]]} */
+  const [load, registrations] = await Promise.all([read("load"), read("brokers")]);
+  const byId = new Map(registrations.map((broker) => [broker.id, broker]));
+  return load.brokers.map((broker) => ({ ...byId.get(broker.id), ...broker }));
+}
+
+/** @type {View} */
+export async function brokersView(requested, read) {
+  const route = { ...requested, sort: ORDERS.has(requested.sort ?? "") ? requested.sort : "state" };
+  const brokers = await readBrokers(read);
+  const search = (route.search ?? "").toLowerCase();
+  const matching = brokers
+    .filter(({ id, address, rack }) => [id, address, rack].join(" ").toLowerCase().includes(search))
+    .sort(ORDERS.get(route.sort ?? ""));
+  if (route.order === "desc") matching.reverse();
+  const rows = matching.slice(offsetOf(route), offsetOf(route) + PAGE_SIZE);
+  const empty = brokers.length ? "No matching brokers." : "No brokers are registered.";
+  const tools = [numberedPager(route, matching.length)];
+  const list = card(
+    { id: "brokers", title: "Brokers", isWide: true, tools },
+    table({ label: "Brokers", columns: COLUMNS, rows, key: ({ id }) => id, empty, route }),
+  );
+  if (!matching.length) return [list];
+  return [card({ id: "load", title: "Broker load", isWide: true }, loadChart(matching)), list];
+}
+
+/** @type {View} */
+export async function brokerView(route, read) {
+  const broker = (await readBrokers(read)).find(({ id }) => String(id) === route.broker);
+  const tools = [link(parentOf(route), "Close")];
+  const top = { id: "broker", title: `Broker ${route.broker}`, isWide: true, tools };
+  if (!broker) return [card(top, note("This broker does not exist."))];
+  const details = facts({
+    "State": brokerState(broker),
+    "Rack": broker.rack ?? "–",
+    "Replicas": number(broker.replicas),
+    "Leaders": number(broker.leaders),
+    "Preferred leaders": number(broker.preferredLeaders),
+    "Only copies": number(broker.onlyCopies),
+    "Address": broker.address ?? "–",
+    "Registered": broker.registeredAt ? dateTime(broker.registeredAt) : "–",
+  });
+  const cards = await Promise.all([
+    partitionsCard(route, read),
+    settingsCard(read, `brokers/${broker.id}`, "Settings"),
+  ]);
+  return [card(top, details, listeners(broker)), ...cards];
+}
+
+/** @param {Broker} broker */
+function listeners({ listeners: rows = [] }) {
+  /** @type {Column<typeof rows[0]>[]} */
+  const columns = [
+    { title: "Listener", cell: ({ name }) => name },
+    { title: "Address", cell: ({ host, port }) => `${host}:${port}` },
+    { title: "Protocol", cell: ({ securityProtocol }) => securityProtocol },
+  ];
+  return table({ label: "Listeners", columns, rows, key: ({ name }) => name, empty: "" });
+}

@@ -1,0 +1,64 @@
+// One timeline of elections, lost members and fenced brokers, as this node saw them.
+
+import { get } from "../api.js";
+import { element } from "../dom.js";
+import { dateTime } from "../format.js";
+import { card } from "../widgets.js";
+
+/** @import { HealthEvent, RoleEvent } from "../types.js" */
+/** @import { Tone } from "../widgets.js" */
+/** @typedef {{key: string, timestamp: number, tone: Tone, text: string}} Line */
+
+/** @type {Record<string, [tone: Tone, subject: string, predicate: string]>} */
+const HEALTH_EVENTS = {
+  MEMBER_LOST: ["bad", "Node", "stopped responding"],
+  MEMBER_RETURNED: ["good", "Node", "is responding again"],
+  BROKER_REGISTERED: ["", "Broker", "registered"],
+  BROKER_UNFENCED: ["good", "Broker", "was unfenced"],
+  BROKER_FENCED: ["bad", "Broker", "was fenced"],
+  BROKER_UNREGISTERED: ["", "Broker", "was unregistered"],
+};
+
+export async function eventsCard() {
+  /** @type {[{events: RoleEvent[]}, {events: HealthEvent[]}]} */
+  const [roles, health] = await Promise.all([get("quorum/events"), get("quorum/health/events")]);
+  const lines = [...roles.events.flatMap(roleLines), ...health.events.map(healthLine)];
+  lines.sort((a, b) => a.timestamp - b.timestamp).reverse();
+  const items = lines.map(({ key, timestamp, tone, text }) => {
+    const time = element("time", {}, dateTime(timestamp));
+    return element("li", { class: tone, "data-key": key }, time, element("span", {}, text));
+  });
+  const list = { class: "scroll", "aria-label": "Events, newest first", tabindex: 0 };
+  return card({ id: "events", title: "Events" }, element("ol", list, ...items));
+}
+
+/**
+ * @param {HealthEvent} event
+ * @returns {Line}
+ */
+function healthLine({ sequence, timestamp, kind, id }) {
+  const [tone, subject, predicate] = HEALTH_EVENTS[kind] ?? ["", "ID", kind];
+  return { key: `health ${sequence}`, timestamp, tone, text: `${subject} ${id} ${predicate}` };
+}
+
+/**
+ * Describes how an event differs from the one before it.
+ * @param {RoleEvent} event
+ * @param {number} at
+ * @param {RoleEvent[]} events
+ * @returns {Line[]}
+ */
+function roleLines({ sequence, timestamp, term, leaderId, membershipIndex, stopping }, at, events) {
+  const before = at ? events[at - 1] : undefined;
+  /** @type {[Tone, string][]} */
+  const found = [];
+  if (sequence === 1) found.push(["", "This node started"]);
+  if (before && before.membershipIndex !== membershipIndex) found.push(["", "Membership changed"]);
+  if (leaderId === null) {
+    if (before?.leaderId) found.push(["warn", `Node ${before.leaderId} is no longer the leader`]);
+  } else if (before?.leaderId !== leaderId || before.term !== term) {
+    found.push(["good", `Node ${leaderId} became leader in term ${term}`]);
+  }
+  if (stopping && !before?.stopping) found.push(["warn", "This node is shutting down"]);
+  return found.map(([tone, text]) => ({ key: `${sequence} ${text}`, timestamp, tone, text }));
+}
