@@ -1,0 +1,82 @@
+//! The planner's input: brokers and partitions.
+
+use crate::lists::Lists;
+
+/// A registered broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Broker {
+    pub id: u32,
+    pub rack: Option<String>,
+    /// False if the broker is fenced or shutting down.
+    pub is_online: bool,
+    pub is_cordoned: bool,
+}
+
+/// The state of one partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Partition<'a> {
+    /// Any number that identifies the topic.
+    pub topic: u32,
+    /// Distinct brokers, with the preferred leader first. For a partition that is being reassigned,
+    /// pass the target, so that a new plan continues the work.
+    pub replicas: &'a [u32],
+    pub isr: &'a [u32],
+    pub leader: Option<u32>,
+    pub min_insync: u32,
+    /// An unselected partition counts as load but never moves.
+    pub is_selected: bool,
+}
+
+/// The brokers and partitions to plan for.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    pub(crate) brokers: Vec<Broker>,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) replicas: Lists<u32>,
+    pub(crate) isrs: Lists<u32>,
+    /// The number of partitions in each topic.
+    pub(crate) topic_sizes: Vec<usize>,
+    last_topic: Option<u32>,
+}
+
+/// The fixed-size fields of a partition.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Row {
+    /// An index into `topic_sizes`.
+    pub(crate) topic: usize,
+    pub(crate) leader: Option<u32>,
+    pub(crate) min_insync: u32,
+    pub(crate) is_selected: bool,
+}
+
+impl Cluster {
+    /// Creates a cluster without partitions. The order of `brokers` does not matter.
+    pub fn new(brokers: Vec<Broker>) -> Self {
+        Self {
+            brokers,
+            rows: Vec::new(),
+            replicas: Lists::new(),
+            isrs: Lists::new(),
+            topic_sizes: Vec::new(),
+            last_topic: None,
+        }
+    }
+
+    /// Adds a partition. Plans refer to partitions by the order of these calls, starting at 0. The
+    /// partitions of a topic must be added consecutively.
+    pub fn push(&mut self, partition: Partition<'_>) {
+        if self.last_topic.replace(partition.topic) != Some(partition.topic) {
+            self.topic_sizes.push(0);
+        }
+        let topic = self.topic_sizes.len() - 1;
+        self.topic_sizes[topic] += 1;
+        self.rows.push(Row {
+            topic,
+            leader: partition.leader,
+            min_insync: partition.min_insync,
+            is_selected: partition.is_selected,
+        });
+        self.replicas.push(partition.replicas.iter().copied());
+        self.isrs.push(partition.isr.iter().copied());
+    }
+}

@@ -1,0 +1,153 @@
+//! What each goal allows a partition to do.
+
+use crate::brokers::{Brokers, Slot};
+use crate::cluster::Row;
+use crate::parts::Choice;
+use crate::{PlanError, SkipReason};
+
+/// What a plan should achieve. No goal adds a replica to an offline, cordoned or drained broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Goal {
+    /// Moves every replica off these brokers, and no other replica. They need not be registered. An
+    /// ID without replicas is not an error, so that a finished drain can be repeated.
+    Drain(Vec<u32>),
+    /// Repairs rack spread, and evens out replicas and preferred leaders.
+    Rebalance,
+    /// Only adds or only removes replicas, until each partition has this many.
+    ReplicationFactor(u32),
+}
+
+/// A selected partition.
+pub(crate) struct Subject<'a> {
+    pub(crate) index: usize,
+    pub(crate) row: Row,
+    pub(crate) replicas: &'a [Slot],
+    pub(crate) isr: &'a [u32],
+}
+
+/// Whether a partition takes part in a plan.
+pub(crate) enum Verdict {
+    Unaffected,
+    Skip(SkipReason),
+    Choose,
+}
+
+impl Goal {
+    pub(crate) fn check(&self) -> Result<(), PlanError> {
+        match self {
+            Self::Drain(ids) if ids.is_empty() => Err(PlanError::NothingToDrain),
+            Self::ReplicationFactor(0) => Err(PlanError::ZeroReplicationFactor),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn drained(&self) -> &[u32] {
+        match self {
+            Self::Drain(ids) => ids,
+            Self::Rebalance | Self::ReplicationFactor(_) => &[],
+        }
+    }
+
+    /// Writes the partition's freedom under this goal to `choice`.
+    pub(crate) fn describe(&self, brokers: &Brokers, subject: &Subject<'_>, choice: &mut Choice) {
+        let replicas = subject.replicas;
+        choice.reset(match self {
+            Self::ReplicationFactor(factor) => *factor as usize,
+            Self::Drain(_) | Self::Rebalance => replicas.len(),
+        });
+        if *self == Self::Rebalance {
+            choice.options.extend(replicas);
+            choice.homes = replicas.len();
+            choice.is_open = true;
+        } else if choice.size < replicas.len() {
+            shrink(brokers, subject, choice);
+        } else {
+            let stays = |slot: &&Slot| !brokers.get(**slot).is_drained;
+            choice.fixed.extend(replicas.iter().filter(stays));
+            choice.is_open = true;
+        }
+    }
+
+    /// Decides whether a partition can make its `choice`, given the number of open brokers.
+    pub(crate) fn judge(
+        &self,
+        brokers: &Brokers,
+        open: usize,
+        subject: &Subject<'_>,
+        choice: &Choice,
+    ) -> Result<Verdict, PlanError> {
+        let (partition, min_insync) = (subject.index, subject.row.min_insync);
+        if choice.size == subject.replicas.len() && choice.fixed.len() == choice.size {
+            return Ok(Verdict::Unaffected);
+        }
+        if let Self::ReplicationFactor(factor) = *self
+            && choice.size < subject.replicas.len()
+            && factor < min_insync
+        {
+            return Err(PlanError::BelowMinInsync {
+                partition,
+                factor,
+                min_insync,
+            });
+        }
+        let listed = || {
+            choice
+                .fixed
+                .iter()
+                .chain(&choice.options)
+                .map(|slot| brokers.get(*slot))
+        };
+        let available = open + listed().filter(|broker| !broker.is_open).count();
+        if available < choice.size {
+            return Err(PlanError::TooFewBrokers {
+                partition,
+                needed: choice.size,
+                available,
+            });
+        }
+        if subject.row.leader.is_none() {
+            return Ok(Verdict::Skip(SkipReason::NoLeader));
+        }
+        if let Some(broker) = listed().find(|broker| !broker.is_registered) {
+            return Ok(Verdict::Skip(SkipReason::UnregisteredBroker(broker.id)));
+        }
+        // An outage is no reason to evacuate a broker. Moving the partition's other replicas would
+        // stall, because a reassignment does not complete while that would shrink the ISR.
+        let offline = listed().find(|broker| *self == Self::Rebalance && !broker.is_online);
+        Ok(offline.map_or(Verdict::Choose, |broker| {
+            Verdict::Skip(SkipReason::OfflineBroker(broker.id))
+        }))
+    }
+}
+
+/// How much a replica is worth keeping, from most to least.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Health {
+    Leader,
+    InSync,
+    InSyncButOffline,
+    Lagging,
+    Offline,
+    Unregistered,
+}
+
+/// Keeps the healthiest replicas. Racks and load only decide among equally healthy ones.
+fn shrink(brokers: &Brokers, subject: &Subject<'_>, choice: &mut Choice) {
+    let health = |slot: &Slot| {
+        let broker = brokers.get(*slot);
+        match (subject.isr.contains(&broker.id), broker.is_online) {
+            _ if !broker.is_registered => Health::Unregistered,
+            _ if subject.row.leader == Some(broker.id) => Health::Leader,
+            (true, true) => Health::InSync,
+            (true, false) => Health::InSyncButOffline,
+            (false, true) => Health::Lagging,
+            (false, false) => Health::Offline,
+        }
+    };
+    choice.options.extend(subject.replicas);
+    choice.options.sort_by_key(health);
+    let worst = health(&choice.options[choice.size - 1]);
+    choice.options.retain(|slot| health(slot) <= worst);
+    let better = choice.options.partition_point(|slot| health(slot) < worst);
+    choice.fixed.extend(choice.options.drain(..better));
+}
