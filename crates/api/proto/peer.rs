@@ -121,6 +121,50 @@ pub struct Claim {
     pub last_index: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AddressesRequest {
+    #[prost(message, optional, tag = "1")]
+    pub address: ::core::option::Option<PeerAddress>,
+    /// The caller's own entry in its configuration.
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub port: u32,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AddressesReply {
+    #[prost(message, repeated, tag = "1")]
+    pub members: ::prost::alloc::vec::Vec<KnownAddress>,
+}
+/// The address at which a node listens for its peers.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KnownAddress {
+    #[prost(uint32, tag = "1")]
+    pub node_id: u32,
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "3")]
+    pub port: u32,
+    /// Whether the responder is connected to the member.
+    #[prost(bool, tag = "4")]
+    pub connected: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DescribeRequest {
+    #[prost(string, tag = "1")]
+    pub cluster_id: ::prost::alloc::string::String,
+    /// The caller's node ID.
+    #[prost(uint32, tag = "2")]
+    pub node_id: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DescribeReply {
+    #[prost(message, optional, tag = "1")]
+    pub incarnation: ::core::option::Option<Incarnation>,
+    /// The controller's node ID, or 0 if the responder knows none or is out of service.
+    #[prost(uint32, tag = "2")]
+    pub controller_id: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PinRequest {
     #[prost(message, optional, tag = "1")]
     pub address: ::core::option::Option<PeerAddress>,
@@ -130,6 +174,28 @@ pub struct PinRequest {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PinReply {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HealthRequest {
+    #[prost(message, optional, tag = "1")]
+    pub address: ::core::option::Option<PeerAddress>,
+    #[prost(message, optional, tag = "2")]
+    pub details: ::core::option::Option<MemberDetails>,
+}
+/// Facts about a member that are only displayed.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MemberDetails {
+    #[prost(string, tag = "1")]
+    pub version: ::prost::alloc::string::String,
+    /// When the first of the member's TLS certificates expires, in Unix milliseconds.
+    #[prost(int64, optional, tag = "2")]
+    pub certificate_expires_at: ::core::option::Option<i64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct HealthReply {
+    /// The JSON of `GET /quorum/health`.
+    #[prost(string, tag = "1")]
+    pub verdict: ::prost::alloc::string::String,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PeerFrame {
     /// Set only in the first frame of a stream.
@@ -662,6 +728,67 @@ pub mod raft_client {
                 .insert(GrpcMethod::new("raft.v1.Raft", "InstallSnapshot"));
             self.inner.streaming(req, path, codec).await
         }
+        /// Announces the caller's peer address and returns those of the members. Sent about once a second.
+        pub async fn exchange_addresses(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AddressesRequest>,
+        ) -> std::result::Result<tonic::Response<super::AddressesReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/raft.v1.Raft/ExchangeAddresses",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("raft.v1.Raft", "ExchangeAddresses"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the incarnation to a node that is about to be formatted, and so cannot name it yet.
+        pub async fn describe(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DescribeRequest>,
+        ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Describe");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Describe"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
+        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
+        pub async fn health(
+            &mut self,
+            request: impl tonic::IntoRequest<super::HealthRequest>,
+        ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Health");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Health"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -728,6 +855,22 @@ pub mod raft_server {
             tonic::Response<Self::InstallSnapshotStream>,
             tonic::Status,
         >;
+        /// Announces the caller's peer address and returns those of the members. Sent about once a second.
+        async fn exchange_addresses(
+            &self,
+            request: tonic::Request<super::AddressesRequest>,
+        ) -> std::result::Result<tonic::Response<super::AddressesReply>, tonic::Status>;
+        /// Returns the incarnation to a node that is about to be formatted, and so cannot name it yet.
+        async fn describe(
+            &self,
+            request: tonic::Request<super::DescribeRequest>,
+        ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status>;
+        /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
+        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
+        async fn health(
+            &self,
+            request: tonic::Request<super::HealthRequest>,
+        ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status>;
     }
     /// Every call, and the first frame of every stream, identifies the cluster, the incarnation, the
     /// sender and the recipient. A node rejects misaddressed traffic with FAILED_PRECONDITION and gives
@@ -1024,6 +1167,135 @@ pub mod raft_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/raft.v1.Raft/ExchangeAddresses" => {
+                    #[allow(non_camel_case_types)]
+                    struct ExchangeAddressesSvc<T: Raft>(pub Arc<T>);
+                    impl<T: Raft> tonic::server::UnaryService<super::AddressesRequest>
+                    for ExchangeAddressesSvc<T> {
+                        type Response = super::AddressesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AddressesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Raft>::exchange_addresses(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExchangeAddressesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/raft.v1.Raft/Describe" => {
+                    #[allow(non_camel_case_types)]
+                    struct DescribeSvc<T: Raft>(pub Arc<T>);
+                    impl<T: Raft> tonic::server::UnaryService<super::DescribeRequest>
+                    for DescribeSvc<T> {
+                        type Response = super::DescribeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DescribeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Raft>::describe(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DescribeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/raft.v1.Raft/Health" => {
+                    #[allow(non_camel_case_types)]
+                    struct HealthSvc<T: Raft>(pub Arc<T>);
+                    impl<T: Raft> tonic::server::UnaryService<super::HealthRequest>
+                    for HealthSvc<T> {
+                        type Response = super::HealthReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::HealthRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Raft>::health(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = HealthSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

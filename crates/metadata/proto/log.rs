@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -99,6 +99,8 @@ pub mod envelope {
         AlterScramCredentials(super::AlterScramCredentials),
         #[prost(message, tag = "47")]
         AlterClientQuotas(super::AlterClientQuotas),
+        #[prost(message, tag = "48")]
+        SetCordon(super::SetCordon),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -572,6 +574,13 @@ pub struct AlterClientQuotas {
     #[prost(message, repeated, tag = "1")]
     pub entities: ::prost::alloc::vec::Vec<QuotaUpdate>,
 }
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetCordon {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
+    #[prost(bool, tag = "2")]
+    pub cordoned: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct QuotaEntity {
     #[prost(message, optional, tag = "1")]
@@ -600,7 +609,7 @@ pub struct QuotaEdit {
 pub struct Outcome {
     #[prost(
         oneof = "outcome::Kind",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25"
     )]
     pub kind: ::core::option::Option<outcome::Kind>,
 }
@@ -662,6 +671,9 @@ pub mod outcome {
         /// The number of rows that changed.
         #[prost(uint32, tag = "24")]
         KafkaUpdated(u32),
+        /// Whether the cordon changed.
+        #[prost(bool, tag = "25")]
+        CordonSet(bool),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
