@@ -151,6 +151,18 @@ async fn drain_of_an_unregistered_broker_reports_partitions_without_a_leader() {
 }
 
 #[tokio::test]
+async fn plan_warns_about_moves_that_block_writes() {
+    let server = cluster().await;
+    let request = json!({"goal": "DRAIN", "brokers": [1]});
+    assert!(plan(&server, &request).await.warnings.is_empty());
+    let minimum = json!({"set": {"min.insync.replicas": 2}});
+    expect(&server, "PATCH", "/configs/brokers/default", &minimum).await;
+    let warnings = plan(&server, &request).await.warnings.join("\n");
+    let expected = "partition a:1 will reject writes with acks=all";
+    assert!(warnings.starts_with(expected), "{warnings}");
+}
+
+#[tokio::test]
 async fn large_plan_is_streamed_as_one_document() {
     let server = cluster().await;
     let body = json!({"topicName": "c", "assignments": vec![[1]; 3_000]});

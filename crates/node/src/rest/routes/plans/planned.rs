@@ -21,6 +21,8 @@ pub(super) struct Planned {
     view: Arc<View>,
     numbering: Numbering,
     plan: Plan,
+    /// The moves that block writes with `acks=all` while they copy.
+    blocking: Vec<usize>,
 }
 
 /// Maps the planner's partition numbers back to partitions. It holds each topic with the number of
@@ -42,10 +44,14 @@ impl Planned {
         let (cluster, numbering) = input(image, selected.as_ref());
         let plan = dmq_rebalance::plan(&cluster, goal)
             .map_err(|error| to_error(error, goal, &numbering))?;
+        let blocking = plan.moves.iter();
+        let blocking = blocking.filter(|row| blocks_writes(image, &numbering, row));
+        let blocking = blocking.map(|row| row.partition).collect();
         Ok(Self {
             view,
             numbering,
             plan,
+            blocking,
         })
     }
 
@@ -98,6 +104,11 @@ impl Planned {
         warn(
             &self.plan.waiting,
             "will keep a replica on an offline broker, and may not finish moving until it returns",
+        );
+        warn(
+            &self.blocking,
+            "will reject writes with acks=all until a new replica is in sync, because \
+             min.insync.replicas exceeds the number of replicas; lower it to avoid that",
         );
         let moving = self.view.image.counts().moving_partitions;
         if moving > 0 {
@@ -159,6 +170,18 @@ impl Numbering {
             more => format!("{count} partitions ({names} and {more} more)"),
         }
     }
+}
+
+/// Whether a move raises the partition's effective minimum ISR above its number of copies. The
+/// minimum is capped at the number of replicas, and a new replica counts before it is in sync.
+fn blocks_writes(image: &Image, numbering: &Numbering, planned: &Move) -> bool {
+    let found = numbering.find(planned.partition);
+    let partition = found.and_then(|(topic, id)| image.partition(topic.id, id));
+    partition.is_some_and(|partition| {
+        let is_new = |id: &u32| !partition.is_replica(BrokerId(*id));
+        planned.replicas.iter().any(is_new)
+            && partition.replicas.len() < image.min_insync_replicas(partition.topic_id) as usize
+    })
 }
 
 /// Rejects a broker that does not appear in the metadata at all, which is probably a typo.
