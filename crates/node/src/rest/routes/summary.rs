@@ -1,5 +1,6 @@
 //! Routes that scan all partitions: the summary, the partition list and the reassignment list.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -183,6 +184,13 @@ fn page(
         .map(|topic| (topic, None));
     let topics = resumed.into_iter().chain(later);
     let topics = topics.filter(|(topic, _)| only.is_none_or(|name| *name == topic.name));
+    // A client that moves replicas polls this list, so skip the topics that cannot match.
+    let other_states = [query.offline, query.under_min_isr, query.under_replicated];
+    let wants_only_moves = query.reassigning == Some(true) && !other_states.contains(&Some(true));
+    let moving: Option<BTreeSet<_>> =
+        wants_only_moves.then(|| image.moving_partitions().map(|row| row.topic_id).collect());
+    let topics =
+        topics.filter(|(topic, _)| moving.as_ref().is_none_or(|ids| ids.contains(&topic.id)));
     let mut matching = topics.flat_map(|(topic, last)| {
         let min_insync = image.min_insync_replicas(topic.id);
         image
