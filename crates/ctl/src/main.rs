@@ -9,6 +9,7 @@ mod args;
 mod commands;
 mod connect;
 mod contexts;
+mod examples;
 mod moves;
 mod options;
 mod output;
@@ -19,8 +20,6 @@ mod table;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-
-use clap::Parser as _;
 
 fn main() -> ExitCode {
     match run() {
@@ -40,9 +39,9 @@ fn run() -> anyhow::Result<()> {
         .enable_all()
         .build()?;
     let result = if argv0.ends_with("kubectl-dmq") {
-        runtime.block_on(plugin::Args::parse().run())
+        runtime.block_on(examples::parse::<plugin::Args>().run())
     } else {
-        runtime.block_on(args::Args::parse().run())
+        runtime.block_on(examples::parse::<args::Args>().run())
     };
     // Do not wait for a DNS lookup that is still blocking a thread.
     runtime.shutdown_background();

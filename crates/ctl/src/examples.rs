@@ -1,0 +1,288 @@
+//! The examples at the end of every help page of `dmqctl` and `kubectl dmq`.
+
+use clap::{Command, Parser};
+
+/// Each example is a comment followed by a command line without the program name. It appears on the
+/// page of the command that it runs. A command's first example also appears on its group's page.
+const TABLE: &str = "\
+# List all topics
+topics list
+# Print only the names that start with a prefix
+topics list --prefix orders -o name
+# Show a topic's configs, leaders and replicas
+topics get orders
+# Create a topic with six partitions and three replicas of each
+topics create orders --partitions 6 --replication-factor 3
+# Create a compacted topic, unless it exists
+topics create customers --config cleanup.policy=compact --if-not-exists
+# Grow a topic to twelve partitions
+topics alter orders --partitions 12
+# Keep four replicas, copying at most 50 MB per second per broker
+topics alter orders --replication-factor 4 --throttle 50MB
+# Delete a topic
+topics delete orders
+# List the partitions that have no leader or too few in-sync replicas
+partitions list --offline --under-min-isr
+# List the partitions that have a replica on broker 4
+partitions list --broker 4
+# Move leadership back to the preferred replicas
+partitions elect --all
+# Preview an election that may lose records
+partitions elect --topic orders --partition 0 --unclean --dry-run
+# Mark a Java broker's replica as in sync, after copying its files
+partitions rejoin 102 --topic orders --partition 0
+# Show the state and load of every broker
+brokers list
+# Show a broker's listeners and load
+brokers get 4
+# Preview how draining broker 4 would change each broker's load
+brokers drain 4 --dry-run
+# Drain two brokers, copying at most 50 MB per second per broker
+brokers drain 4 5 --throttle 50MB
+# Keep new replicas off broker 4
+brokers cordon 4
+# Return broker 4 to service after a cordon or a drain
+brokers uncordon 4
+# Remove a broker that has been drained and stopped
+brokers unregister 4
+# Preview a rebalance
+rebalance --dry-run
+# Rebalance with a throttle, and save a plan that undoes it
+rebalance --throttle 50MB --save-rollback undo.json
+# See which broker each move waits for
+reassignments list
+# Let the moves of an interrupted command finish
+reassignments wait
+# Cancel every move in progress
+reassignments cancel --all
+# Cancel the move of one partition
+reassignments cancel --topic orders --partition 0
+# Execute a plan, copying at most 50 MB per second per broker
+reassignments execute plan.json --throttle 50MB
+# Only validate the plan, and list its moves
+reassignments execute plan.json --dry-run -o wide
+# Show a topic's effective configs and their sources
+configs get topics orders
+# Show the configs that are set for all brokers
+configs get brokers default --overrides
+# Keep a topic's records for one day
+configs set topics orders retention.ms=86400000
+# Change a default for the whole cluster
+configs set brokers default min.insync.replicas=2
+# Return to the default retention
+configs unset topics orders retention.ms
+# List all quotas
+quotas list
+# List the quotas of one user
+quotas list --user shop
+# Limit a user to producing 1 MiB per second to each broker
+quotas set --user shop producer_byte_rate=1048576
+# Limit every client ID that has no quota of its own
+quotas set --client-defaults consumer_byte_rate=10485760
+# Remove a user's limit
+quotas unset --user shop producer_byte_rate
+# List a user's ACLs
+acls list --principal User:shop
+# List every ACL that applies to a topic, including prefixes and wildcards
+acls list --topic orders --resource-pattern-type match
+# Let a user produce to a topic
+acls add --allow-principal User:shop --producer --topic orders
+# Let a user consume a topic as a member of a group
+acls add --allow-principal User:billing --consumer --topic orders --group billing
+# Stop a user from producing to a topic
+acls remove --allow-principal User:shop --producer --topic orders
+# Show the controller and how many failures the quorum tolerates
+quorum status
+# Show each member's lag, version and certificate expiry
+quorum members
+# Make node 2 the controller
+quorum transfer 2
+# Take a snapshot now
+quorum snapshot
+# Add a node, and make it a voter once it has caught up
+quorum add meta-4:8080 --voter
+# Add a permanent observer
+quorum add meta-4:8080
+# Remove node 4, before you stop it
+quorum remove 4
+# Show the current feature level and the supported range
+features get
+# Raise the feature level once every node is upgraded
+features set --level 6
+# Check whether all brokers support a flag
+features set --on zstd-batches --dry-run
+# Show the addresses that Kafka brokers must reach
+kafka status
+# List the held brokers, without releasing them
+kafka confirm-recovery
+# Release the held brokers of the cluster prod
+kafka confirm-recovery --force-cluster-id prod
+# Back up the metadata
+backup quorum.backup --token-file admin-token
+# Follow changes until you press Ctrl-C
+watch
+# Follow changes as JSON
+watch -o json
+# Check a quorum, given the address of any node
+check --url meta-1:8080
+# Authenticate with a client certificate
+check --url meta-1:8080 --ca-file ca.pem --cert-file shop.pem --key-file shop.key
+# List the saved contexts
+contexts list
+# Save a quorum's addresses and token as the context prod
+contexts set prod --url meta-1:8080,meta-2:8080,meta-3:8080 --token-file admin-token
+# Send later commands to prod
+contexts use prod
+# Delete a context
+contexts delete staging
+# Install completion for Bash
+completion bash > ~/.local/share/bash-completion/completions/dmqctl
+# Show the only quorum in the current namespace
+status
+# Show the quorum meta in the namespace kafka
+status meta --namespace kafka
+# Follow the logs of all nodes
+logs meta --follow
+# See why the pod meta-1 crashed
+logs meta --ordinal 1 --previous
+# Restart the pods one at a time
+restart meta
+# Make the pod meta-2 the controller
+promote 2 --quorum meta
+# Collect an archive to attach to a bug report
+report meta --file report.tar.gz
+";
+
+/// The commands whose first example appears on the main page, if the program has them.
+const FEATURED: [&str; 5] = [
+    "status",
+    "check",
+    "topics create",
+    "configs set",
+    "brokers drain",
+];
+
+/// Like [`Parser::parse`], but with examples in the help.
+pub(crate) fn parse<T: Parser>() -> T {
+    let mut command = with_examples(T::command());
+    let matches = command.get_matches_mut();
+    T::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit())
+}
+
+fn with_examples(root: Command) -> Command {
+    let program = root.get_bin_name().unwrap_or(root.get_name()).to_owned();
+    let exists = |path: &&str| {
+        let mut names = path.split(' ');
+        names.try_fold(&root, Command::find_subcommand).is_some()
+    };
+    let featured = FEATURED.into_iter().filter(exists);
+    let examples: Vec<_> = featured.filter_map(|path| of(path).next()).collect();
+    append(root, &program, &examples).mut_subcommands(|child| extend(child, &program, ""))
+}
+
+/// Adds the examples of a command and its subcommands. `parent` is empty or ends with a space.
+fn extend(command: Command, program: &str, parent: &str) -> Command {
+    let path = format!("{parent}{}", command.get_name());
+    let examples: Vec<_> = if command.has_subcommands() {
+        let first = |child: &Command| of(&format!("{path} {child}")).next();
+        command.get_subcommands().filter_map(first).collect()
+    } else {
+        of(&path).collect()
+    };
+    append(command, program, &examples)
+        .mut_subcommands(|child| extend(child, program, &format!("{path} ")))
+}
+
+/// Ends both the short and the long help with the examples.
+fn append(command: Command, program: &str, examples: &[(&str, &str)]) -> Command {
+    let format = |(comment, line): &(&str, &str)| format!("  {comment}\n  {program} {line}");
+    let examples: Vec<String> = examples.iter().map(format).collect();
+    let header = *command.get_styles().get_header();
+    let text = format!("{header}Examples:{header:#}\n{}", examples.join("\n\n"));
+    let long = command.get_after_long_help();
+    match long.map(|notes| format!("{notes}\n\n{text}")) {
+        Some(long) => command.after_help(text).after_long_help(long),
+        None => command.after_help(text),
+    }
+}
+
+/// Returns the comments and command lines of the command with this path, such as `topics list`.
+fn of(path: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
+    all().filter(move |(_, line)| {
+        let rest = line.strip_prefix(path);
+        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+    })
+}
+
+fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let comments = TABLE.lines().step_by(2);
+    comments.zip(TABLE.lines().skip(1).step_by(2))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use clap::{ArgMatches, CommandFactory as _};
+
+    use super::*;
+
+    /// Returns the path of a command and those of all its subcommands.
+    fn paths(command: &Command, path: &[String]) -> Vec<Vec<String>> {
+        let mut found = vec![path.to_vec()];
+        for child in command.get_subcommands() {
+            found.extend(paths(child, &[path, &[child.to_string()][..]].concat()));
+        }
+        found
+    }
+
+    fn matched_path(mut matches: &ArgMatches) -> Vec<String> {
+        let mut path = Vec::new();
+        while let Some((name, inner)) = matches.subcommand() {
+            path.push(name.to_owned());
+            matches = inner;
+        }
+        path
+    }
+
+    /// Returns the arguments of the examples that end a help page.
+    fn shown(root: &Command, program: &str, path: &[String], flag: &str) -> Vec<String> {
+        let words = path.iter().map(String::as_str);
+        let arguments = [program].into_iter().chain(words).chain([flag]);
+        let help = root.clone().try_get_matches_from(arguments).unwrap_err();
+        let help = help.to_string();
+        let (_, examples) = help.split_once("\nExamples:\n").expect(&help);
+        let lines = examples.lines().map(str::trim);
+        lines
+            .filter(|line| !line.is_empty() && !line.starts_with("# "))
+            .map(|line| line.strip_prefix(program).expect(line).trim().to_owned())
+            .collect()
+    }
+
+    #[test]
+    fn every_help_page_ends_with_examples_that_run_its_command() {
+        let mut seen = BTreeSet::new();
+        for (root, program) in [
+            (crate::args::Args::command(), "dmqctl"),
+            (crate::plugin::Args::command(), "kubectl dmq"),
+        ] {
+            let root = with_examples(root);
+            for path in paths(&root, &[]) {
+                let examples = shown(&root, program, &path, "-h");
+                assert!(!examples.is_empty(), "{program} {path:?} has no example");
+                assert_eq!(shown(&root, program, &path, "--help"), examples);
+                for line in examples {
+                    let words = line.split(' ').take_while(|word| *word != ">");
+                    let arguments = [program].into_iter().chain(words);
+                    let matches = root.clone().try_get_matches_from(arguments).expect(&line);
+                    assert!(matched_path(&matches).starts_with(&path), "{line}");
+                    seen.insert(line);
+                }
+            }
+        }
+        for (comment, line) in all() {
+            assert!(comment.starts_with("# "), "{comment}");
+            assert!(seen.contains(line), "no page shows `{line}`");
+        }
+    }
+}
