@@ -1,7 +1,9 @@
 //! Drains, rebalances and plan files. The brokers are fakes, so a move completes only when a test
 //! reports its new replicas as in sync.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::process::ExitStatus;
 
 use anyhow::Context as _;
 use dmq_api::rest::plans::{BrokerLoad, LoadResponse, ThrottlesResponse};
@@ -17,7 +19,7 @@ use super::{has, sample_quorum};
 async fn start(shell: &Shell, log: &str, arguments: &str) -> anyhow::Result<Process> {
     let mut command = shell.command(&format!("exec dmqctl {arguments}"));
     let process = Process::start(&mut command, shell.dir().join(log))?;
-    prints(&process, " in progress").await?;
+    prints(&process, " moves done, ").await?;
     Ok(process)
 }
 
@@ -44,10 +46,21 @@ async fn load(rest: &Rest) -> anyhow::Result<Vec<BrokerLoad>> {
     Ok(load.brokers)
 }
 
-/// Plays the leaders of the moving partitions until `process` has exited successfully, and checks
-/// that at most `wave_size` partitions move at a time.
+/// Like [`catch_up`], and expects the process to succeed.
 async fn finish(rest: &Rest, process: &mut Process, wave_size: usize) -> anyhow::Result<()> {
-    let status = wait_until("the moves complete", async || {
+    let status = catch_up(rest, process, wave_size).await?;
+    assert!(status.success(), "{}", process.output());
+    Ok(())
+}
+
+/// Plays the leaders of the moving partitions until `process` has exited, and checks that at most
+/// `wave_size` partitions move at a time.
+async fn catch_up(
+    rest: &Rest,
+    process: &mut Process,
+    wave_size: usize,
+) -> anyhow::Result<ExitStatus> {
+    let exited = wait_until("the moves complete", async || {
         let rows = moving(rest).await?;
         assert!(rows.len() <= wave_size, "{rows:?}");
         for TopicPartition {
@@ -57,10 +70,12 @@ async fn finish(rest: &Rest, process: &mut Process, wave_size: usize) -> anyhow:
         {
             let leader = partition.leader_id.context("no leader")?;
             let broker = rest.get(&format!("/brokers/{leader}")).await?;
+            let added = partition.adding_replicas.iter();
+            let isr: BTreeSet<&u32> = added.chain(&partition.isr).collect();
             let report = json!({
                 "brokerId": leader, "brokerEpoch": broker.number("brokerEpoch")?,
                 "leaderEpoch": partition.leader_epoch, "partitionEpoch": partition.partition_epoch,
-                "isr": partition.replicas,
+                "isr": isr,
             });
             let path = format!("/topics/{topic_name}/partitions/{}", partition.partition_id);
             // A report that is rejected is repeated in the next round.
@@ -68,9 +83,17 @@ async fn finish(rest: &Rest, process: &mut Process, wave_size: usize) -> anyhow:
         }
         process.exit_status()
     })
-    .await?;
-    assert!(status.success(), "{}", process.output());
-    Ok(())
+    .await;
+    exited.with_context(|| process.output())
+}
+
+/// Writes a plan file that assigns each `(topic, partition, replicas)`.
+fn write_plan(shell: &Shell, name: &str, rows: &[(&str, u32, &[u32])]) -> anyhow::Result<()> {
+    let rows = rows.iter().map(|(topic, partition, replicas)| {
+        json!({"topic": topic, "partition": partition, "replicas": replicas})
+    });
+    let plan = json!({"version": 1, "partitions": rows.collect::<Value>()});
+    Ok(fs::write(shell.dir().join(name), plan.to_string())?)
 }
 
 #[tokio::test]
@@ -162,11 +185,11 @@ async fn plan_file_is_validated_throttled_and_rolled_back() -> anyhow::Result<()
     let rest = quorum.rest(1)?;
     let before = load(&rest).await?;
     let write = |name: &str, second_topic: &str| {
-        let plan = json!({"version": 1, "partitions": [
-            {"topic": "audit", "partition": 0, "replicas": [103, 101]},
-            {"topic": second_topic, "partition": 0, "replicas": [102, 101]},
-        ]});
-        fs::write(shell.dir().join(name), plan.to_string())
+        write_plan(
+            &shell,
+            name,
+            &[("audit", 0, &[103, 101]), (second_topic, 0, &[102, 101])],
+        )
     };
     write("typo.json", "order")?;
     let rejected = shell.exits(1, "dmqctl reassignments execute - < typo.json")?;
@@ -233,8 +256,7 @@ async fn rebalance_evens_out_replicas_and_leaders() -> anyhow::Result<()> {
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn stuck_move_names_its_broker_and_only_copy_needs_force() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
-    let plan = json!({"partitions": [{"topic": "audit", "partition": 0, "replicas": [101, 103]}]});
-    fs::write(shell.dir().join("plan.json"), plan.to_string())?;
+    write_plan(&shell, "plan.json", &[("audit", 0, &[101, 103])])?;
     let execute = start(&shell, "execute", "reassignments execute plan.json").await?;
     let list = shell.exits(0, "dmqctl reassignments list")?;
     has(
@@ -256,5 +278,111 @@ async fn stuck_move_names_its_broker_and_only_copy_needs_force() -> anyhow::Resu
     let running = shell.exits(0, "dmqctl brokers unregister 102 --force")?;
     has(&running, &["still running"]);
     assert_eq!(shell.out("dmqctl brokers list -o name")?, "101\n");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn command_fails_after_its_other_moves_if_a_partition_cannot_move() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    quorum.fence_broker().await?;
+    for (log, arguments) in [
+        ("drain", "brokers drain 103"),
+        ("alter", "topics alter sessions -r 2"),
+    ] {
+        let mut process = start(&shell, log, arguments).await?;
+        assert_eq!(catch_up(&rest, &mut process, 2).await?.code(), Some(1));
+        let output = process.output();
+        has(
+            &output,
+            &["failed to move 1 partition", "sessions:1 cannot move"],
+        );
+        assert!(!output.contains("reassigned"), "{output}");
+    }
+    let replicas: Vec<u64> = load(&rest).await?.iter().map(|it| it.replicas).collect();
+    assert_eq!(replicas, [5, 5, 1]);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn drain_of_an_unregistered_broker_keeps_a_concurrent_change() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    shell.out("dmqctl topics delete sessions && dmqctl brokers unregister 103")?;
+    let mut drain = start(&shell, "drain", "brokers drain 103 --wave-size 1").await?;
+
+    // This outdates the only pending move, and leaves no trace of the broker for the next plan.
+    write_plan(&shell, "plan.json", &[("orders", 2, &[101])])?;
+    shell.out("dmqctl reassignments execute plan.json")?;
+    finish(&rest, &mut drain, 1).await?;
+    has(
+        &drain.output(),
+        &["1 partition reassigned", "broker 103 drained"],
+    );
+    let changed = rest.get("/topics/orders/partitions/2").await?.json;
+    assert_eq!(changed["replicas"], json!([101]));
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn drain_plans_again_after_a_concurrent_change_and_a_rejection() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let mut drain = start(&shell, "changed", "brokers drain 103 --wave-size 1").await?;
+    write_plan(&shell, "plan.json", &[("orders", 2, &[103])])?;
+    shell.out("dmqctl reassignments execute plan.json")?;
+    finish(&rest, &mut drain, 1).await?;
+    has(
+        &drain.output(),
+        &["Planned again", "3 partitions reassigned"],
+    );
+    let changed = rest.get("/topics/orders/partitions/2").await?.json;
+    assert!(changed["replicas"] == json!([101]) || changed["replicas"] == json!([102]));
+
+    shell.out("dmqctl brokers uncordon 103")?;
+    let topic = json!({"topicName": "single", "assignments": vec![[103]; 6]});
+    rest.post("/topics", &topic).await?.success()?;
+    let mut drain = start(&shell, "rejected", "brokers drain 103 --wave-size 1").await?;
+    shell.out("dmqctl brokers cordon 102")?;
+    finish(&rest, &mut drain, 1).await?;
+    has(
+        &drain.output(),
+        &["is cordoned", "Planned again", "6 partitions reassigned"],
+    );
+    assert_eq!(load(&rest).await?[2].replicas, 0);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn plan_file_skips_deleted_topics_and_fails_last_on_a_rejected_move() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let topic = json!({"topicName": "gone", "assignments": [[101], [101]]});
+    rest.post("/topics", &topic).await?.success()?;
+    let rows: [(&str, u32, &[u32]); 5] = [
+        ("audit", 0, &[101, 103]),
+        ("gone", 0, &[103]),
+        ("gone", 1, &[103]),
+        ("orders", 0, &[101, 103]),
+        ("sessions", 0, &[102]),
+    ];
+    write_plan(&shell, "plan.json", &rows)?;
+    let execute = "reassignments execute plan.json --wave-size 1";
+    let mut execute = start(&shell, "execute", execute).await?;
+    shell.out("dmqctl topics delete gone && dmqctl brokers cordon 102")?;
+    assert_eq!(catch_up(&rest, &mut execute, 1).await?.code(), Some(1));
+    has(
+        &execute.output(),
+        &[
+            "Skipping topic gone",
+            "2 moves done, 0 in progress and 1 not started",
+            "rejected 1 move:",
+            "sessions:0",
+        ],
+    );
     Ok(())
 }

@@ -131,7 +131,7 @@ async fn start(
             api.cordon(broker.id, true).await?;
         }
     }
-    let mut execution = Execution::new(api, source, flags, plan.moves.clone());
+    let mut execution = Execution::new(api, source, flags, plan);
     let outcome = until_signal(Box::pin(execution.run())).await;
     let (completed, advice) = (execution.completed(), execution.how_to_continue());
     // Clear the progress bar before printing.

@@ -13,7 +13,7 @@ use dmq_api::rest::batch::{
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::configs::{AlterConfigsRequest, AlterConfigsResponse};
 use dmq_api::rest::controller::CompactClusterResponse;
-use dmq_api::rest::plans::{BrokerLoad, PlanRequest, PlannedMove, ThrottlesResponse};
+use dmq_api::rest::plans::{BrokerLoad, PlanRequest, PlanResponse, PlannedMove, ThrottlesResponse};
 use dmq_api::rest::summary::PartitionList;
 use dmq_api::rest::topics::{ConfigValue, PartitionResponse, TopicResponse};
 use dmq_api::rest::transaction::{
@@ -73,15 +73,29 @@ impl<'a> Api<'a> {
         Ok(())
     }
 
-    pub(super) async fn plan_again(
-        self,
-        request: &PlanRequest,
-    ) -> anyhow::Result<Vec<PlannedMove>> {
-        let plan = Box::pin(self.client.plan(request)).await;
-        Ok(plan
-            .context("failed to plan the remaining moves")?
-            .body
-            .moves)
+    /// Plans the rest of a goal. An unregistered broker vanishes with its last replica, and the node
+    /// then rejects its ID, so such brokers are left out.
+    pub(super) async fn plan_again(self, request: &PlanRequest) -> anyhow::Result<PlanResponse> {
+        let mut request = request.clone();
+        loop {
+            let error = match Box::pin(self.client.plan(&request)).await {
+                Ok(plan) => return Ok(plan.body),
+                Err(error) => anyhow::Error::from(error),
+            };
+            if let Some(ids) = &mut request.brokers
+                && has_code(&error, "BROKER_ID_NOT_REGISTERED")
+            {
+                let (count, load) = (ids.len(), self.load().await?);
+                ids.retain(|id| load.iter().any(|broker| broker.id == *id));
+                if ids.is_empty() {
+                    return Ok(PlanResponse::default());
+                }
+                if ids.len() < count {
+                    continue;
+                }
+            }
+            return Err(error.context("failed to plan the remaining moves"));
+        }
     }
 
     pub(super) async fn cluster(self) -> anyhow::Result<CompactClusterResponse> {
@@ -167,6 +181,8 @@ impl<'a> Api<'a> {
             );
             let errors = self.batch(Method::PUT, path, &request).await?;
             for (step, error) in batch.iter().zip(errors) {
+                // A move of a deleted topic is skipped when its turn comes.
+                let error = error.filter(|error| error.status != 404);
                 rejections.extend(error.map(|error| (key(step), error.detail)));
             }
         }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::ensure;
 use dmq_api::rest::batch::ElectionItem;
-use dmq_api::rest::plans::{PlanGoal, PlanRequest, PlannedMove};
+use dmq_api::rest::plans::{PlanGoal, PlanRequest, PlanResponse, PlannedMove};
 use dmq_api::rest::topics::{ElectionType, PartitionResponse};
 
 use super::api::{Api, Partitions, by_id, found};
@@ -34,14 +34,19 @@ pub(super) struct Execution<'a> {
     flags: &'a Flags,
     pending: Vec<PlannedMove>,
     running: BTreeMap<Key, PlannedMove>,
-    /// The moves that the controller rejected, with its reasons. They are not retried.
+    /// The moves of the current plan that the controller rejected, with its reasons.
     rejected: BTreeMap<Key, String>,
+    /// How many partitions the current plan cannot move. Its `warnings` say why.
+    skipped: u64,
+    warnings: Vec<String>,
     elections: Vec<ElectionItem>,
     completed: usize,
+    /// How often the moves were planned again since a partition last accepted one.
     fruitless_plans: u32,
     /// Whether the moves that were in progress when the plan was made are yet to be tracked.
     is_new_plan: bool,
-    /// Whether a partition no longer has the replicas that the plan assumed.
+    /// Whether a partition no longer has the replicas that the plan assumed. A file's targets are
+    /// fixed, so this matters only for a goal.
     is_outdated: bool,
     has_set_rate: bool,
     progress: Progress,
@@ -74,15 +79,17 @@ impl<'a> Execution<'a> {
         api: Api<'a>,
         source: &'a Source,
         flags: &'a Flags,
-        pending: Vec<PlannedMove>,
+        plan: &PlanResponse,
     ) -> Self {
         Self {
             api,
             source,
             flags,
-            pending,
+            pending: plan.moves.clone(),
             running: BTreeMap::new(),
             rejected: BTreeMap::new(),
+            skipped: plan.skipped,
+            warnings: plan.warnings.clone(),
             elections: Vec::new(),
             completed: 0,
             fruitless_plans: 0,
@@ -150,6 +157,12 @@ impl<'a> Execution<'a> {
                     .map(|(key, why)| format!("{key}: {why}"))
             )
         );
+        ensure!(
+            self.skipped == 0,
+            "failed to move {}:\n{}",
+            counted(usize::try_from(self.skipped)?, "partition"),
+            listed(self.warnings.iter().cloned())
+        );
         Ok(())
     }
 
@@ -163,11 +176,11 @@ impl<'a> Execution<'a> {
         }
         self.elect().await?;
         let is_idle = self.pending.is_empty() && self.running.is_empty();
-        if self.is_outdated || (is_idle && self.has_replicas_to_drain().await?) {
-            self.plan_again().await?;
-            return Ok(self.pending.is_empty()
-                && self.running.is_empty()
-                && !self.rejected.is_empty());
+        if let Source::Goal(request) = self.source
+            && (self.is_outdated || (is_idle && self.needs_another_plan().await?))
+        {
+            self.plan_again(request).await?;
+            return Ok(false);
         }
         if is_idle {
             self.elect_remaining().await?;
@@ -281,24 +294,44 @@ impl<'a> Execution<'a> {
         self.elect().await
     }
 
-    async fn has_replicas_to_drain(&self) -> anyhow::Result<bool> {
-        let (drained, load) = (self.source.drained(), self.api.load().await?);
+    /// Whether a new plan could get closer to the goal, once the current one has no moves left.
+    async fn needs_another_plan(&self) -> anyhow::Result<bool> {
+        if self.skipped > 0 || !self.rejected.is_empty() {
+            // A broker may have returned, and a new plan avoids one that was cordoned.
+            return Ok(self.fruitless_plans == 0);
+        }
+        let drained = self.source.drained();
+        if drained.is_empty() {
+            return Ok(false);
+        }
+        // A topic can be created between the first plan and the cordon.
+        let load = self.api.load().await?;
         Ok(load
             .iter()
             .any(|it| it.replicas > 0 && drained.contains(&it.id)))
     }
 
-    async fn plan_again(&mut self) -> anyhow::Result<()> {
+    async fn plan_again(&mut self, request: &PlanRequest) -> anyhow::Result<()> {
         ensure!(
             self.fruitless_plans < FRUITLESS_PLANS_MAX,
             "no move could start after {FRUITLESS_PLANS_MAX} plans; check whether another client \
              is reassigning the same partitions"
         );
-        if let Source::Goal(request) = self.source {
-            self.pending = self.api.plan_again(request).await?;
-            self.pending
-                .retain(|step| !self.rejected.contains_key(&key(step)));
+        let plan = self.api.plan_again(request).await?;
+        if !plan.moves.is_empty() {
+            let left = counted(plan.moves.len(), "partition");
+            self.progress
+                .note(&format!("Planned again: {left} left to reassign."));
+            for warning in plan
+                .warnings
+                .iter()
+                .filter(|it| !self.warnings.contains(*it))
+            {
+                self.progress.note(&format!("warning: {warning}"));
+            }
         }
+        (self.pending, self.skipped, self.warnings) = (plan.moves, plan.skipped, plan.warnings);
+        self.rejected.clear();
         self.fruitless_plans += 1;
         (self.is_new_plan, self.is_outdated) = (true, false);
         Ok(())

@@ -90,7 +90,7 @@ impl Progress {
         self.reported.retain(|wait| waiting.contains_key(wait));
         for (wait, keys) in &waiting {
             if (is_stalled || wait.reason != Reason::CatchingUp) && self.reported.insert(*wait) {
-                self.bar.suspend(|| note(&describe(*wait, keys)));
+                self.note(&describe(*wait, keys));
             }
             if is_stalled && wait.may_need_rejoin(brokers) {
                 self.note_once(JAVA_HINT.to_owned());
@@ -98,9 +98,14 @@ impl Progress {
         }
     }
 
+    /// Prints a line above the bar.
+    pub(crate) fn note(&self, text: &str) {
+        self.bar.suspend(|| note(text));
+    }
+
     pub(crate) fn note_once(&mut self, text: String) {
         if !self.noted.contains(&text) {
-            self.bar.suspend(|| note(&text));
+            self.note(&text);
             self.noted.insert(text);
         }
     }
@@ -126,7 +131,7 @@ impl Progress {
         }
         if is_first {
             let text = format!("A request timed out ({}); retrying.", error.root_cause());
-            self.bar.suspend(|| note(&text));
+            self.note(&text);
         }
         Ok(None)
     }

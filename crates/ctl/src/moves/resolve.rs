@@ -54,6 +54,7 @@ pub(super) fn plan(
     Ok(PlanResponse {
         moves,
         brokers: brokers.collect(),
+        skipped: 0,
         warnings: Vec::new(),
     })
 }

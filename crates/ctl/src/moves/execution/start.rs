@@ -1,11 +1,14 @@
 //! Starts the next wave of moves, provided that their partitions are still as planned.
 
+use std::collections::BTreeSet;
+
 use dmq_api::client::ClientError;
 use dmq_api::rest::plans::PlannedMove;
 use dmq_api::rest::topics::PartitionResponse;
 
-use super::{Execution, Source};
+use super::Execution;
 use crate::moves::api::{Partitions, by_id};
+use crate::moves::counted;
 use crate::moves::replicas::{copies, key, sources, target};
 use crate::moves::throttle::Wanted;
 use crate::moves::wave::{self, BATCH_MAX, Limits};
@@ -47,13 +50,14 @@ impl Execution<'_> {
                 }
             }
             Ok(None) => {}
-            Err(error) => self.set_aside_rejected(&wave, error).await?,
+            Err(error) => self.set_aside_rejected(error).await?,
         }
         Ok(())
     }
 
     /// Updates the pending moves at `positions` after some of their partitions have changed.
     fn revise(&mut self, positions: &[usize], partitions: Vec<Option<PartitionResponse>>) {
+        let mut deleted = BTreeSet::new();
         for (position, partition) in positions.iter().zip(partitions).rev() {
             let step = &mut self.pending[*position];
             match partition {
@@ -63,7 +67,6 @@ impl Execution<'_> {
                     let step = self.pending.swap_remove(*position);
                     self.track(step, &partition);
                 }
-                // A file's targets are fixed, so planning again changes only the starting point.
                 Some(partition) => {
                     step.from = target(&partition);
                     self.is_outdated = true;
@@ -71,28 +74,30 @@ impl Execution<'_> {
                 None => {
                     let step = step.clone();
                     self.note_deleted(&step);
-                    self.is_outdated = true;
-                    self.pending.swap_remove(*position);
+                    deleted.insert(step.topic_id);
                 }
             }
         }
-        self.is_outdated &= matches!(self.source, Source::Goal(_));
+        if !deleted.is_empty() {
+            self.pending
+                .retain(|step| !deleted.contains(&step.topic_id));
+        }
     }
 
     /// One rejected move fails the whole transaction. Finds such moves, so that the others can
-    /// start without them.
-    async fn set_aside_rejected(
-        &mut self,
-        wave: &[PlannedMove],
-        error: ClientError,
-    ) -> anyhow::Result<()> {
+    /// start without them. It checks the whole plan, because one cause usually affects many waves.
+    async fn set_aside_rejected(&mut self, error: ClientError) -> anyhow::Result<()> {
         let rejections = match &error {
-            ClientError::Refused(_) => self.api.rejections(wave).await?,
+            ClientError::Refused(_) => self.api.rejections(&self.pending).await?,
             _ => Vec::new(),
         };
-        if rejections.is_empty() {
+        let Some((first, why)) = rejections.first() else {
             return Err(anyhow::Error::from(error).context("failed to start the moves"));
-        }
+        };
+        self.progress.note(&format!(
+            "warning: the controller rejected {}, starting with {first}: {why}",
+            counted(rejections.len(), "move")
+        ));
         self.rejected.extend(rejections);
         self.pending
             .retain(|step| !self.rejected.contains_key(&key(step)));
