@@ -11,8 +11,8 @@ use super::replicas::{Key, added, copies, key};
 /// conditions for the moves in progress.
 pub(super) const BATCH_MAX: usize = 500;
 
-/// Limits on the moves that copy data at the same time. Other moves cost nothing, so only
-/// [`BATCH_MAX`] applies to them.
+/// Limits on the moves that copy data at the same time. Other moves cost nothing, so they do not
+/// count towards them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
     pub(super) total: usize,
@@ -37,10 +37,11 @@ pub(super) fn select(
     }
     let mut wave = Vec::new();
     for (position, step) in pending.iter().enumerate() {
-        if wave.len() == BATCH_MAX {
+        // Most polls find the wave full, and must not visit a million pending moves.
+        if wave.len() == BATCH_MAX || usage.total >= limits.total {
             break;
         }
-        if usage.has_room(step, limits) && !running.contains_key(&key(step)) {
+        if usage.has_room(step, limits.per_broker) && !running.contains_key(&key(step)) {
             usage.add(step);
             wave.push(position);
         }
@@ -49,13 +50,13 @@ pub(super) fn select(
 }
 
 impl Usage {
-    fn has_room(&self, step: &PlannedMove, limits: Limits) -> bool {
+    fn has_room(&self, step: &PlannedMove, per_broker: usize) -> bool {
         let is_free = |id: u32| {
             self.by_broker
                 .get(&id)
-                .is_none_or(|used| *used < limits.per_broker)
+                .is_none_or(|used| *used < per_broker)
         };
-        !copies(step) || (self.total < limits.total && busy(step).all(is_free))
+        !copies(step) || busy(step).all(is_free)
     }
 
     fn add(&mut self, step: &PlannedMove) {
@@ -107,6 +108,13 @@ mod tests {
         let reorder = |number| step(1, number, &[1, 2], &[2, 1]);
         let pending: Vec<_> = (0..600).map(reorder).collect();
         assert_eq!(select(&pending, &BTreeMap::new(), LIMITS).len(), BATCH_MAX);
+    }
+
+    #[test]
+    fn wave_looks_no_further_once_it_is_full() {
+        let copy = |number| step(1, number, &[number], &[number + 10]);
+        let pending = [copy(0), copy(1), copy(2), step(1, 3, &[1, 2], &[2, 1])];
+        assert_eq!(select(&pending, &BTreeMap::new(), LIMITS), [0, 1, 2]);
     }
 
     fn replicas() -> impl Strategy<Value = Vec<u32>> {
