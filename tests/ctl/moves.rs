@@ -386,3 +386,20 @@ async fn plan_file_skips_deleted_topics_and_fails_last_on_a_rejected_move() -> a
     );
     Ok(())
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn progress_bar_on_a_terminal_counts_moves_and_names_the_broker() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let drain = "stty rows 50 cols 100; dmqctl brokers drain 103 --wave-size 1";
+    let mut command = shell.command(&format!("exec script -qec '{drain}' /dev/null"));
+    let mut drain = Process::start(&mut command, shell.dir().join("terminal"))?;
+    prints(&drain, " 0/3 (").await?;
+    prints(&drain, "orders:1 waits for broker 101 (catching up)").await?;
+    finish(&rest, &mut drain, 1).await?;
+    let screen = drain.output();
+    has(&screen, &["broker 103 drained"]);
+    assert!(!screen.contains("moves done"), "{screen}");
+    Ok(())
+}

@@ -76,10 +76,12 @@ impl Progress {
             .next()
             .map(|(wait, keys)| describe(*wait, keys));
         self.bar.set_message(first.unwrap_or_default());
-        let is_due = self
-            .last_line
-            .is_none_or(|at| at.elapsed() >= LINE_INTERVAL);
-        if is_due && count > 0 && self.bar.is_hidden() {
+        let is_due = match self.last_line {
+            Some(at) => at.elapsed() >= LINE_INTERVAL,
+            // Moves that copy nothing are never in progress, but many of them take a while.
+            None => count > 0 || self.bar.elapsed() >= LINE_INTERVAL,
+        };
+        if is_due && self.bar.is_hidden() {
             note(&format!(
                 "{done} of {total} moves done, {count} in progress"
             ));
