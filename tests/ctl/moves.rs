@@ -403,3 +403,22 @@ async fn progress_bar_on_a_terminal_counts_moves_and_names_the_broker() -> anyho
     assert!(!screen.contains("moves done"), "{screen}");
     Ok(())
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn topic_id_selects_the_moves_to_wait_for_and_to_cancel() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let topic = json!({"topicName": "single", "assignments": vec![[101]; 3]});
+    let created = rest.post("/topics", &topic).await?.success()?.json;
+    let id = created["topicId"].as_str().context("no topic ID")?;
+    let rebalance = format!("rebalance --topic id:{id}");
+    start(&shell, "first", &rebalance).await?.kill()?;
+    let mut second = start(&shell, "second", &rebalance).await?;
+    shell.out(&format!("dmqctl reassignments cancel --topic id:{id}"))?;
+    assert!(moving(&rest).await?.is_empty());
+    assert_eq!(second.wait().await?.code(), Some(1));
+    let again = shell.exits(0, "dmqctl reassignments cancel --all")?;
+    has(&again, &["0 reassignments cancelled", "Ctrl-C"]);
+    Ok(())
+}

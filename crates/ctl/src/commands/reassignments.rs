@@ -125,18 +125,17 @@ async fn wait(api: Api<'_>, format: Format) -> anyhow::Result<()> {
              wait again, or `reassignments cancel --all` to revert them.",
         );
     }
-    let ended = outcome?;
-    api.release_throttles().await?;
-    print(&ended, "ended; none is in progress", format)
+    print(&outcome?, "ended; none is in progress", format)
 }
 
-/// Returns the partitions that were seen moving.
+/// Removes the throttles at the end, and returns the partitions that were seen moving.
 async fn until_none_moves(api: Api<'_>) -> anyhow::Result<BTreeSet<Key>> {
     let (mut progress, mut seen) = (Progress::start(), BTreeSet::new());
     loop {
         let state = async { anyhow::Ok((api.moving().await?, api.brokers().await?)) };
         if let Some((moving, brokers)) = progress.tolerate(state.await)? {
             if moving.is_empty() {
+                api.release_throttles().await?;
                 return Ok(seen);
             }
             seen.extend(moving.keys().cloned());
@@ -148,9 +147,12 @@ async fn until_none_moves(api: Api<'_>) -> anyhow::Result<BTreeSet<Key>> {
 }
 
 impl Cancel {
-    async fn run(self, api: Api<'_>, format: Format) -> anyhow::Result<()> {
-        if let Some(name) = &self.topic {
-            let count = api.topic(name).await?.num_partitions;
+    async fn run(mut self, api: Api<'_>, format: Format) -> anyhow::Result<()> {
+        if let Some(name) = &mut self.topic {
+            // Moves are listed by name, but the flag also accepts an ID.
+            let topic = api.topic(name).await?;
+            *name = topic.topic_name;
+            let count = topic.num_partitions;
             ensure!(
                 self.partition.is_none_or(|number| number < count),
                 "topic {name} has only {}, numbered from 0",
@@ -180,6 +182,12 @@ impl Cancel {
             }
         }
         api.release_throttles().await?;
+        if cancelled.is_empty() && failures.is_empty() {
+            note(
+                "No such move is in progress. A dmqctl that is between two moves keeps running, so \
+                 stop it with Ctrl-C.",
+            );
+        }
         if reverting > 0 {
             note(
                 "Some partitions keep a new replica until their original ones are in sync. Run \

@@ -19,10 +19,15 @@ pub(crate) struct Rebalance {
 
 impl Rebalance {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        // Moves in progress are listed by name, but the flag also accepts an ID.
+        let mut topics = self.topics;
+        for name in topics.iter_mut().filter(|name| name.starts_with("id:")) {
+            *name = topic_lookup::latest(connection, name).await?.topic_name;
+        }
         let request = PlanRequest {
             goal: PlanGoal::Rebalance,
             brokers: None,
-            topics: Some(self.topics).filter(|topics| !topics.is_empty()),
+            topics: Some(topics).filter(|topics| !topics.is_empty()),
             replication_factor: None,
         };
         moves::run(connection, request, &self.flags, format).await
