@@ -103,6 +103,10 @@ fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Assignment>> {
     let text = text.trim_start_matches('\u{feff}');
     ensure!(!text.trim().is_empty(), "it is empty");
     ensure!(
+        !text.trim_start().starts_with('['),
+        "it is a list; wrap it in an object, as in {{\"partitions\":[...]}}"
+    );
+    ensure!(
         !HEADINGS.iter().any(|heading| text.contains(heading)),
         "it contains the whole output of kafka-reassign-partitions; keep only one plan, usually \
          the JSON below \"Proposed partition reassignment configuration\""
@@ -229,6 +233,7 @@ mod tests {
         for (text, cause) in [
             (" \r\n".to_owned(), "empty"),
             (generated, "whole output"),
+            (format!(" [{good}]"), "wrap it in an object"),
             (r#"{"version":2,"partitions":[]}"#.to_owned(), "version 2"),
             (
                 r#"{"topics":[{"topic":"a"}]}"#.to_owned(),
