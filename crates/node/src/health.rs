@@ -1,8 +1,8 @@
 //! The health of the cluster, as every node reports it.
 //!
 //! Only the controller tracks the members, so the other nodes poll it for its verdict and report
-//! their own version and certificate expiry in the same call. They use the peer connection, because
-//! that works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
+//! their version, certificate expiry and disk usage in the same call. They use the peer connection,
+//! which works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
 
 mod events;
 mod verdict;
@@ -13,8 +13,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::{HealthEvents, QuorumHealth, QuorumStatus};
+use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
+use dmq_settings::quorum::disk_percent_used;
+use tokio::sync::watch;
 
 use self::events::Recorder;
 use crate::peer::{Connection, Links, LocalPeer};
@@ -30,6 +33,8 @@ const VERSION_CHARS_MAX: usize = 64;
 /// What this node knows about the health of the cluster.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
+    /// The latest measurement of the log's disk.
+    pub(crate) disk: watch::Sender<Option<DiskResponse>>,
     known: Mutex<Known>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
@@ -56,7 +61,7 @@ impl Health {
     /// Returns the controller's verdict, or the reason why this node does not have it.
     pub(crate) fn verdict(&self, status: &PublishedStatus, tls: &NodeTls) -> QuorumHealth {
         self.known()
-            .verdict(status, own_details(tls), Instant::now())
+            .verdict(status, self.own_details(tls), Instant::now())
     }
 
     /// Records the details of a polling member. Returns the verdict if this node is the controller.
@@ -75,7 +80,7 @@ impl Health {
         known.details.insert(from, (details, now));
         let (_, members) = &status.configuration;
         known.details.retain(|member, _| members.is_member(member));
-        Some(known.verdict(status, own_details(tls), now))
+        Some(known.verdict(status, self.own_details(tls), now))
     }
 
     pub(crate) fn events(&self) -> HealthEvents {
@@ -96,6 +101,18 @@ impl Health {
             counts
         });
         scan.await.ok()
+    }
+
+    fn own_details(&self, tls: &NodeTls) -> MemberDetails {
+        let expiry = tls.validities().map(|(_, valid)| valid.end).min();
+        let disk = *self.disk.borrow();
+        MemberDetails {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            certificate_expires_at: expiry
+                .and_then(|seconds| i64::try_from(seconds).ok()?.checked_mul(1_000)),
+            disk_percent_used: disk
+                .map(|disk| disk_percent_used(disk.size_bytes, disk.available_bytes)),
+        }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -144,15 +161,6 @@ impl Known {
     }
 }
 
-fn own_details(tls: &NodeTls) -> MemberDetails {
-    let expiry = tls.validities().map(|(_, valid)| valid.end).min();
-    MemberDetails {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        certificate_expires_at: expiry
-            .and_then(|seconds| i64::try_from(seconds).ok()?.checked_mul(1_000)),
-    }
-}
-
 /// Polls the controller and records lost and returning members, until the node exits.
 pub(crate) async fn watch_members(
     handle: Handle,
@@ -164,8 +172,9 @@ pub(crate) async fn watch_members(
         tokio::time::sleep(POLL_INTERVAL).await;
         // A node has no connection to itself, so the controller does not poll.
         let controller = handle.status().leader;
+        let details = handle.health().own_details(&tls);
         if let Some(connection) = controller.and_then(|member| links.connection(member))
-            && let Some(polled) = poll(connection, &own, own_details(&tls)).await
+            && let Some(polled) = poll(connection, &own, details).await
         {
             handle.health().known().polled = Some(polled);
         }
@@ -297,11 +306,38 @@ mod tests {
     }
 
     #[test]
+    fn nearly_full_disk_of_a_voter_degrades_the_verdict() {
+        let (status, tls) = (controller(3), NodeTls::default());
+        let with_free = |available_bytes| {
+            let health = Health::default();
+            health.disk.send_replace(Some(DiskResponse {
+                size_bytes: 1_000,
+                available_bytes,
+            }));
+            health
+        };
+        for (own, other, expected) in [
+            (150, 150, None),
+            (140, 150, Some("disk usage on node 1 is 86%")),
+            (150, 0, Some("disk usage on node 2 is 100%")),
+        ] {
+            let details = with_free(other).own_details(&tls);
+            let got = with_free(own).serve_poll(&status, &tls, member(2), details);
+            let got = got.unwrap();
+            let problem = got.problems.first().and_then(|it| it.split(';').next());
+            assert_eq!(problem, expected);
+            assert_eq!(got.status == QuorumStatus::Healthy, expected.is_none());
+            assert_eq!(got.failures_tolerated, Some(1));
+        }
+    }
+
+    #[test]
     fn controller_keeps_only_recent_details_of_members() {
         let (health, status, tls) = (Health::default(), controller(3), NodeTls::default());
         let details = MemberDetails {
             version: "9.9.9".to_owned(),
             certificate_expires_at: Some(7),
+            disk_percent_used: None,
         };
         health.serve_poll(&status, &tls, member(9), details.clone());
         let got = health.serve_poll(&status, &tls, member(2), details.clone());

@@ -103,6 +103,7 @@ impl Rest {
         if let Some(java) = &java {
             java.start(&handle, &settings.reloads);
         }
+        let disk = routes::disk::follow(settings.directory, handle.health().disk.clone());
         let admins = AdminAuth::new(settings.admin_token_file);
         let gate = Arc::new(Gate::new(
             admins,
@@ -123,7 +124,7 @@ impl Rest {
                 )),
                 tls: settings.tls,
                 metrics,
-                disk: routes::disk::follow(settings.directory),
+                disk,
                 has_page: settings.has_page,
             })),
             idle_timeout: settings.idle_timeout,

@@ -8,6 +8,9 @@ pub const LAG_MAX: u64 = 1_000;
 /// A member counts as down if the controller has not heard from it for longer than this.
 pub const CONTACT_MAX_MS: u64 = 2_000;
 
+/// Highest disk usage that is not a problem. Matches the `DmqDiskAlmostFull` alert.
+const DISK_PERCENT_MAX: u64 = 85;
+
 /// The health of a member, as the controller sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
@@ -56,6 +59,18 @@ impl MemberState {
 /// Describes an active alarm of node `id`.
 pub fn alarm_problem(id: u32, alarm: &str) -> String {
     format!("node {id} has raised alarm {alarm}; check its log")
+}
+
+/// Returns the percentage of a file system that a node cannot use.
+pub fn disk_percent_used(size_bytes: u64, available_bytes: u64) -> u64 {
+    100_u64.saturating_sub(available_bytes / (size_bytes / 100).max(1))
+}
+
+/// Describes the disk of node `id` if it is nearly full.
+pub fn disk_problem(id: u32, percent_used: u64) -> Option<String> {
+    (percent_used > DISK_PERCENT_MAX).then(|| {
+        format!("disk usage on node {id} is {percent_used}%; free up space or expand the volume")
+    })
 }
 
 /// Returns how many more of `voters` can fail when `up` of them are up.

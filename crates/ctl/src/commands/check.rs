@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::health::ClusterSummary;
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
-use dmq_settings::quorum::{CONTACT_MAX_MS, MemberState as State, alarm_problem};
+use dmq_settings::quorum::{CONTACT_MAX_MS, MemberState as State, alarm_problem, disk_problem};
 use futures::future::join_all;
 use serde_json::json;
 
@@ -14,9 +14,6 @@ use crate::advice::explain;
 use crate::commands::quorum::{percent_used, state};
 use crate::connect::Connection;
 use crate::output::{Format, line, note, or_dash, write};
-
-/// Matches the threshold of the `DmqDiskAlmostFull` alert.
-const DISK_PERCENT_MAX: u64 = 85;
 
 /// Maximum staleness of the quorum status that a node reports.
 const STATUS_AGE_MAX: Duration = Duration::from_millis(500);
@@ -138,15 +135,8 @@ fn of_node(own: &QuorumResponse) -> Vec<String> {
             "the database of node {id} is unavailable or lagging: {why}"
         ));
     }
-    if let Some(used) = own
-        .disk
-        .map(percent_used)
-        .filter(|used| *used > DISK_PERCENT_MAX)
-    {
-        reasons.push(format!(
-            "disk usage on node {id} is {used}%; free up space or expand the volume"
-        ));
-    }
+    let used = own.disk.map(percent_used);
+    reasons.extend(used.and_then(|used| disk_problem(id, used)));
     reasons
 }
 

@@ -123,7 +123,7 @@ pub(crate) fn state(view: &QuorumResponse, member: &MemberResponse) -> Option<St
 }
 
 pub(crate) fn percent_used(disk: DiskResponse) -> u64 {
-    100_u64.saturating_sub(disk.available_bytes / (disk.size_bytes / 100).max(1))
+    rules::disk_percent_used(disk.size_bytes, disk.available_bytes)
 }
 
 /// Formats the `DISK-USED` column.

@@ -6,7 +6,9 @@ use dmq_api::peer::MemberDetails;
 use dmq_api::rest::health::{MemberHealth, QuorumHealth, QuorumStatus};
 use dmq_metadata::MemberId;
 use dmq_replica::Status;
-use dmq_settings::quorum::{MemberState, alarm_problem, failures_tolerated, majority};
+use dmq_settings::quorum::{
+    MemberState, alarm_problem, disk_problem, failures_tolerated, majority,
+};
 
 use crate::runtime::status::{PublishedStatus, member_state};
 
@@ -31,7 +33,7 @@ pub(super) fn assess(status: &PublishedStatus, details: &Details) -> QuorumHealt
         .all(|voters| voters.len() - count(voters, MemberState::Down) >= majority(voters.len()));
     let problems: Vec<String> = status
         .members()
-        .flat_map(|member| problems(status, member, state(member)))
+        .flat_map(|member| problems(status, details, member, state(member)))
         .collect();
     let overall = if !has_majority {
         QuorumStatus::Unavailable
@@ -90,7 +92,12 @@ fn describe(
 }
 
 /// Lists a member's problems. As in `dmqctl check`, only the alarms of an observer count.
-fn problems(status: &Status, member: MemberId, state: MemberState) -> Vec<String> {
+fn problems(
+    status: &Status,
+    details: &Details,
+    member: MemberId,
+    state: MemberState,
+) -> Vec<String> {
     let (id, votes) = (member.node.0, is_voter(status, member));
     let unwell = state.problem(id, lag(status, member)).filter(|_| votes);
     let mut problems: Vec<String> = unwell.into_iter().collect();
@@ -110,6 +117,8 @@ fn problems(status: &Status, member: MemberId, state: MemberState) -> Vec<String
             "the database of node {id} is unavailable or lagging; check the node's log"
         ));
     }
+    let used = details.get(&member).and_then(|it| it.disk_percent_used);
+    problems.extend(used.filter(|_| votes).and_then(|it| disk_problem(id, it)));
     problems
 }
 

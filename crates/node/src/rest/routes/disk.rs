@@ -8,10 +8,14 @@ use tokio::sync::watch;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Periodically measures the file system that contains `directory`, until all receivers are
-/// dropped.
-pub(in crate::rest) fn follow(directory: PathBuf) -> watch::Receiver<Option<DiskResponse>> {
-    let (sender, receiver) = watch::channel(measure(&directory));
+/// Periodically measures the file system that contains `directory` and publishes the result through
+/// `sender`, until all receivers are dropped.
+pub(in crate::rest) fn follow(
+    directory: PathBuf,
+    sender: watch::Sender<Option<DiskResponse>>,
+) -> watch::Receiver<Option<DiskResponse>> {
+    sender.send_replace(measure(&directory));
+    let receiver = sender.subscribe();
     tokio::spawn(async move {
         while !sender.is_closed() {
             tokio::time::sleep(POLL_INTERVAL).await;
