@@ -59,6 +59,52 @@ pub const VIEW_EXPECTATIONS: [(&str, i64); 11] = [
     ),
 ];
 
+/// Queries against [`min_isr_history`] and their expected results. Partition 0 has a single
+/// replica, which satisfies the capped minimum. Partition 1 is offline but retains its ISR, and
+/// partition 2 is gaining a replica, which raises the cap.
+pub const MIN_ISR_EXPECTATIONS: [(&str, i64); 3] = [
+    ("SELECT count(*) FROM under_min_isr_partitions", 2),
+    (
+        "SELECT min_insync_replicas FROM under_min_isr_partitions WHERE partition_id = 1 \
+         AND leader IS NULL AND CAST(isr AS text) IN ('[2]', '{2}')",
+        1,
+    ),
+    (
+        "SELECT min_insync_replicas FROM under_min_isr_partitions WHERE leader = 1",
+        2,
+    ),
+];
+
+/// Builds a history in which `min.insync.replicas` is 3 and broker 2 is fenced. It uses level 5,
+/// at which an offline partition always retains an ISR.
+pub fn min_isr_history() -> History {
+    history_of(min_isr_commands().expect("valid names"))
+}
+
+fn min_isr_commands() -> Result<Vec<Command>, Rejection> {
+    let (one, two) = (BrokerId(1), BrokerId(2));
+    let defaults = "brokers/default";
+    Ok(vec![
+        Command::SetFeatureLevel(FeatureLevel(5)),
+        Command::RegisterBroker(registration(1)?),
+        Command::RegisterBroker(registration(2)?),
+        Command::UnfenceBrokers([1, 2].map(session).into()),
+        Command::CreateTopic(CreateTopic {
+            topic_id: TopicId(Uuid::max()),
+            name: "orders".parse()?,
+            layout: TopicLayout::Assigned(vec![vec![one], vec![two], vec![one]]),
+            configs: TopicConfigs::default(),
+        }),
+        Command::AlterReassignment(AlterReassignment {
+            topic: TopicRef::Id(TopicId(Uuid::max())),
+            partition_id: PartitionId(2),
+            target: vec![one, two],
+        }),
+        edit(defaults, ConfigAction::Set, "min.insync.replicas", "3")?,
+        Command::FenceBroker(session(2)),
+    ])
+}
+
 /// Writes the rows of [`controller_history`].
 pub async fn controller_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
     round_trip(backend, &controller_history()).await
@@ -96,11 +142,15 @@ pub(super) fn history_of(commands: Vec<Command>) -> History {
     history
 }
 
-fn commands() -> Result<Vec<Command>, Rejection> {
-    let session = |id| BrokerSession {
+/// Returns the session of a broker that registered in entry `id + 1`.
+fn session(id: u32) -> BrokerSession {
+    BrokerSession {
         broker_id: BrokerId(id),
         epoch: dmq_metadata::BrokerEpoch(u64::from(id) + 1),
-    };
+    }
+}
+
+fn commands() -> Result<Vec<Command>, Rejection> {
     let assigned = [[1, 2], [2, 1], [3, 2]].map(|ids| ids.map(BrokerId).to_vec());
     Ok(vec![
         Command::SetFeatureLevel(FeatureLevel::MAX),

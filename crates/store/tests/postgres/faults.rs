@@ -753,6 +753,17 @@ async fn views_show_reassignments_leaders_and_under_replication() {
 }
 
 #[tokio::test]
+async fn under_min_isr_view_caps_the_minimum_and_includes_offline_partitions() {
+    let (database, history) = (database!(), dmq_store::conformance::min_isr_history());
+    bring_to(&mut *database.open(), &history, history.last().0)
+        .await
+        .unwrap();
+    for (query, expected) in dmq_store::conformance::MIN_ISR_EXPECTATIONS {
+        assert_eq!(database.number(query).await, expected, "{query}");
+    }
+}
+
+#[tokio::test]
 async fn views_show_acls_and_quotas_but_no_credentials() {
     let (database, history) = (database!(), dmq_store::conformance::kafka_history());
     bring_to(&mut *database.open(), &history, history.last().0)
