@@ -1,5 +1,7 @@
 //! Adds and replaces members with `format --join` and `quorum add --voter`.
 
+use std::fs;
+
 use anyhow::Context as _;
 use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
 use dmq_harness::terminal::Shell;
@@ -78,10 +80,26 @@ async fn member_is_replaced_only_by_a_node_of_the_same_quorum() -> anyhow::Resul
     quorum.node(2)?.without_bootstrap();
     let join = format_command(&quorum, 2, "dmq", "--join");
     has(&shell.exits(3, &join)?, &["already formatted"]);
-    let foreign = format_command(&quorum, 2, "other", "--join --replace");
+    let foreign = format_command(&quorum, 2, "other", "--join");
     has(&shell.exits(1, &foreign)?, &["cluster ID mismatch"]);
-    let kept = quorum.dir().join("data/node-2.before-replace-1");
-    assert!(!kept.exists());
+    let foreign = format!("{foreign} --replace");
+    has(&shell.exits(3, &foreign)?, &["belongs to cluster id dmq"]);
+    let root = quorum.data_directory(2);
+    let staging = root.with_extension("recovering");
+    fs::create_dir(&staging)?;
+    has(&shell.exits(3, &replace)?, &["is incomplete"]);
+    fs::remove_dir(&staging)?;
+    let target = quorum.dir().join("disk");
+    fs::rename(&root, &target)?;
+    std::os::unix::fs::symlink(&target, &root)?;
+    has(&shell.exits(3, &replace)?, &["symbolic link"]);
+    fs::remove_file(&root)?;
+    fs::rename(&target, &root)?;
+    let kept = |number: u32| root.with_extension(format!("before-replace-{number}"));
+    assert!(!kept(1).exists());
+    fs::write(root.join("identity"), "damaged")?;
+    shell.out(&replace)?;
+    assert_eq!(fs::read_to_string(kept(1).join("identity"))?, "damaged");
 
     quorum.wipe_for(2, "2-a").await?;
     has(
@@ -92,8 +110,11 @@ async fn member_is_replaced_only_by_a_node_of_the_same_quorum() -> anyhow::Resul
     assert_eq!(seen["membershipIndex"], 1, "{seen}");
 
     quorum.node(2)?.kill()?;
+    has(&shell.exits(3, &replace)?, &["is newer than"]);
+    fs::remove_dir_all(&root)?;
+    fs::create_dir_all(root.join("lost+found"))?;
     shell.out(&replace)?;
-    assert!(kept.join("identity").exists());
+    assert!(!kept(2).exists());
     quorum.node(2)?.start()?;
     let printed = shell.out(&format!("{add} -o json"))?;
     let members: serde_json::Value = serde_json::from_str(&printed)?;
@@ -120,5 +141,24 @@ async fn stalled_node_remains_an_observer_until_the_command_is_repeated() -> any
     wait_for_output(&shell, &format!("{add} --progress-timeout 1"), &expected).await?;
     quorum.configure_alone(2, &[1])?;
     has(&shell.out(&add)?, &["voters: 1,2;"]);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn voter_that_the_majority_needs_is_not_replaced() -> anyhow::Result<()> {
+    let (mut quorum, shell) = start(3, 0).await?;
+    let controller = quorum.controller().await?;
+    let followers = quorum.others(controller);
+    for &id in &followers {
+        quorum.node(id)?.kill()?;
+    }
+    // The controller has not noticed yet that it has lost its majority.
+    let replace = format_command(&quorum, followers[0], "dmq", "--join --replace");
+    has(&shell.exits(1, &replace)?, &["no node confirmed"]);
+    let kept = quorum.data_directory(followers[0]);
+    assert!(!kept.with_extension("before-replace-1").exists());
+    let prepare = format_command(&quorum, followers[0], "dmq", "--join --if-empty");
+    has(&shell.out(&prepare)?, &["unchanged"]);
     Ok(())
 }

@@ -29,9 +29,8 @@ pub(crate) async fn add(
     let (theirs, ours) = (&node.cluster_id, &view.cluster_id);
     ensure!(
         theirs == ours,
-        "{url} belongs to cluster {theirs}, not to cluster {ours}; check the address, or stop \
-         that node, set its `dmq.kraft.cluster.id` to {ours} and format it with `dmq-metadata \
-         format --join --replace`"
+        "{url} belongs to cluster {theirs}, not to cluster {ours}; check the address and that \
+         node's `dmq.kraft.cluster.id`"
     );
     let (theirs, ours) = (&node.incarnation, &view.incarnation);
     ensure!(

@@ -9,6 +9,7 @@ use dmq_log::FileDisk;
 use dmq_raft::{LogIndex, MemberId, NodeId};
 use dmq_replica::{Claim, DriverInput};
 use futures::Stream;
+use futures::future::BoxFuture;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::convert::message_from_proto;
@@ -40,8 +41,8 @@ pub struct Inbound {
     pub claim: Box<dyn Fn() -> Option<Claim> + Send + Sync>,
     /// Returns the members' addresses.
     pub addresses: Box<dyn Fn() -> Vec<Offer> + Send + Sync>,
-    /// Returns the controller, if this node knows it and is in service.
-    pub controller: Box<dyn Fn() -> Option<NodeId> + Send + Sync>,
+    /// Returns the controller, if a majority confirms it now.
+    pub controller: Box<dyn Fn() -> BoxFuture<'static, Option<NodeId>> + Send + Sync>,
     pub snapshots: Arc<SnapshotReceiver<FileDisk>>,
     /// Called when a peer makes a call, so that the link to it can reconnect immediately.
     pub heard: Box<dyn Fn(NodeId) + Send + Sync>,
@@ -167,9 +168,10 @@ impl Raft for RaftService {
             return Err(rejected(HandshakeError::Cluster { ours, theirs }));
         }
         check_certificate(NodeId(request.node_id), &end)?;
+        let controller = (self.0.controller)().await;
         Ok(Response::new(proto::DescribeReply {
             incarnation: Some(incarnation_to_proto(own.incarnation)),
-            controller_id: (self.0.controller)().map_or(0, |node| node.0),
+            controller_id: controller.map_or(0, |node| node.0),
         }))
     }
 
@@ -390,7 +392,7 @@ pub(super) mod tests {
             excludes: Box::new(|_| None),
             claim: Box::new(|| None),
             addresses: Box::new(Vec::new),
-            controller: Box::new(|| None),
+            controller: Box::new(|| Box::pin(async { None })),
             snapshots: receiving(root),
             heard: Box::new(|_| {}),
             verdict: Box::new(|_, _| None),

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use dmq_api::peer as proto;
 use dmq_metadata::{ClusterId, Incarnation};
 use dmq_raft::NodeId;
+use dmq_replica::ReadRequest;
 use futures::future::join_all;
 use tonic::{Code, Status};
 
@@ -12,19 +13,22 @@ use super::PeerTls;
 use super::connect::{Target, dial, within};
 use super::connection_log::LinkError;
 use crate::config::NodeAddress;
+use crate::runtime::handle::Handle;
 
 /// How long to wait for a node that knows the controller. Covers several elections.
 const TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
+/// How long a node waits for a majority. Shorter than the caller's timeout for each call.
+const CONFIRM_TIMEOUT: Duration = Duration::from_millis(800);
 
-/// A node's incarnation, or `None` if it knows no controller.
+/// A node's incarnation, or `None` if it cannot confirm a controller.
 type Report = Result<Option<Incarnation>, LinkError>;
 
-/// Returns the incarnation of the quorum that `peers` belong to. Only nodes that know a controller
-/// count, because a node left over from before a recovery still has the old incarnation.
+/// Returns the incarnation of the quorum that `peers` belong to. Only nodes that confirm a
+/// controller count, because a node left over from before a recovery still has the old incarnation.
 ///
 /// # Errors
-/// Fails if no peer knows a controller, or if the peers belong to different quorums.
+/// Fails if no peer confirms a controller, or if the peers belong to different quorums.
 pub async fn incarnation(
     cluster: &ClusterId,
     own: NodeId,
@@ -48,8 +52,8 @@ pub async fn incarnation(
         let is_rejected = |report: &Report| matches!(report, Err(LinkError::Rejected(_)));
         if reports.iter().all(is_rejected) || started.elapsed() >= TIMEOUT {
             return Err(format!(
-                "no node reported a controller ({}); check that `dmq.kraft.cluster.nodes` lists a \
-                 running member of cluster `{cluster}`",
+                "no node confirmed a controller ({}); check that `dmq.kraft.cluster.nodes` lists a \
+                 running member of cluster `{cluster}`, and that a majority of the voters is up",
                 describe(peers, &reports)
             ));
         }
@@ -70,10 +74,20 @@ async fn ask(cluster: &ClusterId, own: NodeId, peer: &NodeAddress, tls: &PeerTls
     };
     let call = async { client.describe(request).await.map_err(explain) };
     let reply = within(call).await?.into_inner();
-    // The joining node is not running, so a peer that names it has not noticed that yet.
-    let is_led = ![0, own.0].contains(&reply.controller_id);
-    let incarnation = reply.incarnation.filter(|_| is_led);
+    let incarnation = reply.incarnation.filter(|_| reply.controller_id != 0);
     Ok(incarnation.map(|proto::Incarnation { number, nonce }| Incarnation { number, nonce }))
+}
+
+/// Returns the controller once a majority has confirmed it. The published status is not enough: it
+/// still names a controller for a while after a voter that the majority needs has stopped.
+pub async fn confirmed_controller(handle: Handle) -> Option<NodeId> {
+    let request = ReadRequest {
+        linearizable: true,
+        min_index: None,
+        wait: Some(CONFIRM_TIMEOUT),
+    };
+    handle.read(request).await.ok()?;
+    handle.status().leader_node()
 }
 
 fn explain(status: Status) -> Status {

@@ -16,6 +16,7 @@ use crate::exit::{Exit, Failure};
 use crate::health;
 use crate::metrics::Metrics;
 use crate::peer::discovery::{Discovery, member_addresses};
+use crate::peer::join::confirmed_controller;
 use crate::peer::{
     AddressBook, Inbound, LinkContext, Links, LocalPeer, RaftService, SnapshotReceiver,
 };
@@ -250,11 +251,7 @@ impl Parts {
             excludes: Box::new(move |member| handle.status().excludes(member)),
             claim: Box::new(move || claims.status().claim),
             addresses: Box::new(move || member_addresses(&members.status(), &book, &linked)),
-            controller: Box::new(move || {
-                let status = leader.status();
-                let is_in_service = status.out_of_service().is_none();
-                status.leader_node().filter(|_| is_in_service)
-            }),
+            controller: Box::new(move || Box::pin(confirmed_controller(leader.clone()))),
             snapshots: Arc::new(SnapshotReceiver::new(Arc::clone(&self.snapshots))),
             heard: Box::new(move |node| links.wake(node)),
             verdict: Box::new(move |from, details| {

@@ -3,7 +3,10 @@
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
-use dmq_log::{DataDir, Disk, FileDisk, FormatOptions, Formatted, Identity, random_directory_id};
+use dmq_log::{
+    DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOptions, Formatted, Identity,
+    random_directory_id,
+};
 use dmq_metadata::{ClusterId, DirectoryId, Incarnation, MemberId, NodeId};
 
 use super::print;
@@ -21,22 +24,18 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
     if config.is_pod {
         reject_other_nodes(&config.log_dir, config.node_id)?;
     }
-    let replaces = args.replace && root.exists();
-    let lock = replaces.then(|| lock_stopped(&root)).transpose()?;
-    let incarnation = if args.join {
-        ask_quorum(&sources, &config.cluster_id)?
-    } else {
+    let incarnation = if args.replace {
+        make_room(&root, &config, || ask_quorum(&sources, &config.cluster_id))?
+    } else if !args.join {
         args.incarnation
+    } else if args.if_empty
+        && let Ok(existing) = DataDir::open(&FileDisk, &root)
+    {
+        // This may run before every start, so it must succeed while the whole quorum is down.
+        existing.identity().incarnation
+    } else {
+        ask_quorum(&sources, &config.cluster_id)?
     };
-    if replaces {
-        let kept = move_aside(&root)?;
-        // A closed stdout must not end the command halfway.
-        drop(print(format_args!(
-            "{}: the previous data directory; delete it once the node is a voter again",
-            kept.display()
-        )));
-    }
-    drop(lock);
     let formatted = format_directory(
         &root,
         &config.cluster_id,
@@ -78,16 +77,66 @@ fn ask_quorum(sources: &Sources, cluster: &ClusterId) -> Result<Incarnation, Fai
         .map_err(|reason| Failure::failed(format!("cannot join the quorum: {reason}")))
 }
 
-/// Takes the lock that a running node holds. The directory is not opened, as it may be damaged.
-fn lock_stopped(root: &Path) -> Result<<FileDisk as Disk>::Lock, Failure> {
+/// Moves the node's previous data aside, if there is any, and returns the quorum's incarnation.
+/// Changes nothing unless all checks pass.
+fn make_room(
+    root: &Path,
+    config: &IdentityConfig,
+    ask_quorum: impl FnOnce() -> Result<Incarnation, Failure>,
+) -> Result<Incarnation, Failure> {
     let failure = |reason: &dyn std::fmt::Display| {
         let message = format!("cannot replace {}: {reason}", root.display());
         Failure::new(Exit::DataDirectory, message)
     };
-    FileDisk
+    let previous = match DataDir::open(&FileDisk, root) {
+        Ok(directory) => {
+            directory
+                .expect_owner(config.cluster_id.as_str(), config.node_id)
+                .map_err(|error| failure(&error))?;
+            Some(directory.identity().incarnation)
+        }
+        Err(error @ DataDirError::Unfinished { .. }) => return Err(failure(&error)),
+        // Damage is the usual reason for a replacement.
+        Err(_) => None,
+    };
+    // An empty directory stays in place, because it may be the mount point of a new disk.
+    if !has_data(root) {
+        return ask_quorum();
+    }
+    if root.is_symlink() {
+        return Err(failure(
+            &"it is a symbolic link, so the new directory would not be on the same disk; move its \
+              contents elsewhere, then run this command again",
+        ));
+    }
+    let _lock = FileDisk
         .lock(&root.join("lock"))
         .map_err(|error| failure(&error))?
-        .ok_or_else(|| failure(&"it is locked by another process; stop the node first"))
+        .ok_or_else(|| failure(&"it is locked by another process; stop the node first"))?;
+    let incarnation = ask_quorum()?;
+    if let Some(previous) = previous.filter(|previous| previous.number > incarnation.number) {
+        return Err(failure(&format!(
+            "its incarnation {previous} is newer than the running quorum's {incarnation}, so it \
+             may hold the result of a recovery or restore; stop the outdated nodes, or move this \
+             directory aside yourself to abandon it"
+        )));
+    }
+    let kept = move_aside(root)?;
+    // A closed stdout must not end the command halfway.
+    drop(print(format_args!(
+        "{}: the previous data directory; delete it once the node is a voter again",
+        kept.display()
+    )));
+    Ok(incarnation)
+}
+
+/// Whether the directory holds anything that prevents formatting it.
+fn has_data(root: &Path) -> bool {
+    let is_data = |entry: &DirEntry| !["lock", "lost+found"].contains(&entry.name.as_str());
+    match FileDisk.list(root) {
+        Ok(entries) => entries.iter().any(is_data),
+        Err(_) => root.exists(),
+    }
 }
 
 /// Renames the directory and returns its new path. It is not deleted, because it would be needed
@@ -101,7 +150,8 @@ fn move_aside(root: &Path) -> Result<PathBuf, Failure> {
     let kept = name(number);
     std::fs::rename(root, &kept).map_err(|error| {
         let message = format!(
-            "cannot move {} aside: {error}; empty it yourself, then format it without --replace",
+            "cannot move {} aside: {error}; if it is a mount point, move its contents elsewhere, \
+             then run this command again",
             root.display()
         );
         Failure::new(Exit::DataDirectory, message)
