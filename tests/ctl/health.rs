@@ -6,9 +6,9 @@ use dmq_api::rest::health::{
 };
 use dmq_harness::local::{Quorum, wait_until};
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{sample_quorum, wait_for_check};
+use super::{has, sample_quorum, wait_for_check};
 
 /// Waits until `node` reports the given status and number of tolerated failures.
 async fn wait_for_verdict(
@@ -133,4 +133,37 @@ async fn summary_filters_check_and_metrics_agree_on_partition_states() -> anyhow
         "under-replicated partitions: 3;",
     ];
     wait_for_check(&shell, &reasons).await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn rejoin_shows_a_partition_that_stays_under_min_isr() -> anyhow::Result<()> {
+    let (quorum, shell) = sample_quorum(1).await?;
+    let configs = json!({"min.insync.replicas": "3"});
+    let topic = json!({"topicName": "strict", "assignments": [[7, 8, 9]], "configs": configs});
+    let mut epochs = Vec::new();
+    let heartbeat = async |id: u32, body: Value| {
+        let path = format!("/brokers/{id}/heartbeat");
+        wait_until("the heartbeat takes effect", async || {
+            let response = quorum.post(&path, &body).await?;
+            Ok((response["isFenced"] == body["wantFence"]).then_some(()))
+        })
+        .await
+    };
+    for id in [7, 8, 9] {
+        let broker = json!({"id": id, "host": "127.0.0.1", "port": id});
+        let epoch = quorum.post("/brokers", &broker).await?["brokerEpoch"].take();
+        heartbeat(id, json!({"brokerEpoch": epoch, "wantFence": false})).await?;
+        epochs.push(epoch);
+    }
+    quorum.post("/topics", &topic).await?;
+    heartbeat(9, json!({"brokerEpoch": epochs[2], "wantFence": true})).await?;
+    for fence in [true, false] {
+        heartbeat(8, json!({"brokerEpoch": epochs[1], "wantFence": fence})).await?;
+    }
+    for flags in ["--dry-run", ""] {
+        let printed = shell.out(&format!("dmqctl partitions rejoin 8 --all {flags}"))?;
+        has(&printed, &["UnderMinIsr"]);
+    }
+    Ok(())
 }

@@ -2,9 +2,11 @@
 
 mod elect;
 
+use std::collections::BTreeMap;
+
 use clap::Subcommand;
 use dmq_api::client::ClientError;
-use dmq_api::rest::health::{PartitionStatus, PartitionStatusList};
+use dmq_api::rest::health::{PartitionState, PartitionStatus, PartitionStatusList};
 use dmq_api::rest::summary::TopicPartition;
 use dmq_api::rest::topics::TopicResponse;
 
@@ -148,6 +150,34 @@ pub(crate) async fn of_topic(
     }
 }
 
+/// Adds states to rows that a write to the replicas of `broker` has returned. The node does not
+/// have the rows of a dry run, so their state is inferred and checked against the node's minimum.
+pub(super) async fn with_states(
+    connection: &Connection,
+    broker: u32,
+    rows: &[TopicPartition],
+) -> anyhow::Result<Vec<PartitionStatus>> {
+    let current = match list_latest(connection, &format!("broker={broker}")).await {
+        Err(error) if is_from_older_node(&error) => Vec::new(),
+        result => result?,
+    };
+    let key = |row: &TopicPartition| (row.topic_name.clone(), row.partition.partition_id);
+    let current: BTreeMap<_, _> = current.iter().map(|it| (key(&it.row), it)).collect();
+    let mut statuses = with_inferred_states(rows)?;
+    for status in &mut statuses {
+        let Some(reported) = current.get(&key(&status.row)) else {
+            continue;
+        };
+        status.min_insync_replicas = reported.min_insync_replicas;
+        if reported.row == status.row {
+            status.state = reported.state;
+        } else if status.row.partition.isr.len() < reported.min_insync_replicas as usize {
+            status.state = status.state.min(PartitionState::UnderMinIsr);
+        }
+    }
+    Ok(statuses)
+}
+
 /// Whether the node rejected a list because it cannot narrow it to a topic or broker.
 fn is_from_older_node(error: &anyhow::Error) -> bool {
     let problem = error
@@ -167,9 +197,7 @@ fn rows_of(topic: &TopicResponse) -> Vec<TopicPartition> {
 }
 
 /// Gives rows that have no state the one that the client infers for an older node's rows.
-pub(super) fn with_inferred_states(
-    rows: &[TopicPartition],
-) -> anyhow::Result<Vec<PartitionStatus>> {
+fn with_inferred_states(rows: &[TopicPartition]) -> anyhow::Result<Vec<PartitionStatus>> {
     Ok(serde_json::from_slice(&serde_json::to_vec(rows)?)?)
 }
 

@@ -82,7 +82,8 @@ impl Rejoin {
             note("Nothing was changed. The result would be:");
         }
         if failures.is_empty() || !rejoined.is_empty() {
-            let table = partitions::table(&partitions::with_inferred_states(&rejoined)?, format);
+            let statuses = partitions::with_states(connection, self.broker, &rejoined).await?;
+            let table = partitions::table(&statuses, format);
             format.list(&rejoined, &table, "out-of-sync replicas")?;
         }
         ensure!(
