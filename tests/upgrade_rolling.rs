@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
 use dmq_harness::local::{Load, Quorum, check_exactly_once, wait_until};
 use serde_json::json;
 
@@ -28,6 +29,12 @@ macro_rules! tests_of {
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn each_version_installs_snapshots_from_the_other() -> anyhow::Result<()> {
                 super::exchange_snapshots(&super::server($variable)?).await
+            }
+
+            #[tokio::test]
+            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+            async fn verdict_is_unknown_only_under_an_older_controller() -> anyhow::Result<()> {
+                super::report_health(&super::server($variable)?).await
             }
         }
     };
@@ -79,6 +86,38 @@ async fn exchange_snapshots(old: &Path) -> anyhow::Result<()> {
     quorum
         .catch_up_by_snapshot(not_upgraded, last_index)
         .await?;
+    finish(quorum, load).await
+}
+
+async fn report_health(old: &Path) -> anyhow::Result<()> {
+    let (mut quorum, load) = start(old).await?;
+    restart(&mut quorum, 1, None, &load).await?;
+    transfer_leadership(&mut quorum, 2, &load).await?;
+    let rest = quorum.rest(1)?;
+    let health = wait_until("node 1 asks for an upgrade of the controller", async || {
+        let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
+        let asks = health.problems.iter().any(|it| it.contains("upgrade it"));
+        Ok(asks.then_some(health))
+    })
+    .await?;
+    assert_eq!(health.status, QuorumStatus::Unknown);
+    assert_eq!(health.failures_tolerated, None);
+
+    transfer_leadership(&mut quorum, 1, &load).await?;
+    let health = wait_until("node 1 counts the older voters", async || {
+        let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
+        Ok((health.failures_tolerated == Some(1)).then_some(health))
+    })
+    .await?;
+    let has_version = health.members.iter().map(|it| it.version.is_some());
+    assert_eq!(has_version.collect::<Vec<_>>(), [true, false, false]);
+    // The calls that the older release lacks are repeated every second, so they must fail quietly.
+    for node in quorum.nodes() {
+        let log = node.log().to_lowercase();
+        for text in ["unimplemented", "not implemented", "health report"] {
+            ensure!(!log.contains(text), "node {}: {log}", node.id);
+        }
+    }
     finish(quorum, load).await
 }
 
