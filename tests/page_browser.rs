@@ -213,10 +213,11 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     wait_for_text(&browser, "#verdict.good strong", "tolerates 1 failure.").await?;
     assert_shows_version_and_expiry(&browser, &rest).await?;
 
+    quorum.node(controller)?.kill()?;
+    wait_for_text(&browser, "#verdict.warn strong", "no more failures.").await?;
     quorum.fence_broker().await?;
     wait_for_text(&browser, "#events", "Broker 103 was fenced").await?;
     wait_for_text(&browser, "#totals .bad", "Offline\n1").await?;
-    quorum.node(controller)?.kill()?;
     let topic = json!({"topicName": "payments", "numPartitions": 12, "replicationFactor": 2});
     quorum.post("/topics", &topic).await?;
     assert_matches_rest(&browser, &rest).await?;
@@ -230,7 +231,7 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
         ("#events", format!("{dead} stopped responding")),
         ("#members", format!("{controller}\tfollower\tdown")),
         ("#verdict li", format!("{dead} is not responding")),
-        ("#verdict.warn strong", "no more failures.".to_owned()),
+        ("#verdict.bad strong", "no more failures.".to_owned()),
     ] {
         wait_for_text(&browser, selector, &part).await?;
     }
@@ -249,7 +250,11 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     quorum.start_all()?;
     quorum.node(follower)?.wait_until_ready().await?;
     assert_matches_rest(&browser, &quorum.rest(follower)?).await?;
-    wait_for_text(&browser, "#verdict.good strong", "tolerates 1 failure.").await
+    // The quorum is healthy again, but no view may look all-clear.
+    navigate(&browser, "view=settings").await?;
+    wait_for_text(&browser, "#settings", "num.io.threads").await?;
+    wait_for_text(&browser, "#verdict.bad strong", "tolerates 1 failure.").await?;
+    wait_for_text(&browser, "#verdict li", "1 partition is offline").await
 }
 
 #[tokio::test]
@@ -262,6 +267,7 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
     let browser = Browser::start().await?;
     browser.open(quorum.node(1)?.rest_port).await?;
     wait_for_text(&browser, "#totals", "Under-replicated\n0\nReassigning\n1").await?;
+    wait_for_text(&browser, "#verdict.good", "tolerates no failures.").await?;
     wait_for_first_rows(&browser, "#topics", &["audit\t1 reassigning"]).await?;
     follow(&browser, "#topics a", "audit").await?;
     wait_for_text(&browser, "#partitions tbody", "0\treassigning\t101").await?;
@@ -330,14 +336,14 @@ async fn web_ui_shows_broker_load_and_effective_settings() -> anyhow::Result<()>
     let replicas_and_leaders = "0%,0%,100%,75%,75%,25%,75%,50%";
     assert_eq!(browser.value(heights).await?, replicas_and_leaders);
 
-    // A change refreshes this view, but requests nothing for the others.
+    // A change refreshes this view and the banner, but requests nothing for the other views.
     browser.value("performance.clearResourceTimings()").await?;
     add_broker(&quorum, 105).await?;
     wait_for_text(&browser, "#brokers", "105\tonline").await?;
     let requested = "performance.getEntriesByType('resource').map(file => file.name).join()";
     let requested = browser.value(requested).await?.to_string();
     assert!(requested.contains("/load"), "{requested}");
-    for path in ["/summary", "/partitions", "/reassignments"] {
+    for path in ["/topics", "/partitions", "/reassignments"] {
         assert!(!requested.contains(path), "{requested}");
     }
 

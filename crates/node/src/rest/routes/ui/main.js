@@ -9,7 +9,7 @@ import { poll } from "./poll.js";
 import { currentRoute, hashOf, viewOf } from "./route.js";
 import { showVerdict, verdictOf } from "./verdict.js";
 import { brokerView, brokersView } from "./views/brokers.js";
-import { overview } from "./views/overview.js";
+import { overview, readSummary } from "./views/overview.js";
 import { partitionsView } from "./views/partitions.js";
 import { reassignmentsView } from "./views/reassignments.js";
 import { settingsView } from "./views/settings.js";
@@ -18,8 +18,11 @@ import { topicView, topicsView } from "./views/topics.js";
 /** @import { Read } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
-/** @import { Status } from "./types.js" */
-/** @typedef {(route: Route, read: Read, status: Status) => Promise<Child[]>} View */
+/** @import { Status, Summary } from "./types.js" */
+/**
+ * @typedef {(route: Route, read: Read, status: Status, summary: Summary | null) =>
+ *   Promise<Child[]>} View
+ */
 
 /** A verdict that is older than this is withdrawn, even if no request has failed yet. */
 const VERDICT_MAX_AGE_MS = 5000;
@@ -40,6 +43,12 @@ const VIEWS = new Map(
 
 /** @type {Status | undefined} */
 let status;
+/**
+ * The counts behind both the banner and the tiles. Undefined until they are loaded, and null if the
+ * node has no metadata to serve.
+ * @type {Summary | null | undefined}
+ */
+let summary;
 /** Why `status` is out of date, or empty if it is current. */
 let statusFailure = "";
 /** Why the view is out of date, or empty if it is current. */
@@ -55,7 +64,7 @@ function showBanner() {
     const context = "Showing the last known state. The overview links to the other nodes.";
     showVerdict({ tone: "bad", headline: statusFailure, context: status ? context : "" });
   } else if (status) {
-    showVerdict(verdictOf(status, viewFailure ? [viewFailure] : []));
+    showVerdict(verdictOf(status, summary, viewFailure ? [viewFailure] : []));
   }
 }
 
@@ -75,7 +84,10 @@ async function refreshStatus() {
     document.title = `${quorum.clusterId}, node ${quorum.nodeId} · DMQ Metadata`;
     fill("node", `Cluster ${quorum.clusterId}, served by node ${quorum.nodeId}`);
     if (!isSigningIn()) admit();
-    if (isNews) wakeView();
+    if (isNews) {
+      summary = undefined;
+      wakeView();
+    }
   } catch (error) {
     if (isUnauthenticated(error)) askForToken();
     statusFailure = error instanceof ApiError ? `Request failed: ${error.message}` : NO_RESPONSE;
@@ -94,7 +106,10 @@ async function refreshView() {
   const hash = hashOf(route);
   try {
     const view = VIEWS.get(viewOf(route)) ?? overview;
-    const content = await view(route, metadataReader(status.quorum), status);
+    const read = metadataReader(status.quorum);
+    const counts = await readSummary(read);
+    summary = counts;
+    const content = await view(route, read, status, counts);
     if (hash !== hashOf(currentRoute())) return;
     fill("view", ...content);
     arrive(route);

@@ -20,11 +20,12 @@ import { topicTable } from "./topics.js";
 const TOPICS_SHOWN = 5;
 
 /** @type {View} */
-export async function overview(_route, read, { quorum, health }) {
-  const [events, metadata] = await Promise.all([eventsCard(), readMetadata(read)]);
+export async function overview(_route, read, { quorum, health }, summary) {
+  const [events, load] = await Promise.all([eventsCard(), summary && read("load")]);
   const [members, node] = [membersCard(health), nodeCard(quorum)];
-  if (!metadata) return [members, events, node];
-  const [summary, { brokers }] = metadata;
+  if (!summary) return [members, events, node];
+  /** @type {{brokers: Load[]}} */
+  const { brokers } = load;
   const more = (/** @type {string} */ view) => [link({ view }, `All ${view}`)];
   return [
     tiles(summary, brokers),
@@ -43,11 +44,11 @@ export async function overview(_route, read, { quorum, health }) {
  * Returns null if the node has no metadata to serve, which is when its members and events matter
  * most.
  * @param {Read} read
- * @returns {Promise<[Summary, {brokers: Load[]}] | null>}
+ * @returns {Promise<Summary | null>}
  */
-async function readMetadata(read) {
+export async function readSummary(read) {
   try {
-    return await Promise.all([read("summary", { limit: TOPICS_SHOWN }), read("load")]);
+    return await read("summary", { limit: TOPICS_SHOWN });
   } catch (error) {
     if (error instanceof ApiError && error.status === 503) return null;
     throw error;
@@ -65,7 +66,7 @@ function tiles(summary, brokers) {
     "div",
     { id: "totals", class: "wide", "data-key": "totals" },
     tile("brokers", registered.length, "", { view: "brokers" }),
-    tile("fenced", fenced.length, "bad", { view: "brokers", sort: "state" }),
+    tile("fenced", fenced.length, "warn", { view: "brokers", sort: "state" }),
     tile("topics", summary.totalTopics, "", { view: "topics" }),
     tile("partitions", summary.totalPartitions, "", { view: "partitions" }),
     ...PARTITION_STATES.map(({ label, count, tone, filter }) => {
