@@ -73,8 +73,8 @@ impl<'a> Api<'a> {
         Ok(())
     }
 
-    /// Plans the rest of a goal. An unregistered broker vanishes with its last replica, and the node
-    /// then rejects its ID, so such brokers are left out.
+    /// Plans the rest of a goal. An unregistered broker vanishes with its last replica, and the
+    /// node then rejects its ID, so such brokers are left out.
     pub(super) async fn plan_again(self, request: &PlanRequest) -> anyhow::Result<PlanResponse> {
         let mut request = request.clone();
         loop {
