@@ -7,13 +7,12 @@ use std::{env, fs};
 
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
-use dmq_api::accounts::generated_token;
 use dmq_api::client::TlsFlags;
 use serde::{Deserialize, Serialize};
 
 use crate::connect::{Access, normalize_url};
 use crate::options::Target;
-use crate::output::{Format, line};
+use crate::output::{Format, line, note};
 use crate::table::Table;
 
 /// Reaches node 1 of `dmq-metadata dev`, or the local node when run inside a pod.
@@ -217,18 +216,19 @@ fn path() -> Option<PathBuf> {
         .map(PathBuf::from)
 }
 
-/// Reads the token from the first line that is neither blank nor a comment. That line may be the
-/// output of `dmq-metadata token`.
+/// Reads the token from the first line that is neither blank nor a comment. The line is sent whole,
+/// because any line of a node's admin token file is a token.
 fn token(file: &Path) -> anyhow::Result<String> {
     let name = file.display();
     let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
     let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
     let line = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
     let line = line.with_context(|| format!("{name} contains no token"))?;
-    ensure!(
-        !line.starts_with("hash:  sha256:"),
-        "{name} contains the hash of a token, which belongs in auth.file; pass the file with the \
-         token itself"
-    );
-    Ok(generated_token(line).unwrap_or(line).to_owned())
+    if line.starts_with("hash:  sha256:") {
+        note(&format!(
+            "Warning: {name} contains the hash of a token, which belongs in auth.file. Pass the \
+             file with the token itself."
+        ));
+    }
+    Ok(line.to_owned())
 }

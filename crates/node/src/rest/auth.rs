@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
+use dmq_api::accounts::generated_token;
 pub use dmq_api::accounts::{Account, Role, hash};
 use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_metadata::Principal;
@@ -223,7 +224,8 @@ impl Gate {
             })?;
             return admit_account(account, needed);
         };
-        if let Some(account) = self.accounts.find(token) {
+        let account = self.accounts.find(token);
+        if let Some(account) = account.or_else(|| self.accounts.find(unlabelled(token))) {
             return admit_account(account, needed);
         }
         if self.admins.token_file.is_some()
@@ -326,12 +328,13 @@ fn tokens(content: &[u8]) -> impl Iterator<Item = &[u8]> {
     text.split(|&byte| byte == b'\n')
         .map(<[u8]>::trim_ascii)
         .filter(|line| !line.is_empty())
-        // Clients send only the token from a file that holds the output of `dmq-metadata token`.
-        .flat_map(|line| {
-            let text = std::str::from_utf8(line).ok();
-            let generated = text.and_then(dmq_api::accounts::generated_token);
-            generated.map(str::as_bytes).into_iter().chain([line])
-        })
+}
+
+/// Strips the label from the first line of the output of `dmq-metadata token`. Clients cannot,
+/// because an older node that has this line in its admin token file expects all of it.
+fn unlabelled(token: &[u8]) -> &[u8] {
+    let text = std::str::from_utf8(token).ok();
+    text.and_then(generated_token).map_or(token, str::as_bytes)
 }
 
 fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {
@@ -341,9 +344,9 @@ fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {
     })?;
     // Compare fixed-length digests, and check every line, so that timing reveals neither the length
     // of a token nor a matching prefix.
-    let given = Sha256::digest(given);
+    let given = Sha256::digest(unlabelled(given));
     let found = tokens(content)
-        .map(|token| Sha256::digest(token).ct_eq(&given))
+        .map(|token| Sha256::digest(unlabelled(token)).ct_eq(&given))
         .fold(subtle::Choice::from(0), |found, equal| found | equal);
     if bool::from(found) {
         Ok(())
@@ -499,6 +502,21 @@ mod tests {
             auth.admit(&new, local).await,
             Err(AuthError::Forbidden(_))
         ));
+    }
+
+    #[test]
+    fn generated_token_matches_with_or_without_its_label() {
+        let bare = "0f".repeat(32);
+        let labelled = format!("token: {bare}");
+        let check = |sent: &str, stored: &str| {
+            let headers = with(AUTHORIZATION, &format!("Bearer {sent}"));
+            check_token(&headers, stored.as_bytes()).is_ok()
+        };
+        for stored in [&bare, &labelled] {
+            assert!(check(&bare, stored) && check(&labelled, stored), "{stored}");
+            assert!(!check(&labelled.replace('f', "e"), stored), "{stored}");
+        }
+        assert!(!check("other", "token: other"));
     }
 
     #[test]
