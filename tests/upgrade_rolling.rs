@@ -1,11 +1,15 @@
 //! Runs an earlier release and this build in one quorum, through a rolling upgrade and a rollback,
-//! with each version leading the other. Every scenario runs once per release.
+//! with each version leading the other, and runs this build's `dmqctl` against an earlier release.
+//! Every scenario runs once per release.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
-use dmq_harness::local::{Load, Quorum, check_exactly_once, wait_until};
+use dmq_harness::local::{
+    Load, Process, Quorum, QuorumOptions, check_exactly_once, start_fake_brokers, wait_until,
+};
+use dmq_harness::terminal::Shell;
 use serde_json::json;
 
 /// Declares the tests for one release. `$variable` is the environment variable with the path of its
@@ -29,6 +33,12 @@ macro_rules! tests_of {
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn each_version_installs_snapshots_from_the_other() -> anyhow::Result<()> {
                 super::exchange_snapshots(&super::server($variable)?).await
+            }
+
+            #[tokio::test]
+            #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
+            async fn dmqctl_works_with_an_older_node_or_says_to_upgrade() -> anyhow::Result<()> {
+                super::run_dmqctl(&super::server($variable)?).await
             }
 
             #[tokio::test]
@@ -119,6 +129,102 @@ async fn report_health(old: &Path) -> anyhow::Result<()> {
         }
     }
     finish(quorum, load).await
+}
+
+/// An exit code, the arguments of `dmqctl`, and a part of its output.
+type Case = (i32, &'static str, &'static str);
+
+const ON_EVERY_RELEASE: [Case; 15] = [
+    (0, "topics create new -r 1", "created"),
+    (0, "topics list", "new"),
+    (0, "topics delete new", "deleted"),
+    (0, "topics get orders", "Offline"),
+    (0, "topics get orders -o json", "partitionEpoch"),
+    (0, "partitions list --topic orders", "UnderReplicated"),
+    (0, "brokers list", "101  Online"),
+    (0, "brokers get 103", "103  Fenced"),
+    (0, "quorum status", "node 1"),
+    (0, "quorum members", "0.1.0"),
+    (0, "quorum snapshot --token-file admin.txt", "taken"),
+    (0, "features get", "Level"),
+    (1, "brokers cordon 101", "upgrade"),
+    (1, "rebalance --dry-run", "upgrade"),
+    (1, "acls list", "upgrade"),
+];
+
+const FROM_LEVEL_5: [Case; 5] = [
+    (1, "check", "offline partitions: 1"),
+    (0, "partitions list --under-min-isr", "Offline"),
+    (0, "configs set topics orders retention.ms=1", "1 config"),
+    (0, "topics alter orders -p 4", "from 3 to 4"),
+    (0, "backup file --token-file admin.txt", "SHA-256"),
+];
+
+async fn run_dmqctl(old: &Path) -> anyhow::Result<()> {
+    let (mut quorum, shell) = degraded_node(old).await?;
+    let check = |&(code, arguments, part): &Case| -> anyhow::Result<()> {
+        let printed = shell.exits(code, &format!("dmqctl {arguments}"))?;
+        ensure!(printed.contains(part), "`{arguments}`:\n{printed}");
+        Ok(())
+    };
+    ON_EVERY_RELEASE.iter().try_for_each(check)?;
+    for (flags, expected) in [
+        ("--offline", "orders:2\n"),
+        ("--under-replicated --broker 101", "orders:0\norders:1\n"),
+        ("--reassigning", ""),
+    ] {
+        let line = format!("dmqctl partitions list --topic orders {flags} -o name");
+        assert_eq!(shell.out(&line)?, expected, "{flags}");
+    }
+    let features = quorum.rest(1)?.get("/features").await?;
+    if features.number("supportedMax")? < 5 {
+        return Ok(());
+    }
+    FROM_LEVEL_5.iter().try_for_each(check)?;
+
+    let mut command = shell.command("exec dmqctl watch");
+    let watch = Process::start(&mut command, shell.dir().join("watch"))?;
+    for (line, part) in [
+        ("true", "present"),
+        ("dmqctl topics create brief -r 1", "added    topic/brief"),
+        ("dmqctl topics delete brief", "deleted  topic/brief"),
+    ] {
+        shell.out(line)?;
+        wait_until(&format!("`watch` prints {part}"), async || {
+            Ok(watch.output().contains(part).then_some(()))
+        })
+        .await?;
+    }
+    Ok(())
+}
+
+/// Starts one node of the old release, on which `orders:2` is offline and the other partitions are
+/// under-replicated. Its admin token file holds the unedited output of `dmq-metadata token`.
+async fn degraded_node(old: &Path) -> anyhow::Result<(Quorum, Shell)> {
+    let options = QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    };
+    let mut quorum = Quorum::prepare(&options.with("broker.session-timeout-ms", "3600000")).await?;
+    let node = quorum.node(1)?;
+    let shell = Shell::new(&format!("127.0.0.1:{}", node.rest_port))?;
+    shell.out("dmq-metadata token > admin.txt")?;
+    let file = shell.dir().join("admin.txt");
+    node.set("auth.admin-token-file", &file.display().to_string());
+    node.set_program(Some(old));
+    node.start()?;
+    quorum.registered().await?;
+    start_fake_brokers(&quorum.rest(1)?).await?;
+    let topic =
+        json!({ "topicName": "orders", "assignments": [[101, 102], [101, 103], [103, 102]] });
+    quorum.post("/topics", &topic).await?;
+    for id in [102, 103] {
+        let broker = quorum.rest(1)?.get(&format!("/brokers/{id}")).await?;
+        let body = json!({ "brokerEpoch": broker.number("brokerEpoch")?, "wantFence": true });
+        let path = format!("/brokers/{id}/heartbeat");
+        quorum.post(&path, &body).await?;
+    }
+    Ok((quorum, shell))
 }
 
 fn server(variable: &str) -> anyhow::Result<PathBuf> {

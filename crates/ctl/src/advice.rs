@@ -90,8 +90,8 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
             "Stop the client that is sending invalid tokens from this address."
         }
         "NOT_FOUND" => {
-            "Check that the URL is a node's REST port and that the node is not older than this \
-             client."
+            "If the node is older than this client, upgrade it. Otherwise check that the URL is a \
+             node's REST port."
         }
         _ => return None,
     })

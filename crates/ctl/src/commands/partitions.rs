@@ -8,7 +8,7 @@ use clap::Subcommand;
 use dmq_api::client::ClientError;
 use dmq_api::rest::health::{PartitionState, PartitionStatus, PartitionStatusList};
 use dmq_api::rest::summary::TopicPartition;
-use dmq_api::rest::topics::TopicResponse;
+use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 
 use self::elect::Elect;
 use crate::commands::rejoin::Rejoin;
@@ -85,8 +85,11 @@ impl Filter {
         query.extend(name.map(|name| format!("topic={name}")));
         query.extend(self.broker.map(|id| format!("broker={id}")));
         let mut partitions = match (list(connection, &query.join("&")).await, &topic) {
-            (Err(error), Some(topic)) if is_from_older_node(&error) && states.is_empty() => {
-                with_inferred_states(&rows_of(topic))?
+            // The first release has no list, and only the minimum ISR is missing from a topic.
+            (Err(error), Some(topic)) if is_from_older_node(&error) && !self.under_min_isr => {
+                let mut rows = rows_of(topic);
+                rows.retain(|row| states.is_empty() || self.selects(&row.partition));
+                with_inferred_states(&rows)?
             }
             (Err(error), _) if is_from_older_node(&error) => {
                 list(connection, &states.join("&")).await?
@@ -100,6 +103,17 @@ impl Filter {
         });
         Ok(partitions)
     }
+
+    /// Whether a partition is in one of the selected states that its row reveals.
+    fn selects(&self, partition: &PartitionResponse) -> bool {
+        (self.offline && partition.is_offline())
+            || (self.under_replicated && partition.is_under_replicated())
+            || (self.reassigning && is_moving(partition))
+    }
+}
+
+fn is_moving(partition: &PartitionResponse) -> bool {
+    !partition.adding_replicas.is_empty() || !partition.removing_replicas.is_empty()
 }
 
 /// Reads all pages of `/partitions?QUERY`. With `--local`, the result may be stale.
@@ -205,10 +219,7 @@ fn with_inferred_states(rows: &[TopicPartition]) -> anyhow::Result<Vec<Partition
 /// the others in place, and the default format has them only if a partition is moving.
 pub(crate) fn table(partitions: &[PartitionStatus], format: Format) -> Table {
     let is_wide = format == Format::Wide;
-    let is_any_moving = partitions.iter().any(|status| {
-        let partition = &status.row.partition;
-        !partition.adding_replicas.is_empty() || !partition.removing_replicas.is_empty()
-    });
+    let is_any_moving = partitions.iter().any(|it| is_moving(&it.row.partition));
     let rows = partitions.iter().map(|status| {
         let partition = &status.row.partition;
         let mut row = vec![
