@@ -627,3 +627,25 @@ async fn acls_do_not_turn_the_authorizer_on_or_off_by_accident() -> anyhow::Resu
         ],
     )
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn acls_do_not_close_the_cluster_to_brokers_that_are_not_super_users() -> anyhow::Result<()> {
+    let (mut quorum, shell) = kafka_quorum(Some("User:broker")).await?;
+    shell.out("dmqctl acls add --allow-principal User:ann --topic a")?;
+    let node = quorum.node(1)?;
+    node.stop().await?;
+    node.set("kafka.super-users", ";");
+    node.set("kafka.allow-everyone-if-no-acl-found", "true");
+    node.start()?;
+    node.wait_until_ready().await?;
+    let on_cluster = "acls add --allow-principal User:ann --cluster";
+    let on_topic = "acls add --allow-principal User:ann --topic b";
+    check(
+        &shell,
+        &[
+            (1, on_cluster, "lock the brokers out"),
+            (0, on_topic, "Added 1"),
+        ],
+    )
+}

@@ -128,10 +128,9 @@ fn check_creations(acls: &[Acl], policy: &Policy, image: &Image) -> Result<(), A
         let detail = "the cluster does not serve Kafka; set kafka.port on every node";
         return Err(ApiError::new(Code::InvalidRequest, detail));
     }
-    // Allowing everyone if no ACL is found is not enough, since the ACL may be on the cluster.
-    if policy.super_users.is_empty() && !image.has_acls() {
-        let detail = "the first ACL could lock the brokers out, because this node has no super \
-                      users; add the brokers' principals to kafka.super-users on every node";
+    if could_lock_out_brokers(acls, policy, image) {
+        let detail = "the ACLs could lock the brokers out, because this node has no super users; \
+                      add the brokers' principals to kafka.super-users on every node";
         return Err(ApiError::new(Code::InvalidRequest, detail));
     }
     for (at, acl) in acls.iter().enumerate() {
@@ -141,6 +140,18 @@ fn check_creations(acls: &[Acl], policy: &Policy, image: &Image) -> Result<(), A
             .map_err(|failure| within(ApiError::invalid("host", &acl.host, &failure.message)))?;
     }
     Ok(())
+}
+
+/// Whether brokers that are allowed only for lack of an ACL could lose their rights. The first ACL
+/// turns the authorizer on, and the first one on the cluster ends `allow_if_no_acl` for it.
+fn could_lock_out_brokers(acls: &[Acl], policy: &Policy, image: &Image) -> bool {
+    let is_on_cluster = |acl: &Acl| acl.resource_type == ResourceType::Cluster;
+    let closes_cluster = || {
+        policy.allow_if_no_acl
+            && acls.iter().any(is_on_cluster)
+            && !image.acls().any(|acl| is_on_cluster(&acl))
+    };
+    policy.super_users.is_empty() && (!image.has_acls() || closes_cluster())
 }
 
 /// Returns what [`Policy::is_enabled`] will once the change has been applied.
