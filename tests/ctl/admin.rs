@@ -394,10 +394,8 @@ async fn preferred_elections_cover_only_partitions_that_need_one() -> anyhow::Re
     Ok(())
 }
 
-#[tokio::test]
-#[ignore = "needs a server: cargo xtask test ctl"]
-async fn unclean_election_warns_and_prints_the_commands_that_allow_it() -> anyhow::Result<()> {
-    let (mut quorum, shell) = sample_quorum(1).await?;
+/// Creates the topic `risky`, and fences the only replica in its ISR. Broker 101 has the other.
+async fn lose_only_in_sync_replica(quorum: &mut Quorum) -> anyhow::Result<()> {
     let topic = json!({ "topicName": "risky", "assignments": [[103, 101]] });
     let topic = quorum.post("/topics", &topic).await?;
     let partition = &topic["partitions"][0];
@@ -413,7 +411,48 @@ async fn unclean_election_warns_and_prints_the_commands_that_allow_it() -> anyho
         quorum.post("/partitions:alter", &shrink).await?["failed"],
         0
     );
-    quorum.fence_broker().await?;
+    quorum.fence_broker().await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn unclean_election_with_kafka_needs_only_the_flag() -> anyhow::Result<()> {
+    let options = QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    };
+    let mut quorum = Quorum::with_sample_data(options.with_kafka()).await?;
+    let shell = Shell::new(&url(&mut quorum, 1)?)?;
+    lose_only_in_sync_replica(&mut quorum).await?;
+    let elect = "partitions elect --unclean --topic risky";
+    let (dry_run, list) = (
+        format!("{elect} --dry-run"),
+        "partitions list --topic risky",
+    );
+    check(
+        &shell,
+        &[
+            (1, "partitions elect --topic risky", "1 failed"),
+            (0, &dry_run, "1 elected"),
+            (0, list, "Offline"),
+            (0, elect, "lose the records"),
+            (0, elect, "0 elected, 1 not needed"),
+            (1, "partitions elect --unclean --all", "sessions:1"),
+        ],
+    )?;
+    assert_eq!(
+        rows(&shell, list)?,
+        ["risky 0 UnderReplicated 101 103,101 101"]
+    );
+    assert!(rows(&shell, "configs get topics risky --overrides")?.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn unclean_election_warns_and_prints_the_commands_that_allow_it() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    lose_only_in_sync_replica(&mut quorum).await?;
     let preferred = shell.exits(1, "dmqctl partitions elect --topic risky")?;
     assert!(!preferred.contains("unclean"), "{preferred}");
     let printed = shell.exits(1, "dmqctl partitions elect --unclean --topic risky")?;
@@ -424,7 +463,10 @@ async fn unclean_election_warns_and_prints_the_commands_that_allow_it() -> anyho
         shell.out(command)?;
     }
     assert!(names(&shell, offline)?.is_empty());
-    assert!(rows(&shell, "configs get topics risky --overrides")?.is_empty());
+    assert_eq!(
+        rows(&shell, "configs get topics risky --overrides")?,
+        ["unclean.leader.election.enable false Topic"]
+    );
     Ok(())
 }
 

@@ -84,9 +84,10 @@ impl Elect {
         if self.dry_run {
             note("Nothing was changed. The result would be:");
         }
-        outcome.show(format)?;
+        let printed = outcome.show(format);
+        // Report failures even if printing failed on a closed pipe.
         ensure!(outcome.failed.is_empty(), outcome.explain_failures());
-        Ok(())
+        printed
     }
 
     async fn selected(&self, connection: &Connection) -> anyhow::Result<Vec<TopicPartition>> {
@@ -190,7 +191,8 @@ impl Outcome {
             lines.extend([
                 format!("  dmqctl configs set topics {topic} {UNCLEAN_CONFIG}=true"),
                 format!("  dmqctl partitions elect --unclean --topic {topic}"),
-                format!("  dmqctl configs unset topics {topic} {UNCLEAN_CONFIG}"),
+                // Unsetting it would leave it on if the cluster's default is true.
+                format!("  dmqctl configs set topics {topic} {UNCLEAN_CONFIG}=false"),
             ]);
         }
         lines.join("\n")
