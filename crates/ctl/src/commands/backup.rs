@@ -33,6 +33,12 @@ impl Command {
     }
 
     async fn save(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        // The backup is renamed into place, which would replace a device such as `/dev/null`.
+        ensure!(
+            !self.file.exists() || self.file.is_file(),
+            "{} is not a regular file; give the name of the backup file to write",
+            self.file.display()
+        );
         let file = BackupFile::create(&self.file, self.force)?;
         let download = request(connection).await?;
         let style =
