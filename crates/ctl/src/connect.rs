@@ -33,6 +33,15 @@ pub(crate) struct Access {
     pub(crate) forwarded_host: Option<String>,
 }
 
+/// How up to date a read must be.
+#[derive(Clone, Copy)]
+pub(crate) enum Freshness {
+    /// Linearizable unless `--local` is set.
+    AsRequested,
+    /// Always linearizable, for a read that leads to a write.
+    Latest,
+}
+
 /// A connection to a quorum in which at least one node has responded.
 pub(crate) struct Connection {
     pub(crate) client: Client,
@@ -140,11 +149,19 @@ impl Connection {
 
     /// Reads metadata. The read is linearizable unless `--local` is set.
     pub(crate) async fn read<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
+        self.read_at(path, Freshness::AsRequested).await
+    }
+
+    /// Reads metadata with the given freshness.
+    pub(crate) async fn read_at<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        freshness: Freshness,
+    ) -> anyhow::Result<T> {
         let separator = if path.contains('?') { '&' } else { '?' };
-        let consistency = if self.options.local {
-            "local"
-        } else {
-            "linearizable"
+        let consistency = match freshness {
+            Freshness::AsRequested if self.options.local => "local",
+            Freshness::AsRequested | Freshness::Latest => "linearizable",
         };
         Ok(self
             .client

@@ -9,7 +9,7 @@ use dmq_api::rest::kafka::{AlterAclsRequest, KafkaAcl, KafkaAclList};
 
 use self::entries::Entries;
 use self::resources::Resources;
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 use crate::output::{Format, note};
 use crate::table::Table;
 
@@ -54,7 +54,7 @@ impl Command {
                 principal,
             } => {
                 let is_selected = resources.filter();
-                let acls = read(connection, false, |acl| {
+                let acls = read(connection, Freshness::AsRequested, |acl| {
                     let is_theirs = |name: &String| name.trim() == acl.principal;
                     is_selected(acl) && (principal.is_empty() || principal.iter().any(is_theirs))
                 });
@@ -90,7 +90,8 @@ impl Change {
         force: bool,
         format: Format,
     ) -> anyhow::Result<()> {
-        let acls = read(connection, true, self.entries.to_remove(&self.resources)?).await?;
+        let is_selected = self.entries.to_remove(&self.resources)?;
+        let acls = read(connection, Freshness::Latest, is_selected).await?;
         if acls.is_empty() {
             show(&acls, format)?;
             note(
@@ -135,21 +136,16 @@ impl Change {
     }
 }
 
-/// Reads the ACLs that `is_wanted` selects. `needs_latest` overrides `--local`.
+/// Reads the ACLs that `is_wanted` selects.
 async fn read(
     connection: &Connection,
-    needs_latest: bool,
+    freshness: Freshness,
     is_wanted: impl Fn(&KafkaAcl) -> bool,
 ) -> anyhow::Result<Vec<KafkaAcl>> {
     let (mut acls, mut position) = (Vec::new(), Some(String::new()));
     while let Some(after) = position {
         let path = format!("/kafka/acls?limit=1000{after}");
-        let page: KafkaAclList = if needs_latest {
-            let path = format!("{path}&consistency=linearizable");
-            connection.client.read(&path).await?.body
-        } else {
-            connection.read(&path).await?
-        };
+        let page: KafkaAclList = connection.read_at(&path, freshness).await?;
         acls.extend(page.acls.into_iter().filter(&is_wanted));
         position = page.next.map(|next| format!("&after={next}"));
     }

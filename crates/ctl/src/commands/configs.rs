@@ -17,7 +17,7 @@ use dmq_api::rest::topics::ConfigValue;
 use http::Method;
 
 use self::resource::{Kind, Resource};
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 use crate::output::{Format, joined, line, note};
 use crate::table::Table;
 
@@ -218,8 +218,7 @@ async fn alter(
     flags: AlterFlags,
 ) -> anyhow::Result<AlterConfigsResponse> {
     let path = resource.path();
-    let latest = format!("{path}?consistency=linearizable");
-    let described: ConfigsResponse = connection.client.read(&latest).await?.body;
+    let described: ConfigsResponse = connection.read_at(&path, Freshness::Latest).await?;
     let known = resource.supported(described)?;
     let unknown = edits
         .iter()

@@ -13,7 +13,7 @@ use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 use self::elect::Elect;
 use crate::commands::rejoin::Rejoin;
 use crate::commands::topic_lookup;
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 use crate::output::{Format, joined, or_dash};
 use crate::table::Table;
 
@@ -121,7 +121,7 @@ pub(crate) async fn list(
     connection: &Connection,
     query: &str,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
-    pages(connection, query, false).await
+    pages(connection, query, Freshness::AsRequested).await
 }
 
 /// Like [`list`], but linearizable even with `--local`, for reads that lead to a write.
@@ -129,24 +129,19 @@ pub(crate) async fn list_latest(
     connection: &Connection,
     query: &str,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
-    pages(connection, query, true).await
+    pages(connection, query, Freshness::Latest).await
 }
 
 async fn pages(
     connection: &Connection,
     query: &str,
-    needs_latest: bool,
+    freshness: Freshness,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
     let separator = if query.is_empty() { "" } else { "&" };
     let (mut partitions, mut position) = (Vec::new(), Some(String::new()));
     while let Some(after) = position {
         let path = format!("/partitions?limit=10000{separator}{query}{after}");
-        let page: PartitionStatusList = if needs_latest {
-            let path = format!("{path}&consistency=linearizable");
-            connection.client.read(&path).await?.body
-        } else {
-            connection.read(&path).await?
-        };
+        let page: PartitionStatusList = connection.read_at(&path, freshness).await?;
         partitions.extend(page.partitions);
         position = page.next.map(|next| format!("&after={next}"));
     }

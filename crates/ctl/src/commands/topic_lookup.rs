@@ -2,7 +2,7 @@
 
 use dmq_api::rest::topics::TopicResponse;
 
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 
 pub(crate) async fn get(connection: &Connection, name: &str) -> anyhow::Result<TopicResponse> {
     connection.read(&format!("/topics/{name}")).await
@@ -10,8 +10,8 @@ pub(crate) async fn get(connection: &Connection, name: &str) -> anyhow::Result<T
 
 /// Like [`get`], but linearizable even with `--local`, for reads that lead to a write.
 pub(crate) async fn latest(connection: &Connection, name: &str) -> anyhow::Result<TopicResponse> {
-    let path = format!("/topics/{name}?consistency=linearizable");
-    Ok(connection.client.read(&path).await?.body)
+    let path = format!("/topics/{name}");
+    connection.read_at(&path, Freshness::Latest).await
 }
 
 /// Checks that a topic name is safe to put in a URL path and cannot reach another route. The node
