@@ -154,7 +154,7 @@ const ON_EVERY_RELEASE: [Case; 15] = [
 
 const FROM_LEVEL_5: [Case; 5] = [
     (1, "check", "offline partitions: 1"),
-    (0, "partitions list --under-min-isr", "Offline"),
+    (0, "partitions list --offline --broker 103", "Offline"),
     (0, "configs set topics orders retention.ms=1", "1 config"),
     (0, "topics alter orders -p 4", "from 3 to 4"),
     (0, "backup file --token-file admin.txt", "SHA-256"),
@@ -222,7 +222,12 @@ async fn degraded_node(old: &Path) -> anyhow::Result<(Quorum, Shell)> {
         let broker = quorum.rest(1)?.get(&format!("/brokers/{id}")).await?;
         let body = json!({ "brokerEpoch": broker.number("brokerEpoch")?, "wantFence": true });
         let path = format!("/brokers/{id}/heartbeat");
-        quorum.post(&path, &body).await?;
+        // An older node responds before it has fenced the broker.
+        wait_until(&format!("broker {id} is fenced"), async || {
+            let response = quorum.post(&path, &body).await?;
+            Ok((response["isFenced"] == true).then_some(()))
+        })
+        .await?;
     }
     Ok((quorum, shell))
 }

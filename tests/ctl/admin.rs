@@ -442,7 +442,7 @@ async fn unclean_election_with_kafka_needs_only_the_flag() -> anyhow::Result<()>
     )?;
     assert_eq!(
         rows(&shell, list)?,
-        ["risky 0 UnderReplicated 101 103,101 101"]
+        ["risky 0 UnderMinIsr 101 103,101 101"]
     );
     assert!(rows(&shell, "configs get topics risky --overrides")?.is_empty());
     Ok(())
