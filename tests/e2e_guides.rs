@@ -419,7 +419,8 @@ fn report_backup(session: &Session, block: &str) -> anyhow::Result<()> {
         "kubectl get secret meta-operator-token -o jsonpath='{{.data.token}}' | base64 -d > token
          NODE=http://{address} TOKEN_FILE=token TEXTFILE_DIR=."
     ))?;
-    session.run(block)?;
+    // An earlier block made `dmqctl` run inside a pod.
+    session.run(&format!("(\nunset -f dmqctl\n{block}\n)"))?;
     session.prints("cat dmq.prom", "dmq_backup_success_timestamp_seconds")
 }
 

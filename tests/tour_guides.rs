@@ -22,7 +22,7 @@ use dmq_harness::local::{CodeBlock, code_blocks, free_port, server_binary};
 use dmq_testkit::checkout;
 
 /// The guides, in the order in which they are followed.
-const GUIDES: [&str; 9] = [
+const GUIDES: [&str; 11] = [
     "install",
     "secure",
     "scale",
@@ -30,6 +30,8 @@ const GUIDES: [&str; 9] = [
     "upgrade",
     "backup-restore",
     "recover",
+    "daily-tasks",
+    "move-replicas",
     "remove-broker",
     "java-brokers",
 ];
@@ -51,12 +53,11 @@ const OTHER_LANGUAGES: [&str; 4] = ["json", "sql", "text", "yaml"];
 const SKIPPABLE: [&str; 3] = ["cargo install ", "sudo install ", "java -jar "];
 
 /// Turns host `meta-N` into `127.0.0.1N`, and makes paths relative to the machine's directory.
-const SUBSTITUTIONS: [(&str, &str); 5] = [
+const SUBSTITUTIONS: [(&str, &str); 4] = [
     ("DNS:meta-", "IP:127.0.0.1"),
     ("meta-", "127.0.0.1"),
     ("/etc/", "./etc/"),
     ("/var/", "./var/"),
-    ("<index>", "$(printed_index)"),
 ];
 
 const PORTS: [&str; 4] = ["8080", "8081", "8082", "9093"];
@@ -144,7 +145,10 @@ fn tail(file: &Path, count: usize) -> String {
 fn script(tls: bool) -> anyhow::Result<String> {
     let ports = PORTS.iter().map(|_| free_port());
     let ports = ports.collect::<anyhow::Result<Vec<u16>>>()?;
-    let mut parts = vec![include_str!("guides/scenario.sh").to_owned()];
+    let mut parts = vec![
+        localise("REST_PORT=8080 KAFKA_PORT=8081 PEER_PORT=9093", &ports),
+        include_str!("guides/scenario.sh").to_owned(),
+    ];
     for guide in GUIDES.iter().filter(|guide| tls || **guide != "secure") {
         let page = format!("docs/guides/{guide}.md");
         for block in code_blocks(&page)? {

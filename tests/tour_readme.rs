@@ -47,6 +47,15 @@ impl Ports {
         }
         text
     }
+
+    /// Returns environment variables that put `dmqctl` on the `PATH` and point it at the first
+    /// node.
+    fn environment(&self) -> anyhow::Result<BTreeMap<String, String>> {
+        let bin_dir = server_binary()?.with_file_name("");
+        let path = format!("{}:{}", bin_dir.display(), std::env::var("PATH")?);
+        let url = self.apply("localhost:8080");
+        Ok([("PATH".to_owned(), path), ("DMQ_URL".to_owned(), url)].into())
+    }
 }
 
 /// Runs one line in a shell and returns its stdout. Every command in the line must succeed.
@@ -109,15 +118,6 @@ impl Dev {
         Ok(Self { child, ports, dir })
     }
 
-    /// Returns environment variables that put `dmqctl` on the `PATH` and point it at the first
-    /// node.
-    fn environment(&self) -> anyhow::Result<BTreeMap<String, String>> {
-        let bin_dir = server_binary()?.with_file_name("");
-        let path = format!("{}:{}", bin_dir.display(), std::env::var("PATH")?);
-        let url = self.ports.apply("localhost:8080");
-        Ok([("PATH".to_owned(), path), ("DMQ_URL".to_owned(), url)].into())
-    }
-
     fn type_key(&mut self, key: &str) -> anyhow::Result<()> {
         let input = self.child.stdin.as_mut().context("no standard input")?;
         Ok(writeln!(input, "{key}")?)
@@ -164,7 +164,7 @@ async fn tour_commands_work_as_written() -> anyhow::Result<()> {
     let readme = code_blocks("README.md")?;
     assert!(readme[0].text.starts_with(&line), "{:?}", readme[0]);
     let mut dev = Dev::start(&[])?;
-    let mut variables = dev.environment()?;
+    let mut variables = dev.ports.environment()?;
     let first_term = dev.controlled_by(&[0, 1, 2]).await?;
     wait_until("the fake brokers are online", async || {
         let list = Rest::new(dev.ports.rest)?.get("/brokers").await?.json;
@@ -177,19 +177,17 @@ async fn tour_commands_work_as_written() -> anyhow::Result<()> {
     })
     .await?;
 
-    let [first, rejected] = &blocks_marked("tour")?[..] else {
+    let [first, preview] = &blocks_marked("tour")?[..] else {
         bail!("expected exactly two `tour` blocks");
     };
     let out = run_block(&dev.ports.apply(first), &mut variables)?;
     assert!(out[0].contains("node 1 at http"), "{}", out[0]);
     assert_eq!(out[1], "topic orders created\n");
-    assert!(out[2].contains("\"topicName\":\"audit\""), "{}", out[2]);
-    assert!(out[3].contains("\"numPartitions\":3"), "{}", out[3]);
-    let out = run_block(&dev.ports.apply(rejected), &mut variables)?.concat();
-    assert!(
-        out.contains("503") && out.to_lowercase().contains("x-controller-leader: 1"),
-        "{out}"
-    );
+    assert!(out[2].contains("1 config changed"), "{}", out[2]);
+    assert!(out[3].contains("retention.ms=86400000"), "{}", out[3]);
+    let out = run_block(&dev.ports.apply(preview), &mut variables)?;
+    assert_eq!(out[0].matches("Online").count(), 3, "{}", out[0]);
+    assert!(out[1].contains("2 -> 0"), "{}", out[1]);
 
     dev.type_key("k")?;
     let term = dev.controlled_by(&[1, 2]).await?;
@@ -217,13 +215,8 @@ async fn tour_commands_work_as_written() -> anyhow::Result<()> {
         .ports
         .apply(&blocks_marked("tour:after-return")?.concat());
     let out = run_block(&block, &mut variables)?;
-    assert!(
-        out[0].contains("stateHash") && out[1].contains("stateHash"),
-        "{out:?}"
-    );
-    assert!(out[2].contains("Controller"), "{}", out[2]);
-    assert!(out[4].starts_with("dmq_"), "{}", out[4]);
-    assert!(out[5].contains("openapi"), "{}", out[5]);
+    assert!(out[0].contains("Controller"), "{}", out[0]);
+    assert!(out[1].contains("payments"), "{}", out[1]);
 
     dev.type_key("q")?;
     let status = wait_until("dev exits on `q`", async || Ok(dev.child.try_wait()?)).await?;
@@ -286,9 +279,8 @@ async fn three_servers_sharing_a_config_file_form_a_quorum() -> anyhow::Result<(
     assert_eq!(nodes.len(), 3);
     let rest = (0..3).map(|node| ports.rest + node).collect();
     agreed(rest).await?;
-    let block = ports.apply(&blocks_marked("tour:broker")?.concat());
-    let out = run_block(&block, &mut BTreeMap::new())?;
-    assert!(out[1].contains("\"success\":true"), "{out:?}");
-    assert!(out[2].contains("\"topicName\":\"orders\""), "{out:?}");
+    let block = blocks_marked("tour:verify")?.concat();
+    let out = run_block(&block, &mut ports.environment()?)?.concat();
+    assert!(out.contains("1,2,3") && out.contains(" at http"), "{out}");
     Ok(())
 }

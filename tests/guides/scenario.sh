@@ -18,19 +18,71 @@ expect() {
   fi
 }
 
+# api NODE PATH [CURL OPTIONS]: calls a node's REST API with the admin token.
+api() {
+  local scheme=http tls=()
+  if [[ -f client-ca.pem ]]; then scheme=https tls=(--cacert client-ca.pem); fi
+  curl -sS "${tls[@]}" --oauth2-bearer "$(< admin-token)" -H 'Content-Type: application/json' \
+    "${@:3}" "$scheme://127.0.0.1$1:$REST_PORT/api/v1/metadata/$2"
+}
+
+# wait_for NODE PATH CONDITION: polls a node until its response meets a jq condition.
+wait_for() {
+  until [[ $(api "$1" "$2" | jq "$3") == true ]]; do sleep; done
+}
+
+controller() {
+  until dmqctl quorum status -o json | jq -e '.leaderId // empty'; do sleep; done
+}
+
+# expect_printed TEXT: the last block must have printed this text.
+expect_printed() {
+  tac "$SANDBOX/transcript" | sed '/^==> /q' | grep -qF "$1" || expect "the output" "$1" missing
+}
+
+expect_unauthenticated() {
+  expect_printed UNAUTHENTICATED
+}
+
+expect_superseded_alarm() {
+  expect_printed SUPERSEDED
+}
+
+expect_renewed_certificates() {
+  local id fingerprint
+  for id in 1 2 3; do
+    fingerprint=$(openssl x509 -in node-$id.pem -outform der | sha256sum | cut -d' ' -f1)
+    wait_for $id quorum ".security.peers.certificate == \"$fingerprint\""
+  done
+}
+
+expect_both_cas() {
+  for id in 1 2 3; do wait_for $id quorum '.security.peers.authorities | length == 2'; done
+}
+
+expect_one_ca() {
+  for id in 1 2 3; do wait_for $id quorum '.security.peers.authorities | length == 1'; done
+}
+
 # Prints the word that most recently followed $1 in the output, as a reader would copy it.
 printed() {
   grep -o "$1 [^ ,;]*" "$SANDBOX/transcript" | tail -n 1 | awk '{ print $NF }'
 }
 
-printed_index() {
-  printed '\(up to\|begins at\) index'
+# expect_hash INDEX HASH
+expect_hash() {
+  wait_for 1 quorum .ready
+  expect "the state hash" "$2" "$(api 1 "state-hash?index=$1" | jq -r .stateHash)"
 }
 
 expect_printed_hash() {
-  local response
-  response=$(api 1 "state-hash?index=$(printed_index)")
-  expect "the state hash" "$(printed 'state hash')" "$(jq -r .stateHash <<< "$response")"
+  expect_hash "$(printed 'begins at index')" "$(printed 'state hash')"
+}
+
+expect_backup_hash() {
+  local hash
+  hash=$(dmq-metadata snapshot dump quorum.backup | grep -im 1 hash | grep -oE '[0-9a-f]{32}')
+  expect_hash "$(printed 'up to index')" "$hash"
 }
 
 expect_restored_hash() {
@@ -118,21 +170,146 @@ partition() {
   dmqctl topics get "$1" -o json | jq -c ".partitions[0] | $2"
 }
 
-expect_reassignment() {
-  expect "the added replicas" '[5]' "$(partition orders .addingReplicas)"
+# config TYPE NAME KEY: prints the effective value.
+config() {
+  dmqctl configs get "$@" -o json | jq -r '.[0].value'
 }
 
-# Reports the new replica as in sync, as the partition's leader would.
-catch_up_broker_5() {
-  local epoch
-  epoch=$(dmqctl brokers get 2 -o json | jq .brokerEpoch)
-  write PATCH topics/orders/partitions/0 \
-    "$(partition orders "{brokerId: 2, brokerEpoch: $epoch, leaderEpoch, partitionEpoch, isr: (.isr + [5])}")"
+expect_short_retention() {
+  expect "the retention" 86400000 "$(config topics orders retention.ms)"
+}
+
+expect_default_retention() {
+  expect "the overrides" '[]' "$(dmqctl configs get topics orders --overrides -o json | jq -c .)"
+}
+
+expect_min_isr() {
+  expect "the minimum ISR" 2 "$(config topics orders min.insync.replicas)"
+}
+
+expect_six_partitions() {
+  expect "the partitions" 6 "$(dmqctl topics get orders -o json | jq .numPartitions)"
+}
+
+move_leader() {
+  write POST topics/orders/partitions/0/leader '{"brokerId":3}'
+}
+
+expect_preferred_leader() {
+  expect "the leader" 2 "$(partition orders .leaderId)"
+}
+
+# Enabling Kafka cannot be undone, so the commands that need it get a quorum of their own.
+start_kafka_quorum() {
+  start_service kafka dmq-metadata serve --bootstrap --dmq.kraft.node-id=1 \
+    --dmq.kraft.cluster.nodes="[{id: 1, host: 127.0.0.16, port: $PEER_PORT}]" \
+    --dmq.kraft.raft.log-dir="$SANDBOX/kafka" --server.port="$REST_PORT" \
+    --kafka.port="$KAFKA_PORT" --kafka.super-users=User:broker
+  export DMQ_URL=127.0.0.16:$REST_PORT
+  until dmqctl kafka status | grep 9001; do sleep; done
+}
+
+expect_quota() {
+  expect_printed 1048576
+}
+
+expect_acls() {
+  expect_printed User:billing
+}
+
+stop_kafka_quorum() {
+  expect "the quotas" 0 "$(dmqctl quotas list -o json | jq length)"
+  expect "the ACLs" 3 "$(dmqctl acls list -o json | jq length)"
+  unset DMQ_URL
+  stop_service kafka KILL
+}
+
+add_broker_6() {
+  start_broker 6 6
+}
+
+# Reports the new replicas of all moving partitions as in sync, as their leaders would. A report
+# that is rejected is repeated in the next round.
+play_leaders() {
+  local node brokers number report
+  node=$(controller)
+  brokers=$(api "$node" brokers)
+  while sleep; do
+    api "$node" reassignments | jq -r --argjson brokers "$brokers" '.partitions[]? | . as $row |
+      ($brokers[] | select(.id == $row.leaderId)) as $leader | "\(.partitionId) \({
+        brokerId: .leaderId, brokerEpoch: $leader.brokerEpoch, leaderEpoch, partitionEpoch,
+        isr: (.isr + .addingReplicas | unique)
+      })"' | while read -r number report; do
+      api "$node" "topics/orders/partitions/$number" -X PATCH -d "$report" || true
+    done
+  done
+}
+
+start_leaders() {
+  start_service leaders play_leaders
+}
+
+stop_leaders() {
+  stop_service leaders KILL
+}
+
+expect_even_load() {
+  local spread='[map(.replicas), map(.leaders)] | map(max - min <= 1) | all'
+  expect "an even load" true "$(dmqctl brokers list -o json | jq "$spread")"
+}
+
+expect_four_replicas() {
+  local sizes='[.partitions[].replicas | length] | unique'
+  expect "the replica counts" '[4]' "$(dmqctl topics get orders -o json | jq -c "$sizes")"
+  original_replicas=$(partition orders .replicas)
+}
+
+expect_planned_replicas() {
+  expect "the replicas" '[6,5,3,2]' "$(partition orders .replicas)"
+}
+
+expect_original_replicas() {
+  expect "the replicas" "$original_replicas" "$(partition orders .replicas)"
+}
+
+# Leaves a move in progress, because no leader reports its new replica.
+interrupt_a_move() {
+  stop_leaders
+  start_service move "$(type -P dmqctl)" topics alter orders --replication-factor 5 --throttle 50MB
+  wait_for 1 reassignments '.partitions | length == 6'
+  stop_service move
+}
+
+expect_stuck_move() {
+  expect_printed 'catching up'
+}
+
+expect_no_moves() {
+  expect_original_replicas
+  expect "the throttles" 0 "$(api "$(controller)" reassignments/throttles | jq 'map(length) | add')"
+}
+
+stop_broker_4() {
+  broker_heartbeat 4 '"wantFence":true'
 }
 
 expect_no_broker_4() {
-  expect "the brokers" "2 3 5" "$(dmqctl brokers list -o name | xargs)"
-  expect "the replicas" '[5,2,3]' "$(partition orders .replicas)"
+  expect "the brokers" "2 3 5 6" "$(dmqctl brokers list -o name | xargs)"
+  expect "the partitions" '' "$(dmqctl partitions list --broker 4 -o name)"
+}
+
+# Four replicas need four brokers, so broker 7 takes the place of broker 5.
+lose_broker_5() {
+  stop_leaders
+  start_broker 7 7
+  broker_heartbeat 5 '"wantFence":true'
+  start_leaders
+}
+
+expect_no_broker_5() {
+  stop_leaders
+  expect "the brokers" "2 3 6 7" "$(dmqctl brokers list -o name | xargs)"
+  expect "the partitions" '' "$(dmqctl partitions list --broker 5 -o name)"
 }
 
 # java_port SECTION POSITION: prints a port from `services.json`.
