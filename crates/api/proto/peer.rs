@@ -160,7 +160,7 @@ pub struct DescribeRequest {
 pub struct DescribeReply {
     #[prost(message, optional, tag = "1")]
     pub incarnation: ::core::option::Option<Incarnation>,
-    /// The controller's node ID, or 0 if the responder knows none or is out of service.
+    /// The controller's node ID, or 0 unless a majority has just confirmed it.
     #[prost(uint32, tag = "2")]
     pub controller_id: u32,
 }
@@ -181,7 +181,7 @@ pub struct HealthRequest {
     #[prost(message, optional, tag = "2")]
     pub details: ::core::option::Option<MemberDetails>,
 }
-/// Facts about a member that are only displayed.
+/// Facts about a member that only the health verdict uses.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MemberDetails {
     #[prost(string, tag = "1")]
@@ -189,6 +189,9 @@ pub struct MemberDetails {
     /// When the first of the member's TLS certificates expires, in Unix milliseconds.
     #[prost(int64, optional, tag = "2")]
     pub certificate_expires_at: ::core::option::Option<i64>,
+    /// Usage of the file system that holds the member's log.
+    #[prost(uint64, optional, tag = "3")]
+    pub disk_percent_used: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HealthReply {
