@@ -11,6 +11,8 @@ mod members;
 
 #[path = "ctl/moves.rs"]
 mod moves;
+#[path = "ctl/restarts.rs"]
+mod restarts;
 
 use std::fs;
 

@@ -131,6 +131,15 @@ async fn backup_is_private_fresh_and_restorable() -> anyhow::Result<()> {
     );
     shows(&watch, "deleted  topic/lost").await?;
     has(&watch.output(), &["Resynchronised", "new incarnation"]);
+
+    assert_eq!(saved["incarnation"], "1");
+    let printed = shell.out("dmqctl backup second")?;
+    let incarnation = printed.split_whitespace().next_back().unwrap_or_default();
+    assert!(incarnation.starts_with("2-"), "{printed}");
+    has(
+        &shell.out("dmq-metadata snapshot dump second")?,
+        &[incarnation],
+    );
     Ok(())
 }
 
@@ -161,7 +170,7 @@ echo "accounts: [{name: ops, role: admin, certificates: [ops.example], tokens: [
 
 /// Starts a node with TLS and accounts. Also returns the address of its management port, which
 /// requires a client certificate.
-async fn secure_node() -> anyhow::Result<(Quorum, Shell, String)> {
+pub(super) async fn secure_node() -> anyhow::Result<(Quorum, Shell, String)> {
     let options = QuorumOptions {
         nodes: 1,
         ..QuorumOptions::default()

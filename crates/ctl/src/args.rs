@@ -91,7 +91,9 @@ impl Args {
             async || Connection::open(&contexts::access(&self.target)?, self.options).await;
         match self.command {
             Command::Metadata(command) => command.run(connect().await?, format).await,
-            Command::Quorum(command) => command.run(&connect().await?, format).await,
+            Command::Quorum(command) => {
+                Box::pin(command.run(&contexts::access(&self.target)?, self.options)).await
+            }
             Command::Features(command) => command.run(&connect().await?, format).await,
             Command::Kafka(command) => command.run(&connect().await?, format).await,
             Command::Backup(command) => command.run(&connect().await?, format).await,

@@ -3,6 +3,7 @@
 pub(crate) mod acls;
 pub(crate) mod backup;
 pub(crate) mod brokers;
+mod certificates;
 pub(crate) mod check;
 pub(crate) mod configs;
 pub(crate) mod features;
@@ -16,4 +17,5 @@ pub(crate) mod rebalance;
 mod rejoin;
 mod topic_lookup;
 pub(crate) mod topics;
+mod wait;
 pub(crate) mod watch;

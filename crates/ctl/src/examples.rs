@@ -95,6 +95,12 @@ acls remove --allow-principal User:shop --producer --topic orders
 quorum status
 # Show each member's lag, version and certificate expiry
 quorum members
+# Show the certificates and CAs that each member has loaded
+quorum certificates
+# Wait until the quorum can do without node 2
+quorum wait --safe-to-restart 2
+# After restarting node 2, wait up to five minutes for it to catch up
+quorum wait --caught-up 2 --max-wait 300
 # Make node 2 the controller
 quorum transfer 2
 # Take a snapshot now

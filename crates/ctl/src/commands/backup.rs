@@ -4,12 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use dmq_api::client::{BackupFile, ClientError, SnapshotDownload};
+use dmq_api::rest::quorum::QuorumResponse;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::connect::Connection;
-use crate::output::{Format, line};
+use crate::output::{Format, line, or_dash};
+use crate::survey::is_same_quorum;
 
 #[derive(clap::Args)]
 pub(crate) struct Command {
@@ -40,7 +42,7 @@ impl Command {
             self.file.display()
         );
         let file = BackupFile::create(&self.file, self.force)?;
-        let download = request(connection).await?;
+        let (source, download) = request(connection).await?;
         let style =
             ProgressStyle::with_template("downloading {wide_bar} {bytes} of {total_bytes}")?;
         let bar = ProgressBar::new(download.head().map_or(0, |head| head.bytes))
@@ -49,9 +51,11 @@ impl Command {
         let verified = file.fill(download, |bytes| bar.inc(bytes)).await?;
         drop(bar);
         let (head, name) = (verified.persist()?, self.file.display().to_string());
+        let incarnation = incarnation(connection, source).await;
         let saved = json!({
             "file": name,
             "clusterId": head.cluster_id,
+            "incarnation": incarnation,
             "index": head.index,
             "term": head.term,
             "bytes": head.bytes,
@@ -59,19 +63,34 @@ impl Command {
         });
         format.one(&saved, &name, || {
             line(&format!(
-                "{name}: cluster {}, up to index {} (term {}), bytes: {}, SHA-256: {}",
-                head.cluster_id, head.index, head.term, head.bytes, head.sha256
+                "{name}: cluster {}, up to index {} (term {}), bytes: {}, SHA-256: {}, \
+                 incarnation: {}",
+                head.cluster_id,
+                head.index,
+                head.term,
+                head.bytes,
+                head.sha256,
+                or_dash(incarnation.as_ref())
             ))
         })
     }
 }
 
+/// Returns the incarnation of a fresh snapshot from `source`. That is the quorum's incarnation from
+/// before the download, provided that the node still reports it afterwards.
+async fn incarnation(connection: &Connection, source: String) -> Option<String> {
+    let view: QuorumResponse = connection.ask(Some(&source), "/quorum").await?;
+    is_same_quorum(&view, &connection.first).then_some(view.incarnation)
+}
+
 /// Requests a snapshot from the node that responded first, and then from the other voters, because
-/// a node that is cut off from the controller cannot take a fresh one.
-async fn request(connection: &Connection) -> anyhow::Result<SnapshotDownload> {
+/// a node that is cut off from the controller cannot take a fresh one. Also returns the URL of
+/// the node that sends it.
+async fn request(connection: &Connection) -> anyhow::Result<(String, SnapshotDownload)> {
     let Connection {
         client, url, first, ..
     } = connection;
+    let mut source = url.clone();
     let mut result = client.snapshot_of(url).await;
     let is_denied = |error: &ClientError| {
         let problem = error.problem();
@@ -80,7 +99,7 @@ async fn request(connection: &Connection) -> anyhow::Result<SnapshotDownload> {
     if result.as_ref().is_err_and(|error| !is_denied(error)) {
         for other in connection.voter_urls().filter(|other| other != url) {
             if let Ok(download) = client.snapshot_of(&other).await {
-                result = Ok(download);
+                (source, result) = (other, Ok(download));
                 break;
             }
         }
@@ -92,5 +111,5 @@ async fn request(connection: &Connection) -> anyhow::Result<SnapshotDownload> {
         "the snapshot does not belong to cluster {}; check the members' advertised URLs",
         first.cluster_id
     );
-    Ok(download)
+    Ok((source, download))
 }

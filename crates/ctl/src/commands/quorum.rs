@@ -13,17 +13,30 @@ pub(crate) use dmq_settings::quorum::MemberState as State;
 use futures::future::{join, join_all};
 use serde::Serialize;
 
-use crate::connect::Connection;
+use crate::commands::{certificates, wait};
+use crate::connect::{Access, Connection};
+use crate::options::Options;
 use crate::output::{Format, joined, key_values, line, note, or_dash};
 use crate::table::Table;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
+    #[command(flatten)]
+    Connected(Connected),
+    /// Wait until a node is safe to restart, or has caught up after a restart.
+    Wait(wait::Command),
+}
+
+// The subcommands that fail unless a node responds.
+#[derive(Subcommand)]
+pub(crate) enum Connected {
     /// Show the controller, the term and the number of failures tolerated.
     #[command(alias = "describe")]
     Status,
     /// List members with their version, lag and disk usage.
     Members,
+    /// List the TLS mode, certificate and trusted CAs that each member has loaded.
+    Certificates,
     /// Transfer leadership to another voter.
     Transfer {
         /// Node ID of the new controller. Defaults to the voter with the least lag.
@@ -64,13 +77,28 @@ struct Member<'a> {
 }
 
 impl Command {
-    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+    pub(crate) async fn run(self, access: &Access, options: Options) -> anyhow::Result<()> {
+        match self {
+            Self::Connected(command) => {
+                let connection = Connection::open(access, options).await?;
+                command.run(&connection, options.output).await
+            }
+            Self::Wait(command) => command.run(access, options).await,
+        }
+    }
+}
+
+impl Connected {
+    async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         match self {
             Self::Status => {
                 let (view, size) = join(best_view(connection), state_size(connection)).await;
                 status(&view, size, format)
             }
             Self::Members => members(connection, &best_view(connection).await, format).await,
+            Self::Certificates => {
+                certificates::run(connection, &best_view(connection).await, format).await
+            }
             Self::Transfer { node } => {
                 let request = TransferRequest {
                     target: node,

@@ -1,0 +1,155 @@
+//! `quorum wait`: polls the restart probes, for rolling restarts outside Kubernetes.
+
+use std::time::{Duration, Instant};
+
+use anyhow::bail;
+use dmq_api::client::ClientError;
+use dmq_api::rest::quorum::{PostRestartResponse, QuorumResponse};
+use futures::future::join_all;
+use serde_json::json;
+
+use crate::advice::explain;
+use crate::connect::{Access, Connection};
+use crate::options::Options;
+use crate::output::{line, note, suppress_notice};
+use crate::survey::is_same_quorum;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Limits how often the reason is printed, because one that contains a duration always changes.
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
+/// Caps `--timeout`, so that the client's own retries do not hide the reason for long.
+const REQUEST_SECONDS_MAX: u64 = 5;
+
+#[derive(clap::Args)]
+#[command(group = clap::ArgGroup::new("condition").required(true))]
+pub(crate) struct Command {
+    /// Wait until a caught-up majority of the voters would remain without this node.
+    #[arg(long, value_name = "NODE", group = "condition")]
+    safe_to_restart: Option<u32>,
+    /// Wait until this node is running and has applied everything that is committed.
+    #[arg(long, value_name = "NODE", group = "condition")]
+    caught_up: Option<u32>,
+    /// Fail after this many seconds instead of waiting indefinitely. With 0, check once.
+    #[arg(long, value_name = "SECONDS")]
+    max_wait: Option<u64>,
+}
+
+#[derive(Clone, Copy)]
+enum Condition {
+    SafeToRestart,
+    CaughtUp,
+}
+
+/// The result of one check.
+enum Outcome {
+    Met,
+    /// The node is the only voter, so waiting cannot make its restart safe.
+    OnlyVoter,
+    Pending(String),
+}
+
+impl Command {
+    pub(crate) async fn run(self, access: &Access, mut options: Options) -> anyhow::Result<()> {
+        let (condition, node, goal) = match (self.safe_to_restart, self.caught_up) {
+            (Some(node), _) => (Condition::SafeToRestart, node, "safe to restart"),
+            (None, Some(node)) => (Condition::CaughtUp, node, "caught up"),
+            (None, None) => bail!("pass --safe-to-restart or --caught-up"),
+        };
+        suppress_notice();
+        options.timeout = options.timeout.min(REQUEST_SECONDS_MAX);
+        let started = Instant::now();
+        let mut reported: Option<(String, Instant)> = None;
+        let message = loop {
+            let reason = match Box::pin(check(access, options, condition, node)).await {
+                Ok(Outcome::Met) => break format!("node {node} is {goal}"),
+                Ok(Outcome::OnlyVoter) => {
+                    break format!(
+                        "node {node} is the only voter, so the quorum is unavailable while it \
+                         restarts"
+                    );
+                }
+                Ok(Outcome::Pending(reason)) => reason,
+                Err(error) => reason_to_retry(error)?,
+            };
+            let waited = started.elapsed().as_secs();
+            if self.max_wait.is_some_and(|limit| waited >= limit) {
+                bail!("node {node} is not {goal} after {waited} s: {reason}");
+            }
+            let is_due = reported
+                .as_ref()
+                .is_none_or(|(last, at)| *last != reason && at.elapsed() >= REPORT_INTERVAL);
+            if is_due {
+                note(&format!("Waiting until node {node} is {goal}: {reason}"));
+                reported = Some((reason, Instant::now()));
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        };
+        let result = json!({"nodeId": node, "message": message});
+        options.output.one(&result, node, || line(&message))
+    }
+}
+
+/// Checks the condition once. It connects anew, because any of the nodes may be restarting.
+async fn check(
+    access: &Access,
+    options: Options,
+    condition: Condition,
+    node: u32,
+) -> anyhow::Result<Outcome> {
+    let connection = Connection::open(access, options).await?;
+    // A majority confirms the controller before it responds, so the commit index is current.
+    let probe = connection.client.pre_restart(node).await?.body;
+    let is_only_voter = probe.majority == 1 && connection.first.outgoing_voters.is_none();
+    Ok(match condition {
+        Condition::SafeToRestart if probe.safe => Outcome::Met,
+        Condition::SafeToRestart if is_only_voter => Outcome::OnlyVoter,
+        Condition::SafeToRestart => Outcome::Pending(probe.reason.unwrap_or_default()),
+        Condition::CaughtUp => caught_up(&connection, access, node, probe.commit_index).await,
+    })
+}
+
+/// Asks the node itself whether it has applied `index`.
+async fn caught_up(connection: &Connection, access: &Access, node: u32, index: u64) -> Outcome {
+    let url = locate(connection, access, node).await;
+    let path = format!("/quorum/probe/post-restart?index={index}");
+    let probe: Option<PostRestartResponse> = connection.ask(url.as_ref(), &path).await;
+    // The address may be a load balancer, so check which node responded.
+    match probe.filter(|probe| probe.node_id == node) {
+        Some(probe) if probe.caught_up => Outcome::Met,
+        Some(probe) => Outcome::Pending(probe.reason.unwrap_or_default()),
+        None => Outcome::Pending(
+            "the node does not respond at its advertised URL or at any given address".to_owned(),
+        ),
+    }
+}
+
+/// Returns an advertised or given address at which the node responds as part of this quorum.
+async fn locate(connection: &Connection, access: &Access, node: u32) -> Option<String> {
+    let first = &connection.first;
+    let view = connection.controller_view(first).await;
+    let view = view.as_ref().unwrap_or(first);
+    let members = view.voters.iter().chain(&view.observers);
+    let advertised = members.filter_map(|member| member.url.as_ref().filter(|_| member.id == node));
+    let urls: Vec<&String> = advertised.chain(&access.urls).collect();
+    let ask = |url| connection.ask::<QuorumResponse>(Some(url), "/quorum");
+    let views = join_all(urls.iter().copied().map(ask)).await;
+    let is_node = |own: &QuorumResponse| own.node_id == node && is_same_quorum(own, first);
+    urls.into_iter()
+        .zip(views)
+        .find(|(_, own)| own.as_ref().is_some_and(is_node))
+        .map(|(url, _)| url.clone())
+}
+
+/// Describes an error that may pass. Returns one that waiting cannot fix, such as rejected
+/// credentials or an unknown node, as an error.
+fn reason_to_retry(error: anyhow::Error) -> anyhow::Result<String> {
+    let Some(failure) = error.downcast_ref::<ClientError>() else {
+        return Err(error);
+    };
+    match failure.problem() {
+        Some(problem) if matches!(problem.status, 400..=404 | 422) => Err(error),
+        Some(problem) => Ok(format!("{}: {}", problem.code, problem.detail)),
+        // The hint on the second line assumes that the nodes should already be running.
+        None => Ok(explain(&error).lines().take(1).collect()),
+    }
+}
