@@ -67,10 +67,13 @@ sleep() {
   command sleep 0.2
 }
 
-# A script reaches `dmqctl check` sooner than a reader would, so let the quorum settle.
+# A script reaches `dmqctl check` sooner than a reader would, so let the quorum settle. A wait
+# gets a limit, so that it fails instead of hanging.
 dmqctl() {
   if [[ $1 == check ]]; then
     until command dmqctl "$@"; do sleep; done
+  elif [[ $1 == quorum && $2 == wait ]]; then
+    command dmqctl "$@" --max-wait $((DEADLINE > EPOCHSECONDS ? DEADLINE - EPOCHSECONDS : 0))
   else
     command dmqctl "$@"
   fi

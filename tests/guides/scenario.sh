@@ -48,20 +48,25 @@ expect_superseded_alarm() {
   expect_printed SUPERSEDED
 }
 
+# expect_loaded NODE CONDITION: does not poll, because the guide must have waited.
+expect_loaded() {
+  expect "$2 on node $1" true "$(api "$1" quorum | jq ".security.peers | $2")"
+}
+
 expect_renewed_certificates() {
   local id fingerprint
   for id in 1 2 3; do
     fingerprint=$(openssl x509 -in node-$id.pem -outform der | sha256sum | cut -d' ' -f1)
-    wait_for $id quorum ".security.peers.certificate == \"$fingerprint\""
+    expect_loaded $id ".certificate == \"$fingerprint\""
   done
 }
 
 expect_both_cas() {
-  for id in 1 2 3; do wait_for $id quorum '.security.peers.authorities | length == 2'; done
+  for id in 1 2 3; do expect_loaded $id '.authorities | length == 2'; done
 }
 
 expect_one_ca() {
-  for id in 1 2 3; do wait_for $id quorum '.security.peers.authorities | length == 1'; done
+  for id in 1 2 3; do expect_loaded $id '.authorities | length == 1'; done
 }
 
 # Prints the word that most recently followed $1 in the output, as a reader would copy it.
@@ -83,6 +88,7 @@ expect_backup_hash() {
   local hash
   hash=$(dmq-metadata snapshot dump quorum.backup | grep -im 1 hash | grep -oE '[0-9a-f]{32}')
   expect_hash "$(printed 'up to index')" "$hash"
+  expect "the incarnation" "$(api 1 quorum | jq -r .incarnation)" "$(printed incarnation:)"
 }
 
 expect_restored_hash() {
