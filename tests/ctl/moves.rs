@@ -271,7 +271,11 @@ async fn stuck_move_names_its_broker_and_only_copy_needs_force() -> anyhow::Resu
     let forced = shell.exits(0, "dmqctl brokers unregister 103 --force")?;
     has(
         &forced,
-        &["broker 103 unregistered", "still assigned 4 replica"],
+        &[
+            "broker 103 unregistered",
+            "still assigned 4 replica",
+            "Do not give its ID",
+        ],
     );
     prints(&execute, "audit:0 waits for broker 103 (not registered)").await?;
 

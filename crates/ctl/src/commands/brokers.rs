@@ -165,7 +165,8 @@ async fn unregister(
     if broker.replicas > 0 {
         note(&format!(
             "warning: broker {id} is still assigned {} replica(s). Run `brokers drain {id}` to \
-             replace them, or start a new broker with the same ID.",
+             replace them. Do not give its ID to an empty broker while `partitions list --broker \
+             {id} --offline` lists a partition: it could become the leader without the data.",
             broker.replicas
         ));
     }
