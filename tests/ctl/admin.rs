@@ -264,6 +264,8 @@ async fn topics_alter_adds_partitions_and_changes_the_replication_factor() -> an
             (1, "topics alter orders -p 2", "cannot be removed"),
             (1, "topics alter nothing -p 2", "topics list"),
             (2, "topics alter audit", "--partitions"),
+            (2, "topics alter audit", "--replication-factor"),
+            (2, "topics alter audit -r 0", "invalid value"),
             (2, "topics alter audit -p many", "many"),
             (
                 2,
@@ -440,10 +442,7 @@ async fn unclean_election_with_kafka_needs_only_the_flag() -> anyhow::Result<()>
             (1, "partitions elect --unclean --all", "sessions:1"),
         ],
     )?;
-    assert_eq!(
-        rows(&shell, list)?,
-        ["risky 0 UnderMinIsr 101 103,101 101"]
-    );
+    assert_eq!(rows(&shell, list)?, ["risky 0 UnderMinIsr 101 103,101 101"]);
     assert!(rows(&shell, "configs get topics risky --overrides")?.is_empty());
     Ok(())
 }

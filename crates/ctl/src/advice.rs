@@ -25,6 +25,10 @@ pub(crate) fn explain(error: &anyhow::Error) -> String {
         parts.push(rejection.to_owned());
         return parts.join(": ");
     }
+    if let Some(obstacle) = obstacle_to_plan(failure) {
+        parts.push(obstacle.to_owned());
+        return parts.join(": ");
+    }
     let cause = error.root_cause().to_string();
     parts.push(match failure {
         ClientError::Deadline { .. } => {
@@ -34,6 +38,16 @@ pub(crate) fn explain(error: &anyhow::Error) -> String {
     });
     let message = parts.join(": ");
     advice(failure, &cause).map_or_else(|| message.clone(), |advice| format!("{message}\n{advice}"))
+}
+
+/// Returns the planner's own explanation. It names the fix, which the hint for its error code may
+/// contradict.
+fn obstacle_to_plan(failure: &ClientError) -> Option<&str> {
+    let ClientError::Refused(problem) = failure else {
+        return None;
+    };
+    let (_, obstacle) = problem.detail.split_once(": cannot plan ")?;
+    Some(obstacle)
 }
 
 fn advice(failure: &ClientError, cause: &str) -> Option<&'static str> {
@@ -102,6 +116,17 @@ mod tests {
     use dmq_api::status::Code;
 
     use super::*;
+
+    #[test]
+    fn impossible_plan_gets_only_the_planners_explanation() {
+        let rule = "cannot plan partition a:0: lower min.insync.replicas first";
+        let problem = Problem::of_field(Code::InvalidReplicationFactor, "factor", "1", rule);
+        let error = anyhow::Error::new(ClientError::Refused(Box::new(problem)));
+        assert_eq!(
+            explain(&error.context("failed to plan the moves")),
+            "failed to plan the moves: partition a:0: lower min.insync.replicas first"
+        );
+    }
 
     #[test]
     fn rate_limits_are_not_blamed_on_a_missing_majority() {

@@ -1,6 +1,7 @@
 //! `topics alter`: adds partitions to a topic, or changes its replication factor.
 
 use anyhow::ensure;
+use clap::{ArgGroup, value_parser};
 use dmq_api::rest::plans::{PlanGoal, PlanRequest};
 use dmq_api::rest::topics::{CreatePartitionsRequest, TopicResponse, TopicSummary};
 use http::Method;
@@ -20,6 +21,7 @@ const COORDINATOR_TOPICS: [&str; 3] = [
 
 #[derive(clap::Args)]
 #[command(
+    group = ArgGroup::new("change").required(true).multiple(true),
     mut_arg("throttle", |arg| arg.requires("replication_factor")),
     mut_arg("save_plan", |arg| arg.requires("replication_factor")),
     mut_arg("save_rollback", |arg| arg.requires("replication_factor"))
@@ -30,15 +32,11 @@ pub(crate) struct Alter {
     name: String,
     /// New total number of partitions. It can never be lowered, and raising it changes which
     /// partition a record's key maps to.
-    #[arg(
-        short,
-        long,
-        value_name = "N",
-        required_unless_present = "replication_factor"
-    )]
+    #[arg(short, long, value_name = "N", group = "change")]
     partitions: Option<u32>,
     /// New number of replicas per partition. The command waits until the replicas have moved.
-    #[arg(short, long, value_name = "N")]
+    #[arg(short, long, value_name = "N", group = "change")]
+    #[arg(value_parser = value_parser!(u32).range(1..))]
     replication_factor: Option<u32>,
     #[command(flatten)]
     flags: moves::Flags,
