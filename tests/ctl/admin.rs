@@ -138,6 +138,11 @@ async fn configs_reject_bad_input_and_suggest_the_right_name() -> anyhow::Result
         &[
             (1, "configs get topics orders retnetion.ms", meant),
             (1, "configs set topics orders retnetion.ms=1", meant),
+            (
+                1,
+                "configs set topics orders log.retention.ms=1",
+                "unknown config\nDid you mean retention.ms",
+            ),
             (1, "configs unset topics orders retnetion.ms", meant),
             (
                 1,

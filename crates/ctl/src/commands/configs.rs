@@ -237,7 +237,12 @@ async fn alter(
              --force."
         ),
         Err(ClientError::Refused(problem)) if problem.code == "INVALID_CONFIG" => {
-            bail!("{}: {}{hint}", problem.code, problem.detail)
+            // The node's list of similar names would only bury a hint.
+            let detail = match problem.detail.split_once("; similar configs") {
+                Some((detail, _)) if !hint.is_empty() => detail,
+                _ => problem.detail.as_str(),
+            };
+            bail!("{}: {detail}{hint}", problem.code)
         }
         Err(error) => Err(error.into()),
     }

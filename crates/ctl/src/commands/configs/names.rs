@@ -29,12 +29,15 @@ pub(super) fn suggest(known: &[ConfigResponse], key: &str) -> Option<String> {
     let (prefix, base) = split_listener(key);
     let (given, given_words) = (letters(base), words(base));
     let distance = |name: &str| {
-        if words(name) == given_words {
+        if words(name) == given_words || base.strip_prefix("log.") == Some(name) {
             return Some(0);
         }
         let name = letters(name);
         let edits = strsim::osa_distance(&name, &given);
-        let is_part = name.len().min(given.len()) >= PART_LENGTH_MIN
+        let shorter = name.len().min(given.len());
+        // A small part of a much longer name is a coincidence.
+        let is_part = shorter >= PART_LENGTH_MIN
+            && edits <= 3 * shorter
             && (name.contains(&given) || given.contains(&name));
         (is_part || edits <= (given.len() / 4).clamp(1, 3)).then_some(edits)
     };
@@ -83,6 +86,10 @@ mod tests {
     ];
 
     fn known() -> Vec<ConfigResponse> {
+        configs(&NAMES)
+    }
+
+    fn configs(names: &[&str]) -> Vec<ConfigResponse> {
         let config = |name: &str| ConfigResponse {
             name: name.to_owned(),
             value: None,
@@ -91,7 +98,7 @@ mod tests {
             sensitive: false,
             synonyms: Vec::new(),
         };
-        NAMES.map(config).to_vec()
+        names.iter().copied().map(config).collect()
     }
 
     #[test]
@@ -120,6 +127,15 @@ mod tests {
         ] {
             assert_eq!(suggest(&known(), key).as_deref(), expected, "{key}");
         }
+    }
+
+    #[test]
+    fn suggestion_is_not_an_unrelated_config_that_looks_similar() {
+        let topic = configs(&["local.retention.ms", "retention.ms"]);
+        let suggested = suggest(&topic, "log.retention.ms");
+        assert_eq!(suggested.as_deref(), Some("retention.ms"));
+        let broker = configs(&["replica.alter.log.dirs.io.max.bytes.per.second"]);
+        assert_eq!(suggest(&broker, "log.dirs"), None);
     }
 
     proptest! {
