@@ -38,9 +38,6 @@ impl Progress {
         let bar = ProgressBar::new(0)
             .with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
             .with_finish(ProgressFinish::AndClear);
-        if !bar.is_hidden() {
-            bar.enable_steady_tick(Duration::from_millis(200));
-        }
         Self {
             bar,
             changed_at: Instant::now(),
@@ -69,12 +66,15 @@ impl Progress {
         if self.counts != (done, count) {
             (self.counts, self.changed_at) = ((done, count), Instant::now());
         }
+        // A bar without a length is drawn as full, so it starts to tick only once it has one.
+        let is_first = self.bar.length() == Some(0);
         self.bar.set_length(total as u64);
         self.bar.set_position(done as u64);
-        let first = waiting
-            .iter()
-            .next()
-            .map(|(wait, keys)| describe(*wait, keys));
+        if is_first && !self.bar.is_hidden() {
+            self.bar.enable_steady_tick(Duration::from_millis(200));
+        }
+        // With a partition's name, the reason would not fit in 80 columns.
+        let first = waiting.keys().next().map(|it| format!("waiting for {it}"));
         self.bar.set_message(first.unwrap_or_default());
         let is_due = match self.last_line {
             Some(at) => at.elapsed() >= LINE_INTERVAL,

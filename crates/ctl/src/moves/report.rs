@@ -12,6 +12,9 @@ use super::{Flags, counted};
 use crate::output::{Format, joined, line, note, or_dash, write};
 use crate::table::Table;
 
+/// With more brokers than this, the table omits those whose load does not change.
+const BROKERS_SHOWN_MAX: usize = 20;
+
 /// The JSON and YAML output.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -57,7 +60,7 @@ pub(super) fn dry_run(plan: &PlanResponse, format: Format) -> anyhow::Result<()>
             format.table(&moves(plan))?;
             line("")?;
         }
-        format.table(&loads(plan))?;
+        format.table(&loads(plan, format == Format::Wide))?;
         line(&format!("{} Nothing was changed.", summary(plan)))
     })
 }
@@ -66,7 +69,7 @@ pub(super) fn dry_run(plan: &PlanResponse, format: Format) -> anyhow::Result<()>
 /// command with exit code 0.
 pub(super) fn announce(plan: &PlanResponse) {
     if !plan.moves.is_empty() {
-        note(&(loads(plan).render(false, None) + &summary(plan)));
+        note(&(loads(plan, false).render(false, None) + &summary(plan)));
     }
 }
 
@@ -111,8 +114,10 @@ fn summary(plan: &PlanResponse) -> String {
     )
 }
 
-fn loads(plan: &PlanResponse) -> Table {
-    let rows = plan.brokers.iter().map(|broker| {
+fn loads(plan: &PlanResponse, is_wide: bool) -> Table {
+    let shows_all = is_wide || plan.brokers.len() <= BROKERS_SHOWN_MAX;
+    let shown = (plan.brokers.iter()).filter(|it| shows_all || it.before != it.after);
+    let rows = shown.map(|broker| {
         vec![
             broker.id.to_string(),
             or_dash(broker.rack.as_ref()),
@@ -133,4 +138,34 @@ fn moves(plan: &PlanResponse) -> Table {
         ]
     });
     Table::new("TOPIC PARTITION FROM TO", "", rows).named_by(2)
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_api::rest::plans::{Load, PlannedLoad};
+
+    use super::*;
+
+    #[test]
+    fn load_table_of_a_large_cluster_omits_unchanged_brokers_unless_wide() {
+        let broker = |id: u32| PlannedLoad {
+            id,
+            rack: None,
+            before: Load::default(),
+            after: Load {
+                replicas: u64::from(id == 7),
+                leaders: 0,
+            },
+        };
+        for (count, is_wide, rows) in [(20, false, 20), (21, false, 1), (21, true, 21)] {
+            let plan = PlanResponse {
+                moves: Vec::new(),
+                brokers: (0..count).map(broker).collect(),
+                skipped: 0,
+                warnings: Vec::new(),
+            };
+            let table = loads(&plan, is_wide).render(false, None);
+            assert_eq!(table.lines().count(), rows + 1, "{table}");
+        }
+    }
 }
