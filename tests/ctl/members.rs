@@ -110,6 +110,10 @@ async fn member_is_replaced_only_by_a_node_of_the_same_quorum() -> anyhow::Resul
     assert_eq!(seen["membershipIndex"], 1, "{seen}");
 
     quorum.node(2)?.kill()?;
+    has(
+        &shell.exits(1, &format!("{add} --progress-timeout 1"))?,
+        &["cannot identify", "Start that node"],
+    );
     has(&shell.exits(3, &replace)?, &["is newer than"]);
     fs::remove_dir_all(&root)?;
     fs::create_dir_all(root.join("lost+found"))?;

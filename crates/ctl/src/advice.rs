@@ -6,6 +6,9 @@ use dmq_api::problem::Problem;
 const NO_MAJORITY: &str = "The quorum may have lost its majority; check `dmqctl quorum members`. Reads with --local \
      work without a majority.";
 
+pub(crate) const WRONG_ADDRESS: &str =
+    "Point --url or DMQ_URL at the REST port of a running node, or check `dmqctl contexts list`.";
+
 /// Formats an error as one line, followed by a line with a hint if there is one.
 pub(crate) fn explain(error: &anyhow::Error) -> String {
     let Some(failure) = error.downcast_ref::<ClientError>() else {
@@ -63,10 +66,7 @@ fn advice(failure: &ClientError, cause: &str) -> Option<&'static str> {
         ClientError::Transport(_)
         | ClientError::Silent(_)
         | ClientError::Foreign(_)
-        | ClientError::Decode(_) => {
-            "Point --url or DMQ_URL at the REST port of a running node, or check `dmqctl \
-             contexts list`."
-        }
+        | ClientError::Decode(_) => WRONG_ADDRESS,
         _ => return None,
     })
 }
@@ -87,7 +87,7 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
         "BROKER_ID_NOT_REGISTERED" => "Run `brokers list` to see the registered brokers.",
         "UNINITIALIZED" => {
             "Start all nodes of the new quorum. Each running node logs which nodes are still \
-             missing."
+             missing. If this node is joining an existing quorum, point --url at a member."
         }
         "CONFLICT" | "NOT_CAUGHT_UP" => {
             "Run `dmqctl quorum members` to see which voters are up and caught up."

@@ -4,14 +4,15 @@ mod promotion;
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{anyhow, ensure};
 use dmq_api::certificates::explain;
 use dmq_api::client::ClientError;
 use dmq_api::rest::membership::{Membership, VotersRequest};
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse, VoterBody};
 
+use crate::advice;
 use crate::connect::{Connection, normalize_url};
-use crate::output::{Format, joined, line};
+use crate::output::{Format, joined, line, note};
 
 /// Adds the node at `url` as an observer. With `promote_within`, also makes it a voter, unless it
 /// makes no progress for that long.
@@ -24,7 +25,7 @@ pub(crate) async fn add(
     let url = normalize_url(url, connection.url.starts_with("https"))?;
     let node = identify(connection, &url, promote_within.unwrap_or_default())
         .await
-        .with_context(|| format!("cannot identify the node at {url}"))?;
+        .map_err(|error| unidentified(&url, error))?;
     let view = current_view(connection).await?;
     let (theirs, ours) = (&node.cluster_id, &view.cluster_id);
     ensure!(
@@ -56,15 +57,27 @@ async fn identify(
     url: &str,
     timeout: Duration,
 ) -> Result<QuorumResponse, ClientError> {
-    let started = Instant::now();
+    let (started, mut has_noted) = (Instant::now(), false);
     loop {
         match connection.client.ask(url, "/quorum").await {
             Err(error @ ClientError::Transport(_))
                 if explain(&error).is_none() && started.elapsed() < timeout => {}
             result => return result.map(|response| response.body),
         }
+        if !has_noted {
+            has_noted = true;
+            let seconds = timeout.as_secs();
+            note(&format!("Waiting up to {seconds} s for {url} to respond."));
+        }
         tokio::time::sleep(promotion::POLL_INTERVAL).await;
     }
+}
+
+/// The usual hint blames `--url`, but here it is the new node's address that is wrong.
+fn unidentified(url: &str, error: ClientError) -> anyhow::Error {
+    let error = anyhow::Error::new(error).context(format!("cannot identify the node at {url}"));
+    let hint = "Start that node, and give its REST port rather than its peer port.";
+    anyhow!(advice::explain(&error).replace(advice::WRONG_ADDRESS, hint))
 }
 
 /// Reads the membership that a change is based on, which must not be stale even with `--local`.
