@@ -250,6 +250,9 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     quorum.start_all()?;
     quorum.node(follower)?.wait_until_ready().await?;
     assert_matches_rest(&browser, &quorum.rest(follower)?).await?;
+    let events = browser.texts("#events li").await?.concat();
+    assert!(events.contains("This node started"), "{events}");
+    assert!(!events.contains("Membership changed"), "{events}");
     // The quorum is healthy again, but no view may look all-clear.
     navigate(&browser, "view=settings").await?;
     wait_for_text(&browser, "#settings", "num.io.threads").await?;

@@ -53,7 +53,10 @@ function roleLines({ sequence, timestamp, term, leaderId, membershipIndex, stopp
   /** @type {[Tone, string][]} */
   const found = [];
   if (sequence === 1) found.push(["", "This node started"]);
-  if (before && before.membershipIndex !== membershipIndex) found.push(["", "Membership changed"]);
+  // The index is 0 until the node has loaded or received its first membership.
+  if (before?.membershipIndex && before.membershipIndex !== membershipIndex) {
+    found.push(["", "Membership changed"]);
+  }
   if (leaderId === null) {
     if (before?.leaderId) found.push(["warn", `Node ${before.leaderId} is no longer the leader`]);
   } else if (before?.leaderId !== leaderId || before.term !== term) {
