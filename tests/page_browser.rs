@@ -300,6 +300,16 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
     let stuck = row("1 of 2\tbroker 103 fenced");
     wait_for_rows(&browser, "#reassignments", &[&stuck]).await?;
 
+    for (hash, card) in [
+        ("view=reassignments&after=audit:0", "#reassignments"),
+        ("view=partitions&filter=offline&after=z:0", "#partitions"),
+        ("view=topics&page=2", "#topics"),
+        ("view=brokers&page=2", "#brokers"),
+    ] {
+        navigate(&browser, hash).await?;
+        wait_for_text(&browser, card, "past the end of the list.").await?;
+    }
+
     follow(&browser, "#tabs a", "Topics").await?;
     let urgent_first = [
         "sessions\t1 offline 1 under min ISR\t2\t1",

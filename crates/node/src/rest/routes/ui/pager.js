@@ -12,6 +12,15 @@ export const PAGE_SIZE = 100;
 export const offsetOf = (route) => (pageOf(route) - 1) * PAGE_SIZE;
 
 /**
+ * Explains a page without rows. A list can shrink while the user is on a later page, and an empty
+ * later page does not mean that the list is empty.
+ * @param {Route} route
+ * @param {string} emptyList
+ */
+export const emptyPage = (route, emptyList) =>
+  route.after || offsetOf(route) ? "This page is past the end of the list." : emptyList;
+
+/**
  * A disabled step stays focusable, so that reaching the last page does not drop the focus.
  * @param {string} text
  * @param {Route | false} target

@@ -3,7 +3,7 @@
 import { loadChart } from "../chart.js";
 import { dateTime, number } from "../format.js";
 import { parentOf } from "../navigation.js";
-import { PAGE_SIZE, numberedPager, offsetOf } from "../pager.js";
+import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { brokerConditions, brokerState } from "../states.js";
 import { card, facts, link, note, table } from "../widgets.js";
 import { partitionsCard } from "./partitions.js";
@@ -58,7 +58,8 @@ export async function brokersView(requested, read) {
     .sort(ORDERS.get(route.sort ?? ""));
   if (route.order === "desc") matching.reverse();
   const rows = matching.slice(offsetOf(route), offsetOf(route) + PAGE_SIZE);
-  const empty = brokers.length ? "No matching brokers." : "No brokers are registered.";
+  const none = brokers.length ? "No matching brokers." : "No brokers are registered.";
+  const empty = emptyPage(route, none);
   const tools = [numberedPager(route, matching.length)];
   const list = card(
     { id: "brokers", title: "Brokers", isWide: true, tools },

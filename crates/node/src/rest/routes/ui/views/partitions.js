@@ -2,7 +2,7 @@
 
 import { element } from "../dom.js";
 import { capitalised } from "../format.js";
-import { PAGE_SIZE, cursorPager, numberedPager, offsetOf } from "../pager.js";
+import { PAGE_SIZE, cursorPager, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { hashOf, isDetail } from "../route.js";
 import { PARTITION_STATES, partitionState } from "../states.js";
 import { card, link, table } from "../widgets.js";
@@ -60,7 +60,8 @@ export async function partitionsCard(route, read, count) {
   });
   const tools = [isNumbered ? numberedPager(route, count) : cursorPager(route, next)];
   const columns = topic ? COLUMNS : [TOPIC_COLUMN, ...COLUMNS];
-  const empty = state ? `No partitions are ${state.label}.` : "There are no partitions.";
+  const none = state ? `No partitions are ${state.label}.` : "There are no partitions.";
+  const empty = emptyPage(route, none);
   return card(
     { id: "partitions", title: "Partitions", isWide: !isDetail(route), tools },
     filters(route, state?.filter),

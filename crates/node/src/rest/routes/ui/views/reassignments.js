@@ -1,7 +1,7 @@
 // The partitions that are moving, with their progress.
 
 import { element } from "../dom.js";
-import { PAGE_SIZE, cursorPager } from "../pager.js";
+import { PAGE_SIZE, cursorPager, emptyPage } from "../pager.js";
 import { partitionState } from "../states.js";
 import { badge, card, joined, link, table } from "../widgets.js";
 import { TOPIC_COLUMN, partitionKey } from "./partitions.js";
@@ -37,7 +37,7 @@ export async function reassignmentsView(route, read) {
     { title: "To", cell: (row) => target(row).join(", ") },
     { title: "State", cell: partitionState },
   ];
-  const empty = "No partitions are being reassigned.";
+  const empty = emptyPage(route, "No partitions are being reassigned.");
   const tools = [cursorPager(route, next)];
   return [
     card(

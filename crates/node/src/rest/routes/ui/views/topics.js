@@ -2,7 +2,7 @@
 
 import { number } from "../format.js";
 import { parentOf } from "../navigation.js";
-import { PAGE_SIZE, numberedPager, offsetOf } from "../pager.js";
+import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { topicState } from "../states.js";
 import { card, facts, link, note, table } from "../widgets.js";
 import { partitionsCard } from "./partitions.js";
@@ -42,7 +42,8 @@ const COLUMNS = [
  * @param {Route | undefined} route Without one, the table has only names and states.
  */
 export function topicTable({ topics, totalTopics }, route) {
-  const empty = totalTopics ? "No matching topics." : "There are no topics.";
+  const none = totalTopics ? "No matching topics." : "There are no topics.";
+  const empty = route ? emptyPage(route, none) : none;
   const columns = route ? COLUMNS : COLUMNS.slice(0, 2);
   return table({
     label: "Topics",
