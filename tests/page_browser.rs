@@ -286,6 +286,7 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
     let row = |progress: &str| format!("audit\t0\t{progress}\t101, 102\t103, 104\treassigning");
     let started = row("0 of 2\tbroker 103, broker 104");
     wait_for_rows(&browser, "#reassignments", &[&started]).await?;
+    wait_for_text(&browser, "#reassignments h2", "Reassignments (1)").await?;
     let path = "/topics/audit/partitions/0";
     let partition = rest.get(path).await?.json;
     let update = json!({

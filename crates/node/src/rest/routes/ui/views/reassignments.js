@@ -1,6 +1,7 @@
 // The partitions that are moving, with their progress.
 
 import { element } from "../dom.js";
+import { number } from "../format.js";
 import { PAGE_SIZE, cursorPager, emptyPage } from "../pager.js";
 import { partitionState } from "../states.js";
 import { badge, card, joined, link, table } from "../widgets.js";
@@ -20,7 +21,7 @@ const without = (ids, excluded = []) => ids.filter((id) => !excluded.includes(id
 const target = ({ replicas, removingReplicas }) => without(replicas, removingReplicas);
 
 /** @type {View} */
-export async function reassignmentsView(route, read) {
+export async function reassignmentsView(route, read, _status, summary) {
   /** @type {[PartitionList, Registration[]]} */
   const [{ partitions: rows, next }, brokers] = await Promise.all([
     read("reassignments", { after: route.after, limit: PAGE_SIZE }),
@@ -39,9 +40,11 @@ export async function reassignmentsView(route, read) {
   ];
   const empty = emptyPage(route, "No partitions are being reassigned.");
   const tools = [cursorPager(route, next)];
+  const total = summary?.reassigningPartitions;
+  const title = total ? `Reassignments (${number(total)})` : "Reassignments";
   return [
     card(
-      { id: "reassignments", title: "Reassignments", isWide: true, tools },
+      { id: "reassignments", title, isWide: true, tools },
       table({ label: "Reassignments", columns, rows, key: partitionKey, empty }),
     ),
   ];
