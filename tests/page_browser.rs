@@ -440,6 +440,11 @@ async fn web_ui_handles_10000_topics_on_a_small_screen_by_keyboard() -> anyhow::
 }
 
 async fn assert_pages_and_sorts(browser: &Browser) -> anyhow::Result<()> {
+    // The table is sorted, but a chart that labels only some brokers stays in the order of IDs.
+    navigate(browser, "view=brokers&sort=id&order=desc").await?;
+    wait_for_text(browser, "#brokers tbody tr:first-child", "1196\t").await?;
+    wait_for_text(browser, ".chart a:first-child .label", "101").await?;
+
     let wide = "wide\tin sync\t10,000\t1";
     follow(browser, "#tabs a", "Topics").await?;
     wait_for_text(browser, "#topics .pager", "1–100 of 10,005").await?;

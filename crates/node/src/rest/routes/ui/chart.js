@@ -21,7 +21,9 @@ export function loadChart(brokers) {
   const most = Math.max(1, ...brokers.map(({ replicas }) => replicas));
   const isDense = brokers.length > LABELLED_MAX;
   const spacing = isDense ? Math.ceil(brokers.length / THIN_LABELS) : 1;
-  const columns = brokers.map((broker, at) => column(broker, most, at % spacing === 0));
+  // Unlabelled columns can only be identified if they are in the order of their IDs.
+  const ordered = isDense ? [...brokers].sort((a, b) => a.id - b.id) : brokers;
+  const columns = ordered.map((broker, at) => column(broker, most, at % spacing === 0));
   const kind = isDense ? "chart dense" : "chart";
   // The broker table has the same numbers for keyboards and screen readers.
   const plot = element("div", { class: kind, "aria-hidden": "true" }, ...columns);
