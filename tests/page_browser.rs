@@ -386,6 +386,27 @@ async fn web_ui_shows_broker_load_and_effective_settings() -> anyhow::Result<()>
 
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test page"]
+async fn web_ui_shows_a_long_setting_without_hiding_the_others() -> anyhow::Result<()> {
+    let quorum = Quorum::with_sample_data(single()).await?;
+    let pairs: Vec<String> = (0..500).map(|it: u32| format!("{it}:101")).collect();
+    let throttled = pairs.join(",");
+    let body = json!({"set": {"leader.replication.throttled.replicas": throttled}});
+    let rest = quorum.rest(1)?;
+    rest.patch("/configs/topics/audit", &body)
+        .await?
+        .success()?;
+    let browser = Browser::start().await?;
+    browser.open(quorum.node(1)?.rest_port).await?;
+    navigate(&browser, "topic=audit").await?;
+    wait_for_text(&browser, "#settings tbody tr:first-child", &throttled).await?;
+    let height = "document.querySelector('#settings tbody tr').offsetHeight";
+    let height = browser.value(height).await?;
+    assert!(height.as_u64().unwrap() < 150, "{height}");
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server and Chromium: cargo xtask test page"]
 async fn web_ui_handles_10000_topics_on_a_small_screen_by_keyboard() -> anyhow::Result<()> {
     let mut quorum = Quorum::with_sample_data(single()).await?;
     let longest = "a".repeat(249);

@@ -1,5 +1,6 @@
 // Effective settings, and where each value comes from.
 
+import { element } from "../dom.js";
 import { badge, card, table } from "../widgets.js";
 
 /** @import { Read } from "../api.js" */
@@ -12,14 +13,28 @@ const SOURCES = ["TOPIC", "BROKER", "CLUSTER_DEFAULT", "DEFAULT"];
 
 /** @type {Column<Config>[]} */
 const COLUMNS = [
-  { title: "Name", style: "name", cell: ({ name }) => name },
-  {
-    title: "Value",
-    style: "value",
-    cell: (row) => (row.sensitive ? "(hidden)" : row.value || null),
-  },
+  { title: "Name", style: "name", cell: breakableName },
+  { title: "Value", cell: valueBox },
   { title: "Source", cell: source },
 ];
+
+/**
+ * Lets the name wrap after a dot instead of in the middle of a word.
+ * @param {Config} config
+ */
+function breakableName({ name }) {
+  const parts = name.split(/(?<=\.)/).flatMap((part) => [part, element("wbr", {})]);
+  return element("span", {}, ...parts);
+}
+
+/**
+ * A long value, such as a list of throttled replicas, scrolls within its own box.
+ * @param {Config} config
+ */
+function valueBox({ sensitive, value }) {
+  if (sensitive) return "(hidden)";
+  return value ? element("span", { class: "value" }, value) : null;
+}
 
 /** @param {Config} config */
 function source(config) {
