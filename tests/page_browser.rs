@@ -387,7 +387,7 @@ async fn web_ui_shows_broker_load_and_effective_settings() -> anyhow::Result<()>
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test page"]
 async fn web_ui_shows_a_long_setting_without_hiding_the_others() -> anyhow::Result<()> {
-    let quorum = Quorum::with_sample_data(single()).await?;
+    let mut quorum = Quorum::with_sample_data(single()).await?;
     let pairs: Vec<String> = (0..500).map(|it: u32| format!("{it}:101")).collect();
     let throttled = pairs.join(",");
     let body = json!({"set": {"leader.replication.throttled.replicas": throttled}});

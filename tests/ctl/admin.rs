@@ -460,7 +460,7 @@ async fn unclean_election_warns_and_prints_the_commands_that_allow_it() -> anyho
     let preferred = shell.exits(1, "dmqctl partitions elect --topic risky")?;
     assert!(!preferred.contains("unclean"), "{preferred}");
     let printed = shell.exits(1, "dmqctl partitions elect --unclean --topic risky")?;
-    has(&printed, &["Warning", "lose the records", "1 failed"]);
+    has(&printed, &["warning", "lose the records", "1 failed"]);
     let offline = "partitions list --offline --topic risky";
     assert_eq!(names(&shell, offline)?, ["risky:0"]);
     for command in printed.lines().filter(|line| line.starts_with("  dmqctl")) {
@@ -595,8 +595,8 @@ async fn acls_are_added_listed_and_removed() -> anyhow::Result<()> {
         &shell,
         &[
             (0, &try_add, "Would add 3"),
-            (0, &add, "Added 3 ACL(s); 0 already"),
-            (0, &add, "Added 0 ACL(s); 3 already"),
+            (0, &add, "Added 3 ACLs; 0 already"),
+            (0, &add, "Added 0 ACLs; 3 already"),
             (0, &try_remove, "Would remove 3"),
             (0, deny, "Added 1"),
             (1, "acls add --allow-principal ann --topic a", "User:ann"),
@@ -643,7 +643,7 @@ async fn acls_are_added_listed_and_removed() -> anyhow::Result<()> {
     );
     let last = shell.exits(0, "dmqctl acls remove --topic ord --pattern any --force")?;
     assert!(
-        last.contains("Removed 1") && !last.contains("Warning"),
+        last.contains("Removed 1") && !last.contains("warning"),
         "{last}"
     );
     Ok(())

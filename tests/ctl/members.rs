@@ -104,7 +104,7 @@ async fn member_is_replaced_only_by_a_node_of_the_same_quorum() -> anyhow::Resul
     quorum.wipe_for(2, "2-a").await?;
     has(
         &shell.exits(1, &add)?,
-        &["has incarnation 2-", "--join --replace"],
+        &["has incarnation 2-", "later recovery or restore"],
     );
     let seen = quorum.seen_by(1).await.context("no response")?;
     assert_eq!(seen["membershipIndex"], 1, "{seen}");

@@ -71,7 +71,9 @@ pub(crate) async fn exchange_plans(cluster: &mut Cluster) -> anyhow::Result<()> 
     let path = file.display();
     dmqctl(cluster, &format!("rebalance --dry-run --save-plan {path}")).await?;
     let execute = format!("--execute --reassignment-json-file {path}");
-    let output = cluster.tool("reassign.ReassignPartitionsCommand", &execute).await?;
+    let output = cluster
+        .tool("reassign.ReassignPartitionsCommand", &execute)
+        .await?;
     let is_spread =
         |all: &[Partition]| load_of(all, 0).0 == 4 && all.iter().all(|it| it.replicas.len() == 2);
     cluster.agree(LOAD, "is spread", is_spread).await?;

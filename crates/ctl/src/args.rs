@@ -2,7 +2,10 @@
 
 use clap::{CommandFactory as _, Parser, Subcommand};
 
-use crate::commands::{reassignments, rebalance, acls, backup, brokers, check, configs, features, kafka, partitions, quorum, quotas, topics, watch};
+use crate::commands::{
+    acls, backup, brokers, check, configs, features, kafka, partitions, quorum, quotas,
+    reassignments, rebalance, topics, watch,
+};
 use crate::connect::Connection;
 use crate::contexts;
 use crate::options::{Options, Target};
@@ -80,7 +83,7 @@ pub(crate) enum Metadata {
 impl Args {
     pub(crate) async fn run(self) -> anyhow::Result<()> {
         match self.command {
-            Command::Backup(_) | Command::Watch => self.dispatch().await,
+            Command::Backup(_) | Command::Watch => Box::pin(self.dispatch()).await,
             _ => with_notice(self.options.timeout, Box::pin(self.dispatch())).await,
         }
     }

@@ -226,7 +226,7 @@ fn token(file: &Path) -> anyhow::Result<String> {
     let line = line.with_context(|| format!("{name} contains no token"))?;
     if line.starts_with("hash:  sha256:") {
         note(&format!(
-            "Warning: {name} contains the hash of a token, which belongs in auth.file. Pass the \
+            "warning: {name} contains the hash of a token, which belongs in auth.file. Pass the \
              file with the token itself."
         ));
     }

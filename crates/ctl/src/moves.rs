@@ -28,10 +28,7 @@ use self::api::Api;
 use self::execution::{Execution, Source};
 use self::file::Assignment;
 use crate::connect::Connection;
-use crate::output::{Format, note, suppress_notice};
-
-/// The most items that a message lists.
-const LISTED_MAX: usize = 10;
+use crate::output::{Format, listed, note, suppress_notice};
 
 /// The options of every command that moves replicas.
 #[derive(clap::Args)]
@@ -153,23 +150,6 @@ pub(crate) async fn until_signal<T>(
         _ = terminated.recv() => bail!("terminated"),
         outcome = work => outcome,
     }
-}
-
-/// Formats items as an indented list, and abbreviates a long one.
-pub(crate) fn listed(items: impl IntoIterator<Item = String>) -> String {
-    let mut items = items.into_iter();
-    let shown = items.by_ref().take(LISTED_MAX);
-    let mut lines: Vec<String> = shown.map(|item| format!("  {item}")).collect();
-    match items.count() {
-        0 => {}
-        more => lines.push(format!("  and {more} more")),
-    }
-    lines.join("\n")
-}
-
-/// Formats a count with a noun that has a regular plural.
-pub(crate) fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@ use crate::printable::printable;
 use crate::table::Table;
 
 const NOTICE_AFTER: Duration = Duration::from_secs(2);
+/// The most items that a message lists.
+const LISTED_MAX: usize = 10;
 
 static IS_NOTICE_SUPPRESSED: AtomicBool = AtomicBool::new(false);
 
@@ -132,6 +134,24 @@ pub(crate) fn or_dash(value: Option<impl Display>) -> String {
 pub(crate) fn joined(values: impl IntoIterator<Item = impl Display>) -> String {
     let values: Vec<String> = values.into_iter().map(|value| value.to_string()).collect();
     or_dash((!values.is_empty()).then(|| values.join(",")))
+}
+
+/// Formats items as an indented list, and abbreviates a long one.
+pub(crate) fn listed(items: impl IntoIterator<Item = String>) -> String {
+    let mut items = items.into_iter();
+    let shown = items.by_ref().take(LISTED_MAX);
+    let mut lines: Vec<String> = shown.map(|item| format!("  {item}")).collect();
+    match items.count() {
+        0 => {}
+        more => lines.push(format!("  and {more} more")),
+    }
+    lines.join("\n")
+}
+
+/// Formats a count with a noun that has a regular plural.
+pub(crate) fn counted(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
 }
 
 /// Formats a Unix timestamp in milliseconds as UTC.

@@ -8,7 +8,7 @@ use super::{Answer, Call, Client, ClientError, Raw, Target};
 use crate::rest::plans::{LoadResponse, PlanRequest, PlanResponse, ThrottlesResponse};
 
 /// Long enough to wait for another plan, and then compute and download a million moves.
-const PLAN_TIMEOUT: Duration = Duration::from_secs(180);
+const PLAN_TIMEOUT: Duration = Duration::from_mins(3);
 
 impl Client {
     /// Cordons a broker, so that it gets no new replicas. Succeeds if it is already cordoned.

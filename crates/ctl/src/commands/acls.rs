@@ -10,7 +10,7 @@ use dmq_api::rest::kafka::{AlterAclsRequest, KafkaAcl, KafkaAclList};
 use self::entries::Entries;
 use self::resources::Resources;
 use crate::connect::{Connection, Freshness};
-use crate::output::{Format, note};
+use crate::output::{Format, counted, note};
 use crate::table::Table;
 
 #[derive(Subcommand)]
@@ -79,7 +79,8 @@ impl Change {
         show(&acls, format)?;
         let verb = if self.dry_run { "Would add" } else { "Added" };
         note(&format!(
-            "{verb} {added} ACL(s); {existing} already existed."
+            "{verb} {}; {existing} already existed.",
+            counted(added, "ACL")
         ));
         Ok(())
     }
@@ -103,8 +104,8 @@ impl Change {
         let is_checked = !force && !self.dry_run;
         ensure!(
             !is_checked || self.entries.has_principal(),
-            "nothing was changed: without a principal, this removes all {} ACL(s) of the \
-             resources. Add --dry-run to list them, or --force to remove them",
+            "nothing was changed: without a principal, this removes every ACL of the \
+             resources ({} in total). Add --dry-run to list them, or --force to remove them",
             acls.len()
         );
         let request = AlterAclsRequest {
@@ -128,9 +129,9 @@ impl Change {
         } else {
             "Removed"
         };
-        note(&format!("{verb} {} ACL(s).", response.changed));
+        note(&format!("{verb} {}.", counted(response.changed, "ACL")));
         if !response.authorizer_enabled {
-            note("Warning: without ACLs, the authorizer is off and allows everything.");
+            note("warning: without ACLs, the authorizer is off and allows everything.");
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::connect::Connection;
 use crate::moves;
 use crate::moves::api::Api;
-use crate::output::{Format, line, note, or_dash, time};
+use crate::output::{Format, counted, line, note, or_dash, time};
 use crate::table::Table;
 
 #[derive(Subcommand)]
@@ -156,18 +156,18 @@ async fn unregister(
         .with_context(|| format!("broker {id} is not registered; see `brokers list`"))?;
     ensure!(
         force || broker.only_copies == 0,
-        "broker {id} holds the only complete copy of {} partition(s), whose records would be \
+        "broker {id} holds the only complete copy of {}, whose records would be \
          lost\nRun `brokers drain {id}` first, or add --force if its data is gone for good.",
-        broker.only_copies
+        counted(broker.only_copies, "partition")
     );
     let unregistered = connection.client.unregister_broker(id).await;
     unregistered.with_context(|| format!("failed to unregister broker {id}"))?;
     if broker.replicas > 0 {
         note(&format!(
-            "warning: broker {id} is still assigned {} replica(s). Run `brokers drain {id}` to \
+            "warning: broker {id} is still assigned {}. Run `brokers drain {id}` to \
              replace them. Do not give its ID to an empty broker while `partitions list --broker \
              {id} --offline` lists a partition: it could become the leader without the data.",
-            broker.replicas
+            counted(broker.replicas, "replica")
         ));
     }
     if !broker.fenced {

@@ -36,9 +36,8 @@ pub(crate) async fn add(
     let (theirs, ours) = (&node.incarnation, &view.incarnation);
     ensure!(
         theirs == ours,
-        "{url} has incarnation {theirs}, but the quorum has {ours}; stop that node and format it \
-         with `dmq-metadata format --join --replace`, or wipe it and format it with \
-         --incarnation={ours}"
+        "{url} has incarnation {theirs}, but the quorum has {ours}; {}",
+        incarnation_advice(theirs, ours)
     );
     let node = VoterBody {
         id: node.node_id,
@@ -49,6 +48,18 @@ pub(crate) async fn add(
         None => promotion::add_observer(connection, &view, node).await?,
     };
     show(&members, format)
+}
+
+/// A node of a later incarnation may hold the only result of a recovery, so it must not be told to
+/// discard its data.
+fn incarnation_advice(theirs: &str, ours: &str) -> &'static str {
+    let number = |incarnation: &str| incarnation.split('-').next()?.parse::<u64>().ok();
+    if number(theirs) > number(ours) {
+        "that node may hold the result of a later recovery or restore, so check which quorum is \
+         current before you discard either"
+    } else {
+        "stop that node and format it with `dmq-metadata format --join --replace`"
+    }
 }
 
 /// Fetches a node's own view. Waits up to `timeout` for a node that is still starting.
@@ -134,4 +145,21 @@ fn show(members: &Membership, format: Format) -> anyhow::Result<()> {
         ids(&members.observers)
     );
     format.one(members, members.membership_index, || line(&message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_node_of_a_later_incarnation_is_not_told_to_reformat() {
+        for (theirs, ours, reformats) in [
+            ("1", "2-a", true),
+            ("2-b", "2-a", true),
+            ("10-a", "9-b", false),
+        ] {
+            let advice = incarnation_advice(theirs, ours);
+            assert_eq!(advice.contains("--replace"), reformats, "{theirs}");
+        }
+    }
 }

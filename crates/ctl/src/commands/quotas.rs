@@ -13,7 +13,7 @@ use crate::output::{Format, line, note};
 use crate::table::Table;
 
 const MUTATION_RATE: &str = "controller_mutation_rate";
-const NOT_ENFORCED: &str = "Warning: controller_mutation_rate is stored but not enforced for Kafka \
+const NOT_ENFORCED: &str = "warning: controller_mutation_rate is stored but not enforced for Kafka \
      clients. To limit an account of the REST API, run `configs set users NAME \
      controller_mutation_rate=N`.";
 /// Kafka's names for the parts of an entity, in the order of the table's columns.
@@ -192,13 +192,13 @@ fn warnings(request: &AlterQuotasRequest) -> Vec<&'static str> {
     let mut names = request.entity.values().flatten();
     if names.any(|name| ["default", "<default>", "*"].contains(&name.as_str())) {
         warnings.push(
-            "Warning: names are taken literally. For a default quota, use --user-defaults, \
+            "warning: names are taken literally. For a default quota, use --user-defaults, \
              --client-defaults or --ip-defaults.",
         );
     }
     let user = request.entity.get("user").and_then(Option::as_deref);
     if user.is_some_and(|name| name.starts_with("User:")) {
-        warnings.push("Warning: unlike an ACL, a quota names its user without the User: prefix.");
+        warnings.push("warning: unlike an ACL, a quota names its user without the User: prefix.");
     }
     warnings
 }

@@ -12,11 +12,11 @@ use dmq_api::rest::batch::ElectionItem;
 use dmq_api::rest::plans::{PlanGoal, PlanRequest, PlanResponse, PlannedMove};
 use dmq_api::rest::topics::{ElectionType, PartitionResponse};
 
+use super::Flags;
 use super::api::{Api, Partitions, by_id, found};
 use super::progress::Progress;
 use super::replicas::{Key, is_moving, key, sources, target};
-use super::{Flags, counted, listed};
-use crate::output::joined;
+use crate::output::{counted, joined, listed};
 
 /// How many plans in a row may fail to start a move.
 const FRUITLESS_PLANS_MAX: u32 = 20;
@@ -127,10 +127,11 @@ impl<'a> Execution<'a> {
             lines.push(listed(
                 moves.map(|(key, step)| format!("{key} to {}", joined(&step.to))),
             ));
+            let settle = "`reassignments wait` lets them finish, and `reassignments cancel --all` \
+                          reverts them.";
+            lines.push(settle.to_owned());
         }
-        let resume = "Run the same command again to resume. `reassignments wait` only lets the \
-                      started moves finish, and `reassignments cancel --all` reverts them.";
-        lines.push(resume.to_owned());
+        lines.push("Run the same command again to resume.".to_owned());
         if !self.source.drained().is_empty() {
             lines.push(
                 "A drained broker stays cordoned until you run `brokers uncordon`.".to_owned(),
@@ -160,7 +161,7 @@ impl<'a> Execution<'a> {
         ensure!(
             self.skipped == 0,
             "failed to move {}:\n{}",
-            counted(usize::try_from(self.skipped)?, "partition"),
+            counted(self.skipped, "partition"),
             listed(self.warnings.iter().cloned())
         );
         Ok(())

@@ -10,8 +10,8 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::listed;
 use super::replicas::Key;
+use crate::output::listed;
 
 /// Enough for a million partitions with long topic names.
 const BYTES_MAX: u64 = 256 << 20;
@@ -110,6 +110,10 @@ fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Assignment>> {
         !HEADINGS.iter().any(|heading| text.contains(heading)),
         "it contains the whole output of kafka-reassign-partitions; keep only one plan, usually \
          the JSON below \"Proposed partition reassignment configuration\""
+    );
+    ensure!(
+        text.trim_start().starts_with('{'),
+        "it does not start with `{{`; remove any comment or Markdown fence around the JSON"
     );
     let document: Document = serde_json::from_str(text)?;
     if let Some(Number(version)) = document.version {
@@ -239,6 +243,7 @@ mod tests {
                 r#"{"topics":[{"topic":"a"}]}"#.to_owned(),
                 "rebalance --topic",
             ),
+            ("```json\n{}\n```".to_owned(), "Markdown fence"),
             ("{}".to_owned(), "no \"partitions\""),
             (
                 with_entries(&format!("{good},{good}")),

@@ -6,10 +6,10 @@ use anyhow::Context as _;
 use dmq_api::rest::plans::{PlanResponse, PlannedMove};
 use serde::Serialize;
 
+use super::Flags;
 use super::file::{self, Assignment};
 use super::replicas::{added, key};
-use super::{Flags, counted};
-use crate::output::{Format, joined, line, note, or_dash, write};
+use crate::output::{Format, counted, joined, line, note, or_dash, write};
 use crate::table::Table;
 
 /// With more brokers than this, the table omits those whose load does not change.

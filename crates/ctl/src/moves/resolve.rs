@@ -8,8 +8,8 @@ use dmq_api::rest::plans::{Load, PlanResponse, PlannedLoad, PlannedMove};
 use dmq_api::rest::topics::TopicResponse;
 
 use super::file::Assignment;
-use super::listed;
 use super::replicas::target;
+use crate::output::listed;
 
 /// Skips the partitions that already have their replicas or are moving to them, so that executing a
 /// file again resumes it.

@@ -12,7 +12,7 @@ use crate::config::{NodeAddress, is_host};
 /// Maximum number of learned addresses. Members are exempt, so that others cannot crowd them out.
 pub(super) const LEARNED_MAX: usize = 32;
 /// How long the address of a node that is not a member is kept after it was last offered.
-const FORGET_AFTER: Duration = Duration::from_secs(60);
+const FORGET_AFTER: Duration = Duration::from_mins(1);
 
 /// An address that a peer reported.
 #[derive(Clone, Debug, PartialEq, Eq)]

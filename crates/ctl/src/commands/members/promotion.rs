@@ -20,7 +20,7 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Minimum interval between progress notes.
 const NOTE_INTERVAL: Duration = Duration::from_secs(2);
 /// Time allowed for a snapshot transfer, whose progress the controller does not report.
-const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(10);
 /// Rejections that go away once the members have caught up or another change has finished.
 const TRANSIENT: [&str; 3] = ["NOT_CAUGHT_UP", "STALE_MEMBERSHIP", "MEMBERSHIP_CHANGING"];
 

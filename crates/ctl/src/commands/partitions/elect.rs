@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::{list_latest, rows_of};
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
-use crate::output::{Format, line, note, or_dash, write};
+use crate::output::{Format, counted, line, note, or_dash, write};
 use crate::table::Table;
 
 /// Maximum number of elections per request.
@@ -63,7 +63,7 @@ impl Elect {
         let selected = self.selected(connection).await?;
         let items: Vec<ElectionItem> = selected.iter().filter_map(|row| self.item(row)).collect();
         if self.unclean && !items.is_empty() {
-            note("Warning: unclean elections lose the records that the new leaders do not have.");
+            note("warning: unclean elections lose the records that the new leaders do not have.");
         }
         let mut outcome = Outcome {
             not_needed: selected.len() - items.len(),
@@ -168,7 +168,8 @@ impl Outcome {
 
     fn explain_failures(&self) -> String {
         let count = self.failed.len();
-        let mut lines = vec![format!("failed to elect {count} leader(s):")];
+        let leaders = counted(count, "leader");
+        let mut lines = vec![format!("failed to elect {leaders}:")];
         lines.extend(self.failed.iter().take(LINES_MAX).map(|failure| {
             let (topic, partition) = (&failure.topic_name, failure.partition_id);
             format!("{topic}:{partition}: {}", failure.detail)

@@ -10,7 +10,7 @@ use super::failed_write;
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
 use crate::moves;
-use crate::output::{Format, line, note};
+use crate::output::{Format, counted, line, note};
 
 /// Kafka finds the state of a group or transaction by hashing its ID over these topics' partitions.
 const COORDINATOR_TOPICS: [&str; 3] = [
@@ -86,13 +86,13 @@ impl Alter {
             };
             return Ok((
                 summary,
-                format!("topic {name} already has {count} partition(s)"),
+                format!("topic {name} already has {}", counted(count, "partition")),
             ));
         }
         ensure!(
             count > current,
-            "topic {name} has {current} partition(s), and partitions cannot be removed; \
-             --partitions is the new total"
+            "topic {name} has {}, and partitions cannot be removed; --partitions is the new total",
+            counted(current, "partition")
         );
         ensure!(
             !COORDINATOR_TOPICS.contains(&name.as_str()),

@@ -8,10 +8,10 @@ use dmq_api::rest::topics::PartitionResponse;
 
 use super::Execution;
 use crate::moves::api::{Partitions, by_id};
-use crate::moves::counted;
 use crate::moves::replicas::{copies, key, sources, target};
 use crate::moves::throttle::Wanted;
 use crate::moves::wave::{self, BATCH_MAX, Limits};
+use crate::output::counted;
 
 impl Execution<'_> {
     pub(super) async fn start_wave(&mut self, moving: &Partitions) -> anyhow::Result<()> {

@@ -27,7 +27,7 @@ use crate::runtime::handle::Handle;
 const PLAN: &str = "/reassignments:plan";
 
 /// How long a request waits for earlier plans.
-const QUEUE_TIMEOUT: Duration = Duration::from_secs(60);
+const QUEUE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Allows one plan at a time, until its response has been written. Planning therefore uses at most
 /// one core and the memory of one plan. Scans have their own permit and never wait for a plan.
