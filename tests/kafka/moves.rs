@@ -80,7 +80,8 @@ pub(crate) async fn exchange_plans(cluster: &mut Cluster) -> anyhow::Result<()> 
 
     let rollback = output.lines().find(|line| line.starts_with('{'));
     std::fs::write(&file, rollback.with_context(|| output.clone())?)?;
-    dmqctl(cluster, &format!("reassignments execute {path}")).await?;
+    let execute = format!("reassignments execute {path} --ignore-log-dirs");
+    dmqctl(cluster, &execute).await?;
     expect_load(cluster, [(0, 0), (6, 3), (6, 3)]).await
 }
 

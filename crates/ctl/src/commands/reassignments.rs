@@ -35,6 +35,9 @@ pub(crate) enum Command {
     Execute {
         /// The plan, or - for standard input.
         file: PathBuf,
+        /// Accept a plan that names log directories, and let the brokers choose them instead.
+        #[arg(long)]
+        ignore_log_dirs: bool,
         #[command(flatten)]
         flags: moves::Flags,
     },
@@ -68,10 +71,15 @@ impl Command {
             Self::List => Box::pin(list(connection, format)).await,
             Self::Wait => Box::pin(wait(Api::new(connection), format)).await,
             Self::Cancel(cancel) => Box::pin(cancel.run(Api::new(connection), format)).await,
-            Self::Execute { file, flags } => {
+            Self::Execute {
+                file,
+                ignore_log_dirs,
+                flags,
+            } => {
                 suppress_notice();
                 // Standard input can block, and `kubectl dmq` must still react to Ctrl-C.
-                let assignments = tokio::task::spawn_blocking(move || file::read(&file)).await??;
+                let read = move || file::read(&file, ignore_log_dirs);
+                let assignments = tokio::task::spawn_blocking(read).await??;
                 moves::run_file(connection, &assignments, &flags, format).await
             }
         }

@@ -72,14 +72,14 @@ impl TryFrom<Value> for Number {
 }
 
 /// Reads a plan from a file, or from standard input if the path is `-`.
-pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Assignment>> {
+pub(crate) fn read(path: &Path, ignores_log_dirs: bool) -> anyhow::Result<Vec<Assignment>> {
     let bytes = if path == Path::new("-") {
         read_at_most(io::stdin().lock(), BYTES_MAX)
     } else {
         let file = File::open(path).map_err(anyhow::Error::from);
         file.and_then(|file| read_at_most(file, BYTES_MAX))
     };
-    let plan = bytes.and_then(|bytes| parse(&bytes));
+    let plan = bytes.and_then(|bytes| parse(&bytes, ignores_log_dirs));
     plan.with_context(|| format!("failed to read the plan {}", path.display()))
 }
 
@@ -94,7 +94,7 @@ fn read_at_most(reader: impl Read, limit: u64) -> anyhow::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Assignment>> {
+fn parse(bytes: &[u8], ignores_log_dirs: bool) -> anyhow::Result<Vec<Assignment>> {
     let wide = utf16(bytes)?;
     let text = match &wide {
         Some(text) => text.as_str(),
@@ -133,9 +133,10 @@ fn parse(bytes: &[u8]) -> anyhow::Result<Vec<Assignment>> {
             key: Key::new(entry.topic.trim(), entry.partition.0),
             replicas: entry.replicas.iter().map(|number| number.0).collect(),
         };
+        let log_dirs = entry.log_dirs.as_deref().filter(|_| !ignores_log_dirs);
         if !seen.insert(assignment.key()) {
             problems.push(format!("{}: the partition is listed twice", assignment.key));
-        } else if let Err(problem) = check(&assignment.replicas, entry.log_dirs.as_deref()) {
+        } else if let Err(problem) = check(&assignment.replicas, log_dirs) {
             problems.push(format!("{}: {problem}", assignment.key));
         }
         assignments.push(assignment);
@@ -160,8 +161,8 @@ fn check(replicas: &[u32], log_dirs: Option<&[String]>) -> anyhow::Result<()> {
     let is_real = |dir: &&String| !dir.trim().eq_ignore_ascii_case(ANY_LOG_DIR);
     if let Some(dir) = log_dirs.iter().find(is_real) {
         bail!(
-            "dmqctl cannot choose the log directory '{dir}'; replace it with \"any\", or use \
-             kafka-reassign-partitions"
+            "dmqctl cannot choose the log directory '{dir}'; add --ignore-log-dirs to let the \
+             brokers choose, or use kafka-reassign-partitions"
         );
     }
     ensure!(
@@ -217,13 +218,22 @@ mod tests {
     }
 
     #[test]
+    fn rollback_plan_of_kafka_is_read_if_its_log_directories_are_ignored() {
+        let entry = r#"{"topic":"a","partition":0,"replicas":[1,2],"log_dirs":["/data/1","any"]}"#;
+        let text = format!(r#"{{"version":1,"partitions":[{entry}]}}"#);
+        let error = parse(text.as_bytes(), false).unwrap_err();
+        assert!(error.to_string().contains("--ignore-log-dirs"), "{error}");
+        assert_eq!(parse(text.as_bytes(), true).unwrap()[0].replicas, [1, 2]);
+    }
+
+    #[test]
     fn plan_may_have_quoted_numbers_stray_spaces_and_no_version() {
         let text = r#"{"partitions":[{"topic":" a ","partition":"3","replicas":[" 2",1],"log_dirs":["ANY","any"]}]}"#;
         let expected = Assignment {
             key: Key::new("a", 3),
             replicas: vec![2, 1],
         };
-        assert_eq!(parse(text.as_bytes()).unwrap(), [expected]);
+        assert_eq!(parse(text.as_bytes(), false).unwrap(), [expected]);
     }
 
     #[test]
@@ -264,7 +274,7 @@ mod tests {
             (entry(r#""replicas":[1],"log_dirs":[]"#), "differ in length"),
             (entry(r#""replicas":[1],"logDirs":[]"#), "`logDirs`"),
         ] {
-            let error = format!("{:#}", parse(text.as_bytes()).unwrap_err());
+            let error = format!("{:#}", parse(text.as_bytes(), false).unwrap_err());
             assert!(error.contains(cause), "{text}: {error}");
         }
     }
@@ -300,7 +310,7 @@ mod tests {
                 text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
                 text.encode_utf16().flat_map(u16::to_be_bytes).collect(),
             ] {
-                prop_assert_eq!(&parse(&bytes).unwrap(), &plan);
+                prop_assert_eq!(&parse(&bytes, false).unwrap(), &plan);
             }
         }
 
@@ -309,8 +319,8 @@ mod tests {
             let entry = r#"{"topic":"a","partition":0,"replicas":[1,2]}"#;
             let mut bytes = with_entries(entry).into_bytes();
             bytes[at] = byte;
-            if let Ok(plan) = parse(&bytes) {
-                prop_assert_eq!(&parse(render(plan.iter().cloned()).as_bytes()).unwrap(), &plan);
+            if let Ok(plan) = parse(&bytes, false) {
+                prop_assert_eq!(&parse(render(plan.iter().cloned()).as_bytes(), false).unwrap(), &plan);
             }
         }
     }
