@@ -195,7 +195,7 @@ pub(super) const SUITES: [Suite; 24] = [
         long: Form::whole(1200),
         short: Some(Form {
             targets: &["kafka_brokers"],
-            arguments: &["mixed_cluster"],
+            arguments: &["mixed_cluster", "drain_and_rebalance"],
             ..Form::whole(180)
         }),
         shows_output: true,
