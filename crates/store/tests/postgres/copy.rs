@@ -104,10 +104,11 @@ async fn error_after(sabotage: impl AsyncFnOnce(&Postgres, &mut Batch)) -> Optio
     Some(error)
 }
 
-/// Adds a topic with one config and 800 partitions, replicated on all brokers.
+/// Adds a topic with one config and 800 partitions, replicated on all uncordoned brokers.
 fn add_topic(history: &mut History, number: u128, created_at: i64) {
-    let brokers = history.image().brokers();
-    let replicas: Vec<BrokerId> = brokers.map(|broker| broker.id).collect();
+    let image = history.image();
+    let brokers = image.brokers().map(|broker| broker.id);
+    let replicas: Vec<BrokerId> = brokers.filter(|id| !image.is_cordoned(*id)).collect();
     let id = TopicId(Uuid::from_u128(0xc0 << 120 | number));
     let mut envelope = history.wrap(Command::CreateTopic(CreateTopic {
         topic_id: id,
