@@ -23,11 +23,20 @@ pub(crate) enum Command {
     /// List contexts.
     List,
     /// Save --url, --token-file, --ca-file, --cert-file and --key-file as a named context.
-    Set { name: String },
+    Set {
+        /// Context name.
+        name: String,
+    },
     /// Switch to a context.
-    Use { name: String },
+    Use {
+        /// Context name.
+        name: String,
+    },
     /// Delete a context.
-    Delete { name: String },
+    Delete {
+        /// Context name.
+        name: String,
+    },
 }
 
 #[derive(Default, Serialize, Deserialize)]

@@ -211,7 +211,7 @@ pub struct FormatArgs {
         allow_hyphen_values = true
     )]
     pub log_dir: Option<String>,
-    /// Incarnation of the quorum to join, as reported by `GET /quorum`
+    /// Incarnation of the quorum to join, as in `dmqctl quorum status -o json`; --join finds it
     #[arg(long, value_parser = incarnation, default_value = "1")]
     pub incarnation: Incarnation,
     /// Succeed without changes if the directory is already formatted with the same identity

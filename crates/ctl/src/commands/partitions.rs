@@ -38,7 +38,7 @@ pub(crate) struct Filter {
     /// Show only partitions that have a replica on this broker.
     #[arg(long, value_name = "ID")]
     broker: Option<u32>,
-    /// Show partitions that have an out-of-sync replica.
+    /// Show partitions that are short of in-sync replicas, not counting replicas being added.
     #[arg(long)]
     under_replicated: bool,
     /// Show partitions that have too few in-sync replicas for writes with acks=all.

@@ -33,7 +33,7 @@ pub(crate) enum Connected {
     /// Show the controller, the term and the number of failures tolerated.
     #[command(alias = "describe")]
     Status,
-    /// List members with their version, lag and disk usage.
+    /// List members with their version, lag, disk usage and certificate expiry.
     Members,
     /// List the TLS mode, certificate and trusted CAs that each member has loaded.
     Certificates,
