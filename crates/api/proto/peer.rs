@@ -731,67 +731,6 @@ pub mod raft_client {
                 .insert(GrpcMethod::new("raft.v1.Raft", "InstallSnapshot"));
             self.inner.streaming(req, path, codec).await
         }
-        /// Announces the caller's peer address and returns those of the members. Sent about once a second.
-        pub async fn exchange_addresses(
-            &mut self,
-            request: impl tonic::IntoRequest<super::AddressesRequest>,
-        ) -> std::result::Result<tonic::Response<super::AddressesReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/raft.v1.Raft/ExchangeAddresses",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("raft.v1.Raft", "ExchangeAddresses"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Returns the incarnation to a node that is about to be formatted, and so cannot name it yet.
-        pub async fn describe(
-            &mut self,
-            request: impl tonic::IntoRequest<super::DescribeRequest>,
-        ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Describe");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Describe"));
-            self.inner.unary(req, path, codec).await
-        }
-        /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
-        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
-        pub async fn health(
-            &mut self,
-            request: impl tonic::IntoRequest<super::HealthRequest>,
-        ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/raft.v1.Raft/Health");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("raft.v1.Raft", "Health"));
-            self.inner.unary(req, path, codec).await
-        }
     }
 }
 /// Generated server implementations.
@@ -858,22 +797,6 @@ pub mod raft_server {
             tonic::Response<Self::InstallSnapshotStream>,
             tonic::Status,
         >;
-        /// Announces the caller's peer address and returns those of the members. Sent about once a second.
-        async fn exchange_addresses(
-            &self,
-            request: tonic::Request<super::AddressesRequest>,
-        ) -> std::result::Result<tonic::Response<super::AddressesReply>, tonic::Status>;
-        /// Returns the incarnation to a node that is about to be formatted, and so cannot name it yet.
-        async fn describe(
-            &self,
-            request: tonic::Request<super::DescribeRequest>,
-        ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status>;
-        /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
-        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
-        async fn health(
-            &self,
-            request: tonic::Request<super::HealthRequest>,
-        ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status>;
     }
     /// Every call, and the first frame of every stream, identifies the cluster, the incarnation, the
     /// sender and the recipient. A node rejects misaddressed traffic with FAILED_PRECONDITION and gives
@@ -1174,10 +1097,321 @@ pub mod raft_server {
                     };
                     Box::pin(fut)
                 }
-                "/raft.v1.Raft/ExchangeAddresses" => {
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for RaftServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "raft.v1.Raft";
+    impl<T> tonic::server::NamedService for RaftServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
+/// Generated client implementations.
+pub mod membership_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Discovery and health, on the same port and with the same identity checks as `Raft`. A method
+    /// added to a released service would break every implementation of its generated trait.
+    #[derive(Debug, Clone)]
+    pub struct MembershipClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl MembershipClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> MembershipClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> MembershipClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            MembershipClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Announces the caller's peer address and returns those of the members. Sent about once a second.
+        pub async fn exchange_addresses(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AddressesRequest>,
+        ) -> std::result::Result<tonic::Response<super::AddressesReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/raft.v1.Membership/ExchangeAddresses",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("raft.v1.Membership", "ExchangeAddresses"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the incarnation to a node that is about to be formatted, and so cannot name it yet.
+        pub async fn describe(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DescribeRequest>,
+        ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/raft.v1.Membership/Describe",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("raft.v1.Membership", "Describe"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
+        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
+        pub async fn health(
+            &mut self,
+            request: impl tonic::IntoRequest<super::HealthRequest>,
+        ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/raft.v1.Membership/Health",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("raft.v1.Membership", "Health"));
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod membership_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with MembershipServer.
+    #[async_trait]
+    pub trait Membership: std::marker::Send + std::marker::Sync + 'static {
+        /// Announces the caller's peer address and returns those of the members. Sent about once a second.
+        async fn exchange_addresses(
+            &self,
+            request: tonic::Request<super::AddressesRequest>,
+        ) -> std::result::Result<tonic::Response<super::AddressesReply>, tonic::Status>;
+        /// Returns the incarnation to a node that is about to be formatted, and so cannot name it yet.
+        async fn describe(
+            &self,
+            request: tonic::Request<super::DescribeRequest>,
+        ) -> std::result::Result<tonic::Response<super::DescribeReply>, tonic::Status>;
+        /// Reports the caller's details to the controller, and returns its verdict on the quorum. Other
+        /// members fail with UNAVAILABLE, and older releases with UNIMPLEMENTED.
+        async fn health(
+            &self,
+            request: tonic::Request<super::HealthRequest>,
+        ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status>;
+    }
+    /// Discovery and health, on the same port and with the same identity checks as `Raft`. A method
+    /// added to a released service would break every implementation of its generated trait.
+    #[derive(Debug)]
+    pub struct MembershipServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> MembershipServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for MembershipServer<T>
+    where
+        T: Membership,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/raft.v1.Membership/ExchangeAddresses" => {
                     #[allow(non_camel_case_types)]
-                    struct ExchangeAddressesSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::AddressesRequest>
+                    struct ExchangeAddressesSvc<T: Membership>(pub Arc<T>);
+                    impl<
+                        T: Membership,
+                    > tonic::server::UnaryService<super::AddressesRequest>
                     for ExchangeAddressesSvc<T> {
                         type Response = super::AddressesReply;
                         type Future = BoxFuture<
@@ -1190,7 +1424,7 @@ pub mod raft_server {
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as Raft>::exchange_addresses(&inner, request).await
+                                <T as Membership>::exchange_addresses(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -1217,10 +1451,12 @@ pub mod raft_server {
                     };
                     Box::pin(fut)
                 }
-                "/raft.v1.Raft/Describe" => {
+                "/raft.v1.Membership/Describe" => {
                     #[allow(non_camel_case_types)]
-                    struct DescribeSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::DescribeRequest>
+                    struct DescribeSvc<T: Membership>(pub Arc<T>);
+                    impl<
+                        T: Membership,
+                    > tonic::server::UnaryService<super::DescribeRequest>
                     for DescribeSvc<T> {
                         type Response = super::DescribeReply;
                         type Future = BoxFuture<
@@ -1233,7 +1469,7 @@ pub mod raft_server {
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as Raft>::describe(&inner, request).await
+                                <T as Membership>::describe(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -1260,10 +1496,10 @@ pub mod raft_server {
                     };
                     Box::pin(fut)
                 }
-                "/raft.v1.Raft/Health" => {
+                "/raft.v1.Membership/Health" => {
                     #[allow(non_camel_case_types)]
-                    struct HealthSvc<T: Raft>(pub Arc<T>);
-                    impl<T: Raft> tonic::server::UnaryService<super::HealthRequest>
+                    struct HealthSvc<T: Membership>(pub Arc<T>);
+                    impl<T: Membership> tonic::server::UnaryService<super::HealthRequest>
                     for HealthSvc<T> {
                         type Response = super::HealthReply;
                         type Future = BoxFuture<
@@ -1276,7 +1512,7 @@ pub mod raft_server {
                         ) -> Self::Future {
                             let inner = Arc::clone(&self.0);
                             let fut = async move {
-                                <T as Raft>::health(&inner, request).await
+                                <T as Membership>::health(&inner, request).await
                             };
                             Box::pin(fut)
                         }
@@ -1325,7 +1561,7 @@ pub mod raft_server {
             }
         }
     }
-    impl<T> Clone for RaftServer<T> {
+    impl<T> Clone for MembershipServer<T> {
         fn clone(&self) -> Self {
             let inner = self.inner.clone();
             Self {
@@ -1338,8 +1574,8 @@ pub mod raft_server {
         }
     }
     /// Generated gRPC service name
-    pub const SERVICE_NAME: &str = "raft.v1.Raft";
-    impl<T> tonic::server::NamedService for RaftServer<T> {
+    pub const SERVICE_NAME: &str = "raft.v1.Membership";
+    impl<T> tonic::server::NamedService for MembershipServer<T> {
         const NAME: &'static str = SERVICE_NAME;
     }
 }

@@ -184,17 +184,14 @@ pub(crate) async fn watch_members(
     }
 }
 
-async fn poll(
-    mut connection: Connection,
-    own: &LocalPeer,
-    details: MemberDetails,
-) -> Option<Polled> {
+async fn poll(connection: Connection, own: &LocalPeer, details: MemberDetails) -> Option<Polled> {
     let (controller, asked_at) = (connection.member, Instant::now());
     let request = HealthRequest {
         address: Some(own.address(controller)),
         details: Some(details),
     };
-    let response = tokio::time::timeout(AGE_MAX, connection.client.health(request)).await;
+    let mut client = connection.membership();
+    let response = tokio::time::timeout(AGE_MAX, client.health(request)).await;
     let verdict = match response.ok()? {
         Ok(reply) => Some(serde_json::from_str(&reply.get_ref().verdict).ok()?),
         Err(error) if error.code() == tonic::Code::Unimplemented => None,

@@ -34,8 +34,19 @@ pub(super) struct Target {
     pub(super) tls: PeerTls,
 }
 
-/// Opens a gRPC client. DNS results, including failed lookups, are not cached between attempts.
+/// Opens a `Raft` client on a channel of its own.
 pub(super) async fn dial(target: &Target) -> Result<RaftClient<Channel>, LinkError> {
+    open_channel(target).await.map(raft_client)
+}
+
+pub(super) fn raft_client(channel: Channel) -> RaftClient<Channel> {
+    RaftClient::new(channel)
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX)
+}
+
+/// Opens a gRPC channel. DNS results, including failed lookups, are not cached between attempts.
+pub(super) async fn open_channel(target: &Target) -> Result<Channel, LinkError> {
     let endpoint = Endpoint::from_shared(format!("http://{}", target.address))
         .map_err(|error| LinkError::Connect(error.to_string()))?
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
@@ -46,13 +57,10 @@ pub(super) async fn dial(target: &Target) -> Result<RaftClient<Channel>, LinkErr
         let target = target.clone();
         async move { connect(&target).await.map(TokioIo::new) }
     });
-    let channel = endpoint
+    endpoint
         .connect_with_connector(connector)
         .await
-        .map_err(|error| cannot_connect(&error))?;
-    Ok(RaftClient::new(channel)
-        .max_decoding_message_size(MESSAGE_BYTES_MAX)
-        .max_encoding_message_size(MESSAGE_BYTES_MAX))
+        .map_err(|error| cannot_connect(&error))
 }
 
 /// Opens a TLS connection, or a plaintext one if both sides allow it.

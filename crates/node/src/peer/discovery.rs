@@ -80,14 +80,14 @@ impl Discovery {
     }
 
     /// Returns `None` if the call fails, as it does if the peer runs a release without it.
-    async fn ask(&self, mut connection: Connection) -> Option<Vec<Offer>> {
+    async fn ask(&self, connection: Connection) -> Option<Vec<Offer>> {
         let own = self.book.address(self.own.identity.member.node)?;
         let request = proto::AddressesRequest {
             address: Some(self.own.address(connection.member)),
             host: own.host,
             port: own.port.into(),
         };
-        let response = within(connection.client.exchange_addresses(request)).await;
+        let response = within(connection.membership().exchange_addresses(request)).await;
         let members = response.ok()?.into_inner().members;
         let offers = members.iter().take(LEARNED_MAX).map(Offer::from_proto);
         Some(offers.filter_map(Result::ok).collect())

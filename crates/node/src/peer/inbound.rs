@@ -3,7 +3,7 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use dmq_api::peer::{self as proto, raft_server::Raft};
+use dmq_api::peer::{self as proto, membership_server::Membership, raft_server::Raft};
 use dmq_api::rest::health::QuorumHealth;
 use dmq_log::FileDisk;
 use dmq_raft::{LogIndex, MemberId, NodeId};
@@ -51,7 +51,7 @@ pub struct Inbound {
     pub verdict: Box<dyn Fn(MemberId, proto::MemberDetails) -> Option<QuorumHealth> + Send + Sync>,
 }
 
-/// The peer gRPC service. Clones share the same state.
+/// Implements both peer gRPC services. Clones share the same state.
 #[derive(Clone)]
 pub struct RaftService(Arc<Inbound>);
 
@@ -122,6 +122,52 @@ impl Raft for RaftService {
         }
     }
 
+    async fn control(
+        &self,
+        request: Request<Streaming<proto::PeerFrame>>,
+    ) -> Result<Response<Self::ControlStream>, Status> {
+        let end = end_of(&request);
+        self.0.clone().receive(request.into_inner(), &end).await
+    }
+
+    async fn append(
+        &self,
+        request: Request<Streaming<proto::PeerFrame>>,
+    ) -> Result<Response<Self::AppendStream>, Status> {
+        let end = end_of(&request);
+        self.0.clone().receive(request.into_inner(), &end).await
+    }
+
+    async fn install_snapshot(
+        &self,
+        request: Request<Streaming<proto::SnapshotPart>>,
+    ) -> Result<Response<Self::InstallSnapshotStream>, Status> {
+        let end = end_of(&request);
+        let mut parts: snapshot_receive::Parts = Box::pin(request.into_inner());
+        let header = snapshot_receive::header(&mut parts).await?;
+        let from = self.0.check(header.address.as_ref(), &end)?;
+        let install = header
+            .install
+            .clone()
+            .ok_or_else(|| malformed(ConvertError::Missing("install")))?;
+        let install =
+            message_from_proto(from, self.0.own.identity.member, install).map_err(malformed)?;
+        let driver = self.0.driver.clone();
+        let on_received = move |install| driver.push_always(DriverInput::Peer(install));
+        let progress = snapshot_receive::receive(
+            Arc::clone(&self.0.snapshots),
+            header,
+            install,
+            parts,
+            on_received,
+        )
+        .await?;
+        Ok(Response::new(Box::pin(progress)))
+    }
+}
+
+#[tonic::async_trait]
+impl Membership for RaftService {
     async fn health(
         &self,
         request: Request<proto::HealthRequest>,
@@ -173,49 +219,6 @@ impl Raft for RaftService {
             incarnation: Some(incarnation_to_proto(own.incarnation)),
             controller_id: controller.map_or(0, |node| node.0),
         }))
-    }
-
-    async fn control(
-        &self,
-        request: Request<Streaming<proto::PeerFrame>>,
-    ) -> Result<Response<Self::ControlStream>, Status> {
-        let end = end_of(&request);
-        self.0.clone().receive(request.into_inner(), &end).await
-    }
-
-    async fn append(
-        &self,
-        request: Request<Streaming<proto::PeerFrame>>,
-    ) -> Result<Response<Self::AppendStream>, Status> {
-        let end = end_of(&request);
-        self.0.clone().receive(request.into_inner(), &end).await
-    }
-
-    async fn install_snapshot(
-        &self,
-        request: Request<Streaming<proto::SnapshotPart>>,
-    ) -> Result<Response<Self::InstallSnapshotStream>, Status> {
-        let end = end_of(&request);
-        let mut parts: snapshot_receive::Parts = Box::pin(request.into_inner());
-        let header = snapshot_receive::header(&mut parts).await?;
-        let from = self.0.check(header.address.as_ref(), &end)?;
-        let install = header
-            .install
-            .clone()
-            .ok_or_else(|| malformed(ConvertError::Missing("install")))?;
-        let install =
-            message_from_proto(from, self.0.own.identity.member, install).map_err(malformed)?;
-        let driver = self.0.driver.clone();
-        let on_received = move |install| driver.push_always(DriverInput::Peer(install));
-        let progress = snapshot_receive::receive(
-            Arc::clone(&self.0.snapshots),
-            header,
-            install,
-            parts,
-            on_received,
-        )
-        .await?;
-        Ok(Response::new(Box::pin(progress)))
     }
 }
 

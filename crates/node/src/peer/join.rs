@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use dmq_api::peer as proto;
+use dmq_api::peer::{self as proto, membership_client::MembershipClient};
 use dmq_metadata::{ClusterId, Incarnation};
 use dmq_raft::NodeId;
 use dmq_replica::ReadRequest;
@@ -10,7 +10,7 @@ use futures::future::join_all;
 use tonic::{Code, Status};
 
 use super::PeerTls;
-use super::connect::{Target, dial, within};
+use super::connect::{Target, open_channel, within};
 use super::connection_log::LinkError;
 use crate::config::NodeAddress;
 use crate::runtime::handle::Handle;
@@ -67,7 +67,7 @@ async fn ask(cluster: &ClusterId, own: NodeId, peer: &NodeAddress, tls: &PeerTls
         address: peer.authority(),
         tls: tls.clone(),
     };
-    let mut client = dial(&target).await?;
+    let mut client = MembershipClient::new(open_channel(&target).await?);
     let request = proto::DescribeRequest {
         cluster_id: cluster.to_string(),
         node_id: own.0,

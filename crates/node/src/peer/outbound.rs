@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use dmq_api::peer::{self as proto, raft_client::RaftClient};
+use dmq_api::peer::{self as proto, membership_client::MembershipClient, raft_client::RaftClient};
 use dmq_raft::{MemberId, NodeId};
 use dmq_replica::DriverInput;
 use tokio::sync::Notify;
@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tonic::Streaming;
 use tonic::transport::Channel;
 
-use super::connect::{Target, dial, fallback, first_of, within};
+use super::connect::{Target, dial, fallback, first_of, open_channel, raft_client, within};
 use super::connection_log::{ConnectionLog, LinkError};
 use super::handshake::check_hello_reply;
 use super::lane::{Filler, LaneBatches};
@@ -51,6 +51,14 @@ pub struct Connection {
     pub member: MemberId,
     /// Client for unary calls and snapshots. It does not share the control stream's connection.
     pub client: RaftClient<Channel>,
+    channel: Channel,
+}
+
+impl Connection {
+    /// Returns a `Membership` client that shares the connection of `client`.
+    pub fn membership(&self) -> MembershipClient<Channel> {
+        MembershipClient::new(self.channel.clone())
+    }
 }
 
 impl PeerLink {
@@ -157,7 +165,8 @@ impl Link {
         let mut sources = self.context.book.sources();
         let source = sources.borrow_and_update().get(&self.node).copied();
         let mut peer = self.reach(&authority, source).await?;
-        let mut data = dial(&peer.target).await?;
+        let channel = open_channel(&peer.target).await?;
+        let mut data = raft_client(channel.clone());
         let member = peer.info.member;
         self.context.driver.push_always(peer.info.features_input());
         self.context.book.note(peer.info.clone());
@@ -165,6 +174,7 @@ impl Link {
         *lock(&self.connection) = Some(Connection {
             member,
             client: data,
+            channel,
         });
         log.connected(self.node, &peer.target.address);
         tokio::select! {
@@ -341,7 +351,8 @@ mod tests {
         let unused = Endpoint::from_static("http://127.0.0.1").connect_lazy();
         let connection = Connection {
             member: member(1),
-            client: RaftClient::new(unused),
+            client: RaftClient::new(unused.clone()),
+            channel: unused,
         };
         let link = Link {
             node: NodeId(1),

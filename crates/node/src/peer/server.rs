@@ -5,6 +5,7 @@ use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use dmq_api::peer::membership_server::MembershipServer;
 use dmq_api::peer::raft_server::RaftServer;
 use futures::stream::unfold;
 use tokio::net::TcpStream;
@@ -65,7 +66,8 @@ pub async fn serve(
         grpc: Slots::new(GRPC_MAX),
         rejections: RejectionLog::new("the peer port"),
     };
-    let service = RaftServer::new(service)
+    let membership = MembershipServer::new(service.clone());
+    let raft = RaftServer::new(service)
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     Server::builder()
@@ -75,7 +77,8 @@ pub async fn serve(
         .http2_max_header_list_size(HEADER_BYTES_MAX)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-        .add_service(InterceptedService::new(service, check_access))
+        .add_service(InterceptedService::new(raft, check_access))
+        .add_service(InterceptedService::new(membership, check_access))
         .serve_with_incoming_shutdown(unfold(acceptor, Acceptor::next), stop)
         .await
 }
