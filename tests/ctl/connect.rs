@@ -103,10 +103,15 @@ async fn backup_is_private_fresh_and_restorable() -> anyhow::Result<()> {
         &shell.exits(1, "dmqctl backup no/file")?,
         &["cannot write no/file"],
     );
-    has(
-        &shell.exits(1, "mkfifo pipe; dmqctl backup pipe --force")?,
-        &["not a regular file"],
-    );
+    shell.out("mkfifo pipe")?;
+    for (code, backup) in [
+        (1, "dmqctl backup"),
+        (2, "dmq-metadata backup --url $DMQ_URL"),
+    ] {
+        let rejected = shell.exits(code, &format!("{backup} pipe --force"))?;
+        has(&rejected, &["not a regular file"]);
+    }
+    shell.out("test -p pipe")?;
     let saved: Value = serde_json::from_str(&shell.out("dmqctl backup file --force -o json")?)?;
     assert_eq!(saved["sha256"], shell.out("sha256sum file")?[..64]);
     assert_eq!(

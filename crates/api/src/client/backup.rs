@@ -32,6 +32,9 @@ pub enum BackupError {
     /// The destination exists and may not be overwritten.
     #[error("{} already exists; choose another name or add --force to overwrite it", .0.display())]
     Exists(PathBuf),
+    /// The destination is a directory, a device or a pipe.
+    #[error("{} is not a regular file; give the name of the backup file to write", .0.display())]
+    NotAFile(PathBuf),
     /// The file could not be written.
     #[error("cannot write {}: {}", .0.display(), .1)]
     Write(PathBuf, io::Error),
@@ -50,6 +53,10 @@ impl BackupFile {
     /// Creates the temporary file next to `path`, so that an unusable destination is reported
     /// before the node takes a snapshot.
     pub fn create(path: &Path, overwrite: bool) -> Result<Self, BackupError> {
+        // The backup is renamed into place, which would replace a device such as `/dev/null`.
+        if path.exists() && !path.is_file() {
+            return Err(BackupError::NotAFile(path.to_owned()));
+        }
         if !overwrite && path.exists() {
             return Err(BackupError::Exists(path.to_owned()));
         }

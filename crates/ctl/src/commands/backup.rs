@@ -35,12 +35,6 @@ impl Command {
     }
 
     async fn save(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        // The backup is renamed into place, which would replace a device such as `/dev/null`.
-        ensure!(
-            !self.file.exists() || self.file.is_file(),
-            "{} is not a regular file; give the name of the backup file to write",
-            self.file.display()
-        );
         let file = BackupFile::create(&self.file, self.force)?;
         let (source, download) = request(connection).await?;
         let style =

@@ -16,7 +16,7 @@ use crate::rest::auth;
 pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {
     let (client, url) = client(args)?;
     let not_saved = |error: BackupError| match error {
-        BackupError::Exists(_) => usage(error),
+        BackupError::Exists(_) | BackupError::NotAFile(_) => usage(error),
         _ => Failure::failed(error),
     };
     let file = BackupFile::create(&args.file, args.force).map_err(not_saved)?;
