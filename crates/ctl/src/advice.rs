@@ -9,6 +9,12 @@ const NO_MAJORITY: &str = "The quorum may have lost its majority; check `dmqctl 
 pub(crate) const WRONG_ADDRESS: &str =
     "Point --url or DMQ_URL at the REST port of a running node, or check `dmqctl contexts list`.";
 
+/// Whether a node rejected the request with this error code.
+pub(crate) fn has_code(error: &anyhow::Error, code: &str) -> bool {
+    let problem = error.downcast_ref().and_then(ClientError::problem);
+    problem.is_some_and(|problem| problem.code == code)
+}
+
 /// Formats an error as one line, followed by a line with a hint if there is one.
 pub(crate) fn explain(error: &anyhow::Error) -> String {
     let Some(failure) = error.downcast_ref::<ClientError>() else {

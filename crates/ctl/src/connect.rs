@@ -170,6 +170,22 @@ impl Connection {
             .body)
     }
 
+    /// Reads every page of a list. `path` must have a query. `take` consumes a page and returns its
+    /// `next` field.
+    pub(crate) async fn read_pages<P: DeserializeOwned>(
+        &self,
+        path: &str,
+        freshness: Freshness,
+        mut take: impl FnMut(P) -> Option<String>,
+    ) -> anyhow::Result<()> {
+        let mut next = Some(path.to_owned());
+        while let Some(page_path) = next {
+            let page: P = Box::pin(self.read_at(&page_path, freshness)).await?;
+            next = take(page).map(|after| format!("{path}&after={after}"));
+        }
+        Ok(())
+    }
+
     /// Fetches the controller's view of the quorum, which is the only one that includes member lag.
     pub(crate) async fn controller_view(&self, seen: &QuorumResponse) -> Option<QuorumResponse> {
         if seen.state == NodeState::Leader {

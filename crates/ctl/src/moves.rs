@@ -27,6 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use self::api::Api;
 use self::execution::{Execution, Source};
 use self::file::Assignment;
+use crate::advice::has_code;
 use crate::connect::Connection;
 use crate::output::{Format, listed, note, suppress_notice};
 
@@ -84,7 +85,7 @@ pub(crate) async fn run_file(
     let plan = resolve::plan(assignments, &Box::pin(api.cluster()).await?)?;
     let rejections = match Box::pin(api.rejections(&plan.moves)).await {
         // The controller validates only for accounts that may write.
-        Err(error) if flags.dry_run && api::has_code(&error, "FORBIDDEN") => Vec::new(),
+        Err(error) if flags.dry_run && has_code(&error, "FORBIDDEN") => Vec::new(),
         validated => validated?,
     };
     ensure!(

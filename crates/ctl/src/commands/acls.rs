@@ -143,13 +143,14 @@ async fn read(
     freshness: Freshness,
     is_wanted: impl Fn(&KafkaAcl) -> bool,
 ) -> anyhow::Result<Vec<KafkaAcl>> {
-    let (mut acls, mut position) = (Vec::new(), Some(String::new()));
-    while let Some(after) = position {
-        let path = format!("/kafka/acls?limit=1000{after}");
-        let page: KafkaAclList = connection.read_at(&path, freshness).await?;
+    let mut acls = Vec::new();
+    let take = |page: KafkaAclList| {
         acls.extend(page.acls.into_iter().filter(&is_wanted));
-        position = page.next.map(|next| format!("&after={next}"));
-    }
+        page.next
+    };
+    connection
+        .read_pages("/kafka/acls?limit=1000", freshness, take)
+        .await?;
     Ok(acls)
 }
 

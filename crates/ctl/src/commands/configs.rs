@@ -18,7 +18,7 @@ use http::Method;
 
 use self::resource::{Kind, Resource};
 use crate::connect::{Connection, Freshness};
-use crate::output::{Format, joined, line, note};
+use crate::output::{Format, counted, joined, line, note};
 use crate::table::Table;
 
 /// The size limit of a request, which no value can exceed.
@@ -123,13 +123,12 @@ pub(super) fn setting(text: &str) -> Result<(String, String), &'static str> {
 
 /// Summarises a write, for example as `2 configs changed`.
 pub(super) fn changed(count: u32, noun: &str, is_dry_run: bool) -> String {
-    let plural = if count == 1 { "" } else { "s" };
     let verb = if is_dry_run {
         "would change"
     } else {
         "changed"
     };
-    format!("{count} {noun}{plural} {verb}")
+    format!("{} {verb}", counted(count, noun))
 }
 
 async fn get(

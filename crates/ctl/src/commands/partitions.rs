@@ -138,13 +138,13 @@ async fn pages(
     freshness: Freshness,
 ) -> anyhow::Result<Vec<PartitionStatus>> {
     let separator = if query.is_empty() { "" } else { "&" };
-    let (mut partitions, mut position) = (Vec::new(), Some(String::new()));
-    while let Some(after) = position {
-        let path = format!("/partitions?limit=10000{separator}{query}{after}");
-        let page: PartitionStatusList = connection.read_at(&path, freshness).await?;
+    let path = format!("/partitions?limit=10000{separator}{query}");
+    let mut partitions = Vec::new();
+    let take = |page: PartitionStatusList| {
         partitions.extend(page.partitions);
-        position = page.next.map(|next| format!("&after={next}"));
-    }
+        page.next
+    };
+    connection.read_pages(&path, freshness, take).await?;
     Ok(partitions)
 }
 

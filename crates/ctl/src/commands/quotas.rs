@@ -8,7 +8,7 @@ use dmq_api::rest::kafka::{AlterQuotasRequest, KafkaQuota, KafkaQuotaList};
 use dmq_api::rest::topics::ConfigValue;
 
 use crate::commands::configs::{changed, setting};
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 use crate::output::{Format, line, note};
 use crate::table::Table;
 
@@ -138,13 +138,14 @@ async fn list(connection: &Connection, entity: Entity, format: Format) -> anyhow
         let mut parts = wanted.iter();
         parts.all(|(kind, name)| quota.entity.get(kind) == Some(name))
     };
-    let (mut quotas, mut position) = (Vec::new(), Some(String::new()));
-    while let Some(after) = position {
-        let path = format!("/kafka/quotas?limit=1000{after}");
-        let page: KafkaQuotaList = connection.read(&path).await?;
+    let mut quotas = Vec::new();
+    let take = |page: KafkaQuotaList| {
         quotas.extend(page.quotas.into_iter().filter(is_wanted));
-        position = page.next.map(|next| format!("&after={next}"));
-    }
+        page.next
+    };
+    connection
+        .read_pages("/kafka/quotas?limit=1000", Freshness::AsRequested, take)
+        .await?;
     if quotas.iter().any(|quota| quota.name == MUTATION_RATE) {
         note(NOT_ENFORCED);
     }

@@ -12,7 +12,7 @@ use self::alter::Alter;
 use crate::commands::configs::setting;
 use crate::commands::partitions;
 use crate::commands::topic_lookup::{get, name};
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 use crate::output::{Format, key_values, line, time};
 use crate::table::Table;
 
@@ -92,14 +92,15 @@ impl Command {
 }
 
 async fn list(connection: &Connection, prefix: &str, format: Format) -> anyhow::Result<()> {
-    let (mut topics, mut position) = (Vec::new(), Some(String::new()));
-    while let Some(after) = position {
-        let page: TopicList = connection
-            .read(&format!("/topics?limit=1000&prefix={prefix}{after}"))
-            .await?;
+    let path = format!("/topics?limit=1000&prefix={prefix}");
+    let mut topics = Vec::new();
+    let take = |page: TopicList| {
         topics.extend(page.topics);
-        position = page.next.map(|next| format!("&after={next}"));
-    }
+        page.next
+    };
+    connection
+        .read_pages(&path, Freshness::AsRequested, take)
+        .await?;
     let rows = topics.iter().map(|topic| {
         vec![
             topic.topic_name.clone(),

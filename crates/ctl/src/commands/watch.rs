@@ -5,7 +5,7 @@ mod mirror;
 use std::time::Duration;
 
 use anyhow::ensure;
-use dmq_api::client::{ChangePosition, ClientError};
+use dmq_api::client::ChangePosition;
 use dmq_api::rest::controller::ControllerResponse;
 use dmq_api::status::Code;
 use jiff::Timestamp;
@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use self::mirror::{Change, Mirror};
-use crate::advice::explain;
+use crate::advice::{explain, has_code};
 use crate::connect::Connection;
 use crate::output::{Format, StdoutClosed, line, note, time, write, yaml};
 
@@ -117,8 +117,7 @@ impl Follower {
         if error.is::<StdoutClosed>() || error.is::<std::io::Error>() {
             return Err(error);
         }
-        let problem = error.downcast_ref().and_then(ClientError::problem);
-        if problem.is_some_and(|problem| problem.code == Code::Compacted.as_str()) {
+        if has_code(&error, Code::Compacted.as_str()) {
             self.is_compacted = true;
         } else if !std::mem::replace(&mut self.is_lost, true) {
             let why = explain(&error);

@@ -29,6 +29,7 @@ use super::replicas::{Key, key};
 use super::throttle::{self, Change, Wanted};
 use super::waits::Brokers;
 use super::wave::BATCH_MAX;
+use crate::advice::has_code;
 use crate::connect::Connection;
 
 const CONCURRENT_READS: usize = 16;
@@ -337,13 +338,6 @@ pub(super) fn found<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, Cli
         Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(None),
         other => other.map(Some),
     }
-}
-
-pub(super) fn has_code(error: &anyhow::Error, code: &str) -> bool {
-    let problem = error
-        .downcast_ref::<ClientError>()
-        .and_then(ClientError::problem);
-    problem.is_some_and(|problem| problem.code == code)
 }
 
 /// Refers to a topic in a way that cannot match a recreated topic with the same name.
