@@ -8,7 +8,6 @@ mod connect;
 mod health;
 #[path = "ctl/members.rs"]
 mod members;
-
 #[path = "ctl/moves.rs"]
 mod moves;
 #[path = "ctl/restarts.rs"]
@@ -16,6 +15,7 @@ mod restarts;
 
 use std::fs;
 
+use anyhow::Context as _;
 use dmq_harness::local::{
     Process, Quorum, QuorumOptions, READER_TOKEN, free_port, reader_account, wait_until,
 };
@@ -44,6 +44,21 @@ fn has(text: &str, parts: &[&str]) {
         parts.iter().all(|part| text.contains(part)),
         "expected {parts:?} in\n{text}"
     );
+}
+
+/// Starts a program that logs to the file `log`, and waits until it has printed `part`.
+async fn start_until(shell: &Shell, log: &str, line: &str, part: &str) -> anyhow::Result<Process> {
+    let mut command = shell.command(&format!("exec {line}"));
+    let process = Process::start(&mut command, shell.dir().join(log))?;
+    prints(&process, part).await?;
+    Ok(process)
+}
+
+/// Waits until the output of a process contains `part`.
+async fn prints(process: &Process, part: &str) -> anyhow::Result<()> {
+    let probe = async || Ok(process.output().contains(part).then_some(()));
+    let seen = wait_until(&format!("the process prints {part:?}"), probe).await;
+    seen.with_context(|| process.output())
 }
 
 /// Retries a command until its output contains all of `parts`, because a busy host may trigger an
@@ -258,12 +273,7 @@ async fn dmqctl_reports_and_tolerates_node_failures() -> anyhow::Result<()> {
     wait_for_check(&shell, &[]).await?;
     let line = format!("exec dmqctl watch --url {}", url(&mut quorum, 1)?);
     let watch = Process::start(&mut shell.command(&line), shell.dir().join("watch"))?;
-    let seen = async |part: &str| {
-        wait_until(part, async || {
-            Ok(watch.output().contains(part).then_some(()))
-        })
-        .await
-    };
+    let seen = async |part: &str| prints(&watch, part).await;
     seen("present  controller").await?;
 
     quorum.node(1)?.kill()?;
@@ -386,24 +396,18 @@ async fn progress_is_shown_only_on_a_terminal() -> anyhow::Result<()> {
 async fn watch_fails_over_from_a_partitioned_node() -> anyhow::Result<()> {
     let mut quorum = Quorum::with_sample_data(QuorumOptions::default().with_links()).await?;
     let shell = Shell::new(&url(&mut quorum, 3)?)?;
-    let mut command = shell.command("exec dmqctl watch");
-    let watch = Process::start(&mut command, shell.dir().join("watch"))?;
-    let has = |part: &str| Ok(watch.output().contains(part).then_some(()));
-    wait_until("the watch has started", async || has("present")).await?;
+    let watch = start_until(&shell, "watch", "dmqctl watch", "present").await?;
     quorum.links().cut_off(&[3]);
     let majority = url(&mut quorum, 1)?;
     shell.out(&format!("dmqctl topics create after --url {majority}"))?;
-    wait_until("the watch sees the topic", async || has("topic/after")).await
+    prints(&watch, "topic/after").await
 }
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn watch_reports_a_recovery_and_continues() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
-    let mut command = shell.command("exec dmqctl watch");
-    let watch = Process::start(&mut command, shell.dir().join("watch"))?;
-    let seen = |part: &str| Ok(watch.output().contains(part).then_some(()));
-    wait_until("the watch has started", async || seen("present")).await?;
+    let watch = start_until(&shell, "watch", "dmqctl watch", "present").await?;
     quorum.node(1)?.kill()?;
     shell.out(&format!(
         "dmq-metadata recover --node-id 1 --force-cluster-id dmq --log-dir {}",
@@ -412,10 +416,7 @@ async fn watch_reports_a_recovery_and_continues() -> anyhow::Result<()> {
     quorum.node(1)?.start()?;
     quorum.node(1)?.wait_until_ready().await?;
     shell.out("dmqctl topics delete audit")?;
-    wait_until("the deletion is shown", async || {
-        seen("deleted  topic/audit")
-    })
-    .await?;
+    prints(&watch, "deleted  topic/audit").await?;
     has(&watch.output(), &["now watching incarnation 2-"]);
     Ok(())
 }

@@ -2,25 +2,15 @@
 
 use std::fs;
 
-use dmq_harness::local::{Process, Quorum, QuorumOptions, free_port, wait_until};
+use dmq_harness::local::{Process, Quorum, QuorumOptions, free_port};
 use dmq_harness::terminal::Shell;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{has, sample_quorum, url, wait_for_output};
+use super::{has, prints, sample_quorum, start_until, url, wait_for_output};
 
 async fn start_watch(shell: &Shell, flags: &str) -> anyhow::Result<Process> {
-    let mut command = shell.command(&format!("exec dmqctl watch {flags}"));
-    let watch = Process::start(&mut command, shell.dir().join("watch"))?;
-    shows(&watch, "present").await?;
-    Ok(watch)
-}
-
-async fn shows(watch: &Process, part: &str) -> anyhow::Result<()> {
-    wait_until(&format!("`watch` prints {part}"), async || {
-        Ok(watch.output().contains(part).then_some(()))
-    })
-    .await
+    start_until(shell, "watch", &format!("dmqctl watch {flags}"), "present").await
 }
 
 #[tokio::test]
@@ -31,7 +21,7 @@ async fn watch_misses_nothing_while_its_node_is_down() -> anyhow::Result<()> {
     shell.out("dmqctl topics list")?;
     let watch = start_watch(&shell, "-o json").await?;
     quorum.fence_broker().await?;
-    shows(&watch, "topic/sessions").await?;
+    prints(&watch, "topic/sessions").await?;
 
     watch.signal(Signal::STOP)?;
     quorum.node(3)?.kill()?;
@@ -41,7 +31,7 @@ async fn watch_misses_nothing_while_its_node_is_down() -> anyhow::Result<()> {
          dmqctl topics create last -r 1"
     ))?;
     watch.signal(Signal::CONT)?;
-    shows(&watch, "topic/last").await?;
+    prints(&watch, "topic/last").await?;
 
     let output = watch.output();
     let mut topics = Vec::new();
@@ -82,9 +72,9 @@ async fn watch_resynchronises_when_its_position_is_compacted() -> anyhow::Result
     quorum.node(1)?.wait_until_ready().await?;
     shell.out("dmqctl topics create large -p 20; dmqctl topics delete audit")?;
     watch.signal(Signal::CONT)?;
-    shows(&watch, "added    topic/large  partitions 20").await?;
+    prints(&watch, "added    topic/large  partitions 20").await?;
     shell.out("dmqctl topics delete large")?;
-    shows(&watch, "deleted  topic/large").await?;
+    prints(&watch, "deleted  topic/large").await?;
     has(
         &watch.output(),
         &["no longer has the changes", "deleted  topic/audit"],
@@ -134,7 +124,7 @@ async fn backup_is_private_fresh_and_restorable() -> anyhow::Result<()> {
         shell.out("dmqctl topics list -o name")?,
         "audit\nkept\norders\nsessions\n"
     );
-    shows(&watch, "deleted  topic/lost").await?;
+    prints(&watch, "deleted  topic/lost").await?;
     has(&watch.output(), &["Resynchronised", "new incarnation"]);
 
     assert_eq!(saved["incarnation"], "1");

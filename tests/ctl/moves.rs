@@ -13,20 +13,11 @@ use dmq_harness::terminal::Shell;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::{has, sample_quorum};
+use super::{has, prints, sample_quorum, start_until};
 
 /// Starts `dmqctl`, and waits until it reports a move in progress.
 async fn start(shell: &Shell, log: &str, arguments: &str) -> anyhow::Result<Process> {
-    let mut command = shell.command(&format!("exec dmqctl {arguments}"));
-    let process = Process::start(&mut command, shell.dir().join(log))?;
-    prints(&process, " moves done, ").await?;
-    Ok(process)
-}
-
-async fn prints(process: &Process, part: &str) -> anyhow::Result<()> {
-    let probe = async || Ok(process.output().contains(part).then_some(()));
-    let seen = wait_until(part, probe).await;
-    seen.with_context(|| process.output())
+    start_until(shell, log, &format!("dmqctl {arguments}"), " moves done, ").await
 }
 
 async fn moving(rest: &Rest) -> anyhow::Result<Vec<TopicPartition>> {

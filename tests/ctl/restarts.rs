@@ -1,21 +1,15 @@
 //! `quorum wait` and `quorum certificates`, which make restarts and certificate changes safe.
 
-use dmq_harness::local::{Process, Quorum, wait_until};
+use dmq_harness::local::{Process, Quorum};
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
 use super::connect::secure_node;
-use super::{has, sample_quorum, url, wait_for_output};
+use super::{has, sample_quorum, start_until, url, wait_for_output};
 
 /// Starts `quorum wait`, and returns once it has printed `reason`.
 async fn start_wait(shell: &Shell, flags: &str, reason: &str) -> anyhow::Result<Process> {
-    let mut command = shell.command(&format!("exec dmqctl quorum wait {flags}"));
-    let wait = Process::start(&mut command, shell.dir().join(flags))?;
-    wait_until(&format!("`wait {flags}` prints {reason}"), async || {
-        Ok(wait.output().contains(reason).then_some(()))
-    })
-    .await?;
-    Ok(wait)
+    start_until(shell, flags, &format!("dmqctl quorum wait {flags}"), reason).await
 }
 
 #[tokio::test]
