@@ -8,7 +8,7 @@ use dmq_harness::terminal::Shell;
 use reqwest::Method;
 use serde_json::json;
 
-use super::{has, url, wait_for_output};
+use super::{has, start_until, url, wait_for_output};
 
 async fn start(nodes: u32, standby: u32) -> anyhow::Result<(Quorum, Shell)> {
     let options = QuorumOptions {
@@ -159,7 +159,8 @@ async fn voter_that_the_majority_needs_is_not_replaced() -> anyhow::Result<()> {
     }
     // The controller has not noticed yet that it has lost its majority.
     let replace = format_command(&quorum, followers[0], "dmq", "--join --replace");
-    has(&shell.exits(1, &replace)?, &["no node confirmed"]);
+    let mut waiting = start_until(&shell, "replace", &replace, "waiting for a majority").await?;
+    waiting.kill()?;
     let kept = quorum.data_directory(followers[0]);
     assert!(!kept.with_extension("before-replace-1").exists());
     let prepare = format_command(&quorum, followers[0], "dmq", "--join --if-empty");

@@ -15,8 +15,6 @@ use super::connection_log::LinkError;
 use crate::config::NodeAddress;
 use crate::runtime::handle::Handle;
 
-/// How long to wait for a node that knows the controller. Covers several elections.
-const TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_DELAY: Duration = Duration::from_millis(250);
 /// How long a node waits for a majority. Shorter than the caller's timeout for each call.
 const CONFIRM_TIMEOUT: Duration = Duration::from_millis(800);
@@ -26,6 +24,7 @@ type Report = Result<Option<Incarnation>, LinkError>;
 
 /// Returns the incarnation of the quorum that `peers` belong to. Only nodes that confirm a
 /// controller count, because a node left over from before a recovery still has the old incarnation.
+/// Calls `on_wait` before the first retry, and retries until `timeout`.
 ///
 /// # Errors
 /// Fails if no peer confirms a controller, or if the peers belong to different quorums.
@@ -34,8 +33,10 @@ pub async fn incarnation(
     own: NodeId,
     peers: &[NodeAddress],
     tls: &PeerTls,
+    timeout: Duration,
+    on_wait: impl FnOnce(),
 ) -> Result<Incarnation, String> {
-    let started = Instant::now();
+    let (started, mut on_wait) = (Instant::now(), Some(on_wait));
     loop {
         let calls = peers.iter().map(|to| Box::pin(ask(cluster, own, to, tls)));
         let reports = join_all(calls).await;
@@ -50,12 +51,15 @@ pub async fn incarnation(
             ));
         }
         let is_rejected = |report: &Report| matches!(report, Err(LinkError::Rejected(_)));
-        if reports.iter().all(is_rejected) || started.elapsed() >= TIMEOUT {
+        if reports.iter().all(is_rejected) || started.elapsed() >= timeout {
             return Err(format!(
                 "no node confirmed a controller ({}); check that `dmq.kraft.cluster.nodes` lists a \
                  running member of cluster `{cluster}`, and that a majority of the voters is up",
                 describe(peers, &reports)
             ));
+        }
+        if let Some(on_wait) = on_wait.take() {
+            on_wait();
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }

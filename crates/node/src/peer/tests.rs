@@ -412,6 +412,21 @@ async fn bad_batch_ends_the_stream_with_the_reason() {
 }
 
 #[tokio::test]
+async fn join_times_out_if_no_node_confirms_a_controller() {
+    let callee = Callee::plain();
+    let peers = [NodeAddress {
+        id: NodeId(1),
+        host: callee.address.ip().to_string(),
+        port: callee.address.port(),
+    }];
+    let (own, tls) = (local_peer(2), PeerTls::default());
+    let cluster = &own.identity.cluster;
+    let asked = super::join::incarnation(cluster, NodeId(2), &peers, &tls, Duration::ZERO, || {});
+    let error = asked.await.unwrap_err();
+    assert!(error.contains("no node confirmed"), "{error}");
+}
+
+#[tokio::test]
 async fn stream_without_an_address_is_rejected() {
     let callee = Callee::plain();
     let status = send_body(&callee, vec![encode(&[batch(heartbeat(1))])]).await;

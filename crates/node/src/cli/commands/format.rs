@@ -1,7 +1,9 @@
 //! The `format` command: writes a node's identity to an empty data directory.
 
 use std::ffi::OsStr;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use dmq_log::{
     DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOptions, Formatted, Identity,
@@ -15,6 +17,9 @@ use crate::config::{self, IdentityConfig, Sources, node_dir};
 use crate::exit::{Exit, Failure};
 use crate::identity::NodeIdentity;
 use crate::peer::{PeerTls, join};
+
+/// How long `--join` waits for a node that confirms the controller. Covers several elections.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Formats the data directory and prints the result.
 pub fn format(args: &FormatArgs) -> Result<(), Failure> {
@@ -72,8 +77,13 @@ fn ask_quorum(sources: &Sources, cluster: &ClusterId) -> Result<Incarnation, Fai
     };
     let tls = PeerTls::new(config.peer_tls.as_ref(), &own)
         .map_err(|error| Failure::new(Exit::Usage, error))?;
+    let on_wait = || {
+        let notice = "waiting for a majority to confirm the controller";
+        drop(writeln!(io::stderr(), "{notice}"));
+    };
+    let asked = join::incarnation(cluster, node, &config.nodes, &tls, JOIN_TIMEOUT, on_wait);
     tokio::runtime::Handle::current()
-        .block_on(join::incarnation(cluster, node, &config.nodes, &tls))
+        .block_on(asked)
         .map_err(|reason| Failure::failed(format!("cannot join the quorum: {reason}")))
 }
 
