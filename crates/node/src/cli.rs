@@ -2,6 +2,7 @@
 
 pub mod commands;
 pub mod dev;
+mod examples;
 pub mod logging;
 mod progress;
 
@@ -12,6 +13,8 @@ use clap::{Arg, ArgMatches, Args, Command, Parser, Subcommand};
 use dmq_metadata::Incarnation;
 use dmq_settings::table::{CLUSTER_ID, LOG_DIR, NODE_ID, NODE_ID_BASE, POD_INDEX, SETTINGS};
 use dmq_settings::{Kind, Setting};
+
+pub use self::examples::parse;
 
 /// The DMQ metadata quorum.
 #[derive(Debug, Parser)]

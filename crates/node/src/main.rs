@@ -2,8 +2,6 @@
 
 use std::process::ExitCode;
 
-use clap::Parser;
-
 /// Every write allocates on one thread and frees on another, a pattern that is slow with glibc's
 /// allocator.
 #[cfg(feature = "jemalloc")]
@@ -11,5 +9,5 @@ use clap::Parser;
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
-    dmq_node::run(dmq_node::cli::Cli::parse())
+    dmq_node::run(dmq_node::cli::parse())
 }
