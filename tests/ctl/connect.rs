@@ -226,6 +226,14 @@ async fn certificates_and_tokens_are_accepted_by_both_tools() -> anyhow::Result<
          export DMQCTL_CONFIG=$PWD/contexts.yaml; cd /; dmqctl topics list --context ops"
     ))?;
 
+    // The certificate's date must appear in the table and, as a timestamp, in the JSON.
+    let end = "$(openssl x509 -in node.pem -noout -enddate | cut -d= -f2)";
+    let date = |format: &str| shell.out(&format!("date -u -d \"{end}\" +{format}"));
+    let members = "dmqctl quorum members --context ops";
+    wait_for_output(&shell, members, &["CERT-EXPIRES", date("%F")?.trim()]).await?;
+    let expiry = format!("\"certificateExpiresAt\": {}000", date("%s")?.trim());
+    has(&shell.out(&format!("{members} -o json"))?, &[&expiry]);
+
     let token = shell.out("cat token")?;
     assert_eq!(shell.out("stat -c %a token")?, "600\n");
     assert!(!shell.out("cat hash.txt")?.contains(token.trim()));

@@ -417,3 +417,18 @@ async fn topic_id_selects_the_moves_to_wait_for_and_to_cancel() -> anyhow::Resul
     has(&again, &["0 reassignments cancelled", "Ctrl-C"]);
     Ok(())
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn brokers_get_shows_listeners_leaders_and_replicas() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let listener =
+        json!({"name": "EXTERNAL", "host": "edge", "port": 9094, "securityProtocol": "SSL"});
+    let broker = json!({"id": 7, "host": "inner", "port": 9092, "listeners": [listener]});
+    quorum.rest(1)?.post("/brokers", &broker).await?.success()?;
+    has(
+        &shell.out("dmqctl brokers get 7")?,
+        &["LEADERS", "REPLICAS", "EXTERNAL  edge  9094  SSL"],
+    );
+    Ok(())
+}
