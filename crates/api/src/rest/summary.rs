@@ -37,7 +37,7 @@ pub struct Summary {
     pub total_partitions: u64,
     /// Number of partitions in the cluster that have no leader.
     pub offline_partitions: u64,
-    /// Number of partitions in the cluster that have an out-of-sync replica.
+    /// Number of under-replicated partitions in the cluster.
     pub under_replicated_partitions: u64,
     /// Estimated memory used by the metadata on each node, in bytes.
     #[serde(default)]
@@ -61,7 +61,7 @@ pub struct TopicHealth {
     pub topic: TopicSummary,
     /// Number of partitions that have no leader.
     pub offline_partitions: u32,
-    /// Number of partitions that have an out-of-sync replica.
+    /// Number of under-replicated partitions.
     pub under_replicated_partitions: u32,
 }
 
@@ -84,7 +84,7 @@ pub struct ListPartitionsQuery {
     pub after: Option<String>,
     /// List partitions that have no leader. If no filter is set, all partitions are listed.
     pub offline: Option<bool>,
-    /// List partitions that have an out-of-sync replica.
+    /// List partitions whose ISR is smaller than their replica set before any reassignment.
     pub under_replicated: Option<bool>,
     /// List partitions with fewer in-sync replicas than `min.insync.replicas`.
     pub under_min_isr: Option<bool>,
