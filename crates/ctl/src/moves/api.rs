@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, bail};
-use dmq_api::client::{Client, ClientError};
+use dmq_api::client::ClientError;
 use dmq_api::problem::Problem;
 use dmq_api::rest::batch::{
     AlterConfigsItem, BatchResponse, CancelReassignmentsRequest, ElectionItem, ElectionsRequest,
@@ -30,7 +30,7 @@ use super::throttle::{self, Change, Wanted};
 use super::waits::Brokers;
 use super::wave::BATCH_MAX;
 use crate::advice::has_code;
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 
 const CONCURRENT_READS: usize = 16;
 const LISTS: [&str; 2] = [
@@ -46,18 +46,17 @@ pub(crate) type Partitions = BTreeMap<Key, PartitionResponse>;
 
 #[derive(Clone, Copy)]
 pub(crate) struct Api<'a> {
-    client: &'a Client,
+    connection: &'a Connection,
 }
 
 impl<'a> Api<'a> {
     pub(crate) fn new(connection: &'a Connection) -> Self {
-        let client = &connection.client;
-        Self { client }
+        Self { connection }
     }
 
     /// Returns each broker's load. Commands call this first, because it detects older nodes.
     pub(crate) async fn load(self) -> anyhow::Result<Vec<BrokerLoad>> {
-        match found(Box::pin(self.client.load()).await)? {
+        match found(Box::pin(self.connection.client.load()).await)? {
             Some(load) => Ok(load.body.brokers),
             None => bail!("the node is too old for this command; upgrade the quorum first"),
         }
@@ -65,10 +64,10 @@ impl<'a> Api<'a> {
 
     pub(crate) async fn cordon(self, id: u32, is_cordoned: bool) -> anyhow::Result<()> {
         if is_cordoned {
-            let cordoned = Box::pin(self.client.cordon_broker(id)).await;
+            let cordoned = Box::pin(self.connection.client.cordon_broker(id)).await;
             cordoned.with_context(|| format!("failed to cordon broker {id}"))?;
         } else {
-            let uncordoned = Box::pin(self.client.uncordon_broker(id)).await;
+            let uncordoned = Box::pin(self.connection.client.uncordon_broker(id)).await;
             uncordoned.with_context(|| format!("failed to uncordon broker {id}"))?;
         }
         Ok(())
@@ -79,7 +78,7 @@ impl<'a> Api<'a> {
     pub(super) async fn plan_again(self, request: &PlanRequest) -> anyhow::Result<PlanResponse> {
         let mut request = request.clone();
         loop {
-            let error = match Box::pin(self.client.plan(&request)).await {
+            let error = match Box::pin(self.connection.client.plan(&request)).await {
                 Ok(plan) => return Ok(plan.body),
                 Err(error) => anyhow::Error::from(error),
             };
@@ -100,16 +99,16 @@ impl<'a> Api<'a> {
     }
 
     pub(super) async fn cluster(self) -> anyhow::Result<CompactClusterResponse> {
-        Ok(self.read("/cluster?compact=true&").await?)
+        self.read("/cluster?compact=true").await
     }
 
     pub(crate) async fn brokers(self) -> anyhow::Result<Brokers> {
-        let brokers: Vec<BrokerResponse> = self.read("/brokers?").await?;
+        let brokers: Vec<BrokerResponse> = self.read("/brokers").await?;
         Ok(brokers.into_iter().map(|it| (it.id, it)).collect())
     }
 
-    pub(crate) async fn topic(self, name: &str) -> Result<TopicResponse, ClientError> {
-        self.read(&format!("/topics/{name}?")).await
+    pub(crate) async fn topic(self, name: &str) -> anyhow::Result<TopicResponse> {
+        self.read(&format!("/topics/{name}")).await
     }
 
     /// Returns the partitions that are being reassigned.
@@ -130,7 +129,7 @@ impl<'a> Api<'a> {
     ) -> anyhow::Result<Vec<Option<PartitionResponse>>> {
         let paths = moves.iter().map(|step| {
             let topic = by_id(step.topic_id);
-            format!("/topics/{topic}/partitions/{}?", step.partition_id)
+            format!("/topics/{topic}/partitions/{}", step.partition_id)
         });
         let reads = stream::iter(paths)
             .map(|path| async move { found(self.read::<PartitionResponse>(&path).await) });
@@ -223,7 +222,7 @@ impl<'a> Api<'a> {
 
     /// Returns the throttles that are set. An older node lists none, and cannot have any of ours.
     pub(super) async fn throttles(self) -> anyhow::Result<ThrottlesResponse> {
-        let throttles = found(Box::pin(self.client.throttles()).await)?;
+        let throttles = found(Box::pin(self.connection.client.throttles()).await)?;
         Ok(throttles.map(|it| it.body).unwrap_or_default())
     }
 
@@ -285,19 +284,22 @@ impl<'a> Api<'a> {
         route: &str,
         keep: impl Fn(&PartitionResponse) -> bool,
     ) -> anyhow::Result<Partitions> {
-        let (mut partitions, mut position) = (Partitions::new(), Some(String::new()));
-        while let Some(after) = position {
-            let page: PartitionList = self.read(&format!("{route}?limit=10000&{after}")).await?;
-            for row in page
+        let mut partitions = Partitions::new();
+        let take = |page: PartitionList| {
+            let kept = page
                 .partitions
                 .into_iter()
-                .filter(|row| keep(&row.partition))
-            {
+                .filter(|row| keep(&row.partition));
+            partitions.extend(kept.map(|row| {
                 let key = Key::new(&row.topic_name, row.partition.partition_id);
-                partitions.insert(key, row.partition);
-            }
-            position = page.next.map(|next| format!("after={next}&"));
-        }
+                (key, row.partition)
+            }));
+            page.next
+        };
+        let path = format!("{route}?limit=10000");
+        self.connection
+            .read_pages(&path, Freshness::Latest, take)
+            .await?;
         Ok(partitions)
     }
 
@@ -312,10 +314,8 @@ impl<'a> Api<'a> {
         Ok(response.results.into_iter().map(|it| it.error).collect())
     }
 
-    /// `path` must end with `?` or `&`.
-    async fn read<T: DeserializeOwned>(self, path: &str) -> Result<T, ClientError> {
-        let path = format!("{path}consistency=linearizable");
-        Ok(Box::pin(self.client.read(&path)).await?.body)
+    async fn read<T: DeserializeOwned>(self, path: &str) -> anyhow::Result<T> {
+        Box::pin(self.connection.read_at(path, Freshness::Latest)).await
     }
 
     /// `path` must end with `?` or `&`. The write does not wait for the SQL projection.
@@ -326,16 +326,19 @@ impl<'a> Api<'a> {
         body: &impl Serialize,
     ) -> Result<T, ClientError> {
         let path = format!("{path}ack=applied");
-        Ok(Box::pin(self.client.write(method, &path, Some(body)))
-            .await?
-            .body)
+        Ok(
+            Box::pin(self.connection.client.write(method, &path, Some(body)))
+                .await?
+                .body,
+        )
     }
 }
 
 /// Turns a 404 response into `None`.
-pub(super) fn found<T>(outcome: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
-    match outcome {
-        Err(ClientError::Refused(problem)) if problem.status == 404 => Ok(None),
+pub(super) fn found<T>(outcome: Result<T, impl Into<anyhow::Error>>) -> anyhow::Result<Option<T>> {
+    let is_missing = |error: &anyhow::Error| matches!(error.downcast_ref(), Some(ClientError::Refused(problem)) if problem.status == 404);
+    match outcome.map_err(Into::into) {
+        Err(error) if is_missing(&error) => Ok(None),
         other => other.map(Some),
     }
 }
