@@ -89,7 +89,7 @@ impl Command {
     }
 }
 
-/// Checks the condition once. It connects anew, because any of the nodes may be restarting.
+/// Checks the condition once. It reconnects, because any of the nodes may be restarting.
 async fn check(
     access: &Access,
     options: Options,

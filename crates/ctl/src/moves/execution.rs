@@ -198,7 +198,7 @@ impl<'a> Execution<'a> {
     }
 
     /// Settles the running moves that have ended. Fails if one ended with other replicas, because
-    /// submitting it again would override whoever cancelled it.
+    /// submitting it again would override another client's cancellation.
     async fn observe(&mut self, moving: &Partitions) -> anyhow::Result<()> {
         let ended: Vec<PlannedMove> = (self.running.iter())
             .filter(|(key, step)| moving.get(*key).is_none_or(|it| target(it) != step.to))
