@@ -15,6 +15,7 @@ mod options;
 mod output;
 mod plugin;
 mod printable;
+mod signals;
 mod survey;
 mod table;
 

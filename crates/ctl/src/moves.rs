@@ -19,10 +19,9 @@ mod wave;
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::value_parser;
 use dmq_api::rest::plans::{BrokerLoad, PlanRequest, PlanResponse};
-use tokio::signal::unix::{SignalKind, signal};
 
 use self::api::Api;
 use self::execution::{Execution, Source};
@@ -30,6 +29,7 @@ use self::file::Assignment;
 use crate::advice::has_code;
 use crate::connect::Connection;
 use crate::output::{Format, listed, note, suppress_notice};
+use crate::signals::until_signal;
 
 /// The options of every command that moves replicas.
 #[derive(clap::Args)]
@@ -136,21 +136,6 @@ async fn start(
     drop(execution);
     outcome.inspect_err(|_| note(&advice))?;
     report::finished(plan, completed, source.drained(), format)
-}
-
-/// Runs `work` until it ends or SIGINT or SIGTERM arrives. Callers must not need the network after
-/// a signal, because Ctrl-C also ends the port-forward of `kubectl dmq`.
-pub(crate) async fn until_signal<T>(
-    work: impl Future<Output = anyhow::Result<T>>,
-) -> anyhow::Result<T> {
-    let mut interrupted = signal(SignalKind::interrupt())?;
-    let mut terminated = signal(SignalKind::terminate())?;
-    tokio::select! {
-        biased;
-        _ = interrupted.recv() => bail!("interrupted"),
-        _ = terminated.recv() => bail!("terminated"),
-        outcome = work => outcome,
-    }
 }
 
 #[cfg(test)]

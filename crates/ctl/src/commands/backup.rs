@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use dmq_api::client::{BackupFile, ClientError, SnapshotDownload};
 use dmq_api::rest::quorum::QuorumResponse;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 
 use crate::connect::Connection;
 use crate::output::{Format, line, or_dash};
+use crate::signals::until_signal;
 use crate::survey::is_same_quorum;
 
 #[derive(clap::Args)]
@@ -25,13 +25,7 @@ pub(crate) struct Command {
 impl Command {
     /// Runs the command. Handles SIGTERM and SIGINT so that the temporary file is deleted on exit.
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        let mut terminated = signal(SignalKind::terminate())?;
-        let mut interrupted = signal(SignalKind::interrupt())?;
-        tokio::select! {
-            result = Box::pin(self.save(connection, format)) => result,
-            _ = terminated.recv() => bail!("terminated; no backup was written"),
-            _ = interrupted.recv() => bail!("interrupted; no backup was written"),
-        }
+        until_signal(Box::pin(self.save(connection, format))).await
     }
 
     async fn save(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {

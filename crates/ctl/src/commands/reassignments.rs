@@ -15,8 +15,9 @@ use crate::moves::api::Api;
 use crate::moves::progress::Progress;
 use crate::moves::replicas::{Key, target, without};
 use crate::moves::waits::{self, Brokers, JAVA_HINT, Wait};
-use crate::moves::{self, file, until_signal};
+use crate::moves::{self, file};
 use crate::output::{Format, counted, joined, line, listed, note, or_dash, suppress_notice};
+use crate::signals::until_signal;
 use crate::table::Table;
 
 /// How often `cancel` looks for moves that started while it was cancelling the others.
