@@ -86,7 +86,7 @@ async fn drain_and_rebalance_lose_no_record_and_keep_the_minimum_isr() -> anyhow
         cluster.add_mixed_brokers()?;
         cluster.start_brokers().await?;
         let start = moves::start_load(cluster).await?;
-        moves::rebalance(cluster).await?;
+        moves::rebalance(cluster, start.clone()).await?;
         moves::drain(cluster).await?;
         moves::exchange_plans(cluster).await?;
         moves::change_replication_factor(cluster).await?;

@@ -27,10 +27,21 @@ pub(crate) async fn start_load(cluster: &mut Cluster) -> anyhow::Result<ChangePo
     Ok(ChangePosition::of(&client.state().await?.body))
 }
 
-pub(crate) async fn rebalance(cluster: &mut Cluster) -> anyhow::Result<()> {
+pub(crate) async fn rebalance(cluster: &mut Cluster, start: ChangePosition) -> anyhow::Result<()> {
     cluster.step("rebalancing");
     dmqctl(cluster, "rebalance --wave-size 2 --throttle 10MB").await?;
     expect_load(cluster, [(4, 2), (4, 2), (4, 2)]).await?;
+    let rows = changes_since(cluster, start).await?;
+    let sets_rate = |row: &ChangedRow| {
+        matches!(row, ChangedRow::Config { resource, value, .. }
+            if resource == "brokers/2" && value.as_deref() == Some("10000000"))
+    };
+    let sets_list = |row: &ChangedRow| {
+        matches!(row, ChangedRow::Topic { configs, .. }
+            if configs.contains_key("follower.replication.throttled.replicas"))
+    };
+    let was_throttled = rows.iter().any(sets_rate) && rows.iter().any(sets_list);
+    ensure!(was_throttled, "the moves were not throttled");
     let describe = "--describe --entity-type brokers --entity-name 2";
     let broker = cluster.tool("ConfigCommand", describe).await?;
     let describe = format!("--describe --entity-type topics --entity-name {LOAD}");
@@ -97,24 +108,17 @@ pub(crate) async fn change_replication_factor(cluster: &mut Cluster) -> anyhow::
     Ok(())
 }
 
-/// Replays every change since `start`, because polling could miss a short dip.
 pub(crate) async fn isr_never_fell_below_minimum(
     cluster: &mut Cluster,
     start: ChangePosition,
 ) -> anyhow::Result<()> {
-    let (client, url) = controller(cluster).await?;
-    let end = client.state().await?.body.index;
-    let mut stream = client.changes_of(&url, start).await?;
     let mut checked = 0;
-    while stream.position().index < end {
-        let event = stream.next().await?.context("the change stream ended")?;
-        for row in event.changes {
-            if let ChangedRow::Partition { partition, .. } = row {
-                let is_writable =
-                    partition.leader_id.is_some() && partition.isr.len() >= MIN_INSYNC_REPLICAS;
-                ensure!(is_writable, "at index {}: {partition:?}", event.index);
-                checked += 1;
-            }
+    for row in changes_since(cluster, start).await? {
+        if let ChangedRow::Partition { partition, .. } = row {
+            let is_writable =
+                partition.leader_id.is_some() && partition.isr.len() >= MIN_INSYNC_REPLICAS;
+            ensure!(is_writable, "{partition:?}");
+            checked += 1;
         }
     }
     ensure!(checked > 0, "the change stream has no partition changes");
@@ -122,6 +126,22 @@ pub(crate) async fn isr_never_fell_below_minimum(
         "all {checked} partition changes kept the minimum ISR"
     ));
     Ok(())
+}
+
+/// Replays every change since `start`, because polling could miss a short-lived state.
+async fn changes_since(
+    cluster: &mut Cluster,
+    start: ChangePosition,
+) -> anyhow::Result<Vec<ChangedRow>> {
+    let (client, url) = controller(cluster).await?;
+    let end = client.state().await?.body.index;
+    let mut stream = client.changes_of(&url, start).await?;
+    let mut rows = Vec::new();
+    while stream.position().index < end {
+        let event = stream.next().await?.context("the change stream ended")?;
+        rows.extend(event.changes);
+    }
+    Ok(rows)
 }
 
 /// Waits until brokers 0 to 2 have these numbers of replicas and leaders, and verifies the records.
