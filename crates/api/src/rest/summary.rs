@@ -10,6 +10,9 @@ use super::topics::{PartitionResponse, TopicSummary};
 pub const TOPICS_MAX: u32 = 100_000;
 
 /// Query parameters of `GET /summary`.
+///
+/// Kept unchanged for programs written against 0.1.0. [`super::health::ClusterSummaryQuery`] has
+/// all current parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
@@ -66,6 +69,9 @@ pub struct TopicHealth {
 }
 
 /// Query parameters of `GET /partitions`.
+///
+/// Kept unchanged for programs written against 0.1.0. [`super::health::PartitionStatusQuery`] has
+/// all current parameters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, IntoParams)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[into_params(parameter_in = Query)]
