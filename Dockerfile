@@ -1,7 +1,7 @@
 # DMQ Metadata images: static binaries on a scratch base, running as a non-root user.
 #
-#   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.2.0 .
-#   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.2.0 .
+#   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.3.0 .
+#   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.3.0 .
 ARG RUST=1.95.0
 
 # The slim variant lacks make, which the jemalloc build needs.
@@ -15,7 +15,7 @@ COPY . .
 RUN ["cargo", "build-static"]
 
 FROM scratch AS dmq-metadata
-ARG VERSION=0.2.0
+ARG VERSION=0.3.0
 LABEL org.opencontainers.image.title="A node of the DMQ metadata quorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
@@ -25,7 +25,7 @@ USER 65532:65532
 ENTRYPOINT ["/dmq-metadata"]
 
 FROM scratch AS dmq-operator
-ARG VERSION=0.2.0
+ARG VERSION=0.3.0
 LABEL org.opencontainers.image.title="The Kubernetes operator of DMQ Metadata" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"

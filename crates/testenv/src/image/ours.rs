@@ -62,13 +62,13 @@ const RECIPES: [Recipe; 7] = [
     NODE,
     // For rollout tests: the same binary with a different image digest.
     Recipe {
-        tag: Some("0.2.1"),
+        tag: Some("0.3.1"),
         ..NODE
     },
     // For failed rollouts. `dmq-pause` exits with code 1 if it is given arguments, which a node
     // always is.
     Recipe {
-        tag: Some("0.2.2-broken"),
+        tag: Some("0.3.2-broken"),
         binary: "dmq-pause",
         ..NODE
     },
@@ -97,7 +97,7 @@ const RECIPES: [Recipe; 7] = [
 /// that it does not support TLS.
 const FIRST_TAG: &str = "0.0.9";
 /// The tag that the latest release's chart and operator use by default.
-const LATEST_TAG: &str = "0.1.0";
+const LATEST_TAG: &str = "0.2.0";
 
 /// Included in the server image for use with `kubectl exec`.
 const CTL: &str = "dmqctl";
