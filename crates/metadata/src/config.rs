@@ -92,6 +92,19 @@ impl ConfigSpec {
         Named::find(scope, name).map(|config| config.spec)
     }
 
+    /// Whether `name` is a config of this kind of resource. `None` selects topics.
+    pub fn is_known(scope: Option<&Scope>, name: &str) -> bool {
+        match scope {
+            None => Self::of_topic(name).is_some(),
+            Some(scope) => Named::in_scope(scope, name).is_some(),
+        }
+    }
+
+    /// Whether only the controller uses the config `name` of `scope`, so that no broker gets it.
+    pub fn is_controller_only(scope: &Scope, name: &str) -> bool {
+        Named::in_scope(scope, name).is_some_and(|config| config.is_controller_only())
+    }
+
     /// Whether the value must be redacted.
     pub fn is_sensitive(&self) -> bool {
         self.kind == ConfigKind::Password

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use dmq_metadata::kafka::AclOperation;
 use dmq_metadata::{
-    AlterConfigs, ConfigAction, ConfigEdit, ConfigResource, Image, Operation, Scope,
+    AlterConfigs, ConfigAction, ConfigEdit, ConfigResource, ConfigSpec, Image, Operation, Scope,
 };
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
@@ -162,11 +162,16 @@ fn operation(
     }
     let resource = resource::parse(*kind, name)?;
     if others == Others::Delete {
-        for name in stored_names(image, &resource) {
+        for name in replaced_names(image, &resource) {
             edits.entry(name).or_insert((DELETE, None));
         }
     }
-    let edits = edits.into_iter().map(edit).collect::<Result<_, _>>()?;
+    let mut edits: Vec<ConfigEdit> = edits.into_iter().map(edit).collect::<Result<_, _>>()?;
+    // MirrorMaker deletes every config that has its default in the source cluster, including those
+    // that only older versions have.
+    edits.retain(|edit| {
+        edit.action != ConfigAction::Delete || ConfigSpec::is_known(resource.scope(), &edit.name)
+    });
     check_broker_exists(image, &resource)?;
     let alter = AlterConfigs { resource, edits };
     if route == Route::Direct {
@@ -196,7 +201,9 @@ fn edit(
     })
 }
 
-fn stored_names(image: &Image, resource: &ConfigResource) -> Vec<StrBytes> {
+/// Returns the stored configs that `AlterConfigs` deletes unless it mentions them. Brokers do not
+/// describe the controller's configs, so a client that writes back what it has read omits them.
+fn replaced_names(image: &Image, resource: &ConfigResource) -> Vec<StrBytes> {
     match resource {
         ConfigResource::Topic(topic) => {
             let topic = image.topic(topic).into_iter();
@@ -207,7 +214,9 @@ fn stored_names(image: &Image, resource: &ConfigResource) -> Vec<StrBytes> {
         }
         ConfigResource::Scope(scope) => {
             let own = image.configs_in(scope);
-            own.map(|row| super::text(&row.name)).collect()
+            own.filter(|row| !ConfigSpec::is_controller_only(scope, &row.name))
+                .map(|row| super::text(&row.name))
+                .collect()
         }
     }
 }

@@ -358,7 +358,8 @@ fn with_changes(image: &Image, changes: &[Change]) -> Image {
 }
 
 impl ConfigResource {
-    fn scope(&self) -> Option<&Scope> {
+    /// Returns `None` for a topic.
+    pub fn scope(&self) -> Option<&Scope> {
         match self {
             Self::Topic(_) => None,
             Self::Scope(scope) => Some(scope),

@@ -45,6 +45,7 @@ type Edit = (
 const EDITS: &[Edit] = &[
     ("valid", TOPIC, ANY, SET, "retention.ms", "1000"),
     ("valid", TOPIC, ANY, DELETE, "retention.ms", ""),
+    ("valid", TOPIC, ANY, DELETE, "no.such.config", ""),
     ("valid", TOPIC, ANY, SET, "compression.type", "zstd"),
     ("valid", TOPIC, ANY, SET, "compression.lz4.level", "12"),
     ("valid", TOPIC, ANY, APPEND, "cleanup.policy", "compact"),
@@ -82,7 +83,6 @@ const EDITS: &[Edit] = &[
 /// Edits on which the controllers may disagree. They are only validated.
 #[rustfmt::skip]
 const DISPUTED_EDITS: &[Edit] = &[
-    ("deleting an unknown config", TOPIC, ANY, DELETE, "no.such.config", ""),
     ("empty cleanup policy", TOPIC, ANY, SET, "cleanup.policy", ""),
     ("alternative spelling", TOPIC, ANY, SET, "retentionMs", "1"),
     ("alternative spelling", TOPIC, ANY, SET, "compression.type", "GZIP"),

@@ -58,6 +58,66 @@ fn alter_configs_deletes_the_configs_that_it_omits() {
 }
 
 #[test]
+fn alter_configs_keeps_the_controller_configs_that_it_omits() {
+    let mut cluster = Cluster::new();
+    let hidden = [
+        ("auto.leader.rebalance.enable", "false"),
+        ("default.replication.factor", "3"),
+        ("leader.imbalance.check.interval.seconds", "60"),
+        ("num.partitions", "6"),
+    ];
+    for (name, value) in hidden.into_iter().chain([("log.retention.ms", "5")]) {
+        assert_eq!(cluster.set(BROKER, "", name, Some(value)), None);
+    }
+    let written = [("min.insync.replicas", "2"), ("log.roll.ms", "9")];
+    let configs = written.map(|(name, value)| {
+        alter_configs_request::AlterableConfig::default()
+            .with_name(text(name))
+            .with_value(Some(text(value)))
+    });
+    let resource = alter_configs_request::AlterConfigsResource::default()
+        .with_resource_type(BROKER)
+        .with_configs(configs.into());
+    let request = AlterConfigsRequest::default().with_resources(vec![resource]);
+    let response = cluster.send(admin::alter_configs, request, 0);
+    assert_eq!(response.responses[0].error_code, 0);
+    let result = cluster.describe(BROKER, "");
+    assert_eq!(result.configs.len(), hidden.len() + written.len());
+    for (name, value) in hidden.into_iter().chain(written) {
+        assert_eq!(described(&result, name), (Some(value), 3));
+    }
+    assert_eq!(cluster.set(BROKER, "", "num.partitions", None), None);
+    assert_eq!(cluster.image.default_partitions(), 1);
+}
+
+#[test]
+fn deletion_of_an_unknown_config_is_ignored() {
+    let mut cluster = Cluster::new();
+    cluster.create(vec![configured("a", "retention.ms", Some("5"))]);
+    let mut request = incremental(TOPIC, "a", "retention.ms", Some("7"));
+    for name in ["message.format.version", "message.downconversion.enable"] {
+        let deletion = incremental_alter_configs_request::AlterableConfig::default()
+            .with_name(text(name))
+            .with_config_operation(1);
+        request.resources[0].configs.push(deletion);
+    }
+    let response = cluster.send(admin::incremental_alter_configs, request, 1);
+    assert_eq!(response.responses[0].error_code, 0);
+    let result = cluster.describe(TOPIC, "a");
+    assert_eq!(described(&result, "retention.ms"), (Some("7"), 1));
+    for (kind, resource, value, expected) in [
+        (GROUP, "g", None, None),
+        (BROKER, "", None, None),
+        (TOPIC, "a", None, None),
+        (TOPIC, "b", None, Some(Error::UnknownTopicOrPartition)),
+        (TOPIC, "a", Some("1"), Some(Error::InvalidConfig)),
+    ] {
+        let found = cluster.set(kind, resource, "no such config", value);
+        assert_eq!(found, expected, "{kind} {resource}");
+    }
+}
+
+#[test]
 fn host_dependent_config_is_accepted_only_through_a_broker() {
     let mut cluster = Cluster::new();
     let config = "listener.name.tls.sasl.login.class";
