@@ -57,6 +57,7 @@ fn follow_guide(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.run_guide("wait")?;
     let printed = cluster.run_guide("verify")?;
     ensure!(printed.lines().any(|line| line == "hello"), "{printed}");
+    ensure!(printed.contains("ReplicationFactor: 3"), "{printed}");
     Ok(())
 }
 

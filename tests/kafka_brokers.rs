@@ -8,6 +8,8 @@ mod access;
 mod clients;
 #[path = "kafka/cluster.rs"]
 mod cluster;
+#[path = "kafka/defaults.rs"]
+mod defaults;
 #[path = "kafka/denied.rs"]
 mod denied;
 #[path = "kafka/driver.rs"]
@@ -91,7 +93,10 @@ async fn drain_and_rebalance_lose_no_record_and_keep_the_minimum_isr() -> anyhow
         moves::exchange_plans(cluster).await?;
         moves::change_replication_factor(cluster).await?;
         moves::isr_never_fell_below_minimum(cluster, start).await?;
-        faults::finish_load(cluster).await
+        faults::finish_load(cluster).await?;
+        moves::single_replica_stays_writable(cluster).await?;
+        defaults::old_clients_change_configs(cluster).await?;
+        defaults::large_thread_pool_raises_an_alarm(cluster).await
     };
     cluster.test(steps).await
 }

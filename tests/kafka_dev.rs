@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
+use dmq_api::client::Client;
 use dmq_harness::kafka::Distribution;
 use dmq_harness::local::{Process, free_ports_in_a_row, server_binary, wait_until};
 use rustix::process::Signal;
@@ -43,7 +44,9 @@ async fn dev_keeps_messages_flowing_when_the_controller_is_killed() -> anyhow::R
         .args(["dev", "--kafka", &format!("--broker-port={broker_port}")])
         .arg(format!("--data-dir={}", dir.path().join("a b").display()))
         .env("KAFKA_HOME", Distribution::newest()?.home());
-    for flag in ["--rest-port", "--grpc-port", "--kafka-port"] {
+    let rest_port = free_ports_in_a_row(3)?;
+    command.arg(format!("--rest-port={rest_port}"));
+    for flag in ["--grpc-port", "--kafka-port"] {
         command.arg(format!("{flag}={}", free_ports_in_a_row(3)?));
     }
     let mut dev = Process::start(&mut command, dir.path().join("log"))?;
@@ -71,6 +74,17 @@ async fn dev_keeps_messages_flowing_when_the_controller_is_killed() -> anyhow::R
         assert!(messages.lines().any(|line| line == message), "{messages}");
     }
     run(&create.replace("--topic orders", "--topic needs-a-controller"))?;
+    // The producer creates its topic automatically.
+    run(&format!(
+        "echo a | {}",
+        produce.replace("orders", "automatic")
+    ))?;
+    let urls = (rest_port..rest_port + 3).map(|port| format!("http://127.0.0.1:{port}"));
+    let client = Client::new(urls)?;
+    for topic in ["orders", "automatic"] {
+        let found = client.topic(topic).await?.body;
+        assert_eq!(found.replication_factor, 3, "{topic}");
+    }
 
     dev.signal(Signal::INT)?;
     ensure!(dev.wait().await?.success(), "{}", dev.output());

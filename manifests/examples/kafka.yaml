@@ -19,13 +19,23 @@ spec:
   # Enables the controller listener with mutual TLS. The operator publishes what brokers need in
   # a ConfigMap and a Secret, both called meta-kafka.
   kafka: {}
+  config:
+    # Gives new topics three replicas. It is the controller that applies this default.
+    kafka.initial-replication-factor: "3"
+  pod:
+    # Brokers are fenced if the controller is starved of CPU or evicted. The memory limit also sets
+    # the state budget; see docs/reference/limits.md.
+    resources:
+      requests: { cpu: 250m, memory: 512Mi }
+      limits: { memory: 512Mi }
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: kafka
 data:
-  # The pod appends its own ID and address, and the properties that the operator publishes.
+  # The pod puts the properties that the operator publishes before these, and appends its own ID,
+  # address and rack.
   server.properties: |
     process.roles=broker
     listeners=PLAINTEXT://:9092
@@ -33,6 +43,11 @@ data:
     listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:PLAINTEXT
     # A subdirectory, because Kafka rejects the lost+found directory at the root of a volume.
     log.dirs=/var/lib/kafka/data/log
+    # Keep this equal to the cluster-wide value. A broker that rejects one dynamic config ignores
+    # them all, and with Kafka's default of 1 it could then lose acknowledged records.
+    min.insync.replicas=2
+    # For topics that are created automatically, which do not get the controller's default.
+    default.replication.factor=3
     # The quorum may start later than the brokers, which by default exit after a minute without it.
     initial.broker.registration.timeout.ms=600000
     # The IP address of a deleted pod may drop packets. Give up on it before the broker's session
@@ -127,6 +142,12 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: kafka
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: kafka
       containers:
         - name: kafka
           image: apache/kafka:4.4.0
@@ -134,10 +155,11 @@ spec:
             - /bin/sh
             - -ec
             - |
-              cat /etc/kafka/broker/server.properties - /etc/kafka/dmq/broker.properties \
+              cat /etc/kafka/dmq/broker.properties /etc/kafka/broker/server.properties - \
                 > /tmp/server.properties <<END
               node.id=${POD_NAME##*-}
               advertised.listeners=PLAINTEXT://$POD_NAME.kafka-brokers.$POD_NAMESPACE.svc:9092
+              ${RACK:+broker.rack=$RACK}
               END
               /opt/kafka/bin/kafka-storage.sh format --ignore-formatted \
                 --cluster-id="$CLUSTER_ID" --config /tmp/server.properties
@@ -153,6 +175,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            # The broker's rack, over which each partition's replicas are spread. Kubernetes 1.35
+            # and later copy this label from the pod's node. Without it, the broker has no rack;
+            # docs/guides/kafka-kubernetes.md shows how to set one.
+            - name: RACK
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
             - name: CLUSTER_ID
               valueFrom:
                 configMapKeyRef:

@@ -171,6 +171,42 @@ async fn drain_changes_nothing_unless_it_can_run_and_stops_when_cancelled() -> a
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
+async fn minimum_isr_is_restored_by_a_new_controller_after_dmqctl_was_killed() -> anyhow::Result<()>
+{
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    shell.out("dmqctl configs set brokers default min.insync.replicas=2")?;
+    let topic = json!({"topicName": "single", "assignments": [[101]]});
+    rest.post("/topics", &topic).await?.success()?;
+    let minimum = async || {
+        rest.get("/topics/single")
+            .await?
+            .number("minInsyncReplicas")
+    };
+    let mut raise = start(
+        &shell,
+        "raise",
+        "topics alter single --replication-factor 3",
+    )
+    .await?;
+    raise.kill()?;
+    has(
+        &raise.output(),
+        &["single:0", "lowers it for the whole topic"],
+    );
+    let node = quorum.node(1)?;
+    node.kill()?;
+    node.start()?;
+    node.wait_until_ready().await?;
+    assert_eq!(minimum().await?, 1);
+    let mut wait = start(&shell, "wait", "reassignments wait").await?;
+    finish(&rest, &mut wait, 1).await?;
+    let is_restored = async || Ok((minimum().await? == 2).then_some(()));
+    wait_until("the minimum is restored", is_restored).await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
 async fn plan_file_is_validated_throttled_and_rolled_back() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
     let rest = quorum.rest(1)?;

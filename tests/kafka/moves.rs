@@ -6,12 +6,14 @@ use std::process::Stdio;
 use anyhow::{Context as _, ensure};
 use dmq_api::client::{ChangePosition, Client};
 use dmq_api::rest::changes::ChangedRow;
+use dmq_harness::local::Process;
 use dmq_harness::terminal::Shell;
 
 use crate::cluster::{Cluster, Partition};
 use crate::faults::LOAD;
 
 const MIN_INSYNC_REPLICAS: usize = 2;
+const SINGLE: &str = "single";
 /// Leaves broker 2 empty, and lets broker 0 lead everything.
 const SKEWED: &str = "0:1,0:1,0:1,0:1,0:1,0:1";
 
@@ -125,6 +127,66 @@ pub(crate) async fn isr_never_fell_below_minimum(
     cluster.step(&format!(
         "all {checked} partition changes kept the minimum ISR"
     ));
+    Ok(())
+}
+
+/// The cluster's minimum ISR is 2, and a leader counts a new replica before it is in sync.
+pub(crate) async fn single_replica_stays_writable(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("moving a partition that has one replica");
+    cluster.create(SINGLE, "0").await?;
+    // Each of these fills a fetch, and a throttled follower fetches once in 11 seconds.
+    let large = (10..40).map(|number| number.to_string().repeat(150_000));
+    let mut values = large.collect::<Vec<_>>().join(" ");
+    cluster.run(&["produce", SINGLE, &values]).await?;
+    let file = cluster.quorum.dir().join("single.json");
+    let plan = r#"{"version":1,"partitions":[{"topic":"single","partition":0,"replicas":[1]}]}"#;
+    std::fs::write(&file, plan)?;
+    let execute = format!("reassignments execute {}", file.display());
+    let raise = format!("topics alter {SINGLE} --replication-factor 3");
+    let resume = |command: &str| format!("{command} --throttle 1GB");
+    for (value, command, end, replicas) in [
+        ("a", &execute, resume(&execute), 1),
+        ("b", &raise, "reassignments cancel --all".to_owned(), 1),
+        ("c", &raise, resume(&raise), 3),
+    ] {
+        write_during_interrupted_copy(cluster, command, value).await?;
+        values = format!("{values} {value}");
+        dmqctl(cluster, &end).await?;
+        let has_ended =
+            |all: &[Partition]| all[0].replicas.len() == replicas && all[0].isr.len() == replicas;
+        cluster.agree(SINGLE, "has moved", has_ended).await?;
+        let is_restored = async |it: &mut Cluster| {
+            let (client, _) = controller(it).await?;
+            Ok(client.topic(SINGLE).await?.body.min_insync_replicas == 2)
+        };
+        cluster.until("the minimum is 2", is_restored).await?;
+        let found = cluster.run(&["consume", SINGLE, "read_committed"]).await?;
+        ensure!(found == values, "records were lost after `{end}`");
+    }
+    Ok(())
+}
+
+/// Starts a slow copy, kills `dmqctl`, and writes with `acks=all` while the leader is alone in sync.
+async fn write_during_interrupted_copy(
+    cluster: &mut Cluster,
+    arguments: &str,
+    value: &str,
+) -> anyhow::Result<()> {
+    let shell = shell(cluster)?;
+    let mut command = shell.command(&format!("exec dmqctl {arguments} --throttle 1KB"));
+    let mut process = Process::start(&mut command, shell.dir().join("log"))?;
+    let is_copying = |all: &[Partition]| all[0].replicas.len() > 1 && all[0].isr.len() == 1;
+    let started = cluster.agree(SINGLE, "is copied", is_copying).await;
+    started.with_context(|| process.output())?;
+    process.kill()?;
+    let output = process.output();
+    ensure!(output.contains("lowers it for the whole topic"), "{output}");
+    cluster.run(&["produce", SINGLE, value]).await?;
+    let after = cluster.partitions(SINGLE).await?;
+    ensure!(
+        is_copying(&after),
+        "the write waited for the copy: {after:?}"
+    );
     Ok(())
 }
 

@@ -176,6 +176,7 @@ fn manifests() -> anyhow::Result<Vec<Value>> {
     let documents = text.split("\n---\n").map(serde_yaml::from_str);
     let objects = documents.collect::<Result<Vec<Value>, _>>();
     let mut objects = objects.map_err(|error| anyhow!("the example is invalid: {error}"))?;
+    objects[0]["spec"]["pod"]["resources"]["requests"] = json!({"cpu": "50m", "memory": "64Mi"});
     let brokers = objects.iter_mut().find(|it| it["kind"] == "StatefulSet");
     let pod = &mut brokers.context("the example has no brokers")?["spec"]["template"]["spec"];
     pod["containers"][0]["image"] = json!(IMAGE);

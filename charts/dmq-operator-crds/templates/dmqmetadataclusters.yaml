@@ -711,13 +711,13 @@ spec:
                 additionalProperties:
                   maxLength: 256
                   type: string
-                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page. Changing them triggers a rolling restart."
+                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools. Changing them triggers a rolling restart."
                 maxProperties: 16
                 type: object
                 x-kubernetes-validations:
-                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes and server.page; the operator manages all other keys
+                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor and kafka.broker-thread-pools; the operator manages all other keys
                   reason: FieldValueInvalid
-                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'log.format', 'log.level', 'server.page'])
+                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'log.format', 'log.level', 'server.page'])
                 - message: broker.session-timeout-ms must be a number from 100 to 3600000
                   reason: FieldValueInvalid
                   rule: "!('broker.session-timeout-ms' in self) || (self['broker.session-timeout-ms'].matches('^[0-9]{1,13}$') && int(self['broker.session-timeout-ms']) >= 100 && int(self['broker.session-timeout-ms']) <= 3600000)"
@@ -733,6 +733,9 @@ spec:
                 - message: dmq.kraft.state-budget-bytes must be a number from 1048576 to 1099511627776
                   reason: FieldValueInvalid
                   rule: "!('dmq.kraft.state-budget-bytes' in self) || (self['dmq.kraft.state-budget-bytes'].matches('^[0-9]{1,13}$') && int(self['dmq.kraft.state-budget-bytes']) >= 1048576 && int(self['dmq.kraft.state-budget-bytes']) <= 1099511627776)"
+                - message: kafka.initial-replication-factor must be a number from 1 to 32767
+                  reason: FieldValueInvalid
+                  rule: "!('kafka.initial-replication-factor' in self) || (self['kafka.initial-replication-factor'].matches('^[0-9]{1,13}$') && int(self['kafka.initial-replication-factor']) >= 1 && int(self['kafka.initial-replication-factor']) <= 32767)"
                 - message: log.format must be human or json
                   reason: FieldValueInvalid
                   rule: "!('log.format' in self) || self['log.format'] in ['human', 'json']"
@@ -742,6 +745,9 @@ spec:
                 - message: log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug
                   reason: FieldValueInvalid
                   rule: "!('log.level' in self) || self['log.level'].matches('^([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)(,([a-z0-9_:]+=)?(off|error|warn|info|debug|trace))*$')"
+                - message: kafka.broker-thread-pools must be a list such as num.io.threads=32,num.replica.fetchers=4
+                  reason: FieldValueInvalid
+                  rule: "!('kafka.broker-thread-pools' in self) || self['kafka.broker-thread-pools'].matches('^[a-z0-9._-]+=[1-9][0-9]{0,8}(, ?[a-z0-9._-]+=[1-9][0-9]{0,8})*$')"
               deletionProtection:
                 default: false
                 description: If true, the API server rejects attempts to delete this resource. Requires Kubernetes 1.30 or later and the operator's Helm chart. If a protected resource is deleted anyway, its volumes are retained.

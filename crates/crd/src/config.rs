@@ -9,6 +9,9 @@ use crate::rule::{Violation, bounded_map, key_rule, list, rule};
 /// Regex for one log filter directive: a level, optionally scoped to a module.
 const DIRECTIVE: &str = "([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)";
 
+/// Regex for one item of a list of sizes.
+const SIZE: &str = "[a-z0-9._-]+=[1-9][0-9]{0,8}";
+
 /// Adds the description and the validation rules for keys and values. Without these rules, an
 /// invalid value would only be caught when a node starts.
 pub(crate) fn rules(schema: &mut Schema) {
@@ -53,6 +56,10 @@ fn values(schema: &mut Schema) {
                 format!("{value}.matches('^{DIRECTIVE}(,{DIRECTIVE})*$')"),
                 "off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
                     .to_owned(),
+            ),
+            Kind::Sizes => (
+                format!("{value}.matches('^{SIZE}(, ?{SIZE})*$')"),
+                key.rule(),
             ),
             // `bounded_map` already limits the string length.
             Kind::Text | Kind::Nodes => continue,

@@ -253,7 +253,7 @@
 
 # --- config
 - at: spec.config
-  says: "config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes and server.page; the operator manages all other keys"
+  says: "config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor and kafka.broker-thread-pools; the operator manages all other keys"
   bad: [{config: {server.port: "80"}}, {config: {log-level: info}}]
   good: [{config: {log.level: info, log.format: json}}, {config: {}}]
 - at: spec.config
@@ -277,6 +277,10 @@
   bad: [{config: {dmq.kraft.state-budget-bytes: "1048575"}}, {config: {dmq.kraft.state-budget-bytes: 1Gi}}]
   good: [{config: {dmq.kraft.state-budget-bytes: "1073741824"}}]
 - at: spec.config
+  says: "kafka.initial-replication-factor must be a number from 1 to 32767"
+  bad: [{config: {kafka.initial-replication-factor: "0"}}]
+  good: [{config: {kafka.initial-replication-factor: "3"}}]
+- at: spec.config
   says: "log.format must be human or json"
   bad: [{config: {log.format: xml}}]
   good: [{config: {log.format: human}}]
@@ -288,6 +292,10 @@
   says: "log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
   bad: [{config: {log.level: loud}}, {config: {log.level: "info,"}}, {config: {log.level: INFO}}]
   good: [{config: {log.level: "info,dmq_raft=debug,dmq_node::rest=trace"}}]
+- at: spec.config
+  says: "kafka.broker-thread-pools must be a list such as num.io.threads=32,num.replica.fetchers=4"
+  bad: [{config: {kafka.broker-thread-pools: num.io.threads}}, {config: {kafka.broker-thread-pools: num.io.threads=0}}]
+  good: [{config: {kafka.broker-thread-pools: "num.io.threads=32, background.threads=40"}}]
 
 # --- pod
 - at: spec.pod.labels

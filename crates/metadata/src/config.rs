@@ -9,14 +9,12 @@ mod table;
 
 pub use self::kind::ConfigKind;
 pub(crate) use self::named::Named;
-pub use self::table::MIN_INSYNC_REPLICAS;
 use self::table::{
     BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, CLUSTER_CONFIGS, GROUP_CONFIGS, KAFKA_TOPIC_CONFIGS,
     OF_LEVEL_1, USER_CONFIGS,
 };
-pub(crate) use self::table::{
-    DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
-};
+pub use self::table::{DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS};
+pub(crate) use self::table::{NUM_PARTITIONS, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION};
 use crate::ids::FeatureLevel;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;

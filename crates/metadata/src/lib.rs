@@ -11,6 +11,7 @@
 //! - `kafka`: the state and rules of a cluster that serves Kafka brokers.
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
+//! - `min_isr`: how the controller keeps a partition writable while it is copied.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
 //! - `health`: the definition of each partition state.
 //! - `audit`: the events that a node logs.
@@ -41,6 +42,7 @@ mod ids;
 mod image;
 pub mod kafka;
 pub mod liveness;
+pub mod min_isr;
 mod names;
 mod partition;
 mod placement;
@@ -63,7 +65,9 @@ pub use apply::{
 pub use broker::{Broker, BrokerFeatures, Listener};
 pub use changes::{Change, Changes};
 pub use command::*;
-pub use config::{ConfigKind, ConfigSpec, MIN_INSYNC_REPLICAS, TopicConfigs};
+pub use config::{
+    ConfigKind, ConfigSpec, DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, TopicConfigs,
+};
 pub use controller::ControllerRegistration;
 pub use dedup::{DedupEntry, DedupKey, Fingerprint, Idempotency};
 pub use dedup_limits::KeyedWrite;

@@ -16,6 +16,7 @@ pub(crate) mod fixtures;
 mod golden;
 mod image;
 mod liveness;
+mod min_isr;
 mod names;
 mod partitions;
 mod properties;

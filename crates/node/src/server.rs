@@ -21,6 +21,7 @@ use tokio::runtime;
 use tokio::sync::watch;
 
 use crate::config::{Config, Sources};
+use crate::controller::{broker_configs, min_isr};
 use crate::exit::{Exit, Failure};
 use crate::net::listener::Listener;
 use crate::peer::PeerTls;
@@ -298,6 +299,11 @@ impl Parts {
         tasks.push(tokio::spawn(crate::controller::balancer::run(
             self.handle.clone(),
         )));
+        tasks.push(tokio::spawn(min_isr::run(self.handle.clone())));
+        tasks.extend(config.kafka.clone().map(|kafka| {
+            let (handle, driver) = (self.handle.clone(), self.driver.clone());
+            tokio::spawn(broker_configs::run(handle, kafka, driver))
+        }));
         tasks.push(tokio::spawn(crate::controller::registration::run(
             self.handle.clone(),
         )));

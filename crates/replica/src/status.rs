@@ -125,6 +125,11 @@ impl Status {
         self.role == Role::Leader
     }
 
+    /// Whether this member leads, has applied the entries of all earlier terms, and is not stopping.
+    pub fn is_caught_up_leader(&self) -> bool {
+        self.is_leader() && self.applied.term == self.term && !self.stopping
+    }
+
     /// Returns why this member serves no metadata, if it no longer follows the quorum's log.
     pub fn out_of_service(&self) -> Option<&str> {
         out_of_service(&self.alarms)

@@ -25,6 +25,8 @@ pub enum Kind {
     OneOf(&'static [&'static str]),
     /// A log filter; see [`log_filter`].
     LogFilter,
+    /// A list of `name=number`, separated by commas.
+    Sizes,
     /// Any non-empty string.
     Text,
     /// A list of `{id, host, port}`. Flags and environment variables use YAML flow syntax.
@@ -57,6 +59,7 @@ impl Setting {
             Kind::Number(least, most) => format!("a whole number from {least} to {most}"),
             Kind::OneOf(words) => words.join(" or "),
             Kind::LogFilter => log_filter::RULE.to_owned(),
+            Kind::Sizes => "a list such as num.io.threads=32,num.replica.fetchers=4".to_owned(),
             Kind::Text | Kind::Nodes => "a non-empty string".to_owned(),
         }
     }
@@ -70,12 +73,27 @@ impl Setting {
         number.filter(|number| (least..=most).contains(number))
     }
 
+    /// Parses a list of sizes, ignoring spaces and letter case. Returns `None` if it is invalid.
+    pub fn sizes(&self, text: &str) -> Option<Vec<(String, u64)>> {
+        let Kind::Sizes = self.kind else {
+            return None;
+        };
+        let size = |item: &str| {
+            let (name, size) = item.split_once('=')?;
+            let (name, size) = (name.trim().to_ascii_lowercase(), size.trim().parse().ok()?);
+            (!name.is_empty() && size > 0).then_some((name, size))
+        };
+        let items = text.split(',').filter(|item| !item.trim().is_empty());
+        items.map(size).collect()
+    }
+
     /// Whether `text` is a valid value. The node applies additional checks to strings and lists.
     pub fn accepts(&self, text: &str) -> bool {
         match self.kind {
             Kind::Number(..) => self.number(text).is_some(),
             Kind::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Kind::LogFilter => log_filter::parse(text, &log_filter::NODE_MODULES).is_some(),
+            Kind::Sizes => self.sizes(text).is_some(),
             Kind::Text | Kind::Nodes => !text.trim().is_empty(),
         }
     }

@@ -1,7 +1,7 @@
 //! The table of all node settings. It drives configuration parsing and `--help`, and the
 //! configuration reference and the CRD's validation rules are generated from it.
 
-use crate::setting::Kind::{LogFilter, Nodes, Number, OneOf, Text};
+use crate::setting::Kind::{LogFilter, Nodes, Number, OneOf, Sizes, Text};
 use crate::setting::Setting;
 
 /// Largest valid node ID.
@@ -20,6 +20,8 @@ pub const SPEC_CONFIG: &[Setting] = &[
     MAX_IDLE_INTERVAL_MS,
     STATE_BUDGET_BYTES,
     SERVER_PAGE,
+    KAFKA_INITIAL_REPLICATION_FACTOR,
+    KAFKA_BROKER_THREAD_POOLS,
 ];
 
 /// Returns the prefixes of the settings' environment variables, such as `SERVER` for `server.port`.
@@ -174,6 +176,12 @@ settings! {
     KAFKA_NODE_ID_BASE = "kafka.node-id-base", Number(0, ID_MAX - 1), "9000",
         "Offset added to node IDs in Kafka's protocol, to keep them apart from broker IDs; fixed \
          once the cluster serves Kafka";
+    KAFKA_INITIAL_REPLICATION_FACTOR = "kafka.initial-replication-factor", Number(1, 32_767), "",
+        "Stored as the cluster's default.replication.factor whenever that is not set; changing it \
+         does not replace a stored value";
+    KAFKA_BROKER_THREAD_POOLS = "kafka.broker-thread-pools", Sizes, "",
+        "Thread pool sizes in the brokers' files that differ from Kafka's defaults, such as \
+         num.io.threads=32,num.replica.fetchers=4; dynamic configs are checked against them";
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",
         "Number of recent metadata records kept in memory; a broker that is further behind gets \
          a snapshot; the default is reduced on nodes with little memory";

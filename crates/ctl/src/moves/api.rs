@@ -33,6 +33,8 @@ use crate::advice::has_code;
 use crate::connect::{Connection, Freshness};
 
 const CONCURRENT_READS: usize = 16;
+/// Asks the controller to lower `min.insync.replicas` for as long as a copy would block writes.
+const KEEP_WRITABLE: &str = "keepWritable";
 const LISTS: [&str; 2] = [
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
@@ -162,7 +164,14 @@ impl<'a> Api<'a> {
             then: Some(then.collect()),
             otherwise: None,
         };
-        let response: TransactionResponse = self.write(Method::POST, "/txn?", &request).await?;
+        let path = format!("/txn?{KEEP_WRITABLE}=true&");
+        let response: TransactionResponse = match self.write(Method::POST, &path, &request).await {
+            // The plan of an older node warns about the moves that block writes.
+            Err(ClientError::Refused(problem)) if problem.detail.contains(KEEP_WRITABLE) => {
+                self.write(Method::POST, "/txn?", &request).await?
+            }
+            outcome => outcome?,
+        };
         let partitions = response.results.into_iter().filter_map(|it| it.partition);
         Ok(response.succeeded.then(|| partitions.collect()))
     }

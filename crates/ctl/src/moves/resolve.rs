@@ -1,6 +1,6 @@
 //! Turns the assignments of a plan file into moves, given the state of the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::controller::CompactClusterResponse;
@@ -8,7 +8,7 @@ use dmq_api::rest::plans::{Load, PlanResponse, PlannedLoad, PlannedMove};
 use dmq_api::rest::topics::TopicResponse;
 
 use super::file::Assignment;
-use super::replicas::target;
+use super::replicas::{copies, target};
 use crate::output::listed;
 
 /// Skips the partitions that already have their replicas or are moving to them, so that executing a
@@ -51,12 +51,31 @@ pub(super) fn plan(
         before: before.get(&id).copied().unwrap_or_default(),
         after,
     });
+    let warnings = min_isr_warnings(&moves, &topics);
     Ok(PlanResponse {
         moves,
         brokers: brokers.collect(),
         skipped: 0,
-        warnings: Vec::new(),
+        warnings,
     })
+}
+
+/// Names the topics whose `min.insync.replicas` the moves will lower.
+fn min_isr_warnings(moves: &[PlannedMove], topics: &BTreeMap<&str, &TopicResponse>) -> Vec<String> {
+    let is_short = |step: &&PlannedMove| {
+        let topic = topics.get(step.topic_name.as_str());
+        copies(step) && topic.is_some_and(|it| step.from.len() < it.min_insync_replicas as usize)
+    };
+    let short = moves.iter().filter(is_short);
+    let names: BTreeSet<&str> = short.map(|step| step.topic_name.as_str()).collect();
+    let warning = |name| {
+        format!(
+            "a partition of {name} would reject writes with acks=all while being copied, because \
+             min.insync.replicas exceeds its number of replicas; a quorum of version 0.3 or later \
+             therefore lowers it for the whole topic until the copy ends"
+        )
+    };
+    names.into_iter().map(warning).collect()
 }
 
 fn to_move(

@@ -7,9 +7,11 @@ use dmq_api::rest::plans::PlannedMove;
 
 use super::replicas::{Key, added, copies, key};
 
-/// The most moves that start in one transaction. It leaves room among the transaction's 1000
-/// conditions for the moves in progress.
+/// The most items in one request, and the most running moves that a transaction checks.
 pub(super) const BATCH_MAX: usize = 500;
+/// The most moves that start in one transaction, which can have 1000 conditions and operations. The
+/// controller adds a condition and up to three operations for each topic that it keeps writable.
+const START_MAX: usize = 250;
 
 /// Limits on the moves that copy data at the same time. Other moves cost nothing, so they do not
 /// count towards them.
@@ -38,7 +40,7 @@ pub(super) fn select(
     let mut wave = Vec::new();
     for (position, step) in pending.iter().enumerate() {
         // Most polls find the wave full, and must not visit a million pending moves.
-        if wave.len() == BATCH_MAX || usage.total >= limits.total {
+        if wave.len() == START_MAX || usage.total >= limits.total {
             break;
         }
         if usage.has_room(step, limits.per_broker) && !running.contains_key(&key(step)) {
@@ -107,7 +109,7 @@ mod tests {
     fn wave_takes_a_large_batch_of_moves_that_copy_nothing() {
         let reorder = |number| step(1, number, &[1, 2], &[2, 1]);
         let pending: Vec<_> = (0..600).map(reorder).collect();
-        assert_eq!(select(&pending, &BTreeMap::new(), LIMITS).len(), BATCH_MAX);
+        assert_eq!(select(&pending, &BTreeMap::new(), LIMITS).len(), START_MAX);
     }
 
     #[test]

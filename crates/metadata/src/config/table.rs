@@ -116,7 +116,8 @@ pub(super) const USER_CONFIGS: &[ConfigSpec] = table! {
 /// The most threads that a pool may have. A broker that cannot create its threads fails to start.
 pub(super) const THREADS_MAX: i64 = 1_024;
 pub(crate) const NUM_PARTITIONS: &str = "num.partitions";
-pub(crate) const DEFAULT_REPLICATION_FACTOR: &str = "default.replication.factor";
+/// The config for the replica count of a Kafka topic that is created without one.
+pub const DEFAULT_REPLICATION_FACTOR: &str = "default.replication.factor";
 
 pub(super) const KAFKA_TOPIC_CONFIGS: &[ConfigSpec] = table! {
     "compression.gzip.level", Integer(-1, 9), "-1", "compression.gzip.level";

@@ -10,6 +10,7 @@ use crate::config::{
 };
 use crate::controller::{ControllerRegistration, FIELDS};
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
+use crate::names::Principal;
 use crate::property::Property;
 use crate::scope::Scope;
 use crate::topic::Topic;
@@ -74,6 +75,18 @@ impl Image {
     pub fn broker_configs(&self) -> impl Iterator<Item = &Property> {
         let rows = self.properties.values().map(|row| &**row);
         rows.take_while(|row| matches!(row.scope, Scope::Broker(_)))
+    }
+
+    /// Iterates over the configs of the users whose names start with `prefix`.
+    pub(crate) fn configs_of_users<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = &'a Property> {
+        let first = Scope::User(Principal::parse(prefix).ok()).key("");
+        let rows = self.properties.range(first..).map(|(_, row)| &**row);
+        rows.take_while(move |row| {
+            matches!(&row.scope, Scope::User(Some(user)) if user.as_str().starts_with(prefix))
+        })
     }
 
     /// Iterates over the enabled feature flags in name order.

@@ -4,9 +4,9 @@ use dmq_kafka::auth::Policy;
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
-    AUTH_FILE, ID_MAX, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL, KAFKA_KEPT_RECORDS,
-    KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SUPER_USERS,
-    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    AUTH_FILE, ID_MAX, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS,
+    KAFKA_INITIAL_REPLICATION_FACTOR, KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE,
+    KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -19,6 +19,10 @@ pub struct KafkaConfig {
     /// Added to node IDs in Kafka's protocol. Used only if this node enables Kafka; afterwards the
     /// stored base applies.
     pub id_base: u32,
+    /// The default replication factor to store while the cluster has none.
+    pub initial_replication_factor: Option<u32>,
+    /// The thread pool sizes in the brokers' files, by config name. A name can repeat.
+    pub broker_thread_pools: Vec<(String, u64)>,
     /// Number of recent records kept in memory for brokers that lag.
     pub kept_records: usize,
     /// `None` for plaintext.
@@ -75,6 +79,10 @@ pub(super) fn read(
             port: narrow(port),
         },
         id_base: id_base(values, nodes)?,
+        initial_replication_factor: values
+            .optional(KAFKA_INITIAL_REPLICATION_FACTOR)?
+            .map(narrow),
+        broker_thread_pools: broker_thread_pools(values)?,
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
         tls,
         sasl_mechanisms: sasl_mechanisms(values)?,
@@ -169,6 +177,13 @@ fn require_authentication(values: &Values<'_>, config: &KafkaConfig) -> Result<(
          `{KAFKA_PORT}` must require client certificates or SASL (`{KAFKA_SASL_MECHANISMS}`)"
     );
     Err(values.invalid(TLS_KAFKA_MODE, mode, rule))
+}
+
+fn broker_thread_pools(values: &Values<'_>) -> Result<Vec<(String, u64)>, ConfigError> {
+    let key = KAFKA_BROKER_THREAD_POOLS;
+    let list = values.text(key)?.unwrap_or_default();
+    key.sizes(&list)
+        .ok_or_else(|| values.invalid(key, &list, key.rule()))
 }
 
 fn listener_name(values: &Values<'_>) -> Result<ListenerName, ConfigError> {
@@ -266,8 +281,13 @@ mod tests {
             ("kafka.advertised-host", "[fd00::2]"),
             ("kafka.node-id-base", "0"),
             ("kafka.kept-records", "10"),
+            ("kafka.broker-thread-pools", " Num.IO.Threads = 32 ,"),
         ];
         let kafka = config(&flags).kafka.unwrap();
+        assert_eq!(
+            kafka.broker_thread_pools,
+            [("num.io.threads".to_owned(), 32)]
+        );
         assert_eq!(kafka.endpoint.listener.as_str(), "QUORUM");
         assert_eq!(kafka.endpoint.host.as_str(), "fd00::2");
         assert_eq!((kafka.id_base, kafka.kept_records), (0, 10));
@@ -281,6 +301,8 @@ mod tests {
             ("kafka.advertised-host", "0.0.0.0"),
             ("kafka.node-id-base", "2147483646"),
             ("kafka.kept-records", "0"),
+            ("kafka.initial-replication-factor", "0"),
+            ("kafka.broker-thread-pools", "num.io.threads"),
         ] {
             assert_rejected(&[PORT, (key, value)], &[key, value]);
         }

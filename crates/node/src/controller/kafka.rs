@@ -81,8 +81,7 @@ pub(crate) fn due(
     image: &Image,
     id_base: Option<u32>,
 ) -> Option<Command> {
-    let is_caught_up = status.is_leader() && status.applied.term == status.term;
-    if !is_caught_up || status.stopping || image.feature_level() < LEVEL {
+    if !status.is_caught_up_leader() || image.feature_level() < LEVEL {
         return None;
     }
     let stored = image.kafka_voters();

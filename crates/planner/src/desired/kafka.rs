@@ -90,6 +90,10 @@ fn properties(kafka: &Kafka, servers: &str) -> String {
     let mut lines = vec![
         "controller.listener.names=CONTROLLER\n".to_owned(),
         format!("{}={servers}\n", key::KAFKA_BOOTSTRAP_SERVERS),
+        "# Applies if the broker rejects the cluster-wide configs. A lower value than the\n\
+         # cluster's can lose records, so if you raise that, set this again further down.\n\
+         min.insync.replicas=2\n"
+            .to_owned(),
     ];
     if kafka.has_tls() {
         for (store, file) in [

@@ -1,6 +1,7 @@
 //! Describes the parts of an image that a checkpoint cannot carry.
 
 use dmq_metadata::kafka::{config_problems, property_value};
+use dmq_metadata::min_isr::{self, Lowering};
 use dmq_metadata::{Image, ListenerName, Scope};
 
 use super::Controller;
@@ -41,6 +42,16 @@ pub fn left_behind(image: &Image) -> Vec<String> {
     let users = image.properties();
     let users = users.filter(|row| matches!(row.scope, Scope::User(_)));
     lines.extend(users.map(|row| {
+        if let Some(lowering) = Lowering::of(row)
+            && let Some(topic) = image.topic_by_id(lowering.topic)
+        {
+            return format!(
+                "min.insync.replicas of topic {} is lowered for a reassignment, and KRaft will not \
+                 restore it; set it to {} once that has ended",
+                topic.name,
+                min_isr::configured(image, topic, Some(&lowering))
+            );
+        }
         let (scope, name, value) = (&row.scope, &row.name, &row.value);
         format!("{scope}: {name}={value} is a config of the REST API")
     }));

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use super::children::{describe, terminate};
 use super::console;
 use super::kafka_install::Installation;
-use super::plan::{BROKER_PREFIX, Plan};
+use super::plan::{BROKER_PREFIX, KAFKA_BROKERS, Plan};
 use crate::cli::progress;
 use crate::exit::Failure;
 
@@ -236,6 +236,10 @@ fn properties(plan: &Plan, id: usize, port: u16) -> String {
          listeners=PLAINTEXT://127.0.0.1:{port}\n\
          listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
          log.dirs={BROKER_PREFIX}{id}\n\
+         # Applies if the broker rejects the cluster-wide configs. A lower value can lose records.\n\
+         min.insync.replicas=2\n\
+         # For topics that are created automatically. The controller has the default for others.\n\
+         default.replication.factor={KAFKA_BROKERS}\n\
          # For a small heap and a fast start.\n\
          log.cleaner.dedupe.buffer.size=2097152\n\
          offsets.topic.num.partitions=3\n\
@@ -286,6 +290,8 @@ mod tests {
             "controller.quorum.bootstrap.servers=localhost:7000,localhost:7001,localhost:7002",
             "listeners=PLAINTEXT://127.0.0.1:19094",
             "log.dirs=kafka-broker-2",
+            "min.insync.replicas=2",
+            "default.replication.factor=3",
         ] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");
         }

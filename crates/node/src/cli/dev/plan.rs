@@ -9,7 +9,7 @@ use crate::cli::DevArgs;
 use crate::exit::{Exit, Failure};
 
 /// Number of brokers that `--kafka` runs.
-const KAFKA_BROKERS: u16 = 3;
+pub(super) const KAFKA_BROKERS: u16 = 3;
 /// Followed by the broker ID in the names of a Kafka broker's directory and files.
 pub(super) const BROKER_PREFIX: &str = "kafka-broker-";
 
@@ -211,7 +211,9 @@ impl Plan {
         let heartbeat = (election / 6).max(10);
         let log_dir = serde_json::Value::from(data_dir.to_string_lossy());
         let kafka_port = self.nodes.first().and_then(|node| node.kafka_port);
-        let kafka = kafka_port.map_or_else(String::new, |port| format!("kafka:\n  port: {port}\n"));
+        let kafka = kafka_port.map_or_else(String::new, |port| {
+            format!("kafka:\n  port: {port}\n  initial-replication-factor: {KAFKA_BROKERS}\n")
+        });
         format!(
             "# Overwritten whenever `dmq-metadata dev` starts. To run a single node manually:\n\
              #   dmq-metadata serve --config {file} --bootstrap --dmq.kraft.node-id=1 --server.port={port}\n\

@@ -198,10 +198,7 @@ impl StatusView {
             format!("{script} --bootstrap-server localhost:{port} --topic orders")
         };
         [
-            format!(
-                "    {} --create --partitions 3 --replication-factor 3",
-                tool("topics")
-            ),
+            format!("    {} --create --partitions 3", tool("topics")),
             format!(
                 "    while date; do sleep 1; done | {}",
                 tool("console-producer")

@@ -3,7 +3,7 @@
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::batch::OperationBody;
-use dmq_api::rest::query::TryWriteQuery;
+use dmq_api::rest::query;
 use dmq_api::rest::transaction::{
     ComparedField, ComparisonBody, ComparisonOp, RequestResponse, TransactionRequest,
     TransactionResponse,
@@ -11,7 +11,7 @@ use dmq_api::rest::transaction::{
 use dmq_api::status::Code;
 use dmq_metadata::{
     Batch, BrokerId, Command, Comparison, ConfigSpec, DedupKey, Operation, PartitionId, Principal,
-    Relation, Reply, Subject, Transaction,
+    Relation, Reply, Subject, Transaction, min_isr,
 };
 use dmq_replica::{Ack, View};
 use http::request::Parts;
@@ -19,11 +19,11 @@ use serde::Deserialize;
 use utoipa_axum::routes;
 
 use super::operation;
-use super::submit::{submit, submit_or_dry_run};
+use super::submit::{dry_run, linearizable, submit};
 use super::topics::topic_ref;
 use crate::rest::auth::{Caller, admission};
 use crate::rest::error::{ApiError, required};
-use crate::rest::extract::{NoBody, Params, Path, Write};
+use crate::rest::extract::{NoBody, Params, Path, Write, WriteParams};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, WriteErrors};
 use crate::rest::state::{App, Routes};
@@ -33,6 +33,34 @@ pub(in crate::rest) fn routes() -> Vec<Routes> {
     vec![routes!(transact), routes!(get_request)]
 }
 
+#[derive(Deserialize, utoipa::IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct TransactionQuery {
+    /// When to acknowledge the write. Default: `projected`.
+    #[param(inline)]
+    ack: Option<query::Ack>,
+    /// Timeout in milliseconds, after which the response is 504 and the outcome is unknown. Range:
+    /// 1 to 60000. Default: 10000.
+    timeout_ms: Option<u64>,
+    /// Validate the request against the latest state and return the expected result without
+    /// applying it.
+    validate_only: Option<bool>,
+    /// If `then` copies a partition that has fewer replicas than `min.insync.replicas`, lower that
+    /// config of its topic until the copy ends, so that it keeps accepting writes.
+    keep_writable: Option<bool>,
+}
+
+impl WriteParams for TransactionQuery {
+    fn ack(&self) -> Option<query::Ack> {
+        self.ack
+    }
+
+    fn timeout_ms(&self) -> Option<u64> {
+        self.timeout_ms
+    }
+}
+
 /// Runs a transaction.
 ///
 /// Evaluates `compare`, then atomically runs either `then` or `else`. If any operation is rejected,
@@ -40,7 +68,7 @@ pub(in crate::rest) fn routes() -> Vec<Routes> {
 #[utoipa::path(
     post, path = "/txn", tag = "topics", operation_id = "transact",
     request_body = TransactionRequest,
-    params(TryWriteQuery, IdempotencyKey),
+    params(TransactionQuery, IdempotencyKey),
     responses(
         (status = 200, description = "The selected branch was applied", body = TransactionResponse),
         (status = 404, description = "An operation refers to a topic or partition that does not exist"),
@@ -50,7 +78,7 @@ pub(in crate::rest) fn routes() -> Vec<Routes> {
 )]
 async fn transact(
     State(handle): State<Handle>,
-    write: Write<TryWriteQuery, TransactionRequest>,
+    write: Write<TransactionQuery, TransactionRequest>,
 ) -> Result<Response, ApiError> {
     let body = &write.body;
     let compare = each("compare", body.compare.as_deref(), to_comparison)?;
@@ -66,6 +94,7 @@ async fn transact(
         } else {
             &else_topics
         };
+        // This leaves out the operations that `keepWritable` appends.
         let results = topics.iter().zip(&done.outcomes);
         Some(TransactionResponse {
             succeeded: done.holds,
@@ -79,7 +108,18 @@ async fn transact(
         then,
         otherwise,
     });
-    submit_or_dry_run(&handle, &write, command, show).await
+    let mut request = write.command(command)?;
+    if write.query.keep_writable == Some(true) {
+        let view = handle.read(linearizable(&request)).await?;
+        if let Command::Transaction(transaction) = &mut request.command {
+            min_isr::keep_writable(&view.image, transaction);
+        }
+        request.command.check()?;
+    }
+    if is_dry_run {
+        return dry_run(&handle, request, show).await;
+    }
+    submit(&handle, request).await?.answer(show)
 }
 
 /// Converts a branch into its topic names, as given in the request, and its operations.

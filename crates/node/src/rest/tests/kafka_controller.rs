@@ -1,12 +1,15 @@
 //! Tests how the controller enables Kafka and maintains its voters, and how the API reports it.
 
-use dmq_metadata::{Command, FeatureLevel, Rejection, Term};
+use dmq_metadata::{
+    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, FeatureLevel, Rejection,
+    Scope, Term,
+};
 use dmq_raft::{Configuration, Role};
 use serde_json::{Value, json};
 
 use super::fake::{TestServer, member};
 use crate::config::KafkaEndpoint;
-use crate::controller::{kafka, noop_writer};
+use crate::controller::{broker_configs, kafka, noop_writer};
 use crate::runtime::handle::{Handle, Member as _};
 
 const BASE: Option<u32> = Some(9000);
@@ -52,6 +55,79 @@ async fn reconciled(server: &TestServer) -> Vec<Value> {
     let shown = server.get("/kafka").await.json();
     let voters = shown["voters"].as_array().unwrap().iter();
     voters.map(|voter| voter["address"].clone()).collect()
+}
+
+fn set_config(server: &TestServer, scope: &str, name: &str, value: &str) {
+    server.member.commit(Command::AlterConfigs(AlterConfigs {
+        resource: ConfigResource::Scope(Scope::parse(scope).unwrap()),
+        edits: vec![ConfigEdit {
+            name: name.to_owned(),
+            action: ConfigAction::Set,
+            value: value.to_owned(),
+        }],
+    }));
+}
+
+#[tokio::test]
+async fn initial_replication_factor_is_stored_once_kafka_is_enabled_and_replaces_nothing() {
+    let server = server();
+    let stored = async |factor| {
+        let handle = handle(&server);
+        let outcome = broker_configs::store_replication_factor(&handle, factor).await;
+        assert_eq!(outcome, Ok(()));
+        server.member.view().image.default_replication_factor()
+    };
+    assert_eq!(stored(3).await, 1);
+    reconciled(&server).await;
+    assert_eq!(stored(3).await, 3);
+    set_config(
+        &server,
+        "brokers/default",
+        "default.replication.factor",
+        "1",
+    );
+    assert_eq!(stored(3).await, 1);
+}
+
+#[tokio::test]
+async fn broker_configs_alarm_names_what_a_new_broker_would_reject() {
+    let (all, io) = ("brokers/default", "num.io.threads");
+    let of_listener = "listener.name.tls.num.network.threads";
+    let cases: [(&str, &str, &str, &[u64], bool); 19] = [
+        (all, io, "4", &[], false),
+        (all, io, "16", &[], false),
+        (all, io, "3", &[], true),
+        (all, io, "17", &[], true),
+        (all, io, "32", &[32], false),
+        (all, io, "65", &[32], true),
+        (all, io, "8", &[32], true),
+        (all, io, "32", &[8, 32], true),
+        ("brokers/1", io, "32", &[], true),
+        ("brokers/1", io, "32", &[8, 32], false),
+        ("brokers/7", io, "32", &[], false),
+        (all, of_listener, "1", &[], false),
+        (all, of_listener, "7", &[], true),
+        (all, "log.cleaner.threads", "3", &[], true),
+        (all, "remote.log.reader.threads", "21", &[], true),
+        (all, "max.connections", "0", &[], true),
+        (all, "max.connections", "1", &[], false),
+        (all, "log.cleaner.dedupe.buffer.size", "1048576", &[], true),
+        (all, "log.cleaner.dedupe.buffer.size", "2097152", &[], false),
+    ];
+    for (scope, name, value, sizes, is_raised) in cases {
+        let server = server();
+        server.member.broker(1);
+        reconciled(&server).await;
+        set_config(&server, scope, name, value);
+        let in_files: Vec<_> = sizes.iter().map(|size| (name.to_owned(), *size)).collect();
+        let alarm = broker_configs::alarm(&server.member.view().image, &in_files);
+        let (alarm, subject) = (
+            alarm.unwrap_or_default(),
+            format!("{name}={value} on {scope}"),
+        );
+        assert_eq!(alarm.contains(&subject), is_raised, "{subject}: {alarm}");
+        assert_eq!(alarm.contains("`kafka.broker-thread-pools`"), is_raised);
+    }
 }
 
 #[tokio::test]

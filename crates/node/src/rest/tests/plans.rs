@@ -5,6 +5,8 @@ use dmq_metadata::FeatureLevel;
 use serde_json::{Value, json};
 
 use super::fake::{TestResponse, TestServer};
+use crate::controller::min_isr;
+use crate::runtime::handle::Handle;
 
 const PLAN: &str = "/reassignments:plan";
 
@@ -158,8 +160,37 @@ async fn plan_warns_about_moves_that_block_writes() {
     let minimum = json!({"set": {"min.insync.replicas": 2}});
     expect(&server, "PATCH", "/configs/brokers/default", &minimum).await;
     let warnings = plan(&server, &request).await.warnings.join("\n");
-    let expected = "partition a:1 will reject writes with acks=all";
+    let expected = "partition a:1 would reject writes with acks=all";
     assert!(warnings.starts_with(expected), "{warnings}");
+}
+
+#[tokio::test]
+async fn transaction_lowers_the_minimum_isr_only_on_request_and_the_controller_restores_it() {
+    let server = cluster().await;
+    let minimum = json!({"set": {"min.insync.replicas": 2}});
+    expect(&server, "PATCH", "/configs/brokers/default", &minimum).await;
+    let handle = Handle::new(server.member.clone(), server.status.subscribe());
+    let minimum = async |topic: &str| {
+        assert!(min_isr::reconcile(&handle).await);
+        server.get(&format!("/topics/{topic}")).await.json()["minInsyncReplicas"].clone()
+    };
+    let start = json!({"then": [
+        {"reassign": {"topicName": "a", "partitionId": 0, "replicas": [3]}},
+        {"reassign": {"topicName": "b", "partitionId": 0, "replicas": [1, 3]}},
+    ]});
+    let cancel = json!({"partitions": [{"topicName": "a", "partitionId": 0}]});
+    for (query, during) in [
+        ("", 2),
+        ("?keepWritable=true&validateOnly=true", 2),
+        ("?keepWritable=true", 1),
+    ] {
+        let got = expect(&server, "POST", &format!("/txn{query}"), &start).await;
+        assert_eq!(got.json()["results"].as_array().unwrap().len(), 2);
+        assert_eq!(minimum("a").await, during, "{query}");
+        assert_eq!(minimum("b").await, 2);
+        expect(&server, "DELETE", "/reassignments", &cancel).await;
+        assert_eq!(minimum("a").await, 2);
+    }
 }
 
 #[tokio::test]

@@ -151,7 +151,8 @@ fn config_map_waits_for_the_cluster_id_of_a_backup() {
 fn broker_properties_have_no_stores_without_tls() {
     let data = published(&with_kafka(json!({"tls": {"mode": "Disabled"}})), "dmq");
     let properties = data["broker.properties"].as_str().unwrap();
-    assert_eq!(properties.lines().count(), 2, "{properties}");
+    assert!(!properties.contains("ssl"), "{properties}");
+    assert!(properties.ends_with("\nmin.insync.replicas=2\n"));
 }
 
 /// A task has no `--auth.file` flag, without which the listener's settings can be invalid.

@@ -212,6 +212,9 @@ data:
   broker.properties: |
     controller.listener.names=CONTROLLER
     controller.quorum.bootstrap.servers=meta-kafka.queue.svc.cluster.local:9094,meta-0.meta-raft.queue.svc.cluster.local:9094,meta-1.meta-raft.queue.svc.cluster.local:9094,meta-2.meta-raft.queue.svc.cluster.local:9094
+    # Applies if the broker rejects the cluster-wide configs. A lower value than the
+    # cluster's can lose records, so if you raise that, set this again further down.
+    min.insync.replicas=2
     listener.name.controller.ssl.keystore.type=PEM
     listener.name.controller.ssl.keystore.location=/etc/kafka/dmq-tls/keystore.pem
     listener.name.controller.ssl.truststore.type=PEM

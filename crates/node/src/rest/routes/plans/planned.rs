@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use dmq_api::rest::plans::{Load, PlanResponse, PlannedLoad, PlannedMove};
 use dmq_api::status::Code;
-use dmq_metadata::{BrokerId, Image, PartitionId, Topic, TopicId};
+use dmq_metadata::{BrokerId, Image, PartitionId, Topic, TopicId, min_isr};
 use dmq_rebalance::{Broker, Cluster, Goal, Move, Partition, Plan, PlanError, SkipReason};
 use dmq_replica::View;
 
@@ -16,12 +16,14 @@ use crate::rest::routes::topics::topic_ref;
 /// The most partitions that a warning lists by name.
 const NAMED_MAX: usize = 5;
 
+type Lowerings = BTreeMap<TopicId, min_isr::Lowering>;
+
 /// A plan, together with the state that it was computed from.
 pub(super) struct Planned {
     view: Arc<View>,
     numbering: Numbering,
     plan: Plan,
-    /// The moves that block writes with `acks=all` while they copy.
+    /// The moves that would block writes with `acks=all` unless the minimum ISR is lowered.
     blocking: Vec<usize>,
 }
 
@@ -41,11 +43,12 @@ impl Planned {
             brokers.iter().try_for_each(|id| check_known(image, *id))?;
         }
         let selected = topics.map(|names| select(image, names)).transpose()?;
-        let (cluster, numbering) = input(image, selected.as_ref());
+        let lowerings = min_isr::lowerings(image);
+        let (cluster, numbering) = input(image, &lowerings, selected.as_ref());
         let plan = dmq_rebalance::plan(&cluster, goal)
             .map_err(|error| to_error(error, goal, &numbering))?;
         let blocking = plan.moves.iter();
-        let blocking = blocking.filter(|row| blocks_writes(image, &numbering, row));
+        let blocking = blocking.filter(|row| blocks_writes(image, &lowerings, &numbering, row));
         let blocking = blocking.map(|row| row.partition).collect();
         Ok(Self {
             view,
@@ -107,8 +110,9 @@ impl Planned {
         );
         warn(
             &self.blocking,
-            "will reject writes with acks=all until a new replica is in sync, because \
-             min.insync.replicas exceeds the number of replicas; lower it to avoid that",
+            "would reject writes with acks=all while being copied, because min.insync.replicas \
+             exceeds the number of replicas; dmqctl 0.3 and later therefore lowers it for the \
+             whole topic until the copy ends",
         );
         let moving = self.view.image.counts().moving_partitions;
         if moving > 0 {
@@ -174,13 +178,18 @@ impl Numbering {
 
 /// Whether a move raises the partition's effective minimum ISR above its number of copies. The
 /// minimum is capped at the number of replicas, and a new replica counts before it is in sync.
-fn blocks_writes(image: &Image, numbering: &Numbering, planned: &Move) -> bool {
+fn blocks_writes(
+    image: &Image,
+    lowerings: &Lowerings,
+    numbering: &Numbering,
+    planned: &Move,
+) -> bool {
     let found = numbering.find(planned.partition);
-    let partition = found.and_then(|(topic, id)| image.partition(topic.id, id));
-    partition.is_some_and(|partition| {
+    let found = found.and_then(|(topic, id)| Some((topic, image.partition(topic.id, id)?)));
+    found.is_some_and(|(topic, partition)| {
+        let minimum = min_isr::configured(image, topic, lowerings.get(&topic.id));
         let is_new = |id: &u32| !partition.is_replica(BrokerId(*id));
-        planned.replicas.iter().any(is_new)
-            && partition.replicas.len() < image.min_insync_replicas(partition.topic_id) as usize
+        planned.replicas.iter().any(is_new) && partition.replicas.len() < minimum as usize
     })
 }
 
@@ -208,7 +217,11 @@ fn select(image: &Image, names: &[String]) -> Result<BTreeSet<TopicId>, ApiError
 }
 
 /// Builds the planner's input in one pass, without an allocation per partition.
-fn input(image: &Image, selected: Option<&BTreeSet<TopicId>>) -> (Cluster, Numbering) {
+fn input(
+    image: &Image,
+    lowerings: &Lowerings,
+    selected: Option<&BTreeSet<TopicId>>,
+) -> (Cluster, Numbering) {
     let brokers = image.brokers().map(|broker| Broker {
         id: broker.id.0,
         rack: rack_of(image, broker.id),
@@ -220,7 +233,7 @@ fn input(image: &Image, selected: Option<&BTreeSet<TopicId>>) -> (Cluster, Numbe
     let (mut pushed, mut replicas, mut isr) = (0, Vec::new(), Vec::new());
     for (number, topic) in (0..=u32::MAX).zip(image.topics_by_name(None)) {
         topics.push((pushed, Arc::clone(topic)));
-        let min_insync = image.min_insync_replicas(topic.id);
+        let min_insync = min_isr::configured(image, topic, lowerings.get(&topic.id));
         let is_selected = selected.is_none_or(|ids| ids.contains(&topic.id));
         for row in image.partitions_of(topic.id) {
             replicas.clear();

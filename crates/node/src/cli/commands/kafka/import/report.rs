@@ -123,6 +123,12 @@ pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
          of brokers/default"
             .to_owned(),
     ];
+    let minimum = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
+    lines.push(format!(
+        "set min.insync.replicas={} in every broker's file too, because a broker that rejects a \
+         dynamic config falls back to its file, and a lower value can lose records",
+        minimum.unwrap_or_default()
+    ));
     if image.has_acls() {
         lines.push(
             "warning: the cluster has ACLs, so the nodes will enforce them; make sure that the \

@@ -1,0 +1,148 @@
+//! Tests for lowering `min.insync.replicas` while a partition with fewer replicas is copied.
+
+use dmq_ids::Rng;
+
+use super::fixtures::{Cluster, assigned, delete, reassign, reassignment, set};
+use crate::kafka::tests::enable;
+use crate::{Command, MIN_INSYNC_REPLICAS, Operation, PartitionState, Transaction, min_isr};
+
+/// Creates the topic `t` in a cluster whose minimum is 2.
+fn cluster(assignments: &[&[u32]]) -> Cluster {
+    let mut cluster = Cluster::with_brokers(4);
+    cluster.expect(enable());
+    cluster.expect(assigned("t", assignments));
+    cluster
+}
+
+fn starting(cluster: &Cluster, partition: u32, target: &[u32]) -> Command {
+    let operation = Operation::AlterReassignment(reassignment("t", partition, target));
+    let mut transaction = Transaction {
+        then: vec![operation],
+        ..Transaction::default()
+    };
+    min_isr::keep_writable(&cluster.image, &mut transaction);
+    Command::Transaction(transaction)
+}
+
+fn start(cluster: &mut Cluster, partition: u32, target: &[u32]) {
+    cluster.expect(starting(cluster, partition, target));
+}
+
+fn catch_up(cluster: &mut Cluster, partition: u32) {
+    let row = cluster.partition("t", partition);
+    let all: Vec<u32> = row.replicas.iter().map(|id| id.0).collect();
+    cluster.set_isr("t", partition, &all);
+}
+
+/// Does what the controller does.
+fn settle(cluster: &mut Cluster) {
+    for (_, transaction) in min_isr::due(&cluster.image) {
+        cluster.expect(Command::Transaction(transaction));
+    }
+    assert_eq!(min_isr::due(&cluster.image), []);
+}
+
+fn own(cluster: &Cluster) -> Option<u32> {
+    let topic = cluster.topic("t");
+    topic.configs.own(MIN_INSYNC_REPLICAS)?.parse().ok()
+}
+
+fn is_writable(cluster: &Cluster, partition: u32) -> bool {
+    let row = cluster.partition("t", partition);
+    let minimum = cluster.image.min_insync_replicas(row.topic_id);
+    !row.is_in_state(PartitionState::UnderMinIsr, minimum)
+}
+
+#[test]
+fn minimum_is_lowered_only_as_far_and_as_long_as_a_copy_needs() {
+    let mut cluster = cluster(&[&[1, 2], &[1, 2]]);
+    start(&mut cluster, 0, &[1, 3]);
+    assert_eq!(own(&cluster), None);
+    catch_up(&mut cluster, 0);
+    cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
+    start(&mut cluster, 0, &[3, 1]);
+    assert_eq!(own(&cluster), Some(3), "reordering copies nothing");
+
+    start(&mut cluster, 0, &[1, 3, 4]);
+    start(&mut cluster, 1, &[3, 4]);
+    catch_up(&mut cluster, 0);
+    settle(&mut cluster);
+    assert_eq!(own(&cluster), Some(2));
+    cluster.expect(reassign("t", 1, &[]));
+    settle(&mut cluster);
+    assert_eq!(own(&cluster), Some(3));
+    assert!(min_isr::lowerings(&cluster.image).is_empty());
+}
+
+#[test]
+fn minimum_that_a_client_sets_during_a_copy_is_kept() {
+    let mut cluster = cluster(&[&[1]]);
+    let outdated = starting(&cluster, 0, &[2]);
+    cluster.expect(set("t", MIN_INSYNC_REPLICAS, "4"));
+    cluster.expect(outdated);
+    assert_eq!(own(&cluster), Some(4));
+    start(&mut cluster, 0, &[2]);
+    cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
+    settle(&mut cluster);
+    assert_eq!(own(&cluster), Some(3));
+    assert!(min_isr::lowerings(&cluster.image).is_empty());
+}
+
+#[test]
+fn lowering_of_a_deleted_topic_is_forgotten() {
+    let mut cluster = cluster(&[&[1]]);
+    start(&mut cluster, 0, &[2]);
+    cluster.expect(delete("t"));
+    settle(&mut cluster);
+    assert!(min_isr::lowerings(&cluster.image).is_empty());
+}
+
+#[test]
+fn copy_that_overtakes_a_restoration_is_made_writable_again() {
+    let mut cluster = cluster(&[&[1], &[1]]);
+    start(&mut cluster, 0, &[2]);
+    catch_up(&mut cluster, 0);
+    let (lowering, restore) = min_isr::due(&cluster.image).remove(0);
+    start(&mut cluster, 1, &[2]);
+    cluster.expect(Command::Transaction(restore));
+    assert!(!is_writable(&cluster, 1));
+    let again = min_isr::overtaken(&cluster.image, &lowering).unwrap();
+    cluster.expect(Command::Transaction(again));
+    assert!(is_writable(&cluster, 1));
+    catch_up(&mut cluster, 1);
+    settle(&mut cluster);
+    assert_eq!(own(&cluster), None);
+    assert_eq!(min_isr::overtaken(&cluster.image, &lowering), None);
+}
+
+#[test]
+fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
+    for seed in 0..50 {
+        let mut rng = Rng::new(seed);
+        let mut cluster = cluster(&[&[1], &[2], &[3]]);
+        let before = rng.once_in(2).then_some(3);
+        if before.is_some() {
+            cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
+        }
+        for _ in 0..30 {
+            let partition = super::drawn::one_of(&mut rng, &[0, 1, 2]);
+            let row = cluster.partition("t", partition);
+            if row.reassignment.is_none() {
+                let mut target = vec![1, 2, 3, 4];
+                target.rotate_left(super::drawn::one_of(&mut rng, &[0, 1, 2, 3]));
+                target.truncate(row.replicas.len() + usize::from(rng.once_in(4)));
+                start(&mut cluster, partition, &target);
+            } else if rng.once_in(3) {
+                cluster.expect(reassign("t", partition, &[]));
+            } else {
+                catch_up(&mut cluster, partition);
+            }
+            if rng.once_in(2) {
+                settle(&mut cluster);
+                let is_idle = cluster.image.moving_partitions().next().is_none();
+                assert!(!is_idle || own(&cluster) == before, "seed {seed}");
+            }
+            assert!((0..3).all(|it| is_writable(&cluster, it)), "seed {seed}");
+        }
+    }
+}
