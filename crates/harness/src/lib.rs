@@ -8,6 +8,7 @@ pub mod kafka;
 pub mod kube;
 pub mod load;
 pub mod local;
+pub mod release;
 mod rest;
 pub mod terminal;
 mod wait;
