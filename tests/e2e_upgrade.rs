@@ -7,15 +7,13 @@
 )]
 
 use std::collections::BTreeMap;
-use std::path::Path;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use dmq_harness::kube::{
     Load, Namespace, Operator, Quorum, apply, chart, get, kubectl, start_s3, until,
 };
-use dmq_testkit::checkout;
+use dmq_harness::release::{LATEST_VERSION, extract_latest};
 use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
@@ -23,10 +21,6 @@ const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   updateStrategy: {type: Supervised, minReadySeconds: 1}";
 /// The image that contains the first release.
 const FIRST: &str = "  image: {tag: 0.0.9}";
-
-/// The commit of the latest release, and the version that its chart and binaries report.
-const LATEST_COMMIT: &str = "9d81c967e34a49cb6d46eaebc9fe3b4543dcb7bf";
-const LATEST_VERSION: &str = "0.1.0";
 
 /// Paces the recorded writes, so that they can all be read back quickly.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
@@ -46,8 +40,11 @@ fn first_release_upgrades_to_current_build_under_load() -> anyhow::Result<()> {
         "the first release only supports feature level 1"
     );
     let load = Load::start(namespace.name(), "load", "meta-controller")?;
+    // The nodes can skip releases, but the operator allows that only on request.
+    quorum.annotate("dmq.io/allow-unsafe-upgrade=true")?;
     plan_only_changes_nothing(&quorum)?;
     upgrade_pauses_after_first_pod(&quorum, &load)?;
+    quorum.annotate("dmq.io/allow-unsafe-upgrade-")?;
     downgrade_is_rejected(&quorum)?;
     quorum.same_state_everywhere()?;
     load.stop()?;
@@ -61,7 +58,9 @@ fn first_release_upgrades_to_current_build_under_load() -> anyhow::Result<()> {
 fn latest_release_operator_and_quorum_upgrade_without_losing_writes() -> anyhow::Result<()> {
     let operator = Operator::install()?;
     let sources = tempfile::tempdir()?;
-    operator.replace_with(&extract_latest_chart(sources.path())?)?;
+    extract_latest("charts/dmq-operator", sources.path())?;
+    let released_chart = sources.path().join("charts/dmq-operator");
+    operator.replace_with(&released_chart.display().to_string())?;
     let namespace = Namespace::new("e2e-release")?;
     let ns = namespace.name();
     let spec = SPEC.replace("type: Supervised, ", "");
@@ -126,16 +125,6 @@ fn operator_upgrade_waits_for_maintenance_window() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Extracts the latest release's chart from the Git history, and returns its directory.
-fn extract_latest_chart(directory: &Path) -> anyhow::Result<String> {
-    let script = format!("git archive {LATEST_COMMIT} charts/dmq-operator | tar -x -C \"$0\"");
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &script]).arg(directory);
-    let status = shell.current_dir(checkout()).status()?;
-    anyhow::ensure!(status.success(), "`{script}` failed");
-    Ok(directory.join("charts/dmq-operator").display().to_string())
-}
-
 /// Takes a backup and returns its status.
 fn back_up(ns: &str, name: &str) -> anyhow::Result<Value> {
     let backup = json!({
@@ -188,12 +177,13 @@ fn upgrade_operator_only(operator: &Operator, quorum: &Quorum, spec: &str) -> an
 }
 
 fn upgrade_nodes(quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
-    let (before, level) = (quorum.pod_uids()?, feature_level(quorum)?);
+    let before = quorum.pod_uids()?;
     quorum.reapply(spec)?;
     let status = settled_at(quorum, env!("CARGO_PKG_VERSION"))?;
     assert_eq!(replaced(quorum, &before)?, 3, "{status:#}");
-    until("the feature level is raised", || {
-        Ok((feature_level(quorum)? > level).then_some(()))
+    until("the feature level is the highest supported one", || {
+        let features = quorum.read("meta", "/features")?;
+        Ok((features["featureLevel"] == features["supportedMax"]).then_some(()))
     })
 }
 

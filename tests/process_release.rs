@@ -10,6 +10,7 @@ use anyhow::ensure;
 use dmq_harness::local::{Postgres, Quorum, QuorumOptions, check_rows, server_binary};
 use serde_json::{Value, json};
 
+use self::release::kafka::Served;
 use self::release::{BROKERS, NODES, Release, SNAPSHOT, keyed, options, projected, record, run};
 
 #[tokio::test]
@@ -25,18 +26,36 @@ async fn release_2_data_opens_and_accepts_writes() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_3_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(3)).await
+}
+
+#[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_2_backup_restores() -> anyhow::Result<()> {
-    let release = Release(2);
+    restore(Release(2)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_3_backup_restores() -> anyhow::Result<()> {
+    restore(Release(3)).await
+}
+
+async fn restore(release: Release) -> anyhow::Result<()> {
     let single = QuorumOptions {
         nodes: 1,
         ..QuorumOptions::default()
     };
-    let mut quorum = Quorum::prepare(&single.with("broker.session-timeout-ms", "3600000")).await?;
+    let mut quorum = Quorum::prepare(&release.configure(single)).await?;
     let mut restore = Command::new(server_binary()?);
     restore.env("DMQ_KRAFT_RAFT_LOG_DIR", quorum.dir().join("data"));
     restore.args(["restore", "--node-id=1", "--config"]);
     restore.arg(quorum.configuration_file(1));
+    if release.serves_kafka() {
+        restore.arg("--last-incarnation=1");
+    }
     run(restore.arg(release.golden("quorum.backup")))?;
     quorum.start_all()?;
     quorum.controller().await?;
@@ -51,6 +70,10 @@ async fn release_2_backup_restores() -> anyhow::Result<()> {
         is_subset(&rows, restored),
         "before: {rows}\nnow: {restored}"
     );
+    if release.serves_kafka() {
+        quorum.serves_kafka(&[1]).await?;
+        Served::by(release)?.check_restored(&mut quorum).await?;
+    }
     assert_eq!(
         keyed(&rest).await?.json["topicId"],
         before["repeated"]["topicId"]
@@ -64,7 +87,8 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     if std::env::var("DMQ_RECORD_RELEASE") == Ok(release.0.to_string()) {
         record::record(release, &server).await?;
     }
-    let mut quorum = Quorum::prepare(&options(3, server.create_database("node3")?)).await?;
+    let options = options(release, 3, server.create_database("node3")?);
+    let mut quorum = Quorum::prepare(&options).await?;
     server.query(
         "node3",
         &fs::read_to_string(release.golden("postgres.sql"))?,
@@ -80,6 +104,9 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     let before = release.recorded_responses()?;
     let now = release.responses(&rest).await?;
     ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
+    if release.serves_kafka() {
+        Served::by(release)?.check(&mut quorum).await?;
+    }
 
     let heartbeat = json!({ "brokerEpoch": now[BROKERS][0]["brokerEpoch"] });
     let heartbeat = rest

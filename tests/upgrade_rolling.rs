@@ -6,56 +6,75 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
+use dmq_harness::kafka::LogReader;
 use dmq_harness::local::{
     Load, Process, Quorum, QuorumOptions, check_exactly_once, start_fake_brokers, wait_until,
 };
 use dmq_harness::terminal::Shell;
 use serde_json::json;
 
-/// Declares the tests for one release. `$variable` is the environment variable with the path of its
-/// server binary.
+/// Declares the tests for one release.
 macro_rules! tests_of {
-    ($release:ident, $variable:literal) => {
+    ($release:ident, $number:literal) => {
         mod $release {
             #[tokio::test]
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn rolling_upgrade_and_rollback_lose_no_write() -> anyhow::Result<()> {
-                super::upgrade_and_roll_back(&super::server($variable)?).await
+                super::upgrade_and_roll_back(&super::Release::new($number)?).await
             }
 
             #[tokio::test]
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn each_version_wins_elections_in_a_mixed_quorum() -> anyhow::Result<()> {
-                super::elect_each_version(&super::server($variable)?).await
+                super::elect_each_version(&super::Release::new($number)?).await
             }
 
             #[tokio::test]
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn each_version_installs_snapshots_from_the_other() -> anyhow::Result<()> {
-                super::exchange_snapshots(&super::server($variable)?).await
+                super::exchange_snapshots(&super::Release::new($number)?).await
             }
 
             #[tokio::test]
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn dmqctl_works_with_an_older_node_or_says_to_upgrade() -> anyhow::Result<()> {
-                super::run_dmqctl(&super::server($variable)?).await
+                super::run_dmqctl(&super::Release::new($number)?).await
             }
 
             #[tokio::test]
             #[ignore = "needs real nodes of an earlier release: cargo xtask test upgrade"]
             async fn verdict_is_unknown_only_under_an_older_controller() -> anyhow::Result<()> {
-                super::report_health(&super::server($variable)?).await
+                super::report_health(&super::Release::new($number)?).await
             }
         }
     };
 }
 
-tests_of!(release_1, "DMQ_RELEASE_1_BIN");
-tests_of!(release_2, "DMQ_RELEASE_2_BIN");
+tests_of!(release_1, 1);
+tests_of!(release_2, 2);
+tests_of!(release_3, 3);
 
-async fn upgrade_and_roll_back(old: &Path) -> anyhow::Result<()> {
+struct Release {
+    server: PathBuf,
+    /// Whether it supports feature level 6. Its quorum then serves Kafka.
+    has_level_6: bool,
+}
+
+impl Release {
+    fn new(number: u8) -> anyhow::Result<Self> {
+        let variable = format!("DMQ_RELEASE_{number}_BIN");
+        let path = std::env::var_os(&variable).map(PathBuf::from);
+        let missing = || format!("{variable} is not set: run `cargo xtask test upgrade`");
+        Ok(Self {
+            server: path.with_context(missing)?,
+            has_level_6: number >= 3,
+        })
+    }
+}
+
+async fn upgrade_and_roll_back(old: &Release) -> anyhow::Result<()> {
     let (mut quorum, load) = start(old).await?;
-    for server in [None, Some(old)] {
+    for server in [None, Some(&*old.server)] {
         // Restart the controller last, and let the first restarted node lead the others once.
         let controller = quorum.controller().await?;
         let [first, second] = quorum.others(controller)[..] else {
@@ -63,6 +82,9 @@ async fn upgrade_and_roll_back(old: &Path) -> anyhow::Result<()> {
         };
         restart(&mut quorum, first, server, &load).await?;
         transfer_leadership(&mut quorum, first, &load).await?;
+        if old.has_level_6 {
+            compare_kafka_logs(&mut quorum, [first, controller], &load).await?;
+        }
         transfer_leadership(&mut quorum, controller, &load).await?;
         restart(&mut quorum, second, server, &load).await?;
         restart(&mut quorum, controller, server, &load).await?;
@@ -70,19 +92,49 @@ async fn upgrade_and_roll_back(old: &Path) -> anyhow::Result<()> {
     finish(quorum, load).await
 }
 
-async fn elect_each_version(old: &Path) -> anyhow::Result<()> {
+/// Checks that two nodes serve the same records at the same offsets, including those of the ACLs,
+/// credentials and quotas that each of them has written as the controller.
+async fn compare_kafka_logs(quorum: &mut Quorum, ids: [u32; 2], load: &Load) -> anyhow::Result<()> {
+    // A node that installs a Raft snapshot in the meantime no longer has the records.
+    wait_until("both nodes serve the records", async || {
+        let mut start = LogReader::default();
+        let mut connection = quorum.kafka_connection().await?;
+        start.catch_up(&mut connection).await?;
+        let mut logs = Vec::new();
+        for id in [ids[0], ids[1], ids[0]] {
+            transfer_leadership(quorum, id, load).await?;
+            let mut connection = quorum.kafka_connection().await?;
+            connection
+                .add_user(&format!("{id}-{}", start.offset))
+                .await?;
+            let mut reader = start;
+            let fetched = reader.catch_up(&mut connection).await?;
+            if fetched.snapshot.is_some() {
+                return Ok(None);
+            }
+            logs.push(fetched.records);
+        }
+        for (earlier, later) in logs.iter().zip(&logs[1..]) {
+            assert_eq!(earlier[..], later[..earlier.len()]);
+        }
+        Ok(Some(()))
+    })
+    .await
+}
+
+async fn elect_each_version(old: &Release) -> anyhow::Result<()> {
     let (mut quorum, load) = start(old).await?;
     // Node 1 runs the minority version both times, because the lowest id campaigns first.
     restart(&mut quorum, 1, None, &load).await?;
     elect(&mut quorum, 1, &load).await?;
-    for (id, server) in [(2, None), (3, None), (1, Some(old))] {
+    for (id, server) in [(2, None), (3, None), (1, Some(&*old.server))] {
         restart(&mut quorum, id, server, &load).await?;
     }
     elect(&mut quorum, 1, &load).await?;
     finish(quorum, load).await
 }
 
-async fn exchange_snapshots(old: &Path) -> anyhow::Result<()> {
+async fn exchange_snapshots(old: &Release) -> anyhow::Result<()> {
     let (mut quorum, load) = start(old).await?;
     let controller = quorum.controller().await?;
     let upgraded = quorum.others(controller)[0];
@@ -99,28 +151,28 @@ async fn exchange_snapshots(old: &Path) -> anyhow::Result<()> {
     finish(quorum, load).await
 }
 
-async fn report_health(old: &Path) -> anyhow::Result<()> {
+async fn report_health(old: &Release) -> anyhow::Result<()> {
     let (mut quorum, load) = start(old).await?;
     restart(&mut quorum, 1, None, &load).await?;
     transfer_leadership(&mut quorum, 2, &load).await?;
     let rest = quorum.rest(1)?;
-    let health = wait_until("node 1 asks for an upgrade of the controller", async || {
+    let health = wait_until("node 1 has a verdict or asks for an upgrade", async || {
         let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
         let asks = health.problems.iter().any(|it| it.contains("upgrade it"));
-        Ok(asks.then_some(health))
+        Ok((asks || health.failures_tolerated == Some(1)).then_some(health))
     })
     .await?;
-    assert_eq!(health.status, QuorumStatus::Unknown);
-    assert_eq!(health.failures_tolerated, None);
+    assert_eq!(health.status == QuorumStatus::Unknown, !old.has_level_6);
+    assert_eq!(health.failures_tolerated.is_some(), old.has_level_6);
 
     transfer_leadership(&mut quorum, 1, &load).await?;
-    let health = wait_until("node 1 counts the older voters", async || {
+    wait_until("node 1 counts the older voters", async || {
         let health: QuorumHealth = rest.get("/quorum/health").await?.body()?;
-        Ok((health.failures_tolerated == Some(1)).then_some(health))
+        let has_version = health.members.iter().map(|it| it.version.is_some());
+        let is_expected = has_version.eq([true, old.has_level_6, old.has_level_6]);
+        Ok((is_expected && health.failures_tolerated == Some(1)).then_some(()))
     })
     .await?;
-    let has_version = health.members.iter().map(|it| it.version.is_some());
-    assert_eq!(has_version.collect::<Vec<_>>(), [true, false, false]);
     // The calls that the older release lacks are repeated every second, so they must fail quietly.
     for node in quorum.nodes() {
         let log = node.log().to_lowercase();
@@ -134,7 +186,7 @@ async fn report_health(old: &Path) -> anyhow::Result<()> {
 /// An exit code, the arguments of `dmqctl`, and a part of its output.
 type Case = (i32, &'static str, &'static str);
 
-const ON_EVERY_RELEASE: [Case; 15] = [
+const ON_EVERY_RELEASE: [Case; 11] = [
     (0, "topics create new -r 1", "created"),
     (0, "topics list", "new"),
     (0, "topics delete new", "deleted"),
@@ -144,12 +196,23 @@ const ON_EVERY_RELEASE: [Case; 15] = [
     (0, "brokers list", "101  Online"),
     (0, "brokers get 103", "103  Fenced"),
     (0, "quorum status", "node 1"),
-    (0, "quorum members", "0.1.0"),
     (0, "quorum snapshot --token-file admin.txt", "taken"),
     (0, "features get", "Level"),
+];
+
+const BELOW_LEVEL_6: [Case; 4] = [
+    (0, "quorum members", "0.1.0"),
     (1, "brokers cordon 101", "upgrade"),
     (1, "rebalance --dry-run", "upgrade"),
     (1, "acls list", "upgrade"),
+];
+
+const FROM_LEVEL_6: [Case; 5] = [
+    (0, "quorum members", "0.2.0"),
+    (0, "brokers cordon 101 --token-file admin.txt", "101"),
+    (0, "brokers uncordon 101 --token-file admin.txt", "101"),
+    (0, "rebalance --dry-run", "partition"),
+    (0, "acls list", "No ACLs found"),
 ];
 
 const FROM_LEVEL_5: [Case; 5] = [
@@ -160,7 +223,7 @@ const FROM_LEVEL_5: [Case; 5] = [
     (0, "backup file --token-file admin.txt", "SHA-256"),
 ];
 
-async fn run_dmqctl(old: &Path) -> anyhow::Result<()> {
+async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
     let (mut quorum, shell) = degraded_node(old).await?;
     let check = |&(code, arguments, part): &Case| -> anyhow::Result<()> {
         let printed = shell.exits(code, &format!("dmqctl {arguments}"))?;
@@ -168,6 +231,11 @@ async fn run_dmqctl(old: &Path) -> anyhow::Result<()> {
         Ok(())
     };
     ON_EVERY_RELEASE.iter().try_for_each(check)?;
+    if old.has_level_6 {
+        FROM_LEVEL_6.iter().try_for_each(check)?;
+    } else {
+        BELOW_LEVEL_6.iter().try_for_each(check)?;
+    }
     for (flags, expected) in [
         ("--offline", "orders:2\n"),
         ("--under-replicated --broker 101", "orders:0\norders:1\n"),
@@ -200,7 +268,7 @@ async fn run_dmqctl(old: &Path) -> anyhow::Result<()> {
 
 /// Starts one node of the old release, on which `orders:2` is offline and the other partitions are
 /// under-replicated. Its admin token file holds the unedited output of `dmq-metadata token`.
-async fn degraded_node(old: &Path) -> anyhow::Result<(Quorum, Shell)> {
+async fn degraded_node(old: &Release) -> anyhow::Result<(Quorum, Shell)> {
     let options = QuorumOptions {
         nodes: 1,
         ..QuorumOptions::default()
@@ -211,7 +279,7 @@ async fn degraded_node(old: &Path) -> anyhow::Result<(Quorum, Shell)> {
     shell.out("dmq-metadata token > admin.txt")?;
     let file = shell.dir().join("admin.txt");
     node.set("auth.admin-token-file", &file.display().to_string());
-    node.set_program(Some(old));
+    node.set_program(Some(&old.server));
     node.start()?;
     quorum.registered().await?;
     start_fake_brokers(&quorum.rest(1)?).await?;
@@ -232,18 +300,21 @@ async fn degraded_node(old: &Path) -> anyhow::Result<(Quorum, Shell)> {
     Ok((quorum, shell))
 }
 
-fn server(variable: &str) -> anyhow::Result<PathBuf> {
-    let path = std::env::var_os(variable).map(PathBuf::from);
-    path.with_context(|| format!("{variable} is not set: run `cargo xtask test upgrade`"))
-}
-
 /// Starts three nodes of the old release, under load.
-async fn start(old: &Path) -> anyhow::Result<(Quorum, Load)> {
+async fn start(old: &Release) -> anyhow::Result<(Quorum, Load)> {
     let mut quorum = Quorum::prepare_purging().await?;
     for node in quorum.nodes() {
-        node.set_program(Some(old));
+        node.set_program(Some(&old.server));
+        if old.has_level_6 {
+            node.enable_kafka()?;
+            node.set("kafka.super-users", "User:ANONYMOUS");
+        }
     }
     quorum.start_all()?;
+    if old.has_level_6 {
+        quorum.serves_kafka(&[1, 2, 3]).await?;
+        quorum.kafka_connection().await?.add_user("first").await?;
+    }
     let controller = quorum.controller().await?;
     let ports: Vec<u16> = quorum.nodes().iter().map(|node| node.rest_port).collect();
     let load = Load::start(&quorum.rest(controller)?, &ports, 4).await?;

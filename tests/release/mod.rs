@@ -1,6 +1,7 @@
 //! Access to each release's golden files, and the live responses that are compared with them.
 //! `tests/golden/README.md` describes the files.
 
+pub(crate) mod kafka;
 pub(crate) mod record;
 
 use std::path::{Path, PathBuf};
@@ -36,6 +37,12 @@ const READS_SINCE_2: [&str; 3] = [
     "/requests/a-key",
 ];
 
+/// Routes added in release 3.
+const READS_SINCE_3: [&str; 2] = [
+    "/kafka/acls?consistency=linearizable",
+    "/kafka/quotas?consistency=linearizable",
+];
+
 /// The route that returns the whole state as a list of changed rows.
 pub(crate) const SNAPSHOT: &str = "/snapshot?consistency=linearizable";
 
@@ -62,6 +69,23 @@ impl Release {
         checkout().join(format!("tests/golden/release-{}/{file}", self.0))
     }
 
+    pub(crate) fn serves_kafka(self) -> bool {
+        self >= Self(3)
+    }
+
+    /// Adds the settings that the release's quorum had.
+    pub(crate) fn configure(self, options: QuorumOptions) -> QuorumOptions {
+        // No broker sends heartbeats.
+        let options = options.with("broker.session-timeout-ms", "3600000");
+        if self.serves_kafka() {
+            options
+                .with_kafka()
+                .with("kafka.super-users", "User:ANONYMOUS")
+        } else {
+            options
+        }
+    }
+
     /// Packs the data directories in `directory`, or unpacks them there.
     pub(crate) fn tar(self, action: &str, directory: &Path) -> anyhow::Result<()> {
         let mut tar = Command::new("tar");
@@ -78,8 +102,9 @@ impl Release {
     /// path.
     pub(crate) async fn responses(self, rest: &Rest) -> anyhow::Result<Value> {
         let later = READS_SINCE_2.into_iter().filter(|_| self >= Self(2));
+        let kafka = READS_SINCE_3.into_iter().filter(|_| self.serves_kafka());
         let mut responses = Map::new();
-        for path in READS.into_iter().chain(later) {
+        for path in READS.into_iter().chain(later).chain(kafka) {
             let mut response = rest.get(path).await?.success()?.json;
             if let Some(fields) = response.as_object_mut() {
                 fields.retain(|field, _| !VOLATILE.contains(&field.as_str()));
@@ -108,15 +133,14 @@ pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) fn options(nodes: u32, database: String) -> QuorumOptions {
+pub(crate) fn options(release: Release, nodes: u32, database: String) -> QuorumOptions {
     let options = QuorumOptions {
         nodes,
         standby: 3 - nodes,
         stores: vec!["sqlite:".to_owned(), "sqlite:".to_owned(), database],
         ..QuorumOptions::default()
     };
-    // No broker sends heartbeats.
-    options.with("broker.session-timeout-ms", "3600000")
+    release.configure(options)
 }
 
 /// Creates a topic with an idempotency key. A retry returns the original response.

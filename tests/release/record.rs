@@ -5,15 +5,18 @@ use std::fs;
 use std::process::Command;
 
 use anyhow::Context as _;
+use dmq_harness::kafka::LogReader;
 use dmq_harness::local::{Postgres, Quorum, Rest, server_binary, start_fake_brokers, wait_until};
 use reqwest::Method;
 use serde_json::json;
 
+use super::kafka::{Served, write_level_6};
 use super::{NODES, Release, keyed, options, projected, run};
 
 pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
     let has_level_5 = release >= Release(2);
-    let mut quorum = Quorum::start(&options(1, server.create_database("written")?)).await?;
+    let options = options(release, 1, server.create_database("written")?);
+    let mut quorum = Quorum::start(&options).await?;
     let brokers = start_fake_brokers(&quorum.rest(1)?).await?;
     for id in [2, 3] {
         quorum.add(id).await?;
@@ -24,11 +27,21 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     if has_level_5 {
         write_level_5(&mut quorum, "in-snapshot", 105).await?;
     }
+    if release.serves_kafka() {
+        write_level_6(&mut quorum, "in-snapshot", 107).await?;
+    }
+    quorum.same_state_everywhere().await?;
     for id in NODES {
         let rest = quorum.rest(id)?;
         rest.post("/quorum/snapshots", &json!({}))
             .await?
             .success()?;
+    }
+    let mut after_snapshots = LogReader::default();
+    if release.serves_kafka() {
+        let mut connection = quorum.kafka_connection().await?;
+        after_snapshots.catch_up(&mut connection).await?;
+        write_level_6(&mut quorum, "in-log", 108).await?;
     }
     if has_level_5 {
         write_level_5(&mut quorum, "in-log", 106).await?;
@@ -39,6 +52,9 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     fs::create_dir_all(release.golden(""))?;
     let text = serde_json::to_string_pretty(&release.responses(&rest).await?)? + "\n";
     fs::write(release.golden("answers.json"), text)?;
+    if release.serves_kafka() {
+        Served::record(release, &mut quorum, after_snapshots).await?;
+    }
     projected(&mut quorum, keyed(&rest).await?.index()?).await?;
     save_files(release, &mut quorum, server).await?;
     if has_level_5 {
@@ -136,6 +152,10 @@ async fn write_level_5(quorum: &mut Quorum, name: &str, broker: u32) -> anyhow::
         (format!("users/{name}"), "controller_mutation_rate", "100"),
         ("brokers/default".to_owned(), "log.retention.ms", "3600000"),
     ] {
+        // In a cluster that serves Kafka, a password can be set only through a broker.
+        if key == "ssl.key.password" && quorum.node(1)?.kafka_port.is_some() {
+            continue;
+        }
         let (path, edits) = (
             format!("/configs/{resource}"),
             json!({ "set": { key: value } }),

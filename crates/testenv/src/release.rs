@@ -26,9 +26,15 @@ impl Release {
     };
 
     /// Feature levels 2 to 5, SQL schema 2, backups.
-    pub const NEWEST: Self = Self {
+    pub const SECOND: Self = Self {
         commit: "9d81c967e34a49cb6d46eaebc9fe3b4543dcb7bf",
         variable: "DMQ_RELEASE_2_BIN",
+    };
+
+    /// Version 0.2.0: feature level 6, SQL schema 3, the Kafka listener.
+    pub const NEWEST: Self = Self {
+        commit: "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057",
+        variable: "DMQ_RELEASE_3_BIN",
     };
 
     /// Returns the path of the release's server, building it if it is not cached.
@@ -100,6 +106,8 @@ fn build(sources: &Path, selection: &str) -> Command {
         "--config=profile.dev.debug=false",
         "--config=profile.dev.incremental=false",
     ]);
+    // The release's profile optimises some crates by name, which only these flags override.
+    build.env("RUSTFLAGS", "-Copt-level=0 -Ccodegen-units=16");
     build.current_dir(sources).env("CARGO_TARGET_DIR", &target);
     build
 }
@@ -114,7 +122,7 @@ mod tests {
         let sources = checkout.path().join("sources");
         let error = Release::NEWEST.extract(checkout.path(), &sources);
         let message = error.unwrap_err().to_string();
-        assert!(message.contains("9d81c96"), "{message}");
+        assert!(message.contains("5e58af1"), "{message}");
         assert!(message.contains("git fetch --unshallow"), "{message}");
         assert!(!sources.exists());
     }

@@ -34,6 +34,7 @@ use self::report::{Difference, Kind};
 use self::side::{Observed, Side};
 use self::state::{State, Subject};
 use super::Connection;
+use super::log_reader::describe_quorum;
 
 /// The newest `metadata.version`, which allows CIDR blocks in ACLs.
 const NEWEST_VERSION: i16 = 33;
@@ -313,7 +314,7 @@ async fn forwarded_step(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<
         12 => brokers::unregister(side, rng).await,
         13 => brokers::allocate(side, rng).await,
         _ => {
-            let response = side.send(&side::describe_quorum(), 2).await?;
+            let response = side.send(&describe_quorum(), 2).await?;
             let mut observed = Observed::new("DescribeQuorum", "valid");
             observed.error("", response.error_code);
             observed.field("", "topics", &response.topics.len());

@@ -11,7 +11,9 @@ mod controller;
 mod controllers;
 pub mod differential;
 mod distribution;
+mod log_reader;
 mod quorum;
+mod sample_data;
 mod server;
 
 pub use broker::Broker;
@@ -19,6 +21,7 @@ pub use connection::Connection;
 pub use controller::Controller;
 pub use controllers::Controllers;
 pub use distribution::Distribution;
+pub use log_reader::{Fetched, LogReader};
 pub use server::first_fault;
 
 /// The cluster ID of local quorums, and of the KRaft controller.

@@ -233,14 +233,17 @@ pub(super) const SUITES: [Suite; 24] = [
     },
     Suite {
         name: "upgrade",
-        about: "rolling upgrade and rollback between each release and this build",
+        about: "rolling upgrade and rollback between each release and this build, and the Rust API",
         needs: &[Need::Server, Need::Memory, Need::Release(Release::NEWEST)],
         long: Form {
-            needs: &[Need::Release(Release::FIRST)],
+            needs: &[
+                Need::Release(Release::FIRST),
+                Need::Release(Release::SECOND),
+            ],
             ..Form::whole(240)
         },
         short: Some(Form {
-            arguments: &["release_2::"],
+            arguments: &["release_3::", "rust_api_"],
             ..Form::whole(120)
         }),
         threads: Some(1),

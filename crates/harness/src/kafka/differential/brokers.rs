@@ -57,7 +57,7 @@ fn beat(side: &Side, id: i32) -> BrokerHeartbeatRequest {
     BrokerHeartbeatRequest::default()
         .with_broker_id(BrokerId(id))
         .with_broker_epoch(epoch(side, id))
-        .with_current_metadata_offset(side.offset - 1)
+        .with_current_metadata_offset(side.log.offset - 1)
 }
 
 pub(super) fn epoch(side: &Side, id: i32) -> i64 {

@@ -9,10 +9,11 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
 
-use super::side::{Observed, Side, describe_quorum, text};
+use super::side::{Observed, Side, text};
 use super::state::State;
 use super::{pick, pick_case};
 use crate::kafka::Connection;
+use crate::kafka::log_reader::describe_quorum;
 
 /// The connection, and one of the clients.
 pub const SUPER_USERS: &str = "User:ANONYMOUS;User:root";

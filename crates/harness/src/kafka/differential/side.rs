@@ -3,32 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ReplicaState};
-use kafka_protocol::messages::fetch_snapshot_request::{
-    PartitionSnapshot, SnapshotId, TopicSnapshot,
-};
-use kafka_protocol::messages::{
-    BrokerId, DescribeQuorumRequest, FetchRequest, FetchSnapshotRequest, TopicName,
-    describe_quorum_request,
-};
+use kafka_protocol::messages::{BrokerId, TopicName};
 use kafka_protocol::protocol::{Request, StrBytes};
-use kafka_protocol::records::{RecordBatchDecoder, RecordSet};
-use uuid::Uuid;
 
 use super::caller::Caller;
 use super::records;
 use super::state::State;
-use crate::kafka::Connection;
+use crate::kafka::{Connection, LogReader};
 use crate::wait::wait_until;
 
 /// The field under which error codes are recorded.
 pub(super) const ERROR: &str = "error";
-const METADATA_TOPIC: &str = "__cluster_metadata";
-/// The node ID under which the log is fetched.
-const OBSERVER: BrokerId = BrokerId(500);
-const BYTES_MAX: i32 = 8 << 20;
 
 /// A normalised response, without messages, IDs, epochs or any order that has no meaning.
 #[derive(Debug)]
@@ -77,9 +64,7 @@ pub(super) struct Side {
     /// If set, [`Self::send`] forwards requests for this client.
     pub(super) caller: Option<Caller>,
     pub(super) state: State,
-    /// The end of the fetched log.
-    pub(super) offset: i64,
-    last_epoch: i32,
+    pub(super) log: LogReader,
     /// The brokers whose process has exited. They send no further heartbeats.
     pub(super) stopped: BTreeSet<i32>,
     /// The requests of the current step, for the report.
@@ -92,8 +77,7 @@ impl Side {
             connection,
             caller: None,
             state: State::default(),
-            offset: 0,
-            last_epoch: 0,
+            log: LogReader::default(),
             stopped: BTreeSet::new(),
             sent: Vec::new(),
         };
@@ -134,114 +118,19 @@ impl Side {
     }
 
     async fn catch_up(&mut self) -> anyhow::Result<()> {
-        let request = describe_quorum();
-        let (epoch, end) = wait_until("the controller leads", async || {
-            let response = self.connection.send(&request, 2).await?;
-            let quorum = response
-                .topics
-                .first()
-                .and_then(|topic| topic.partitions.first());
-            let quorum = quorum.filter(|quorum| quorum.error_code == 0);
-            Ok(quorum.map(|quorum| (quorum.leader_epoch, quorum.high_watermark)))
-        })
-        .await?;
-        wait_until("the log is fetched up to the high watermark", async || {
-            if self.offset < end {
-                self.fetch(epoch).await?;
-            }
-            Ok((self.offset >= end).then_some(()))
-        })
-        .await
-    }
-
-    async fn fetch(&mut self, epoch: i32) -> anyhow::Result<()> {
-        let partition = FetchPartition::default()
-            .with_current_leader_epoch(epoch)
-            .with_fetch_offset(self.offset)
-            .with_last_fetched_epoch(self.last_epoch)
-            .with_partition_max_bytes(BYTES_MAX);
-        let topic = FetchTopic::default()
-            .with_topic_id(Uuid::from_u128(1))
-            .with_partitions(vec![partition]);
-        let request = FetchRequest::default()
-            .with_replica_state(ReplicaState::default().with_replica_id(OBSERVER))
-            .with_max_bytes(BYTES_MAX)
-            .with_topics(vec![topic]);
-        let mut response = self.connection.send(&request, 17).await?;
-        let code = response.error_code;
-        let data = response
-            .responses
-            .pop()
-            .and_then(|mut topic| topic.partitions.pop());
-        let data = data.with_context(|| format!("Fetch failed with error {code}"))?;
-        ensure!(
-            data.error_code == 0,
-            "Fetch failed with error {}",
-            data.error_code
-        );
-        if data.snapshot_id.end_offset >= 0 {
-            let id = SnapshotId::default()
-                .with_end_offset(data.snapshot_id.end_offset)
-                .with_epoch(data.snapshot_id.epoch);
-            return self.load_snapshot(epoch, id).await;
+        let fetched = self.log.catch_up(&mut self.connection).await?;
+        if fetched.snapshot.is_some() {
+            self.state = State::default();
         }
-        self.replay(RecordBatchDecoder::decode_all(
-            &mut data.records.unwrap_or_default(),
-        )?)
-    }
-
-    async fn load_snapshot(&mut self, epoch: i32, id: SnapshotId) -> anyhow::Result<()> {
-        let position = (id.end_offset, id.epoch);
-        let partition = PartitionSnapshot::default()
-            .with_current_leader_epoch(epoch)
-            .with_snapshot_id(id);
-        let topic = TopicSnapshot::default()
-            .with_name(topic_name(METADATA_TOPIC))
-            .with_partitions(vec![partition]);
-        let request = FetchSnapshotRequest::default()
-            .with_replica_id(OBSERVER)
-            .with_max_bytes(BYTES_MAX)
-            .with_topics(vec![topic]);
-        let mut response = self.connection.send(&request, 1).await?;
-        let code = response.error_code;
-        let data = response
-            .topics
-            .pop()
-            .and_then(|mut topic| topic.partitions.pop());
-        let mut data = data.with_context(|| format!("FetchSnapshot failed with error {code}"))?;
-        ensure!(
-            data.error_code == 0,
-            "FetchSnapshot failed with error {}",
-            data.error_code
-        );
-        let length = i64::try_from(data.unaligned_records.len())?;
-        ensure!(
-            length == data.size,
-            "the snapshot does not fit in one response"
-        );
-        self.state = State::default();
-        self.replay(RecordBatchDecoder::decode_all(&mut data.unaligned_records)?)?;
-        (self.offset, self.last_epoch) = position;
-        Ok(())
-    }
-
-    fn replay(&mut self, batches: Vec<RecordSet>) -> anyhow::Result<()> {
-        for record in batches.into_iter().flat_map(|batch| batch.records) {
+        let snapshot = fetched.snapshot.into_iter().flatten();
+        for record in snapshot.chain(fetched.records) {
             if let (false, Some(value)) = (record.control, &record.value) {
                 records::replay(&mut self.state, value)
                     .with_context(|| format!("failed to replay offset {}", record.offset))?;
             }
-            (self.offset, self.last_epoch) = (record.offset + 1, record.partition_leader_epoch);
         }
         Ok(())
     }
-}
-
-pub(super) fn describe_quorum() -> DescribeQuorumRequest {
-    let topic = describe_quorum_request::TopicData::default()
-        .with_topic_name(topic_name(METADATA_TOPIC))
-        .with_partitions(vec![describe_quorum_request::PartitionData::default()]);
-    DescribeQuorumRequest::default().with_topics(vec![topic])
 }
 
 pub(super) fn text(value: &str) -> StrBytes {
