@@ -106,7 +106,8 @@ async fn drain_and_rebalance_lose_no_record_and_keep_the_minimum_isr() -> anyhow
 async fn newest_broker_uses_client_certificates_and_share_groups() -> anyhow::Result<()> {
     let cluster = Cluster::new(Quorum::prepare(&single_node()).await?)?;
     let steps = async |cluster: &mut Cluster| {
-        secure::start_with_tls(cluster).await?;
+        let port = secure::start_with_tls(cluster).await?;
+        access::authorizer_on_the_broker_only(cluster, port).await?;
         secure::reject_clients_without_certificate(cluster).await?;
         secure::share_groups(cluster).await?;
         secure::newest_features(cluster).await

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use dmq_harness::local::{Quorum, QuorumOptions};
+use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
 use dmq_harness::terminal::Shell;
 use serde_json::{Value, json};
 
@@ -671,7 +671,16 @@ async fn acls_do_not_turn_the_authorizer_on_or_off_by_accident() -> anyhow::Resu
             (1, add, "kafka.super-users"),
             (0, "acls list", "No ACLs found"),
         ],
-    )
+    )?;
+    let rest = quorum.rest(1)?;
+    wait_until("the node raises an alarm", async || {
+        let alarms = &rest.get("/quorum").await?.json["alarms"];
+        Ok((*alarms == json!(["KAFKA_AUTHORIZER_OFF"])).then_some(()))
+    })
+    .await?;
+    let log = quorum.node(1)?.log();
+    assert!(log.contains("the last ACL was deleted"), "{log}");
+    Ok(())
 }
 
 #[tokio::test]

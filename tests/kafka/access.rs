@@ -79,7 +79,7 @@ pub(crate) async fn start(cluster: &mut Cluster) -> anyhow::Result<Ports> {
     Ok(ports)
 }
 
-fn secure_clients(broker: &mut Broker, port: u16) {
+pub(crate) fn secure_clients(broker: &mut Broker, port: u16) {
     let listeners = format!("PLAINTEXT://{},CLIENT://127.0.0.1:{port}", broker.address());
     broker.set("listeners", &listeners);
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -236,6 +236,49 @@ pub(crate) async fn scram_user_needs_an_acl(
     cluster.tool("AclCommand", add).await?;
     ensure!(carol_creates(cluster, ports[0], "carol-1").await?);
     cluster.in_sync("carol-1").await
+}
+
+/// Needs one node without an authorizer, and a broker that denies `mallory` everything on `port`.
+pub(crate) async fn authorizer_on_the_broker_only(
+    cluster: &mut Cluster,
+    port: u16,
+) -> anyhow::Result<()> {
+    cluster.step("a user whom only the broker denies");
+    let login = login(PLAIN, "mallory", "mallory");
+    let create = async |cluster: &mut Cluster, topic: &str| {
+        let config = command_config(cluster, &sasl("SASL_PLAINTEXT", "PLAIN", &login))?;
+        let line = format!(
+            "TopicCommand --bootstrap-server 127.0.0.1:{port} {config} --create --topic {topic} \
+             --replica-assignment 0"
+        );
+        cluster.run(&["tool", &line]).await
+    };
+    let warnings = |cluster: &mut Cluster| {
+        let log = cluster.quorum.node(1)?.log();
+        anyhow::Ok(log.matches("allowed a forwarded Kafka request").count())
+    };
+    ensure!(warnings(cluster)? == 0, "anonymous clients were reported");
+    create(cluster, "unchecked").await?;
+    let has_alarm = async |cluster: &mut Cluster| {
+        let status = cluster.rest().await?.get("/quorum").await?.json;
+        let log = cluster.quorum.node(1)?.log();
+        Ok(status["alarms"] == json!(["KAFKA_AUTHORIZER_OFF"])
+            && log.contains("User:mallory")
+            && log.contains("`kafka.super-users`"))
+    };
+    cluster.until("the alarm is raised", has_alarm).await?;
+
+    let node = cluster.quorum.node(1)?;
+    node.stop().await?;
+    node.set("kafka.acknowledge-authorizer-off", "true");
+    node.start()?;
+    node.wait_until_ready().await?;
+    let before = warnings(cluster)?;
+    create(cluster, "acknowledged").await?;
+    ensure!(warnings(cluster)? == before, "the setting has no effect");
+    let status = cluster.rest().await?.get("/quorum").await?.json;
+    ensure!(status["alarms"] == json!([]), "{status}");
+    Ok(())
 }
 
 pub(crate) async fn forwarded_requests(cluster: &mut Cluster, ports: Ports) -> anyhow::Result<()> {

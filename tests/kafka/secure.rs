@@ -4,9 +4,10 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use dmq_harness::local::page_blocks;
+use dmq_harness::local::{free_port, page_blocks};
 use kafka_protocol::messages::ApiVersionsRequest;
 
+use crate::access;
 use crate::cluster::Cluster;
 
 /// Creates the certificates with the functions from the security guide.
@@ -26,7 +27,8 @@ pub(crate) fn make_certificates(dir: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(crate) async fn start_with_tls(cluster: &mut Cluster) -> anyhow::Result<()> {
+/// Returns the port on which users log in on the broker.
+pub(crate) async fn start_with_tls(cluster: &mut Cluster) -> anyhow::Result<u16> {
     let dir = cluster.quorum.dir();
     make_certificates(&dir)?;
     let path = |file: &str| dir.join(file).display().to_string();
@@ -40,7 +42,9 @@ pub(crate) async fn start_with_tls(cluster: &mut Cluster) -> anyhow::Result<()> 
 
     cluster.add_single_broker()?;
     let broker = &mut cluster.brokers[0];
-    let protocols = "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT";
+    let port = free_port()?;
+    access::secure_clients(broker, port);
+    let protocols = "CONTROLLER:SSL,CLIENT:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT";
     broker.set("listener.security.protocol.map", protocols);
     for (store, file) in [("keystore", "client.store"), ("truststore", "ca.pem")] {
         let prefix = format!("listener.name.controller.ssl.{store}");
@@ -49,7 +53,8 @@ pub(crate) async fn start_with_tls(cluster: &mut Cluster) -> anyhow::Result<()> 
     }
     cluster.start_brokers().await?;
     cluster.create("jobs", "0,0").await?;
-    cluster.run(&["produce", "jobs", "a b c d"]).await.map(drop)
+    cluster.run(&["produce", "jobs", "a b c d"]).await?;
+    Ok(port)
 }
 
 /// Returns the arguments that make a tool use TLS to the controller, with further properties.

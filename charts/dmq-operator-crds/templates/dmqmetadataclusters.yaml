@@ -711,13 +711,13 @@ spec:
                 additionalProperties:
                   maxLength: 256
                   type: string
-                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools. Changing them triggers a rolling restart."
+                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off. Changing them triggers a rolling restart."
                 maxProperties: 16
                 type: object
                 x-kubernetes-validations:
-                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor and kafka.broker-thread-pools; the operator manages all other keys
+                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools and kafka.acknowledge-authorizer-off; the operator manages all other keys
                   reason: FieldValueInvalid
-                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'log.format', 'log.level', 'server.page'])
+                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'log.format', 'log.level', 'server.page'])
                 - message: broker.session-timeout-ms must be a number from 100 to 3600000
                   reason: FieldValueInvalid
                   rule: "!('broker.session-timeout-ms' in self) || (self['broker.session-timeout-ms'].matches('^[0-9]{1,13}$') && int(self['broker.session-timeout-ms']) >= 100 && int(self['broker.session-timeout-ms']) <= 3600000)"
@@ -742,6 +742,9 @@ spec:
                 - message: server.page must be true or false
                   reason: FieldValueInvalid
                   rule: "!('server.page' in self) || self['server.page'] in ['true', 'false']"
+                - message: kafka.acknowledge-authorizer-off must be true or false
+                  reason: FieldValueInvalid
+                  rule: "!('kafka.acknowledge-authorizer-off' in self) || self['kafka.acknowledge-authorizer-off'] in ['true', 'false']"
                 - message: log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug
                   reason: FieldValueInvalid
                   rule: "!('log.level' in self) || self['log.level'].matches('^([a-z0-9_:]+=)?(off|error|warn|info|debug|trace)(,([a-z0-9_:]+=)?(off|error|warn|info|debug|trace))*$')"

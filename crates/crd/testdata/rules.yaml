@@ -253,7 +253,7 @@
 
 # --- config
 - at: spec.config
-  says: "config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor and kafka.broker-thread-pools; the operator manages all other keys"
+  says: "config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools and kafka.acknowledge-authorizer-off; the operator manages all other keys"
   bad: [{config: {server.port: "80"}}, {config: {log-level: info}}]
   good: [{config: {log.level: info, log.format: json}}, {config: {}}]
 - at: spec.config
@@ -288,6 +288,10 @@
   says: "server.page must be true or false"
   bad: [{config: {server.page: "off"}}]
   good: [{config: {server.page: "false"}}]
+- at: spec.config
+  says: "kafka.acknowledge-authorizer-off must be true or false"
+  bad: [{config: {kafka.acknowledge-authorizer-off: "yes"}}]
+  good: [{config: {kafka.acknowledge-authorizer-off: "true"}}]
 - at: spec.config
   says: "log.level must be off, error, warn, info, debug or trace, or a list such as info,dmq_raft=debug"
   bad: [{config: {log.level: loud}}, {config: {log.level: "info,"}}, {config: {log.level: INFO}}]

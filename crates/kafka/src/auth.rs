@@ -6,10 +6,11 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
-use dmq_metadata::kafka::{AclOperation, CLUSTER_RESOURCE, ResourceType};
+use dmq_metadata::kafka::{Acl, AclOperation, CLUSTER_RESOURCE, ResourceType};
 use dmq_metadata::{Image, Principal};
 use kafka_protocol::ResponseError;
 
@@ -29,6 +30,9 @@ pub struct Policy {
     pub super_users: Vec<String>,
     /// Whether everyone may use a resource that no ACL applies to.
     pub allow_if_no_acl: bool,
+    /// Whether an administrator has accepted that every client may do everything while the
+    /// authorizer is off.
+    pub may_be_off: bool,
 }
 
 /// The sender of a request.
@@ -39,13 +43,15 @@ pub struct Client {
     pub address: IpAddr,
 }
 
-/// Why a request was denied or rejected. Responses often have no room for this.
+/// Why a request was denied, rejected or not checked. Responses often have no room for this.
 #[derive(Clone, Copy, Debug)]
 pub enum Notice<'a> {
     /// The client lacks a right on the named resource.
     Denied(AclOperation, ResourceType, &'a str),
     /// The request is invalid.
     Rejected { request: &'a str, reason: &'a str },
+    /// A broker forwarded a request for this principal while the authorizer is off.
+    Unchecked(&'a str),
 }
 
 /// Receives notices, so that the node can log them.
@@ -80,7 +86,22 @@ impl Policy {
     /// Whether requests are checked. One ACL is enough, so that a node that lacks its settings
     /// denies requests instead of ignoring the ACLs.
     pub fn is_enabled(&self, image: &Image) -> bool {
-        !self.super_users.is_empty() || self.allow_if_no_acl || image.has_acls()
+        self.is_always_enabled() || image.has_acls()
+    }
+
+    /// Returns what [`Self::is_enabled`] will once these ACLs are deleted.
+    pub fn is_enabled_without(&self, deleted: &[Acl], image: &Image) -> bool {
+        let deleted: BTreeSet<&Acl> = deleted.iter().collect();
+        self.is_always_enabled() || image.acls().any(|acl| !deleted.contains(&acl))
+    }
+
+    /// Whether the authorizer is off, and no administrator has accepted that.
+    pub fn is_off_unacknowledged(&self, image: &Image) -> bool {
+        !self.may_be_off && !self.is_enabled(image)
+    }
+
+    fn is_always_enabled(&self) -> bool {
+        !self.super_users.is_empty() || self.allow_if_no_acl
     }
 }
 
@@ -130,6 +151,23 @@ impl<'a> Access<'a> {
     /// Whether a request can be denied.
     pub(crate) fn is_restricted(&self) -> bool {
         self.0.is_some() && self.is_enabled()
+    }
+
+    /// Whether deleting these ACLs would leave the authorizer off without an acknowledgement.
+    pub(crate) fn is_opened_by_deleting(&self, acls: &[Acl]) -> bool {
+        self.0.is_some_and(|own| {
+            !own.policy.may_be_off && !own.policy.is_enabled_without(acls, own.image)
+        })
+    }
+
+    /// Reports a forwarded request that nothing authorises although its client has logged in.
+    /// `None` is a client that only a custom principal builder can decode.
+    pub(crate) fn report_if_unchecked(&self, forwarded: Option<&Client>) {
+        let principal = forwarded.map_or("unknown", |client| &client.principal);
+        let is_open = |own: Subject<'_>| own.policy.is_off_unacknowledged(own.image);
+        if principal != ANONYMOUS && self.0.is_some_and(is_open) {
+            self.report(Notice::Unchecked(abbreviated(principal)));
+        }
     }
 
     /// Returns the access of another client, under the same rules.

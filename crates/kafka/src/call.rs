@@ -102,6 +102,7 @@ impl Call {
             return Ok(());
         };
         FORWARDING.check(connection)?;
+        connection.report_if_unchecked(client.as_ref().ok());
         match client {
             // Without an authorizer, a broker may encode principals in any way.
             Err(failure) if connection.is_restricted() => {

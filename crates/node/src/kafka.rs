@@ -41,6 +41,8 @@ pub(crate) struct Kafka {
 struct Applied {
     log: MetadataLog,
     view: Arc<View>,
+    /// Whether an ACL has existed since the node started.
+    had_acls: bool,
 }
 
 impl Kafka {
@@ -50,6 +52,7 @@ impl Kafka {
             applied: RwLock::new(Applied {
                 log: MetadataLog::new(&view.image, view.last.term, records_max),
                 view: Arc::new(view.clone()),
+                had_acls: view.image.has_acls(),
             }),
             applies: watch::Sender::new(()),
             positions: Mutex::default(),
@@ -61,6 +64,19 @@ impl Kafka {
 
     pub(crate) fn policy(&self) -> &Policy {
         &self.policy
+    }
+
+    /// Returns why the authorizer should be on, if it is off and nobody has accepted that.
+    pub(crate) fn missing_authorizer(&self) -> Option<&'static str> {
+        let has_unchecked = self.denials.has_unchecked();
+        let applied = self.applied();
+        if !self.policy.is_off_unacknowledged(&applied.view.image) {
+            None
+        } else if applied.had_acls {
+            Some("the last ACL was deleted")
+        } else {
+            has_unchecked.then_some("brokers forward the requests of users that have logged in")
+        }
     }
 
     /// Records the applier's output, and wakes the fetches that are waiting for it.
@@ -78,6 +94,7 @@ impl Kafka {
         } else {
             applied.log.restart(&view.image, view.last.term);
         }
+        applied.had_acls |= view.image.has_acls();
         // Free the old view after releasing the lock.
         let _old_view = std::mem::replace(&mut applied.view, Arc::new(view.clone()));
         drop(applied);

@@ -22,6 +22,7 @@ pub const SPEC_CONFIG: &[Setting] = &[
     SERVER_PAGE,
     KAFKA_INITIAL_REPLICATION_FACTOR,
     KAFKA_BROKER_THREAD_POOLS,
+    KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF,
 ];
 
 /// Returns the prefixes of the settings' environment variables, such as `SERVER` for `server.port`.
@@ -190,6 +191,9 @@ settings! {
          User:CN=broker;User:alice; turns the authorizer on";
     KAFKA_ALLOW_IF_NO_ACL = "kafka.allow-everyone-if-no-acl-found", OneOf(&["true", "false"]), "false",
         "Allow every principal to use a resource that has no ACLs; turns the authorizer on";
+    KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF = "kafka.acknowledge-authorizer-off", OneOf(&["true", "false"]), "false",
+        "Accept that every Kafka client may send any admin request while the authorizer is off; \
+         prevents the KAFKA_AUTHORIZER_OFF alarm";
     KAFKA_SASL_MECHANISMS = "kafka.sasl-mechanisms", Text, "",
         "Comma-separated list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; if set, clients without \
          a certificate must use one of them; requires kafka.super-users";

@@ -109,6 +109,9 @@ pub(crate) fn delete_acls(
 ) -> Plan<DeleteAclsResponse> {
     let resolved = require_authorizer(context).and_then(|()| resolve(&request, context.image));
     match resolved {
+        Ok((acls, _)) if context.access.is_opened_by_deleting(&acls) => {
+            Plan::ready(request.refuse(version, &last_acl()))
+        }
         Ok((acls, filters)) => DELETIONS.plan(acls, move |results| {
             let filters = filters.into_iter().map(|matches| deleted(matches, results));
             DeleteAclsResponse::default().with_filter_results(filters.collect())
@@ -163,6 +166,15 @@ fn require_authorizer(context: &Context<'_>) -> Result<(), Failure> {
     }
     let message = "the authorizer is disabled; add the brokers' principals to kafka.super-users";
     Err(Failure::new(ResponseError::SecurityDisabled, message))
+}
+
+/// The response has no room for a warning, and only REST could turn the authorizer on again.
+fn last_acl() -> Failure {
+    invalid_request(
+        "deleting the last ACL would turn the controllers' authorizer off and let every client do \
+         everything; first add the brokers' principals to kafka.super-users on every node, or set \
+         kafka.acknowledge-authorizer-off",
+    )
 }
 
 fn parse(creation: &AclCreation, image: &Image) -> Result<Acl, Failure> {

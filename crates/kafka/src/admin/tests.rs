@@ -79,7 +79,7 @@ impl Cluster {
             topics: Cell::new(100),
             policy: Policy {
                 super_users: vec![ANONYMOUS.to_owned()],
-                allow_if_no_acl: false,
+                ..Policy::default()
             },
         };
         cluster.accept(Command::SetFeatureLevel(FeatureLevel::MAX));

@@ -141,6 +141,7 @@ fn authorizer_agrees_with_a_scan_of_all_acls() {
             let policy = Policy {
                 super_users: Vec::from_iter(rng.once_in(4).then(|| "User:a".to_owned())),
                 allow_if_no_acl: rng.once_in(2),
+                may_be_off: rng.once_in(2),
             };
             let client = Client {
                 principal: pick(rng, &PRINCIPALS).to_owned(),
@@ -169,6 +170,7 @@ fn authorizer_is_turned_on_by_a_super_user_by_allow_if_no_acl_or_by_an_acl() {
     let policy = |super_users: &[&str], allow_if_no_acl| Policy {
         super_users: super_users.iter().copied().map(str::to_owned).collect(),
         allow_if_no_acl,
+        may_be_off: false,
     };
     let client = client("User:a");
     for (policy, image, expected) in [

@@ -4,9 +4,10 @@ use dmq_kafka::auth::Policy;
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
-    AUTH_FILE, ID_MAX, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS,
-    KAFKA_INITIAL_REPLICATION_FACTOR, KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE,
-    KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    AUTH_FILE, ID_MAX, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST,
+    KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS, KAFKA_INITIAL_REPLICATION_FACTOR,
+    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
+    KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -89,6 +90,7 @@ pub(super) fn read(
         policy: Policy {
             super_users: super_users(values)?,
             allow_if_no_acl: values.flag(KAFKA_ALLOW_IF_NO_ACL)?,
+            may_be_off: values.flag(KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF)?,
         },
     };
     if !config.sasl_mechanisms.is_empty() && config.policy.super_users.is_empty() {

@@ -28,7 +28,7 @@ const LEVEL: FeatureLevel = FeatureLevel::DATA_PROTECTION;
 /// Runs forever, on every node. `id_base` is `None` if this node has no listener. Such a node never
 /// enables Kafka, but it still maintains the voters when it leads.
 pub(crate) async fn run(handle: Handle, id_base: Option<u32>, driver: Sender<DriverInput>) {
-    let mut raised: [Option<String>; 2] = Default::default();
+    let mut raised: [Option<String>; 3] = Default::default();
     loop {
         let (delay, rejection) = match reconcile(&handle, id_base).await {
             Ok(delay) => (delay, None),
@@ -144,7 +144,7 @@ pub(crate) fn held_brokers(handle: &Handle) -> Vec<HeldBroker> {
 }
 
 /// Returns the details of each alarm, or `None` for one that is clear.
-fn alarms(handle: &Handle, rejection: Option<&Rejection>) -> [(AlarmKind, Option<String>); 2] {
+fn alarms(handle: &Handle, rejection: Option<&Rejection>) -> [(AlarmKind, Option<String>); 3] {
     let (status, view) = (handle.status(), handle.view());
     let held = held_alarm(&held_brokers(handle), |offset| {
         view.image.is_lost_offset(offset)
@@ -153,10 +153,23 @@ fn alarms(handle: &Handle, rejection: Option<&Rejection>) -> [(AlarmKind, Option
         let kafka = handle.kafka().filter(|_| status.ready)?;
         super_user_alarm(kafka.policy(), view.image.has_acls())
     });
+    let kafka = handle.kafka().filter(|_| status.ready);
+    let missing = kafka.and_then(|kafka| kafka.missing_authorizer());
     [
+        (AlarmKind::KafkaAuthorizerOff, missing.map(authorizer_alarm)),
         (AlarmKind::KafkaBrokersHeld, held),
         (AlarmKind::KafkaListener, listener),
     ]
+}
+
+/// The text names no principal, because clients choose their names.
+fn authorizer_alarm(cause: &str) -> String {
+    format!(
+        "{cause}, and this node's Kafka authorizer is off, so every client of a broker may delete \
+         topics and change passwords, whatever the broker's own authorizer denies; add the \
+         brokers' and administrators' principals to `kafka.super-users` on every node, or accept \
+         this with `kafka.acknowledge-authorizer-off: true`"
+    )
 }
 
 /// Explains why brokers are held, and what releasing them would delete.

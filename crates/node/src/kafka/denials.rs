@@ -1,4 +1,5 @@
-//! Logs why Kafka requests were denied or rejected, without letting a client flood the log.
+//! Logs why Kafka requests were denied, rejected or not checked, without letting a client flood the
+//! log.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
@@ -19,12 +20,23 @@ pub(super) struct DenialLog(Mutex<Logged>);
 struct Logged {
     since: Option<Instant>,
     lines: BTreeSet<String>,
+    /// Outlasts the interval.
+    has_unchecked: bool,
+}
+
+impl DenialLog {
+    /// Whether a broker has forwarded a user's request while the authorizer was off.
+    pub(super) fn has_unchecked(&self) -> bool {
+        let logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        logged.has_unchecked
+    }
 }
 
 impl Audit for DenialLog {
     fn record(&self, client: &Client, notice: Notice<'_>) {
         let line = || format!("{} {} {notice:?}", client.recorded_as(), client.address);
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        logged.has_unchecked |= matches!(notice, Notice::Unchecked(_));
         if !logged.is_due(line, Instant::now()) {
             return;
         }
@@ -43,6 +55,12 @@ impl Audit for DenialLog {
             Notice::Rejected { request, reason } => {
                 tracing::warn!(principal, %host, request, reason, "rejected a Kafka request");
             }
+            Notice::Unchecked(forwarded_for) => tracing::warn!(
+                principal,
+                %host,
+                forwarded_for,
+                "allowed a forwarded Kafka request, because the authorizer is off"
+            ),
         }
     }
 }

@@ -40,6 +40,8 @@ pub enum AlarmKind {
     StateBudget,
     /// The latest snapshot is missing or corrupt, and is being replaced.
     SnapshotDamaged,
+    /// The Kafka cluster has users, but nothing authorises their admin requests.
+    KafkaAuthorizerOff,
     /// A new Kafka broker would reject a dynamic config, and then ignore all of them.
     KafkaBrokerConfigs,
     /// Kafka brokers have seen metadata that the quorum no longer has.
@@ -66,6 +68,7 @@ impl AlarmKind {
             Self::SnapshotFailed => "SNAPSHOT_FAILED",
             Self::StateBudget => "STATE_BUDGET",
             Self::SnapshotDamaged => "SNAPSHOT_DAMAGED",
+            Self::KafkaAuthorizerOff => "KAFKA_AUTHORIZER_OFF",
             Self::KafkaBrokerConfigs => "KAFKA_BROKER_CONFIGS",
             Self::KafkaBrokersHeld => "KAFKA_BROKERS_HELD",
             Self::KafkaListener => "KAFKA_LISTENER",

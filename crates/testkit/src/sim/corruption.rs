@@ -132,6 +132,7 @@ impl World {
             | AlarmKind::UnknownEntry
             | AlarmKind::ReloadFailed
             | AlarmKind::StateBudget
+            | AlarmKind::KafkaAuthorizerOff
             | AlarmKind::KafkaBrokerConfigs
             | AlarmKind::KafkaBrokersHeld
             | AlarmKind::KafkaListener

@@ -211,6 +211,42 @@ fn acl_requests_fail_while_the_authorizer_is_disabled() {
 }
 
 #[test]
+fn last_acl_is_deleted_only_if_the_authorizer_stays_on_or_may_be_off() {
+    let mut cluster = Cluster::new();
+    cluster.create_acls(vec![acl(LITERAL, "a"), acl(LITERAL, "b")]);
+    let client = Client::anonymous(Ipv4Addr::LOCALHOST.into());
+    let policy = |allow_if_no_acl, may_be_off| Policy {
+        super_users: Vec::new(),
+        allow_if_no_acl,
+        may_be_off,
+    };
+    for (policy, names, is_deleted) in [
+        (policy(false, false), &[None][..], false),
+        (policy(false, false), &[Some("a"), Some("b")], false),
+        (policy(false, false), &[Some("a"), Some("a")], true),
+        (policy(true, false), &[None], true),
+        (policy(false, true), &[None], true),
+        (cluster.policy.clone(), &[None], true),
+    ] {
+        let filters = names.iter().map(|name| filter(ANY, *name));
+        let request = DeleteAclsRequest::default().with_filters(filters.collect());
+        cluster.with_context(|context| {
+            let access = Access::new(&policy, context.image, &client, &());
+            let context = &Context { access, ..*context };
+            let plan = admin::delete_acls(request, 3, context);
+            let case = format!("{policy:?} {names:?}");
+            assert_eq!(plan.commands.len(), usize::from(is_deleted), "{case}");
+            if !is_deleted {
+                let result = &(plan.respond)(context, Vec::new()).filter_results[0];
+                assert_eq!(error(result.error_code), INVALID, "{case}");
+                let message = result.error_message.as_deref().unwrap();
+                assert!(message.contains("kafka.super-users"), "{message}");
+            }
+        });
+    }
+}
+
+#[test]
 fn describe_acls_follows_kafkas_filter_rules() {
     let mut cluster = Cluster::new();
     let literal = ["*", "a", "ab"].map(|name| acl(LITERAL, name));

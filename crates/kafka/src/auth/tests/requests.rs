@@ -10,7 +10,7 @@ use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
 use super::{acl, client, with_acls};
 use crate::api::{APIS, Api};
-use crate::auth::{Access, Audit, Client, Notice, Policy};
+use crate::auth::{ANONYMOUS, Access, Audit, Client, Notice, Policy};
 use crate::frame::tests::{Controller, create_topics, decode, encode, header, unframed};
 use crate::shape::tests::random_body;
 use crate::{Body, Context, Failure, Request};
@@ -55,15 +55,22 @@ fn needed(api: &Api) -> Option<(AclOperation, bool)> {
     })
 }
 
-/// The principal and operation of each denial.
 #[derive(Default)]
-struct Denials(RefCell<Vec<(String, AclOperation)>>);
+struct Notices {
+    /// The principal and operation of each denial.
+    denials: RefCell<Vec<(String, AclOperation)>>,
+    unchecked: RefCell<Vec<String>>,
+}
 
-impl Audit for Denials {
+impl Audit for Notices {
     fn record(&self, client: &Client, notice: Notice<'_>) {
-        if let Notice::Denied(operation, ..) = notice {
-            let denial = (client.principal.clone(), operation);
-            self.0.borrow_mut().push(denial);
+        match notice {
+            Notice::Denied(operation, ..) => {
+                let denial = (client.principal.clone(), operation);
+                self.denials.borrow_mut().push(denial);
+            }
+            Notice::Unchecked(principal) => self.unchecked.borrow_mut().push(principal.to_owned()),
+            Notice::Rejected { .. } => {}
         }
     }
 }
@@ -71,13 +78,18 @@ impl Audit for Denials {
 struct Sent {
     commands: usize,
     denials: Vec<(String, AclOperation)>,
+    unchecked: Vec<String>,
     /// The response to a call, as if its commands had timed out.
     frame: Option<Bytes>,
 }
 
 fn send(controller: &Controller, connection: &str, frame: Bytes) -> Sent {
-    let (policy, client, denials) = (Policy::default(), client(connection), Denials::default());
-    let access = Access::new(&policy, &controller.image, &client, &denials);
+    send_under(&Policy::default(), controller, connection, frame)
+}
+
+fn send_under(policy: &Policy, controller: &Controller, connection: &str, frame: Bytes) -> Sent {
+    let (client, notices) = (client(connection), Notices::default());
+    let access = Access::new(policy, &controller.image, &client, &notices);
     let request = Request::decode(frame).unwrap();
     let (commands, frame) = if let Body::Call(call) = &request.body {
         controller.with_context(|context| {
@@ -94,7 +106,8 @@ fn send(controller: &Controller, connection: &str, frame: Bytes) -> Sent {
     };
     Sent {
         commands,
-        denials: denials.0.into_inner(),
+        denials: notices.denials.into_inner(),
+        unchecked: notices.unchecked.into_inner(),
         frame,
     }
 }
@@ -231,5 +244,33 @@ fn forwarded_request_is_checked_with_the_address_in_the_envelope() {
         let frame = encode(&envelope(ALLOWED, encode(&create_topics(), 7)), 0);
         let sent = send(&with_acls(vec![create, forward]), BROKER, frame);
         assert_eq!(sent.commands, commands, "{host}");
+    }
+}
+
+#[test]
+fn named_client_is_reported_while_the_authorizer_is_off_unacknowledged() {
+    let (secured, open) = (cluster(AclOperation::Create), Controller::new());
+    let unchecked = |controller: &Controller, may_be_off, frame| {
+        let policy = Policy {
+            may_be_off,
+            ..Policy::default()
+        };
+        send_under(&policy, controller, BROKER, frame).unchecked
+    };
+    for api in APIS.iter().filter(|api| api.is_forwardable) {
+        let request = random_frames(api).swap_remove(0);
+        let from = |principal| encode(&envelope(principal, request.clone()), 0);
+        assert_eq!(unchecked(&open, false, from(DENIED)), [DENIED]);
+        let undecodable = envelope(DENIED, request.clone()).with_request_principal(None);
+        let undecodable = encode(&undecodable, 0);
+        assert_eq!(unchecked(&open, false, undecodable), ["unknown"]);
+        for silent in [
+            unchecked(&open, false, from(ANONYMOUS)),
+            unchecked(&open, false, request.clone()),
+            unchecked(&open, true, from(DENIED)),
+            unchecked(&secured, false, from(DENIED)),
+        ] {
+            assert!(silent.is_empty(), "{}: {silent:?}", api.name);
+        }
     }
 }

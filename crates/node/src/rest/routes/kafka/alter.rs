@@ -1,6 +1,6 @@
 //! Routes that change Kafka's ACLs and client quotas.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 
 use axum::extract::State;
@@ -53,7 +53,8 @@ pub(super) async fn alter_acls(
     let policy = handle.kafka().map(|kafka| kafka.policy().clone());
     let policy = policy.unwrap_or_default();
     check_creations(&alter.create, &policy, &view.image)?;
-    let authorizer_enabled = is_authorizer_enabled_after(&alter, &policy, &view.image);
+    let authorizer_enabled =
+        !alter.create.is_empty() || policy.is_enabled_without(&alter.delete, &view.image);
     let show = |reply: &Reply| match reply {
         Reply::KafkaUpdated(changed) => Some(AlterAclsResponse {
             changed: *changed,
@@ -152,14 +153,6 @@ fn could_lock_out_brokers(acls: &[Acl], policy: &Policy, image: &Image) -> bool 
             && !image.acls().any(|acl| is_on_cluster(&acl))
     };
     policy.super_users.is_empty() && (!image.has_acls() || closes_cluster())
-}
-
-/// Returns what [`Policy::is_enabled`] will once the change has been applied.
-fn is_authorizer_enabled_after(alter: &AlterAcls, policy: &Policy, image: &Image) -> bool {
-    let deleted: BTreeSet<&Acl> = alter.delete.iter().collect();
-    *policy != Policy::default()
-        || !alter.create.is_empty()
-        || image.acls().any(|acl| !deleted.contains(&acl))
 }
 
 fn parse_quotas(body: &AlterQuotasRequest) -> Result<QuotaUpdate, ApiError> {
