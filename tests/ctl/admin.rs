@@ -651,6 +651,32 @@ async fn acls_are_added_listed_and_removed() -> anyhow::Result<()> {
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
+async fn acl_lists_are_split_or_rejected() -> anyhow::Result<()> {
+    let (_quorum, shell) = kafka_quorum(Some("User:broker")).await?;
+    let lists = "--deny-principal User:eve,User:CN=a,OU=b --topic a,b";
+    check(
+        &shell,
+        &[
+            (0, &format!("acls add {lists}"), "Added 4"),
+            (
+                2,
+                "acls add --deny-principal User:eve --group a,b",
+                "repeat the flag",
+            ),
+        ],
+    )?;
+    assert_eq!(
+        rows(
+            &shell,
+            "acls list --topic b --principal User:CN=a,OU=b,User:ann"
+        )?,
+        ["TOPIC LITERAL b User:CN=a,OU=b * ALL DENY"]
+    );
+    check(&shell, &[(0, &format!("acls remove {lists}"), "Removed 4")])
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
 async fn acls_do_not_turn_the_authorizer_on_or_off_by_accident() -> anyhow::Result<()> {
     let (mut quorum, shell) = kafka_quorum(Some("User:broker")).await?;
     let add = "acls add --allow-principal User:ann --cluster";

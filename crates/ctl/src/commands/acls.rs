@@ -1,6 +1,7 @@
 //! The `acls` subcommand, for Kafka's ACLs.
 
 mod entries;
+mod lists;
 mod resources;
 
 use anyhow::ensure;
@@ -8,6 +9,7 @@ use clap::Subcommand;
 use dmq_api::rest::kafka::{AlterAclsRequest, KafkaAcl, KafkaAclList};
 
 use self::entries::Entries;
+use self::lists::Names;
 use self::resources::Resources;
 use crate::connect::{Connection, Freshness};
 use crate::output::{Format, counted, note};
@@ -20,8 +22,8 @@ pub(crate) enum Command {
         #[command(flatten)]
         resources: Resources,
         /// Show only the ACLs of this principal, such as User:alice. May be repeated.
-        #[arg(long)]
-        principal: Vec<String>,
+        #[arg(long, value_parser = lists::principals)]
+        principal: Vec<Names>,
     },
     /// Add Kafka ACLs. The first one requires kafka.super-users on the nodes.
     Add(Change),
@@ -55,8 +57,9 @@ impl Command {
             } => {
                 let is_selected = resources.filter();
                 let acls = read(connection, Freshness::AsRequested, |acl| {
-                    let is_theirs = |name: &String| name.trim() == acl.principal;
-                    is_selected(acl) && (principal.is_empty() || principal.iter().any(is_theirs))
+                    let is_theirs = |name: &str| name == acl.principal;
+                    is_selected(acl)
+                        && (principal.is_empty() || lists::all(&principal).any(is_theirs))
                 });
                 show(&acls.await?, format)
             }

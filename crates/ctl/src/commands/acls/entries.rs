@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use anyhow::{Context as _, bail, ensure};
 use dmq_api::rest::kafka::KafkaAcl;
 
+use super::lists::{self, Names};
 use super::resources::{CLUSTER, Resource, Resources};
 
 /// The operations that Kafka checks on each type of resource. `ALL` is valid everywhere.
@@ -30,17 +31,19 @@ const OPERATIONS: [(&str, &str); 6] = [
 #[derive(clap::Args)]
 pub(super) struct Entries {
     /// A principal to allow, such as User:alice or `User:*`. May be repeated.
-    #[arg(long, value_name = "PRINCIPAL")]
-    allow_principal: Vec<String>,
+    #[arg(long, value_name = "PRINCIPAL", value_parser = lists::principals)]
+    allow_principal: Vec<Names>,
     /// A principal to deny. May be repeated.
-    #[arg(long, value_name = "PRINCIPAL")]
-    deny_principal: Vec<String>,
+    #[arg(long, value_name = "PRINCIPAL", value_parser = lists::principals)]
+    deny_principal: Vec<Names>,
     /// An address from which the principals are allowed [default: *]. May be repeated.
     #[arg(long, value_name = "ADDRESS", requires = "allow_principal")]
-    allow_host: Vec<String>,
+    #[arg(value_parser = lists::split)]
+    allow_host: Vec<Names>,
     /// An address from which the principals are denied [default: *]. May be repeated.
     #[arg(long, value_name = "ADDRESS", requires = "deny_principal")]
-    deny_host: Vec<String>,
+    #[arg(value_parser = lists::split)]
+    deny_host: Vec<Names>,
     /// An operation, such as read, write or describe-configs [default: all]. May be repeated.
     #[arg(long, value_parser = operation, value_delimiter = ',')]
     #[arg(conflicts_with_all = ["producer", "consumer"])]
@@ -168,12 +171,11 @@ impl Entries {
             ("ALLOW", &self.allow_principal, &self.allow_host),
             ("DENY", &self.deny_principal, &self.deny_host),
         ] {
-            let mut hosts: Vec<&str> = hosts.iter().map(String::as_str).map(str::trim).collect();
+            let mut hosts: Vec<&str> = lists::all(hosts).collect();
             if hosts.is_empty() {
                 hosts.push("*");
             }
-            for principal in principals {
-                let principal = principal.trim();
+            for principal in lists::all(principals) {
                 subjects.extend(hosts.iter().map(|host| (permission, principal, *host)));
             }
         }
@@ -210,6 +212,12 @@ fn check_right(resource: Resource<'_>, operation: &str) -> anyhow::Result<()> {
         "no topic matches {name}, because * is a wildcard only as a whole literal name; for a \
          prefix, omit the * and add --resource-pattern-type prefixed"
     );
+    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-*".contains(letter);
+    ensure!(
+        kind != "TOPIC" || name.chars().all(is_legal),
+        "no topic matches {name}, because topic names contain only letters, digits, `.`, `_` and \
+         `-`; separate several topics with commas"
+    );
     Ok(())
 }
 
@@ -220,6 +228,9 @@ fn check_principal(principal: &str) -> anyhow::Result<()> {
             bail!("the type of principal {principal} is case-sensitive; write User:{name}")
         }
         Some((_, "")) => bail!("principal {principal} has no name"),
+        Some((_, name)) if name.contains(" User:") || name.contains(",User:") => {
+            bail!("principal {principal} is a list; separate its principals with commas")
+        }
         Some(_) => Ok(()),
     }
 }
@@ -288,6 +299,7 @@ mod tests {
             ("user:a --topic t", "write User:a"),
             ("User: --topic t", "no name"),
             ("User:a --topic t*", "prefixed"),
+            ("User:a --topic t;u", "with commas"),
             ("User:a --topic * --pattern prefixed", "wildcard"),
             ("User:a --topic t --pattern match", "literal or prefixed"),
             ("User:a --group g --operation write", "no operation WRITE"),
@@ -331,5 +343,21 @@ mod tests {
             let selected: Vec<String> = selected.map(summary).collect();
             assert_eq!(selected.join(","), expected, "{flags}");
         }
+    }
+
+    #[test]
+    fn lists_mean_the_same_as_repeated_flags() {
+        let lists = "--deny-principal User:eve,User:CN=a,OU=b --deny-host 10.0.0.1,10.0.0.2 \
+                     --topic a,b";
+        let repeated = "--deny-principal User:eve --deny-principal User:CN=a,OU=b --deny-host \
+                        10.0.0.1 --deny-host 10.0.0.2 --topic a --topic b";
+        let acls = added(lists).unwrap();
+        assert_eq!((acls.len(), &acls), (8, &added(repeated).unwrap()));
+        let line = parse(lists);
+        assert!(
+            acls.iter()
+                .all(line.entries.to_remove(&line.resources).unwrap())
+        );
+        assert!(acls.iter().all(line.resources.filter()));
     }
 }

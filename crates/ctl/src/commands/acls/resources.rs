@@ -3,26 +3,28 @@
 use clap::ValueEnum;
 use dmq_api::rest::kafka::KafkaAcl;
 
+use super::lists::{self, Names};
+
 #[derive(clap::Args)]
 pub(crate) struct Resources {
     /// A topic, or `*` for all. May be repeated.
-    #[arg(long, value_name = "NAME")]
-    topic: Vec<String>,
+    #[arg(long, value_name = "NAME", value_parser = lists::split)]
+    topic: Vec<Names>,
     /// A group, or `*` for all. May be repeated.
-    #[arg(long, value_name = "NAME")]
-    group: Vec<String>,
+    #[arg(long, value_name = "NAME", value_parser = lists::single)]
+    group: Vec<Names>,
     /// The cluster.
     #[arg(long)]
     cluster: bool,
     /// A transactional ID, or `*` for all. May be repeated.
-    #[arg(long, value_name = "ID")]
-    transactional_id: Vec<String>,
+    #[arg(long, value_name = "ID", value_parser = lists::single)]
+    transactional_id: Vec<Names>,
     /// A delegation token, or `*` for all. May be repeated.
-    #[arg(long, value_name = "ID")]
-    delegation_token: Vec<String>,
+    #[arg(long, value_name = "ID", value_parser = lists::split)]
+    delegation_token: Vec<Names>,
     /// The owner of delegation tokens. May be repeated.
-    #[arg(long, value_name = "PRINCIPAL")]
-    user_principal: Vec<String>,
+    #[arg(long, value_name = "PRINCIPAL", value_parser = lists::principals)]
+    user_principal: Vec<Names>,
     /// How resource names are matched [default: literal].
     #[arg(long, value_name = "TYPE", alias = "pattern", ignore_case = true)]
     resource_pattern_type: Option<Pattern>,
@@ -65,9 +67,9 @@ impl Resources {
             ("DELEGATION_TOKEN", &self.delegation_token),
             ("USER", &self.user_principal),
         ] {
-            all.extend(names.iter().map(|name| Resource {
+            all.extend(lists::all(names).map(|name| Resource {
                 kind,
-                name: name.trim(),
+                name,
                 pattern,
             }));
         }
