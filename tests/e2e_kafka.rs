@@ -11,7 +11,7 @@ mod pods;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kube::{Namespace, Operator, Quorum, get, kubectl, until};
-use dmq_operator::certificates::text;
+use dmq_operator::certificates::value;
 use k8s_openapi::api::core::v1::Secret;
 use pods::Cluster;
 use serde_json::{Value, json};
@@ -236,8 +236,8 @@ fn patch(quorum: &Quorum, spec: &Value) -> anyhow::Result<()> {
 
 fn secret(quorum: &Quorum, name: &str, key: &str) -> anyhow::Result<String> {
     let secret: Secret = serde_json::from_value(get(&["secret", name, "-n", quorum.namespace()])?)?;
-    let value = text(&secret, key).map_err(anyhow::Error::msg)?;
-    Ok(value.to_owned())
+    let bytes = value(&secret, key).map_err(anyhow::Error::msg)?;
+    Ok(String::from_utf8(bytes.to_vec())?)
 }
 
 /// Returns the directory ID of the pod's member if it is a voter.

@@ -10,10 +10,10 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use dmq_api::client::{http_builder, trusting};
 use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, start_s3, until};
-use dmq_operator::certificates::{authority_of, bundle, issue, new_authority, text};
+use dmq_operator::certificates::{authority_of, bundle, issue, new_authority, value};
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::jiff::Timestamp;
 use reqwest::Method;
@@ -400,10 +400,9 @@ impl Scenario {
     }
 
     fn text(&self, name: &str, key: &str) -> anyhow::Result<String> {
-        Ok(text(&self.secret(name)?, key)
-            .ok()
-            .context("no such key")?
-            .to_owned())
+        let secret = self.secret(name)?;
+        let bytes = value(&secret, key).map_err(anyhow::Error::msg)?;
+        Ok(String::from_utf8(bytes.to_vec())?)
     }
 
     /// Returns the security settings that `meta-0` has loaded.

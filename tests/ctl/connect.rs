@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use dmq_harness::local::{Process, Quorum, QuorumOptions, free_port};
+use dmq_harness::local::{Process, Quorum, QuorumOptions, free_port, wait_until};
 use dmq_harness::terminal::Shell;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -157,7 +157,9 @@ openssl ec -in ops.key -aes128 -passout pass:secret -out legacy.key
 openssl x509 -in ops.pem -outform DER -out ops.der
 (printf '\xef\xbb\xbf'; openssl x509 -in ops.pem -text; cat ops.key) | sed 's/^/  /; s/$/\r/' > both.pem
 dmq-metadata token > printed.txt
-dmq-metadata token > admin.txt
+(printf '# J\xf6rg\n---\nAdmin tokens\n#old\n'; dmq-metadata token; echo short) > admin.txt
+(echo '# Windows'; cat printed.txt) | iconv -t UTF-16 > wide.txt
+for file in node.pem node.key; do sed 's/^/    /' $file > indented-$file; done
 dmq-metadata token --token-file token > hash.txt
 hashes=$(awk '/^hash:/ { printf "\"%s\",", $2 }' printed.txt hash.txt)
 echo "accounts: [{name: ops, role: admin, certificates: [ops.example], tokens: [${hashes%,}]}]" > accounts.yaml
@@ -177,8 +179,11 @@ pub(super) async fn secure_node() -> anyhow::Result<(Quorum, Shell, String)> {
     let path = |file: &str| shell.dir().join(file).display().to_string();
     for port in ["server", "management"] {
         node.set(&format!("tls.{port}.mode"), "permissive");
-        node.set(&format!("tls.{port}.certificate-file"), &path("node.pem"));
-        node.set(&format!("tls.{port}.key-file"), &path("node.key"));
+        node.set(
+            &format!("tls.{port}.certificate-file"),
+            &path("indented-node.pem"),
+        );
+        node.set(&format!("tls.{port}.key-file"), &path("indented-node.key"));
         node.set(&format!("tls.{port}.ca-file"), &path("ca.pem"));
     }
     node.set("management.port", &management.to_string());
@@ -208,6 +213,7 @@ async fn certificates_and_tokens_are_accepted_by_both_tools() -> anyhow::Result<
             "--token-file token",
             "--token-file printed.txt",
             "--token-file admin.txt",
+            "--token-file wide.txt",
         ] {
             shell.out(&format!("{backup} --ca-file ca.pem {flags}"))?;
         }
@@ -242,6 +248,48 @@ async fn certificates_and_tokens_are_accepted_by_both_tools() -> anyhow::Result<
         &["already exists"],
     );
     assert_eq!(shell.out("cat token")?, token);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn comments_and_revoked_tokens_grant_nothing() -> anyhow::Result<()> {
+    let (mut quorum, shell, _) = secure_node().await?;
+    let list = "dmqctl topics list --ca-file ca.pem";
+    for line in [
+        "'#old'",
+        "old",
+        "---",
+        "'Admin tokens'",
+        "$(grep -a ^hash admin.txt)",
+    ] {
+        let denied = shell.exits(1, &format!("DMQ_TOKEN={line} {list}"))?;
+        has(&denied, &["UNAUTHENTICATED"]);
+    }
+    let log = wait_until("the node warns about its token file", async || {
+        let log = quorum.node(1)?.log();
+        Ok(log.contains("line 7 has fewer").then_some(log))
+    });
+    has(&log.await?, &["line 3 is ignored"]);
+
+    shell.out(
+        "cp admin.txt revoked.txt
+         echo \"contexts: {a: {urls: $DMQ_URL, caFile: ~/ca.pem, tokenFile: ~/token}}\" |
+           iconv -t UTF-16 > contexts.yaml
+         HOME=$PWD dmqctl topics list --context a
+         sed -i 's/^/# /' admin.txt
+         printf 'accounts:\n- name: ops\n  role: admin\n  tokens:\n  # - old\n' > accounts.yaml",
+    )?;
+    for restarts in [false, true] {
+        if restarts {
+            quorum.node(1)?.kill()?;
+            quorum.node(1)?.start()?;
+        }
+        for file in ["token", "revoked.txt"] {
+            let line = format!("{list} --token-file {file}");
+            wait_for_output(&shell, &line, &["UNAUTHENTICATED"]).await?;
+        }
+    }
     Ok(())
 }
 

@@ -10,9 +10,12 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
+use crate::files::{text, yaml};
+
 /// Maximum file size in bytes.
 pub const FILE_BYTES_MAX: u32 = 1 << 20;
 const HASH_PREFIX: &str = "sha256:";
+const LAYOUT: &str = "accounts: [{name, role, broker, tokens: [...], certificates: [...]}]";
 /// Principal names reserved for internal use.
 const RESERVED: [&str; 3] = ["admin", "anonymous", "controller"];
 
@@ -47,6 +50,7 @@ pub struct Account {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct File {
+    #[serde(default, deserialize_with = "yaml::list")]
     accounts: Vec<Entry>,
 }
 
@@ -59,9 +63,9 @@ struct Entry {
     /// have left it blank by mistake.
     #[serde(default, deserialize_with = "broker")]
     broker: Option<u32>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "yaml::list")]
     tokens: Vec<String>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "yaml::list")]
     certificates: Vec<String>,
 }
 
@@ -70,6 +74,13 @@ fn broker<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::
     let text = Value::deserialize(deserializer)?.to_string();
     let number = text.trim_matches(['"', ' ']).parse::<u32>();
     number.map(Some).map_err(D::Error::custom)
+}
+
+impl Account {
+    /// Whether a client can authenticate as this account. Removing all credentials disables it.
+    pub fn has_credentials(&self) -> bool {
+        !self.hashes.is_empty() || !self.certificates.is_empty()
+    }
 }
 
 impl Role {
@@ -109,7 +120,8 @@ pub fn generated_token(line: &str) -> Option<&str> {
     is_generated.then_some(token)
 }
 
-/// Serialises accounts in the `auth.file` format.
+/// Serialises accounts in the `auth.file` format. Omits those without credentials, because nodes
+/// before 0.3.0 would reject the file and keep accepting the revoked tokens.
 pub fn write(accounts: &[Account]) -> String {
     let entry = |account: &Account| {
         let hashes = account.hashes.iter();
@@ -123,7 +135,8 @@ pub fn write(accounts: &[Account]) -> String {
         }
         entry
     };
-    let entries: Vec<Value> = accounts.iter().map(entry).collect();
+    let usable = accounts.iter().filter(|account| account.has_credentials());
+    let entries: Vec<Value> = usable.map(entry).collect();
     json!({"accounts": entries}).to_string()
 }
 
@@ -136,20 +149,13 @@ pub fn parse(content: &[u8]) -> Result<Vec<Account>, String> {
     if content.len() > FILE_BYTES_MAX as usize {
         return Err(format!("the file is larger than {FILE_BYTES_MAX} bytes"));
     }
-    let text = std::str::from_utf8(content)
-        .ok()
-        .filter(|text| !text.contains('\0'));
-    let text = text.ok_or("the file is UTF-16 or binary; save it as UTF-8")?;
-    let text = text.trim_start_matches('\u{feff}');
-    // The parser's error message quotes the offending line, which may contain a token.
-    let file: File = serde_yaml::from_str(text).map_err(|error| {
-        let line = error.location().map_or(0, |location| location.line());
-        format!(
-            "line {line} is invalid; expected `accounts: [{{name, role, broker, tokens: [...], \
-             certificates: [...]}}]`"
-        )
-    })?;
-    let accounts: Result<Vec<Account>, String> = file.accounts.iter().map(account).collect();
+    // An editor that is saving the file empties it first, which must not lock everyone out.
+    if text::normalize(content)?.trim_ascii().is_empty() {
+        return Err(format!("the file is empty; expected `{LAYOUT}`"));
+    }
+    let file: Option<File> = yaml::parse_secret(content, LAYOUT)?;
+    let entries = file.map(|file| file.accounts).unwrap_or_default();
+    let accounts: Result<Vec<Account>, String> = entries.iter().map(account).collect();
     let accounts = accounts?;
     check_distinct(&accounts)?;
     Ok(accounts)
@@ -212,11 +218,6 @@ fn account(entry: &Entry) -> Result<Account, String> {
              certificate's subject alternative names"
         )));
     }
-    if entry.tokens.is_empty() && certificates.is_empty() {
-        return Err(invalid(
-            "`tokens` or `certificates` is required; generate a token with `dmq-metadata token`",
-        ));
-    }
     let hashes = hashes.ok_or_else(|| {
         invalid(
             "each entry in `tokens` must be `sha256:` followed by 64 hex digits; generate a \
@@ -252,7 +253,7 @@ fn is_certificate_name(name: &str) -> bool {
         && (name.contains(':') || !name.contains('='))
 }
 
-fn parse_hash(text: &str) -> Option<[u8; 32]> {
+pub(crate) fn parse_hash(text: &str) -> Option<[u8; 32]> {
     let digits = text.trim().to_ascii_lowercase();
     let mut hash = [0; 32];
     hex::decode_to_slice(digits.strip_prefix(HASH_PREFIX)?, &mut hash).ok()?;
@@ -302,10 +303,6 @@ mod tests {
                 "generate a token with `dmq-metadata token`",
             ),
             (
-                "{name: a, role: writer, tokens: []}".to_owned(),
-                "generate a token with `dmq-metadata token`",
-            ),
-            (
                 "{name: a, role: writer, token: t0ken}".to_owned(),
                 "accounts: [{name",
             ),
@@ -332,7 +329,7 @@ mod tests {
             assert!(error.contains(words), "{error}");
             assert!(!error.contains("t0ken"), "{error}");
         }
-        assert!(parse(b"a\0c\0").unwrap_err().contains("UTF-16"));
+        assert!(parse(b" \n").unwrap_err().contains("is empty"));
     }
 
     #[test]
@@ -344,5 +341,24 @@ mod tests {
         let accounts = read(&entries).unwrap();
         assert_eq!(accounts[1].certificates, ["b.example"]);
         assert_eq!(parse(write(&accounts).as_bytes()).unwrap(), accounts);
+    }
+
+    #[test]
+    fn credentials_can_be_revoked_by_commenting_them_out() {
+        let hash = hash("t0ken");
+        for credentials in [
+            format!("tokens:\n  # - {hash}"),
+            format!("tokens:\n  - # {hash}"),
+            format!("tokens: # [{hash}]"),
+            format!("# tokens: [{hash}]"),
+            "tokens: []\n  certificates:\n  # - shop.example".to_owned(),
+        ] {
+            let accounts = read(&format!("name: a\n  role: admin\n  {credentials}")).unwrap();
+            assert!(!accounts[0].has_credentials(), "{credentials}");
+            assert_eq!(write(&accounts), r#"{"accounts":[]}"#);
+        }
+        for file in ["accounts:\n# - name: a", "# accounts:\n# - name: a"] {
+            assert_eq!(parse(file.as_bytes()), Ok(Vec::new()), "{file}");
+        }
     }
 }

@@ -62,7 +62,7 @@ fn values(schema: &mut Schema) {
                 key.rule(),
             ),
             // `bounded_map` already limits the string length.
-            Kind::Text | Kind::Nodes => continue,
+            Kind::Text | Kind::List(_) | Kind::Nodes => continue,
         };
         let expression = format!("!('{key}' in self) || {test}");
         let message = format!("{key} must be {must}");

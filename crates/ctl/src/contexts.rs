@@ -1,18 +1,23 @@
 //! The contexts file, and the precedence of flags, environment variables and contexts.
 
+mod edit;
+
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf, absolute};
 use std::{env, fs};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, anyhow, ensure};
 use clap::Subcommand;
 use dmq_api::client::TlsFlags;
-use serde::{Deserialize, Serialize};
+use dmq_api::files::path::resolve;
+use dmq_api::files::tokens::TokenFile;
+use dmq_api::files::{text, yaml};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::connect::{Access, normalize_url};
 use crate::options::Target;
-use crate::output::{Format, line, note};
+use crate::output::{Format, line};
 use crate::table::Table;
 
 /// Reaches node 1 of `dmq-metadata dev`, or the local node when run inside a pod.
@@ -39,17 +44,28 @@ pub(crate) enum Command {
     },
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct File {
     current: Option<String>,
+    #[serde(deserialize_with = "contexts")]
     contexts: BTreeMap<String, Context>,
 }
 
+/// Accepts a key without a value, which remains when everything below it is commented out.
+fn contexts<'de, D: Deserializer<'de>>(given: D) -> Result<BTreeMap<String, Context>, D::Error> {
+    let all = Option::<BTreeMap<String, Option<Context>>>::deserialize(given)?;
+    let all = all.into_iter().flatten();
+    Ok(all
+        .map(|(name, context)| (name, context.unwrap_or_default()))
+        .collect())
+}
+
 /// Stores only the paths of the token and the key, so the contexts file holds no secrets.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct Context {
+    #[serde(default, deserialize_with = "yaml::list")]
     urls: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     token_file: Option<PathBuf>,
@@ -113,7 +129,7 @@ impl Command {
                 format!("context {name} deleted")
             }
         };
-        let path = path().context("cannot locate the contexts file; set HOME or DMQCTL_CONFIG")?;
+        let path = path()?.context("cannot locate the contexts file; set HOME or DMQCTL_CONFIG")?;
         file.write(&path)
             .with_context(|| format!("cannot write {}", path.display()))?;
         line(&done)
@@ -122,16 +138,30 @@ impl Command {
 
 impl File {
     fn read() -> anyhow::Result<Self> {
-        let Some(path) = path() else {
+        let Some(path) = path()? else {
             return Ok(Self::default());
         };
-        let text = match fs::read_to_string(&path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Self::default()),
-            text => text.with_context(|| format!("cannot read {}", path.display()))?,
-        };
-        let file: Option<Self> = serde_yaml::from_str(text.trim_start_matches('\u{feff}'))
-            .with_context(|| format!("cannot parse {}", path.display()))?;
+        let file = contents(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        Self::parse(&file).with_context(|| format!("cannot parse {}", path.display()))
+    }
+
+    fn parse(file: &[u8]) -> anyhow::Result<Self> {
+        let file: Option<Self> = yaml::parse(file).map_err(anyhow::Error::msg)?;
         Ok(file.unwrap_or_default())
+    }
+
+    /// Serialises the contexts, with the comments of the file that they replace.
+    fn replacing(&self, file: &[u8]) -> anyhow::Result<Vec<u8>> {
+        let old = serde_json::to_value(Self::parse(file)?)?;
+        let new = serde_json::to_value(self)?;
+        let file = text::normalize(file).map_err(anyhow::Error::msg)?;
+        let attempts = [
+            edit::update(&file, &old, &new)?,
+            edit::rewrite(&file, &new)?,
+        ];
+        let is_right = |edited: &Vec<u8>| Self::parse(edited).is_ok_and(|parsed| parsed == *self);
+        let edited = attempts.into_iter().find(is_right);
+        edited.context("its comments cannot be kept; edit the file yourself")
     }
 
     fn write(&self, path: &Path) -> anyhow::Result<()> {
@@ -140,7 +170,7 @@ impl File {
         let directory = path.parent().context("the path has no parent directory")?;
         fs::create_dir_all(directory)?;
         let mut part = tempfile::NamedTempFile::new_in(directory)?;
-        part.write_all(serde_yaml::to_string(self)?.as_bytes())?;
+        part.write_all(&self.replacing(&contents(&path)?)?)?;
         part.as_file().sync_all()?;
         part.persist(&path)?;
         Ok(())
@@ -175,7 +205,7 @@ impl File {
 impl Context {
     fn at(urls: &str) -> Self {
         Self {
-            urls: urls.split(',').map(str::to_owned).collect(),
+            urls: vec![urls.to_owned()],
             ..Self::default()
         }
     }
@@ -191,7 +221,7 @@ impl Context {
             (&mut self.key_file, &target.key_file),
         ] {
             if let Some(file) = flag {
-                *own = Some(absolute(file)?);
+                *own = Some(absolute(expand(file)?)?);
             }
         }
         Ok(())
@@ -206,8 +236,9 @@ impl Context {
     }
 
     fn normalized_urls(&self) -> anyhow::Result<Vec<String>> {
-        let given = self.urls.iter().filter(|url| !url.trim().is_empty());
+        let given = self.urls.iter().flat_map(|urls| urls.split(','));
         let urls = given
+            .filter(|url| !url.trim().is_empty())
             .map(|url| normalize_url(url, self.tls().is_set()))
             .collect::<anyhow::Result<Vec<_>>>()?;
         ensure!(
@@ -218,26 +249,117 @@ impl Context {
     }
 }
 
-fn path() -> Option<PathBuf> {
+fn path() -> anyhow::Result<Option<PathBuf>> {
     let directory = || variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")? + "/.config"));
-    variable("DMQCTL_CONFIG")
-        .or_else(|| Some(directory()? + "/dmq/contexts.yaml"))
-        .map(PathBuf::from)
+    let path = variable("DMQCTL_CONFIG").or_else(|| Some(directory()? + "/dmq/contexts.yaml"));
+    path.map(|path| expand(path.as_ref())).transpose()
 }
 
-/// Reads the token from the first line that is neither blank nor a comment. The line is sent whole,
-/// because any line of a node's admin token file is a token.
-fn token(file: &Path) -> anyhow::Result<String> {
-    let name = file.display();
-    let text = fs::read_to_string(file).with_context(|| format!("cannot read {name}"))?;
-    let mut lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
-    let line = lines.find(|line| !line.is_empty() && !line.starts_with('#'));
-    let line = line.with_context(|| format!("{name} contains no token"))?;
-    if line.starts_with("hash:  sha256:") {
-        note(&format!(
-            "warning: {name} contains the hash of a token, which belongs in auth.file. Pass the \
-             file with the token itself."
-        ));
+fn expand(path: &Path) -> anyhow::Result<PathBuf> {
+    resolve(path).map_err(|reason| anyhow!("{}: {reason}", path.display()))
+}
+
+/// Reads the contexts file, which is empty until the first context is saved.
+fn contents(path: &Path) -> std::io::Result<Vec<u8>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
+        read => read,
     }
-    Ok(line.to_owned())
+}
+
+fn token(file: &Path) -> anyhow::Result<String> {
+    let token = TokenFile::read(file).and_then(|file| file.first());
+    token.map_err(|reason| anyhow!("cannot read {}: {reason}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const FILE: &str = "\
+# My quorums
+---
+current: dev  # for now
+
+contexts:
+    # Careful!
+    prod:
+        urls:
+        - meta-1:8080 # Zurich
+        # - meta-2:8080
+        tokenFile: ~/token
+    'dev': {urls: localhost} # laptop
+# The end
+";
+
+    fn changed(file: &[u8], change: impl FnOnce(&mut File)) -> Vec<u8> {
+        let mut parsed = File::parse(file).unwrap();
+        change(&mut parsed);
+        let written = parsed.replacing(file).unwrap();
+        assert_eq!(File::parse(&written).unwrap(), parsed);
+        written
+    }
+
+    #[test]
+    fn switching_changes_only_the_current_name() {
+        let switch = |file: &mut File| file.current = Some("prod".to_owned());
+        for ending in ["\n", "\r\n"] {
+            let latin1 = |text: &str| {
+                let text = format!(" J?rg\n{text}").replace('\n', ending);
+                let bytes = text.bytes().map(|it| if it == b'?' { 0xf6 } else { it });
+                std::iter::once(b'#').chain(bytes).collect::<Vec<u8>>()
+            };
+            let expected = FILE.replace("current: dev", "current: prod");
+            assert_eq!(changed(&latin1(FILE), switch), latin1(&expected));
+        }
+    }
+
+    #[test]
+    fn deleting_removes_only_the_context() {
+        let written = changed(FILE.as_bytes(), |file| drop(file.contexts.remove("dev")));
+        let expected = FILE.replace("    'dev': {urls: localhost} # laptop\n", "");
+        assert_eq!(String::from_utf8(written).unwrap(), expected);
+    }
+
+    #[test]
+    fn keys_may_be_left_without_a_value() {
+        for file in ["", "# none", "current:\ncontexts:\n#  a: {urls: [b]}"] {
+            assert_eq!(File::parse(file.as_bytes()).unwrap(), File::default());
+        }
+        let file = File::parse(b"contexts:\n  a:\n  b:\n    urls:\n    # - c").unwrap();
+        for name in ["a", "b"] {
+            assert_eq!(file.get(name).unwrap(), Context::default());
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_changes_keep_the_values_and_the_comments(
+            file in prop::sample::select(&[
+                FILE,
+                "# JSON\n{\"contexts\": {\"prod\": {\"urls\": [\"a\"]}}} # flow",
+                "contexts:\n  prod: &all # shared\n    urls: [a]\n  dev: *all # alias",
+                "contexts: # none yet",
+                "# Mac\rcurrent: dev\rcontexts: {}\r",
+            ][..]),
+            changes in prop::collection::vec((any::<bool>(), "prod|dev|1|no|[a-z: #']{1,3}"), 1..4),
+        ) {
+            let mut written = file.as_bytes().to_vec();
+            for (is_switch, name) in changes {
+                written = changed(&written, |file| {
+                    if is_switch {
+                        file.current = Some(name);
+                    } else {
+                        file.contexts.entry(name).or_default().urls.push("b:1".to_owned());
+                    }
+                });
+            }
+            let written = String::from_utf8(written).unwrap();
+            for comment in file.split(['\n', '\r']).filter_map(|line| line.split_once('#')) {
+                prop_assert!(written.contains(&format!("#{}", comment.1)), "{written}");
+            }
+        }
+    }
 }

@@ -102,7 +102,7 @@ fn quorum_size(text: &str) -> Result<u32, String> {
 /// Parses a path and expands `~`, which shells leave alone in `--flag=~/path`.
 fn path() -> impl TypedValueParser<Value = PathBuf> {
     PathBufValueParser::new().try_map(|path| match path.to_str() {
-        Some(text) => crate::config::expand(text),
+        Some(text) => dmq_api::files::path::expand(text),
         None => Ok(path),
     })
 }

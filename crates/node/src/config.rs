@@ -12,7 +12,6 @@ mod load;
 mod memory;
 mod memory_limit;
 mod node_id;
-mod paths;
 mod sources;
 mod tls;
 mod validate;
@@ -35,7 +34,6 @@ pub use identity::{IdentityConfig, RestoreConfig};
 pub use kafka::{KafkaConfig, KafkaEndpoint};
 pub use load::{load, of_text};
 pub use memory::MemoryConfig;
-pub use paths::expand;
 pub use sources::Sources;
 pub(crate) use values::is_host;
 

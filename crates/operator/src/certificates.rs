@@ -149,21 +149,23 @@ pub fn authorities(secret: &Secret) -> Result<Authorities, String> {
 /// Parses the certificates under `key`. Fails if there are none.
 pub fn certificates(secret: &Secret, key: &str) -> Result<Vec<CertificateDer<'static>>, String> {
     let read: Result<Vec<_>, _> =
-        CertificateDer::pem_slice_iter(&clean_pem(text(secret, key)?.as_bytes())).collect();
+        CertificateDer::pem_slice_iter(pem_text(secret, key)?.as_bytes()).collect();
     // Discard the parser's error, which quotes a line that may be part of a private key.
     let read = read.ok().filter(|all| !all.is_empty());
     read.ok_or_else(|| format!("{key} must contain PEM certificates (-----BEGIN CERTIFICATE-----)"))
 }
 
-/// Returns the value of `key` as text, without any leading byte order mark.
-pub fn text<'a>(secret: &'a Secret, key: &str) -> Result<&'a str, String> {
+/// Returns the value of `key`.
+pub fn value<'a>(secret: &'a Secret, key: &str) -> Result<&'a [u8], String> {
     let value = secret.data.as_ref().and_then(|data| data.get(key));
-    let value = value.ok_or_else(|| format!("missing key {key}"))?;
-    let text = std::str::from_utf8(&value.0)
-        .ok()
-        .filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| format!("{key} must be UTF-8 text"))?;
-    Ok(text.trim_start_matches('\u{feff}'))
+    Ok(&value.ok_or_else(|| format!("missing key {key}"))?.0)
+}
+
+/// Returns the PEM file under `key`, repaired so that nodes of any release can read a copy.
+pub fn pem_text(secret: &Secret, key: &str) -> Result<String, String> {
+    let text = String::from_utf8(clean_pem(value(secret, key)?)).ok();
+    text.filter(|text| !text.contains('\0'))
+        .ok_or_else(|| format!("{key} is binary, such as DER or PKCS#12; convert it to PEM"))
 }
 
 /// Encodes certificates as a PEM bundle.
@@ -216,7 +218,7 @@ pub(crate) fn verify_host(leaf: &CertificateDer<'_>, host: &str) -> Result<(), r
 /// Returns a Secret's certificate chain after checking that the private key matches the leaf.
 fn chain_with_key(secret: &Secret) -> Result<Vec<CertificateDer<'static>>, String> {
     let chain = certificates(secret, key::CERTIFICATE)?;
-    let key = PrivateKeyDer::from_pem_slice(text(secret, key::PRIVATE_KEY)?.as_bytes());
+    let key = PrivateKeyDer::from_pem_slice(pem_text(secret, key::PRIVATE_KEY)?.as_bytes());
     let key = key.map_err(|_| "tls.key must be an unencrypted PEM private key")?;
     match diagnosis::check_pair(&chain, &key) {
         Ok(()) => Ok(chain),

@@ -29,8 +29,21 @@ pub enum Kind {
     Sizes,
     /// Any non-empty string.
     Text,
+    /// Strings with this separator. In YAML, they may also be a list.
+    List(char),
     /// A list of `{id, host, port}`. Flags and environment variables use YAML flow syntax.
     Nodes,
+}
+
+impl Kind {
+    /// Returns the character between the items, if the value is a list of strings.
+    pub fn separator(self) -> Option<char> {
+        match self {
+            Self::List(separator) => Some(separator),
+            Self::LogFilter | Self::Sizes => Some(','),
+            Self::Number(..) | Self::OneOf(_) | Self::Text | Self::Nodes => None,
+        }
+    }
 }
 
 impl Setting {
@@ -60,6 +73,9 @@ impl Setting {
             Kind::OneOf(words) => words.join(" or "),
             Kind::LogFilter => log_filter::RULE.to_owned(),
             Kind::Sizes => "a list such as num.io.threads=32,num.replica.fetchers=4".to_owned(),
+            Kind::List(separator) => {
+                format!("a list of strings, or one string with `{separator}` between them")
+            }
             Kind::Text | Kind::Nodes => "a non-empty string".to_owned(),
         }
     }
@@ -94,7 +110,7 @@ impl Setting {
             Kind::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Kind::LogFilter => log_filter::parse(text, &log_filter::NODE_MODULES).is_some(),
             Kind::Sizes => self.sizes(text).is_some(),
-            Kind::Text | Kind::Nodes => !text.trim().is_empty(),
+            Kind::Text | Kind::List(_) | Kind::Nodes => !text.trim().is_empty(),
         }
     }
 

@@ -1,7 +1,7 @@
 //! The table of all node settings. It drives configuration parsing and `--help`, and the
 //! configuration reference and the CRD's validation rules are generated from it.
 
-use crate::setting::Kind::{LogFilter, Nodes, Number, OneOf, Sizes, Text};
+use crate::setting::Kind::{List, LogFilter, Nodes, Number, OneOf, Sizes, Text};
 use crate::setting::Setting;
 
 /// Largest valid node ID.
@@ -186,7 +186,7 @@ settings! {
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",
         "Number of recent metadata records kept in memory; a broker that is further behind gets \
          a snapshot; the default is reduced on nodes with little memory";
-    KAFKA_SUPER_USERS = "kafka.super-users", Text, "",
+    KAFKA_SUPER_USERS = "kafka.super-users", List(';'), "",
         "Principals that ACLs do not restrict, separated by semicolons, such as \
          User:CN=broker;User:alice; turns the authorizer on";
     KAFKA_ALLOW_IF_NO_ACL = "kafka.allow-everyone-if-no-acl-found", OneOf(&["true", "false"]), "false",
@@ -194,7 +194,7 @@ settings! {
     KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF = "kafka.acknowledge-authorizer-off", OneOf(&["true", "false"]), "false",
         "Accept that every Kafka client may send any admin request while the authorizer is off; \
          prevents the KAFKA_AUTHORIZER_OFF alarm";
-    KAFKA_SASL_MECHANISMS = "kafka.sasl-mechanisms", Text, "",
+    KAFKA_SASL_MECHANISMS = "kafka.sasl-mechanisms", List(','), "",
         "Comma-separated list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; if set, clients without \
          a certificate must use one of them; requires kafka.super-users";
     COMPAT_DMQ_JAVA = "compat.dmq-java", OneOf(&["true", "false"]), "false",
@@ -206,8 +206,8 @@ settings! {
         "YAML file with the usernames, passwords and roles for the Java client; read on every \
          login";
     ADMIN_TOKEN_FILE = "auth.admin-token-file", Text, "",
-        "File containing the bearer token for admin routes; if unset, they accept only loopback \
-         clients";
+        "File with the bearer tokens for admin routes, one per line; if unset, they accept only \
+         loopback clients";
     AUTH_FILE = "auth.file", Text, "",
         "YAML file with the REST API accounts and their roles, token hashes and certificate \
          names; reloaded on change; if unset, all non-admin routes are open to any client";

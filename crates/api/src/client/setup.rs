@@ -10,6 +10,7 @@ use rustls::{ClientConfig, RootCertStore};
 
 use super::{ClientError, tls};
 use crate::certificates::{PairError, check_pair, describe};
+use crate::files::path::resolve;
 use crate::rest::PREFIX;
 use crate::rest::security::clean_pem;
 
@@ -109,21 +110,16 @@ impl<'a> Pem<'a> {
         let text = Vec::new();
         let mut pem = Self { flag, path, text };
         let mut bytes = Vec::new();
-        let length = File::open(path)
+        let length = File::open(resolve(path).map_err(|error| pem.unusable(error))?)
             .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
             .map_err(|error| pem.unusable(error))?;
         if length as u64 > FILE_BYTES_MAX {
             return Err(pem.unusable("the file is larger than 4 MiB, so it is not a PEM file"));
         }
-        if bytes.contains(&0) {
-            return Err(pem.unusable(
-                "the file is UTF-16 or binary, such as DER or PKCS#12; convert it to PEM in UTF-8",
-            ));
-        }
-        // Text that was copied from a YAML file is indented.
-        for line in clean_pem(&bytes).split(|byte| *byte == b'\n') {
-            pem.text.extend_from_slice(line.trim_ascii());
-            pem.text.push(b'\n');
+        pem.text = clean_pem(&bytes);
+        if pem.text.contains(&0) {
+            let reason = "the file is binary, such as DER or PKCS#12; convert it to PEM";
+            return Err(pem.unusable(reason));
         }
         Ok(pem)
     }

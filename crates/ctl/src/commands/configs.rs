@@ -10,6 +10,7 @@ use std::io::{self, Read};
 use anyhow::{Context as _, bail, ensure};
 use clap::Subcommand;
 use dmq_api::client::ClientError;
+use dmq_api::files::text;
 use dmq_api::rest::configs::{
     AlterConfigsRequest, AlterConfigsResponse, ConfigResponse, ConfigsResponse,
 };
@@ -200,11 +201,8 @@ fn read_value(source: impl Read) -> anyhow::Result<String> {
         limited.limit() > 0,
         "the file is larger than {FILE_BYTES_MAX} bytes"
     );
-    let text = String::from_utf8(bytes).ok();
-    let text = text
-        .filter(|text| !text.contains('\0'))
-        .context("the file is UTF-16 or binary; save it as UTF-8")?;
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    let text = text::decode(&bytes).map_err(anyhow::Error::msg)?;
+    let text = text.replace("\r\n", "\n");
     let value = text.trim_end_matches('\n');
     ensure!(!value.is_empty(), "the file is empty");
     Ok(value.to_owned())
@@ -304,6 +302,7 @@ mod tests {
             ("pass word ", "pass word "),
             ("\u{feff}a=b,c\r\n", "a=b,c"),
             ("one\r\ntwo\n\n", "one\ntwo"),
+            ("a\0b\0\n\0", "ab"),
         ] {
             assert_eq!(read_value(content.as_bytes()).unwrap(), expected);
         }
@@ -313,8 +312,8 @@ mod tests {
     fn file_value_must_be_short_non_empty_text() {
         for (result, cause) in [
             (read_value(b"\n".as_slice()), "empty"),
-            (read_value(b"\xff\xfea\0".as_slice()), "UTF-16"),
-            (read_value(b"a\0b\0".as_slice()), "UTF-16"),
+            (read_value(b"p\xe4ss".as_slice()), "not valid UTF-8"),
+            (read_value(b"ab\0".as_slice()), "binary"),
             (read_value(io::repeat(b'a')), "larger than"),
         ] {
             let message = result.unwrap_err().to_string();

@@ -6,6 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
+use dmq_api::files::text;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -95,12 +96,7 @@ fn read_at_most(reader: impl Read, limit: u64) -> anyhow::Result<Vec<u8>> {
 }
 
 fn parse(bytes: &[u8], ignores_log_dirs: bool) -> anyhow::Result<Vec<Assignment>> {
-    let wide = utf16(bytes)?;
-    let text = match &wide {
-        Some(text) => text.as_str(),
-        None => str::from_utf8(bytes).context("it is neither UTF-8 nor UTF-16")?,
-    };
-    let text = text.trim_start_matches('\u{feff}');
+    let text = &text::decode(bytes).map_err(anyhow::Error::msg)?;
     ensure!(!text.trim().is_empty(), "it is empty");
     ensure!(
         !text.trim_start().starts_with('['),
@@ -170,19 +166,6 @@ fn check(replicas: &[u32], log_dirs: Option<&[String]>) -> anyhow::Result<()> {
         "\"log_dirs\" and \"replicas\" differ in length; remove \"log_dirs\""
     );
     Ok(())
-}
-
-/// Decodes UTF-16, which Windows PowerShell writes by default. Returns `None` for other encodings.
-fn utf16(bytes: &[u8]) -> anyhow::Result<Option<String>> {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] | [_, 0, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] | [0, _, ..] => u16::from_be_bytes,
-        _ => return Ok(None),
-    };
-    let (pairs, rest) = bytes.as_chunks::<2>();
-    let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
-    let text = text.ok().filter(|_| rest.is_empty());
-    text.map(Some).context("it is not valid UTF-16")
 }
 
 /// Formats a plan with one partition per line.

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use dmq_api::client::trusting;
+use dmq_api::files::tokens::TokenFile;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{self, annotation, key, label};
@@ -109,7 +110,7 @@ impl Forwarder<'_> {
         } else {
             format!("http://127.0.0.1:{local}")
         };
-        let tls = ca_pem.map(|pem| trusting(pem.as_bytes())).transpose();
+        let tls = ca_pem.map(|pem| trusting(&pem)).transpose();
         let access = Access {
             urls: vec![url],
             token,
@@ -127,14 +128,16 @@ impl Forwarder<'_> {
                     .kubectl
                     .secret(&names::operator_token(self.cluster.instance()), key::TOKEN)
                     .await;
-                read.map(Some)
+                let first = |file: Vec<u8>| TokenFile::parse(&file)?.first();
+                read.and_then(|file| first(file).map_err(anyhow::Error::msg))
+                    .map(Some)
                     .context("cannot read the operator's token; set DMQ_TOKEN instead")
             }
             given => Ok(given),
         }
     }
 
-    async fn ca_pem(&self, has_tls: bool) -> anyhow::Result<Option<String>> {
+    async fn ca_pem(&self, has_tls: bool) -> anyhow::Result<Option<Vec<u8>>> {
         if !has_tls {
             return Ok(None);
         }

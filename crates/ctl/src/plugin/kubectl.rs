@@ -52,11 +52,11 @@ impl Kubectl {
     }
 
     /// Reads and decodes one key of a Secret.
-    pub(super) async fn secret(&self, name: &str, key: &str) -> anyhow::Result<String> {
+    pub(super) async fn secret(&self, name: &str, key: &str) -> anyhow::Result<Vec<u8>> {
         let template = format!(
             r#"--output=go-template={{{{with index .data "{key}"}}}}{{{{base64decode .}}}}{{{{end}}}}"#
         );
-        self.text(&["get", "secret", name, &template]).await
+        self.bytes(&["get", "secret", name, &template]).await
     }
 
     pub(super) async fn list(&self, what: &[&str]) -> anyhow::Result<Vec<Value>> {
@@ -75,6 +75,10 @@ impl Kubectl {
 
     /// Runs `kubectl` and returns its stdout. On failure, its stderr becomes the error.
     pub(super) async fn text(&self, arguments: &[&str]) -> anyhow::Result<String> {
+        Ok(String::from_utf8_lossy(&self.bytes(arguments).await?).into_owned())
+    }
+
+    async fn bytes(&self, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
         let output = self
             .command(arguments)
             .output()
@@ -85,7 +89,7 @@ impl Kubectl {
             "{}",
             String::from_utf8_lossy(&output.stderr).trim()
         );
-        Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+        Ok(output.stdout)
     }
 
     pub(super) fn command(&self, arguments: &[&str]) -> Command {

@@ -32,7 +32,7 @@ pub enum ConfigError {
     #[error("configuration file {path} is not valid YAML: {reason}")]
     NotYaml {
         path: String,
-        /// The parser's message, including the line number.
+        /// The cause, including the line number.
         reason: String,
     },
     #[error("unknown key `{key}` ({origin}){hint}")]

@@ -111,16 +111,9 @@ pub(super) fn read(
     Ok(Some(config))
 }
 
-/// Splits a list, ignoring spaces around its items and empty items.
-fn items(list: &str, separator: char) -> impl Iterator<Item = &str> {
-    let items = list.split(separator).map(str::trim);
-    items.filter(|item| !item.is_empty())
-}
-
 fn sasl_mechanisms(values: &Values<'_>) -> Result<Vec<Mechanism>, ConfigError> {
-    let list = values.text(KAFKA_SASL_MECHANISMS)?.unwrap_or_default();
     let mut mechanisms = Vec::new();
-    for name in items(&list, ',') {
+    for name in &values.list(KAFKA_SASL_MECHANISMS)? {
         let mut all = Mechanism::ALL.into_iter();
         let Some(mechanism) = all.find(|known| known.as_str().eq_ignore_ascii_case(name)) else {
             let rule = "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, separated by commas";
@@ -134,27 +127,27 @@ fn sasl_mechanisms(values: &Values<'_>) -> Result<Vec<Mechanism>, ConfigError> {
 }
 
 fn super_users(values: &Values<'_>) -> Result<Vec<String>, ConfigError> {
-    let list = values.text(KAFKA_SUPER_USERS)?.unwrap_or_default();
-    let check = |user: &str| match principal_rule(user) {
+    let check = |user: String| match principal_rule(&user) {
         Some(rule) => Err(values.invalid(KAFKA_SUPER_USERS, user, rule)),
-        None => Ok(user.to_owned()),
+        None => Ok(user),
     };
-    items(&list, ';').map(check).collect()
+    let users = values.list(KAFKA_SUPER_USERS)?;
+    users.into_iter().map(check).collect()
 }
 
 /// Returns the rule that a principal breaks. Such a principal would silently match no client.
 fn principal_rule(principal: &str) -> Option<&'static str> {
     let (kind, name) = principal.split_once(':').unwrap_or_default();
     let is_word = !kind.is_empty() && !kind.contains(['=', ',', ' ']);
-    if !is_word || name.is_empty() || name.starts_with(' ') {
+    let mut later_words = name.split([',', ' ']).skip(1);
+    if kind.is_empty() && principal.contains('=') {
+        Some("a principal of the form Type:name; inside [...], quote a name that contains commas")
+    } else if !is_word || name.is_empty() || name.starts_with(' ') {
         Some("a principal of the form Type:name, such as User:alice or User:CN=broker")
     } else if kind != "User" && kind.eq_ignore_ascii_case("User") {
         Some("the type `User`, because principals are case-sensitive")
-    } else if items(name, ',')
-        .skip(1)
-        .any(|rest| rest.starts_with("User:"))
-    {
-        Some("principals that are separated by semicolons, not commas")
+    } else if later_words.any(|word| word.starts_with("User:")) {
+        Some("principals that are separated by semicolons, not commas or spaces")
     } else {
         None
     }

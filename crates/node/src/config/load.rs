@@ -1,8 +1,9 @@
 //! Merges the file, environment and flags into a flat table of values, then validates it.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::PathBuf;
 
+use dmq_api::files::yaml;
 use dmq_settings::table::SETTINGS;
 use dmq_settings::{Kind, Setting};
 use serde_json::Value;
@@ -11,76 +12,72 @@ use super::sources::{Given, Sources, Table};
 use super::values::display;
 use super::{Config, ConfigError, Origin, environment, validate};
 
+/// What a file contains that has no effect.
+#[derive(Default)]
+struct Ignored {
+    /// Keys and sections without a value.
+    empty: Vec<String>,
+    /// Keys that are written both with dots and nested, which YAML does not see as duplicates.
+    repeated: Vec<&'static str>,
+}
+
 /// Reads and validates the configuration.
 pub fn load(sources: &Sources) -> Result<Config, ConfigError> {
-    let mut empty = Vec::new();
-    let table = read_sources(sources, &mut empty)?;
-    validate::validate(&table, &empty, sources.file.clone())
+    let mut ignored = Ignored::default();
+    let table = read_sources(sources, &mut ignored)?;
+    finish(&table, &ignored, sources.file.clone())
 }
 
 /// Parses and validates YAML text on its own, without environment or flags. `name` identifies it in
 /// errors.
 pub fn of_text(name: &str, text: &str) -> Result<Config, ConfigError> {
-    let (mut table, mut empty) = (Table::new(), Vec::new());
-    read_text(name.to_owned(), text, &mut table, &mut empty)?;
-    validate::validate(&table, &empty, None)
+    let (mut table, mut ignored) = (Table::new(), Ignored::default());
+    read_yaml(name.to_owned(), text.as_bytes(), &mut table, &mut ignored)?;
+    finish(&table, &ignored, None)
 }
 
 /// Merges the sources in order of precedence, checking only that their keys are known.
 pub(super) fn table(sources: &Sources) -> Result<Table, ConfigError> {
-    read_sources(sources, &mut Vec::new())
+    read_sources(sources, &mut Ignored::default())
 }
 
-/// Merges the sources. Keys and sections that the file lists without a value are added to `empty`.
-fn read_sources(sources: &Sources, empty: &mut Vec<String>) -> Result<Table, ConfigError> {
+fn finish(table: &Table, ignored: &Ignored, file: Option<PathBuf>) -> Result<Config, ConfigError> {
+    let mut config = validate::validate(table, &ignored.empty, file)?;
+    config.warnings.extend(ignored.repeated.iter().map(|key| {
+        format!(
+            "ignoring one value of `{key}`: the file sets it twice, with dots and nested; remove \
+             one of the two"
+        )
+    }));
+    Ok(config)
+}
+
+fn read_sources(sources: &Sources, ignored: &mut Ignored) -> Result<Table, ConfigError> {
     let mut table = Table::new();
     if let Some(path) = &sources.file {
-        read_file(path, &mut table, empty)?;
+        let name = path.display().to_string();
+        let file = std::fs::read(path).map_err(|error| ConfigError::Unreadable {
+            path: name.clone(),
+            reason: error.to_string(),
+        })?;
+        read_yaml(name, &file, &mut table, ignored)?;
     }
     read_environment(&sources.environment, &mut table)?;
     read_flags(&sources.flags, &mut table)?;
     Ok(table)
 }
 
-fn read_file(path: &Path, table: &mut Table, empty: &mut Vec<String>) -> Result<(), ConfigError> {
-    let name = path.display().to_string();
-    let unreadable = |reason| ConfigError::Unreadable {
+fn read_yaml(
+    name: String,
+    file: &[u8],
+    table: &mut Table,
+    ignored: &mut Ignored,
+) -> Result<(), ConfigError> {
+    let tree = yaml::parse(file).map_err(|reason| ConfigError::NotYaml {
         path: name.clone(),
         reason,
-    };
-    let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let text = text_of(&bytes).map_err(|reason| unreadable(reason.to_owned()))?;
-    read_text(name, text, table, empty)
-}
-
-/// Decodes a file as UTF-8 and strips any byte order mark.
-fn text_of(bytes: &[u8]) -> Result<&str, &'static str> {
-    // YAML starts with an ASCII character, so a zero in the first two bytes indicates UTF-16.
-    let is_wide = matches!(
-        bytes,
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, ..] | [_, 0, ..]
-    );
-    if is_wide {
-        return Err("the file is encoded as UTF-16; save it as UTF-8");
-    }
-    let text = std::str::from_utf8(bytes).map_err(|_| "the file is not valid UTF-8")?;
-    Ok(text.trim_start_matches('\u{feff}'))
-}
-
-fn read_text(
-    name: String,
-    text: &str,
-    table: &mut Table,
-    empty: &mut Vec<String>,
-) -> Result<(), ConfigError> {
-    // Parse `off` and `no` as strings, since they may be a log level or a cluster ID.
-    let options = serde_yaml::options! { strict_booleans: true };
-    let tree: Value =
-        serde_yaml::from_str_with_options(text, options).map_err(|error| ConfigError::NotYaml {
-            path: name.clone(),
-            reason: error.to_string(),
-        })?;
-    flatten("", tree, &Origin::File(name), table, empty)
+    })?;
+    flatten("", tree, &Origin::File(name), table, ignored)
 }
 
 /// Flattens the YAML tree into dotted keys, rejecting any key that is not a known setting.
@@ -89,25 +86,20 @@ fn flatten(
     tree: Value,
     origin: &Origin,
     table: &mut Table,
-    empty: &mut Vec<String>,
+    ignored: &mut Ignored,
 ) -> Result<(), ConfigError> {
     if let Some(key) = find(path) {
-        if tree.is_null() {
-            empty.push(path.to_owned());
-        } else {
-            table.insert(
-                key.path,
-                Given {
-                    value: tree,
-                    origin: origin.clone(),
-                },
-            );
+        let (value, origin) = (normalize_list(key, tree), origin.clone());
+        if value.is_null() {
+            ignored.empty.push(path.to_owned());
+        } else if table.insert(key.path, Given { value, origin }).is_some() {
+            ignored.repeated.push(key.path);
         }
         return Ok(());
     }
     let has_no_keys = tree.is_null() || tree.as_object().is_some_and(serde_json::Map::is_empty);
     if has_no_keys && is_section(path) {
-        empty.push(path.to_owned());
+        ignored.empty.push(path.to_owned());
     }
     match tree {
         Value::Null if path.is_empty() || is_section(path) => Ok(()),
@@ -118,7 +110,7 @@ fn flatten(
                 } else {
                     format!("{path}.{name}")
                 };
-                flatten(&below, value, origin, table, empty)
+                flatten(&below, value, origin, table, ignored)
             })
         }
         value if path.is_empty() || is_section(path) => Err(ConfigError::Invalid {
@@ -132,6 +124,21 @@ fn flatten(
             rule: "a section with nested keys".to_owned(),
         }),
         _ => Err(unknown(path, origin.clone())),
+    }
+}
+
+/// Drops the items that are commented out after their dash, and joins a list of strings into the
+/// form that a flag has. If no string is left, the key has no value.
+fn normalize_list(key: &Setting, value: Value) -> Value {
+    let Value::Array(mut items) = value else {
+        return value;
+    };
+    items.retain(|item| !item.is_null());
+    let strings: Option<Vec<&str>> = items.iter().map(Value::as_str).collect();
+    match key.kind.separator().zip(strings) {
+        Some((_, strings)) if strings.is_empty() => Value::Null,
+        Some((separator, strings)) => strings.join(&separator.to_string()).into(),
+        None => Value::Array(items),
     }
 }
 
@@ -173,17 +180,27 @@ fn read_flags(flags: &[(String, String)], table: &mut Table) -> Result<(), Confi
 
 /// Converts the text of a flag or variable to the value it would have in the YAML file.
 fn parse(key: &Setting, text: &str, origin: &Origin) -> Result<Value, ConfigError> {
+    let as_yaml = |rule: &str| {
+        yaml::parse(text.as_bytes()).map_err(|error| ConfigError::Invalid {
+            key: key.path.to_owned(),
+            value: text.to_owned(),
+            origin: origin.clone(),
+            rule: format!("{rule} ({error})"),
+        })
+    };
     match key.kind {
         Kind::Number(..) => Ok(text
             .trim()
             .parse::<i64>()
             .map_or_else(|_| Value::String(text.to_owned()), Value::from)),
-        Kind::Nodes => serde_yaml::from_str(text).map_err(|error| ConfigError::Invalid {
-            key: key.path.to_owned(),
-            value: text.to_owned(),
-            origin: origin.clone(),
-            rule: format!("a YAML list of {{id, host, port}} ({error})"),
-        }),
+        Kind::Nodes => as_yaml("a YAML list of {id, host, port}"),
+        Kind::List(_) if text.trim_start().starts_with('[') => {
+            as_yaml("a YAML list").map(|list| match normalize_list(key, list) {
+                // Only a file may leave a key without a value.
+                Value::Null => Value::String(String::new()),
+                list => list,
+            })
+        }
         _ => Ok(Value::String(text.to_owned())),
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use dmq_api::files::path::expand;
 use dmq_metadata::NodeId;
 use dmq_settings::Setting;
 use dmq_settings::table::{
@@ -18,8 +19,7 @@ use super::sources::Table;
 use super::values::{Values, narrow};
 use super::{
     Bind, Config, ConfigError, JavaConfig, LogConfig, LogFormat, MemoryConfig, NodeAddress,
-    RaftConfig, ServerConfig, authority, kafka, level, node_dir, node_id, own_entry, paths, tls,
-    warnings,
+    RaftConfig, ServerConfig, authority, kafka, level, node_dir, node_id, own_entry, tls, warnings,
 };
 
 /// Validates each key and the constraints between keys. `empty` lists the paths that appear in the
@@ -185,7 +185,7 @@ fn store_paths(values: &Values<'_>, text: &str) -> Result<String, ConfigError> {
     let invalid = |rule: &str| values.invalid(STORE_URL, dmq_store::redact(text), rule);
     if let Some(path) = text.strip_prefix("sqlite:") {
         let path = path.strip_prefix("//").unwrap_or(path);
-        let expanded = paths::expand(path).map_err(|rule| invalid(&rule))?;
+        let expanded = expand(path).map_err(|rule| invalid(&rule))?;
         if expanded != Path::new(path) {
             return Ok(format!("sqlite:{}", expanded.display()));
         }

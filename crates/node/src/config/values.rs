@@ -6,14 +6,15 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use dmq_api::files::path;
 use dmq_metadata::{ClusterId, NodeId};
-use dmq_settings::Setting;
 use dmq_settings::table::{CLUSTER_ID, CLUSTER_NODES, ID_MAX, LOG_DIR, NODE_ID};
+use dmq_settings::{Kind, Setting};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
 use super::sources::{Given, Table};
-use super::{ConfigError, NodeAddress, Origin, paths};
+use super::{ConfigError, NodeAddress, Origin};
 
 /// A quorum has at most 7 voters, but the address book may also list members that are joining or
 /// leaving.
@@ -73,9 +74,21 @@ impl Values<'_> {
         };
         let text = display(value).trim().to_owned();
         if text.is_empty() || value.is_array() || value.is_object() {
-            return Err(self.invalid(key, text, "a non-empty string"));
+            let rule = match key.kind {
+                Kind::List(_) => key.rule(),
+                _ => "a non-empty string".to_owned(),
+            };
+            return Err(self.invalid(key, text, rule));
         }
         Ok(Some(text))
+    }
+
+    /// Returns the items of a list, which may also be on separate lines. Skips empty items.
+    pub(super) fn list(&self, key: Setting) -> Result<Vec<String>, ConfigError> {
+        let text = self.text(key)?.unwrap_or_default();
+        let items = text.split(|it| it == '\n' || Some(it) == key.kind.separator());
+        let items = items.map(str::trim).filter(|item| !item.is_empty());
+        Ok(items.map(str::to_owned).collect())
     }
 
     /// Parses `true` or `false`, ignoring case.
@@ -89,7 +102,7 @@ impl Values<'_> {
     /// Returns the value as a path, with `~` expanded.
     pub(super) fn path(&self, key: Setting) -> Result<Option<PathBuf>, ConfigError> {
         let expand =
-            |text: String| paths::expand(&text).map_err(|rule| self.invalid(key, &text, rule));
+            |text: String| path::expand(&text).map_err(|rule| self.invalid(key, &text, rule));
         self.text(key)?.map(expand).transpose()
     }
 

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use dmq_api::accounts::generated_token;
 pub use dmq_api::accounts::{Account, Role, hash};
+use dmq_api::files::tokens::{self, TokenFile};
 use dmq_api::rest::header::{FORWARDED_BY, FORWARDED_FOR};
 use dmq_metadata::Principal;
 use http::HeaderMap;
@@ -22,8 +22,6 @@ use subtle::ConstantTimeEq;
 
 pub use accounts::{Accounts, UnusableAccounts};
 use guesses::{TokenAttempt, TokenRateLimiter};
-
-const TOKEN_FILE_BYTES_MAX: usize = 64 * 1024;
 
 /// Authenticates and authorises requests for all endpoints.
 pub struct Gate {
@@ -225,7 +223,7 @@ impl Gate {
             return admit_account(account, needed);
         };
         let account = self.accounts.find(token);
-        if let Some(account) = account.or_else(|| self.accounts.find(unlabelled(token))) {
+        if let Some(account) = account.or_else(|| self.accounts.find(secret(token))) {
             return admit_account(account, needed);
         }
         if self.admins.token_file.is_some()
@@ -282,71 +280,32 @@ impl AdminAuth {
     }
 }
 
-/// Checks that the token file is readable and valid.
-pub fn check_token_file(file: &Path) -> Result<(), String> {
-    let content = std::fs::read(file).map_err(|error| error.to_string())?;
-    check_tokens(&content)
-}
-
-/// Returns the first token in the file, for clients that share a node's token file.
-pub fn first_token(file: &Path) -> Result<String, String> {
-    let content = std::fs::read(file).map_err(|error| error.to_string())?;
-    check_tokens(&content)?;
-    let first = tokens(&content).next().unwrap_or_default();
-    Ok(String::from_utf8_lossy(first).into_owned())
-}
-
-fn check_tokens(content: &[u8]) -> Result<(), String> {
-    if content.len() > TOKEN_FILE_BYTES_MAX {
-        Err(format!(
-            "the file is larger than {TOKEN_FILE_BYTES_MAX} bytes"
-        ))
-    } else if content.contains(&0) {
-        Err("the file is UTF-16 or binary; save it as UTF-8".to_owned())
-    } else if tokens(content).next().is_none() {
-        Err("the file contains no token".to_owned())
-    } else {
-        Ok(())
-    }
-}
-
-async fn read_tokens(file: &Path) -> Result<Vec<u8>, AuthError> {
-    let unreadable = |reason: String| {
+async fn read_tokens(file: &Path) -> Result<TokenFile, AuthError> {
+    let path = file.to_owned();
+    let read = tokio::task::spawn_blocking(move || TokenFile::read(&path)).await;
+    let read = read.unwrap_or_else(|error| Err(error.to_string()));
+    read.map_err(|reason| {
         tracing::warn!(file = %file.display(), reason, "failed to load the admin token file");
         AuthError::Forbidden("the server cannot read its admin token file".to_owned())
-    };
-    let content = tokio::fs::read(file)
-        .await
-        .map_err(|error| unreadable(error.to_string()))?;
-    check_tokens(&content).map_err(unreadable)?;
-    Ok(content)
+    })
 }
 
-fn tokens(content: &[u8]) -> impl Iterator<Item = &[u8]> {
-    // Some editors add a byte order mark.
-    let text = content.strip_prefix(b"\xef\xbb\xbf").unwrap_or(content);
-    text.split(|&byte| byte == b'\n')
-        .map(<[u8]>::trim_ascii)
-        .filter(|line| !line.is_empty())
+/// Strips what a client may have sent along with the token from its line in a token file.
+fn secret(token: &[u8]) -> &[u8] {
+    std::str::from_utf8(token).map_or(token, |line| tokens::secret(line).as_bytes())
 }
 
-/// Strips the label from the first line of the output of `dmq-metadata token`. Clients cannot,
-/// because an older node that has this line in its admin token file expects all of it.
-fn unlabelled(token: &[u8]) -> &[u8] {
-    let text = std::str::from_utf8(token).ok();
-    text.and_then(generated_token).map_or(token, str::as_bytes)
-}
-
-fn check_token(headers: &HeaderMap, content: &[u8]) -> Result<(), AuthError> {
+fn check_token(headers: &HeaderMap, file: &TokenFile) -> Result<(), AuthError> {
     let given = bearer(headers).ok_or_else(|| {
         let text = "this endpoint requires the admin token: send Authorization: Bearer <token>";
         AuthError::Unauthenticated(text.to_owned())
     })?;
     // Compare fixed-length digests, and check every line, so that timing reveals neither the length
     // of a token nor a matching prefix.
-    let given = Sha256::digest(unlabelled(given));
-    let found = tokens(content)
-        .map(|token| Sha256::digest(unlabelled(token)).ct_eq(&given))
+    let given = Sha256::digest(secret(given));
+    let found = file
+        .secrets()
+        .map(|token| Sha256::digest(token).ct_eq(&given))
         .fold(subtle::Choice::from(0), |found, equal| found | equal);
     if bool::from(found) {
         Ok(())
@@ -495,8 +454,6 @@ mod tests {
             auth.admit(&new, local).await.is_ok(),
             "a BOM and CRLF should be accepted"
         );
-        std::fs::write(&file, "n\0e\0w\0").unwrap();
-        assert!(check_token_file(&file).unwrap_err().contains("UTF-16"));
         std::fs::write(&file, " \n").unwrap();
         assert!(matches!(
             auth.admit(&new, local).await,
@@ -510,13 +467,33 @@ mod tests {
         let labelled = format!("token: {bare}");
         let check = |sent: &str, stored: &str| {
             let headers = with(AUTHORIZATION, &format!("Bearer {sent}"));
-            check_token(&headers, stored.as_bytes()).is_ok()
+            check_token(&headers, &TokenFile::parse(stored.as_bytes()).unwrap()).is_ok()
         };
         for stored in [&bare, &labelled] {
             assert!(check(&bare, stored) && check(&labelled, stored), "{stored}");
             assert!(!check(&labelled.replace('f', "e"), stored), "{stored}");
         }
-        assert!(!check("other", "token: other"));
+    }
+
+    #[tokio::test]
+    async fn only_the_tokens_of_a_token_file_admit_even_a_loopback_client() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let auth = AdminAuth::new(Some(file.path().to_owned()));
+        let local = Some(peer("127.0.0.1:9"));
+        let admits = async |token: &str| {
+            let headers = with(AUTHORIZATION, &format!("Bearer {token}"));
+            auth.admit(&headers, local).await.is_ok()
+        };
+        let hash = format!("hash:  {}", hash("current"));
+        let others = ["#", "# old", "#old", "---", "Admin tokens", &hash];
+        for last in ["current", "# current"] {
+            std::fs::write(&file, format!("{}\n{last}\n", others.join("\n"))).unwrap();
+            for other in others.into_iter().chain(["old", "# current", ""]) {
+                assert!(!admits(other).await, "{other}");
+            }
+            assert_eq!(admits("current").await, last == "current");
+            assert!(auth.admit(&HeaderMap::new(), local).await.is_err());
+        }
     }
 
     #[test]

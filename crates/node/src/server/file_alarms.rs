@@ -2,9 +2,11 @@
 //! informational: readiness and elections ignore them, so they never block the restart that would
 //! fix them.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_api::files::tokens::TokenFile;
 use dmq_replica::{AlarmKind, DriverInput};
 use dmq_settings::table::{ADMIN_TOKEN_FILE, STORE_PASSWORD_FILE};
 use rustls::pki_types::UnixTime;
@@ -13,7 +15,7 @@ use tokio::task::JoinHandle;
 use super::parts::Parts;
 use crate::config::{Config, Reloads};
 use crate::metrics::Metrics;
-use crate::rest::{NodeTls, auth};
+use crate::rest::NodeTls;
 use crate::runtime::queue::Sender;
 
 /// How often the alarms are updated.
@@ -26,15 +28,7 @@ pub(super) fn spawn(config: &Config, parts: &Parts) -> Vec<JoinHandle<()>> {
     let updates = update(reloads(), parts.tls.clone(), metrics, parts.driver.clone());
     let mut tasks = vec![tokio::spawn(updates)];
     if let Some(file) = config.admin_token_file.clone() {
-        let check = move || {
-            auth::check_token_file(&file).map_err(|reason| {
-                format!(
-                    "cannot use `{ADMIN_TOKEN_FILE}` ({}): {reason}",
-                    file.display()
-                )
-            })
-        };
-        tasks.push(tokio::spawn(reloads().check(ADMIN_TOKEN_FILE.path, check)));
+        tasks.push(tokio::spawn(check_token_file(file, reloads())));
     }
     if config.store_credentials.password_file.is_some() {
         let credentials = config.store_credentials.clone();
@@ -44,6 +38,23 @@ pub(super) fn spawn(config: &Config, parts: &Parts) -> Vec<JoinHandle<()>> {
         ));
     }
     tasks
+}
+
+/// Reports an unusable file as a failed reload, and logs the file's warnings whenever they change.
+async fn check_token_file(file: PathBuf, reloads: Reloads) {
+    let name = format!("`{ADMIN_TOKEN_FILE}` ({})", file.display());
+    let unusable = format!("cannot use {name}");
+    let read = move || match TokenFile::read(&file) {
+        Ok(tokens) => Ok(tokens.warnings()),
+        Err(reason) => Err(format!("{unusable}: {reason}")),
+    };
+    let log = |warnings: &Vec<String>| {
+        for warning in warnings {
+            tracing::warn!("{name}: {warning}");
+        }
+        Ok(())
+    };
+    reloads.follow(ADMIN_TOKEN_FILE.path, read, log).await;
 }
 
 async fn update(

@@ -3,9 +3,11 @@
 
 use std::path::Path;
 
+use dmq_api::files::tokens::TokenFile;
+
 use crate::config::Config;
 use crate::exit::{Exit, Failure};
-use crate::rest::auth::{self, Accounts};
+use crate::rest::auth::Accounts;
 
 /// Allowed numbers of initial voters. An even number tolerates no more failures than the odd number
 /// below it.
@@ -67,12 +69,13 @@ fn check_voter_count(config: &Config, rule: &str) -> Result<(), Failure> {
 }
 
 /// Rejects a token file that is unusable at startup, which is a configuration mistake. If it
-/// disappears later, the node logs this and accepts no admin token.
+/// disappears later, the node logs this and accepts no admin token. A file whose tokens are all
+/// commented out is usable, so that revoking a token cannot prevent a restart.
 fn check_token_file(config: &Config) -> Result<(), Failure> {
     let Some(file) = &config.admin_token_file else {
         return Ok(());
     };
-    auth::check_token_file(file).map_err(|reason| {
+    TokenFile::read(file).map(drop).map_err(|reason| {
         let rule = format!("a readable file with one token per line ({reason})");
         invalid_value("auth.admin-token-file", &file.display().to_string(), &rule)
     })
@@ -195,6 +198,8 @@ mod tests {
         assert_rejected(check(&config, false), &[key, &name, "one token per line"]);
         std::fs::write(&file, "\n \n").unwrap();
         assert_rejected(check(&config, false), &[key, &name, "contains no token"]);
+        std::fs::write(&name, "# revoked\n").unwrap();
+        assert!(check(&config, false).is_ok());
         std::fs::write(&file, "secret\n").unwrap();
         assert!(check(&config, false).is_ok());
     }

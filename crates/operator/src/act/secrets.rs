@@ -11,7 +11,7 @@ use super::create::random_token;
 use super::{Actor, post_params};
 use crate::certificates::brokers::keystore;
 use crate::certificates::{
-    Pair, authorities, issue, issue_client, new_authority, signer_keys, signers, text, to_pem,
+    Pair, authorities, issue, issue_client, new_authority, pem_text, signer_keys, signers, to_pem,
 };
 use crate::error::{Doing as _, Error};
 use crate::observe::{broker_source_name, source_name};
@@ -175,8 +175,8 @@ impl Actor<'_> {
             Pair::of(secrets.get(&from.ok_or("spec.kafka.brokerSecretRef is not set")?)?)?
         };
         let keystore = keystore(&pair)?;
-        let trusted = text(secrets.get(&names::kafka_trust(name))?, key::AUTHORITIES)?;
-        let data = [(key::KEYSTORE, &*keystore), (key::AUTHORITIES, trusted)];
+        let trusted = pem_text(secrets.get(&names::kafka_trust(name))?, key::AUTHORITIES)?;
+        let data = [(key::KEYSTORE, &*keystore), (key::AUTHORITIES, &*trusted)];
         Ok(self.desired.secret(names::kafka(name), &data))
     }
 
@@ -186,10 +186,10 @@ impl Actor<'_> {
             .seen
             .secrets
             .get(&TlsPort::Clients.mounted_name(name))?;
-        let trusted = text(mounted, key::AUTHORITIES)?;
+        let trusted = pem_text(mounted, key::AUTHORITIES)?;
         Ok(self
             .desired
-            .secret(names::client_ca(name), &[(key::AUTHORITIES, trusted)]))
+            .secret(names::client_ca(name), &[(key::AUTHORITIES, &*trusted)]))
     }
 
     fn accounts(&self) -> Result<Secret, Failure> {

@@ -7,6 +7,7 @@
 
 use std::panic::AssertUnwindSafe;
 
+use dmq_api::files::text;
 use dmq_crd::DmqMetadataBackup;
 use dmq_crd::backup::{Azure, Destination, DestinationKind, Gcs, S3};
 use futures::FutureExt as _;
@@ -239,7 +240,8 @@ impl Values<'_> {
         let data = self.0.and_then(|secret| secret.data.as_ref());
         let value = data.and_then(|data| data.get(key));
         value.map_or_else(String::new, |value| {
-            String::from_utf8_lossy(&value.0).trim().to_owned()
+            let bytes = text::normalize(&value.0).unwrap_or_else(|_| value.0.clone());
+            String::from_utf8_lossy(&bytes).trim().to_owned()
         })
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use dmq_api::certificates::explain;
+use dmq_api::rest::security::clean_pem;
 use http::header::AUTHORIZATION;
 use http::{Method, StatusCode};
 use http_body_util::BodyExt as _;
@@ -144,7 +145,9 @@ fn tls(authorities: &str) -> Result<ClientConfig, Error> {
     };
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(TLS_SERVER_ROOT_CERTS.iter().cloned());
-    for given in pem::parse_many(authorities).map_err(|error| unusable(&error))? {
+    for given in
+        pem::parse_many(clean_pem(authorities.as_bytes())).map_err(|error| unusable(&error))?
+    {
         let added = roots.add(given.into_contents().into());
         added.map_err(|error| unusable(&error))?;
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use dmq_api::client::{Client, ClientError, SnapshotDownload, SnapshotHead, trusting};
+use dmq_api::files::tokens::TokenFile;
 use sha2::{Digest as _, Sha256};
 
 use super::files::{Saved, earlier_on_volume};
@@ -51,7 +52,10 @@ pub(super) fn sha256(file: &Path) -> Result<String, Error> {
 }
 
 fn client(args: &SaveArgs) -> Result<Client, Error> {
-    let token = fs::read_to_string(&args.token_file).map_err(at(&args.token_file))?;
+    let token = TokenFile::read(&args.token_file).and_then(|file| file.first());
+    let token = token
+        .map_err(io::Error::other)
+        .map_err(at(&args.token_file))?;
     let client = Client::new([&args.url]).and_then(|client| client.with_token(&token));
     let client = client.doing("building the HTTP client")?;
     let Some(file) = &args.ca_file else {

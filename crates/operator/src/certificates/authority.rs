@@ -11,7 +11,7 @@ use rcgen::{
     Issuer, KeyPair, KeyUsagePurpose, SanType, date_time_ymd,
 };
 
-use super::{certificates, chain_with_key, describe, since_epoch, text};
+use super::{certificates, chain_with_key, describe, pem_text, since_epoch};
 use crate::observed::Certificate;
 
 /// Certificates are backdated by this much to tolerate clock skew.
@@ -28,8 +28,8 @@ impl Pair {
     /// Reads the certificate and key from a Secret.
     pub fn of(secret: &Secret) -> Result<Self, String> {
         Ok(Self {
-            certificate: text(secret, key::CERTIFICATE)?.to_owned(),
-            key: text(secret, key::PRIVATE_KEY)?.to_owned(),
+            certificate: pem_text(secret, key::CERTIFICATE)?,
+            key: pem_text(secret, key::PRIVATE_KEY)?,
         })
     }
 
@@ -76,8 +76,8 @@ pub fn signers(secret: &Secret) -> Vec<(Certificate, Pair)> {
         let [certificate, key] = signer_keys(position);
         let der = certificates(secret, &certificate).ok()?.pop()?;
         let pair = Pair {
-            certificate: text(secret, &certificate).ok()?.to_owned(),
-            key: text(secret, &key).ok()?.to_owned(),
+            certificate: pem_text(secret, &certificate).ok()?,
+            key: pem_text(secret, &key).ok()?,
         };
         issuer(&pair).ok().filter(|_| trusted.contains(&der))?;
         Some((describe(&der).ok()?, pair))

@@ -12,7 +12,7 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 
-use super::{Pair, bundle_of, certificates, chain_with_key, check_validity, text, to_pem};
+use super::{Pair, bundle_of, certificates, chain_with_key, check_validity, pem_text, to_pem};
 use crate::observed::Bundle;
 
 /// Parses the brokers' certificate from cert-manager or the user, and checks that Kafka can load
@@ -21,7 +21,7 @@ pub fn given_bundle(secret: &Secret, common_name: &str, now: Timestamp) -> Resul
     let chain = chain_with_key(secret)?;
     let bundle = bundle_of(secret, &chain, "client", verify_client)?;
     check_validity(&bundle, now)?;
-    pkcs8(text(secret, key::PRIVATE_KEY)?)?;
+    pkcs8(&pem_text(secret, key::PRIVATE_KEY)?)?;
     let parsed = x509_parser::parse_x509_certificate(&chain[0]);
     let subject = parsed.map(|(_, parsed)| parsed.subject().to_string());
     let subject = subject.unwrap_or_default();
@@ -37,7 +37,7 @@ pub fn given_bundle(secret: &Secret, common_name: &str, now: Timestamp) -> Resul
 /// Parses the Secret `<name>-kafka`. Returns `None` if a broker could not use it.
 pub fn published_bundle(secret: &Secret) -> Option<Bundle> {
     let chain = certificates(secret, key::KEYSTORE).ok()?;
-    let private_key = pkcs8(text(secret, key::KEYSTORE).ok()?).ok()?;
+    let private_key = pkcs8(&pem_text(secret, key::KEYSTORE).ok()?).ok()?;
     check_pair(&chain, &PrivateKeyDer::Pkcs8(private_key)).ok()?;
     bundle_of(secret, &chain, "client", verify_client).ok()
 }

@@ -61,6 +61,18 @@ fn pem_with_bom_and_crlf_is_accepted() {
 }
 
 #[test]
+fn indented_pair_is_copied_without_its_indentation() {
+    let (authority, pair) = ca_and_certificate();
+    let indented = [&pair.certificate, &pair.key, &authority.certificate]
+        .map(|pem| format!("  {}", pem.replace('\n', "\n  ")));
+    let [certificate, key, ca] = indented.each_ref().map(String::as_str);
+    let given = secret(&[("tls.crt", certificate), ("tls.key", key), ("ca.crt", ca)]);
+    usable_bundle(&given, TlsPort::Peers, &names(&[NODE]), at(0)).unwrap();
+    let copy = Pair::of(&given).unwrap();
+    assert_eq!((copy.certificate, copy.key), (pair.certificate, pair.key));
+}
+
+#[test]
 fn unusable_bundle_is_reported_without_leaking_the_key() {
     let ((authority, pair), (other_ca, other)) = (ca_and_certificate(), ca_and_certificate());
     let (certificate, key, ca) = (&*pair.certificate, &*pair.key, &*authority.certificate);
@@ -70,7 +82,7 @@ fn unusable_bundle_is_reported_without_leaking_the_key() {
         (certificate, &one_line, ca, NODE, "tls.key must be"),
         (&one_line, key, ca, NODE, "tls.crt must contain"),
         (certificate, key, "", NODE, "ca.crt must contain"),
-        (certificate, key, "-\0-\0", NODE, "UTF-8"),
+        (certificate, key, "--\0", NODE, "ca.crt is binary"),
         (
             certificate,
             key,

@@ -19,7 +19,7 @@ use serde_json::json;
 use super::issuance::unissued;
 use super::reads::Reader;
 use super::{Observation, Token, kafka};
-use crate::certificates::{authorities, authority_of, bundle, text, usable_bundle};
+use crate::certificates::{authorities, authority_of, bundle, usable_bundle, value};
 use crate::desired::{APPLIED, Child, Desired};
 use crate::error::{Doing as _, Error};
 use crate::observed::{AccountSecrets, Pod, PortSecrets, Protection, Security, Source};
@@ -58,7 +58,7 @@ impl Secrets {
     }
 
     fn accounts(&self, secret: &str) -> Result<Vec<Account>, String> {
-        accounts::parse(text(self.get(secret)?, key::ACCOUNTS)?.as_bytes())
+        accounts::parse(value(self.get(secret)?, key::ACCOUNTS)?)
     }
 
     /// Builds and validates an accounts file from `all` plus one account per generated token.
@@ -244,7 +244,7 @@ fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
     };
     let mounted = secrets
         .get(&names::mounted_accounts(name))
-        .and_then(|secret| text(secret, key::ACCOUNTS));
+        .and_then(|secret| value(secret, key::ACCOUNTS));
     AccountSecrets {
         missing_tokens: auth
             .tokens
@@ -257,7 +257,7 @@ fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
             .ok()
             .map(|file| fingerprint(file.as_bytes())),
         problem: secrets.requested_file(name, auth).err(),
-        mounted: mounted.ok().map(|file| fingerprint(file.as_bytes())),
+        mounted: mounted.ok().map(fingerprint),
     }
 }
 

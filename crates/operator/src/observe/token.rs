@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use dmq_api::files::tokens::TokenFile;
 use dmq_crd::names::key;
 use k8s_openapi::api::core::v1::Secret;
 
@@ -10,11 +11,10 @@ use k8s_openapi::api::core::v1::Secret;
 pub struct Token(String);
 
 impl Token {
-    /// Reads the token from a Secret. Returns `None` if it is missing or empty.
+    /// Reads the first token from a Secret, which nodes mount as a token file.
     pub fn of(secret: &Secret) -> Option<Self> {
         let bytes = secret.data.as_ref()?.get(key::TOKEN)?;
-        let text = std::str::from_utf8(&bytes.0).ok()?.trim();
-        (!text.is_empty()).then(|| Self(text.to_owned()))
+        TokenFile::parse(&bytes.0).ok()?.first().ok().map(Self)
     }
 
     /// Returns the raw token for use in a request.
@@ -45,5 +45,9 @@ mod tests {
         assert!(!format!("{token:?}").contains("secret"));
         assert_eq!(Token::of(&secret(json!({"token": "Cg=="}))), None);
         assert_eq!(Token::of(&secret(json!({}))), None);
+        // "# old\nsecret\n" and "# old\n".
+        let commented = secret(json!({"token": "IyBvbGQKc2VjcmV0Cg=="}));
+        assert_eq!(Token::of(&commented), Some(token));
+        assert_eq!(Token::of(&secret(json!({"token": "IyBvbGQK"}))), None);
     }
 }

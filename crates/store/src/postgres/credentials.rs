@@ -71,7 +71,12 @@ fn password(file: &Path, text: io::Result<String>) -> Result<String, String> {
     let unusable = |reason: &dyn std::fmt::Display| {
         format!("store.password-file {}: {reason}", file.display())
     };
-    let text = text.map_err(|error| unusable(&error))?;
+    let text = text.map_err(|error| match error.kind() {
+        io::ErrorKind::InvalidData => {
+            unusable(&"the file is Latin-1, UTF-16 or binary; save it as UTF-8")
+        }
+        _ => unusable(&error),
+    })?;
     // Some editors prepend a byte order mark.
     let text = text.trim_start_matches('\u{feff}');
     match text.trim_end_matches(['\r', '\n']) {

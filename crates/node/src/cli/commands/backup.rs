@@ -4,13 +4,13 @@ use std::path::Path;
 
 use dmq_api::certificates::{explain, explain_rejection};
 use dmq_api::client::{BackupError, BackupFile, Client, ClientError, TlsFlags, normalize_address};
+use dmq_api::files::tokens::TokenFile;
 use dmq_log::FileDisk;
 use dmq_replica::Backup;
 
 use super::print;
 use crate::cli::{BackupArgs, progress};
 use crate::exit::{Exit, Failure, root_cause};
-use crate::rest::auth;
 
 /// Downloads a snapshot to a temporary file, verifies it, and only then renames it into place.
 pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {
@@ -60,7 +60,8 @@ fn token(args: &BackupArgs) -> Result<Option<String>, Failure> {
         let token = std::env::var("DMQ_TOKEN").ok();
         return Ok(token.filter(|token| !token.trim().is_empty()));
     };
-    auth::first_token(file)
+    TokenFile::read(file)
+        .and_then(|file| file.first())
         .map(Some)
         .map_err(|reason| usage(format!("--token-file={}: {reason}", file.display())))
 }

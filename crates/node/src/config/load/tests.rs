@@ -450,7 +450,7 @@ fn read_bytes(bytes: &[u8]) -> Result<Config, ConfigError> {
 }
 
 #[test]
-fn bom_and_crlf_are_accepted_but_other_encodings_are_rejected() {
+fn file_may_be_utf16_or_have_latin1_in_comments() {
     let expected = read_bytes(THREE.as_bytes()).unwrap().nodes;
     let windows = format!("\u{feff}{}", THREE.replace('\n', "\r\n"));
     assert_eq!(read_bytes(windows.as_bytes()).unwrap().nodes, expected);
@@ -464,14 +464,66 @@ fn bom_and_crlf_are_accepted_but_other_encodings_are_rejected() {
         units(u16::to_le_bytes, THREE),
         units(u16::to_be_bytes, THREE),
     ] {
-        let text = read_bytes(&bytes).unwrap_err().to_string();
-        assert!(
-            text.contains("UTF-16") && text.contains("node.yaml"),
-            "{text}"
-        );
+        assert_eq!(read_bytes(&bytes).unwrap().nodes, expected);
     }
-    let text = read_bytes(b"dmq: \xe4").unwrap_err().to_string();
-    assert!(text.contains("not valid UTF-8"), "{text}");
+    let latin1 = [b"# Z\xfcrich\n", THREE.as_bytes()].concat();
+    assert_eq!(read_bytes(&latin1).unwrap().nodes, expected);
+    let text = read_bytes(b"\nstore.user: j\xf6rg")
+        .unwrap_err()
+        .to_string();
+    assert!(text.contains("line 2 is not valid UTF-8"), "{text}");
+}
+
+#[test]
+fn repeated_key_or_document_is_reported() {
+    let twice = "log.level: info\nlog.level: debug";
+    assert_file_rejected(twice, &[], &["line 2 repeats the key `log.level`"]);
+    let two = "log.level: info\n---\nlog.level: debug";
+    assert_file_rejected(two, &[], &["line 2 starts a second YAML document"]);
+    let both = format!("{THREE}\nlog.level: info\nlog: {{level: debug}}");
+    let warnings = read(&both, &[]).unwrap().warnings.concat();
+    assert!(warnings.contains("one value of `log.level`"), "{warnings}");
+}
+
+#[test]
+fn lists_may_be_yaml_lists_or_separated_strings() {
+    let file = |keys: &str| format!("{THREE}\nkafka.port: 9193\n{keys}");
+    let kafka = |keys: &str, flags: &[_]| read(&file(keys), flags).unwrap().kafka.unwrap();
+    let users = "kafka.super-users: User:CN=a,OU=b;User:c";
+    let expected = kafka(users, &[]);
+    assert_eq!(expected.policy.super_users, ["User:CN=a,OU=b", "User:c"]);
+    for list in [
+        "['User:CN=a,OU=b', User:c]",
+        "\n- User:CN=a,OU=b\n- # User:old\n- User:c",
+        "|\n  User:CN=a,OU=b\n  User:c",
+    ] {
+        assert_eq!(kafka(&format!("kafka.super-users: {list}"), &[]), expected);
+    }
+    let flag = ("kafka.super-users", "['User:CN=a,OU=b', User:c]");
+    assert_eq!(kafka("", &[flag]), expected);
+    let mechanisms = |list| kafka(&format!("{users}\nkafka.sasl-mechanisms: {list}"), &[]);
+    assert_eq!(
+        mechanisms("[SCRAM-SHA-512, scram-sha-256]"),
+        mechanisms("SCRAM-SHA-512,SCRAM-SHA-256")
+    );
+    let level = |list| read(&file(&format!("log.level: {list}")), &[]).unwrap().log;
+    assert_eq!(
+        level("[info, dmq_raft=debug]"),
+        level("info,dmq_raft=debug")
+    );
+
+    for list in ["[]", "\n# - User:c", "\n- # User:c"] {
+        let config = read(&file(&format!("kafka.super-users: {list}")), &[]).unwrap();
+        assert!(config.warnings.concat().contains("kafka.super-users"));
+        assert!(config.kafka.unwrap().policy.super_users.is_empty());
+    }
+    for (list, cause) in [
+        ("[User:CN=a,OU=b]", "quote a name"),
+        ("\n- User: a", "a list of strings"),
+        ("\n  User:a\n  User:b", "semicolons"),
+    ] {
+        assert_file_rejected(&file(&format!("kafka.super-users: {list}")), &[], &[cause]);
+    }
 }
 
 #[test]

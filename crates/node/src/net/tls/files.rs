@@ -72,11 +72,12 @@ impl TlsFile {
 
     fn read(&self) -> Result<Vec<u8>, TlsFileError> {
         let content = file_watcher::read(&self.path, FILE_BYTES_MAX);
-        let content = content.map_err(|error| self.unusable(error))?;
-        if content.contains(&0) {
-            return Err(self.unusable("not a UTF-8 encoded PEM file"));
+        let pem = clean_pem(&content.map_err(|error| self.unusable(error))?);
+        if pem.contains(&0) {
+            let reason = "the file is binary, such as DER or PKCS#12; convert it to PEM";
+            return Err(self.unusable(reason));
         }
-        Ok(clean_pem(&content))
+        Ok(pem)
     }
 
     fn certificates(&self, content: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {

@@ -253,7 +253,7 @@ fn pem_files_may_have_a_bom_or_crlf_and_errors_name_the_invalid_file() {
         "`tls.peers.key-file`",
         "with the certificate",
     );
-    named(broken("key", "a\0b\0"), "`tls.peers.key-file`", "UTF-8");
+    named(broken("key", "ab\0"), "`tls.peers.key-file`", "binary");
     let lost = Files::of(1, &ours);
     fs::remove_file(lost.0.path().join("key")).unwrap();
     named(lost, "`tls.peers.key-file`", "No such file");

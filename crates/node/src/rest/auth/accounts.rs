@@ -89,9 +89,15 @@ impl Accounts {
         let Some(active) = self.0 else { return };
         let file = active.file.clone();
         let take = |content: &Vec<u8>| {
-            active
-                .current
-                .store(Arc::new(parse(&active.file, content)?));
+            let loaded = parse(&active.file, content)?;
+            for account in loaded.accounts.iter().filter(|it| !it.has_credentials()) {
+                tracing::warn!(
+                    "account `{}` in `auth.file` has no tokens or certificates, so no client can \
+                     use it",
+                    account.principal
+                );
+            }
+            active.current.store(Arc::new(loaded));
             Ok(())
         };
         reloads.follow("auth.file", move || read(&file), take).await;

@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use dmq_api::files::{text, yaml};
 use dmq_metadata::Host;
 use dmq_settings::Setting;
 use dmq_settings::table::{COMPAT_SERVICES_FILE, COMPAT_USERS_FILE};
@@ -44,12 +45,14 @@ pub(super) struct StorageService {
 pub(super) struct User {
     pub(super) username: String,
     pub(super) password: String,
+    #[serde(default, deserialize_with = "yaml::list")]
     pub(super) roles: Vec<String>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Users {
+    #[serde(default, deserialize_with = "yaml::list")]
     users: Vec<User>,
 }
 
@@ -76,18 +79,10 @@ pub(super) fn read_users(file: Option<&Path>) -> Result<Vec<User>, UnusableFile>
 fn read<T>(
     key: Setting,
     file: &Path,
-    parse: fn(&str) -> Result<T, String>,
+    parse: fn(&[u8]) -> Result<T, String>,
 ) -> Result<T, UnusableFile> {
     let bytes = file_watcher::read(file, FILE_BYTES_MAX).map_err(|error| error.to_string());
-    let parsed = bytes.and_then(|bytes| {
-        let text = std::str::from_utf8(&bytes)
-            .ok()
-            .filter(|text| !text.contains('\0'));
-        parse(
-            text.ok_or("the file is UTF-16 or binary; save it as UTF-8")?
-                .trim_start_matches('\u{feff}'),
-        )
-    });
+    let parsed = bytes.and_then(|bytes| parse(&bytes));
     parsed.map_err(|reason| UnusableFile {
         key: key.path,
         file: file.to_owned(),
@@ -95,8 +90,8 @@ fn read<T>(
     })
 }
 
-fn parse_services(text: &str) -> Result<Services, String> {
-    let file: Value = serde_json::from_str(text)
+fn parse_services(file: &[u8]) -> Result<Services, String> {
+    let file: Value = serde_json::from_str(&text::decode(file)?)
         .map_err(|error| format!("line {} is not valid JSON", error.line()))?;
     let listed = file["services"]["storage-services"].as_array();
     let listed = listed
@@ -152,11 +147,8 @@ fn number<T: std::str::FromStr>(value: &Value) -> Option<T> {
     value.to_string().trim_matches(['"', ' ']).parse().ok()
 }
 
-fn parse_users(text: &str) -> Result<Vec<User>, String> {
-    let mut file: Users = serde_yaml::from_str(text).map_err(|error| {
-        let line = error.location().map_or(0, |location| location.line());
-        format!("line {line} is invalid; expected `users: [{{username, password, roles: [...]}}]`")
-    })?;
+fn parse_users(file: &[u8]) -> Result<Vec<User>, String> {
+    let mut file: Users = yaml::parse_secret(file, "users: [{username, password, roles: [...]}]")?;
     for user in &mut file.users {
         let name = &user.username;
         if user.password.is_empty() {
@@ -182,9 +174,9 @@ mod tests {
     const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
     fn services(broker: &str, jwt: &str) -> Result<Services, String> {
-        parse_services(&format!(
-            r#"{{"services": {{"storage-services": [{broker}]}}, "jwt": {{{jwt}}}}}"#
-        ))
+        let file =
+            format!(r#"{{"services": {{"storage-services": [{broker}]}}, "jwt": {{{jwt}}}}}"#);
+        parse_services(file.as_bytes())
     }
 
     #[test]
@@ -220,7 +212,7 @@ mod tests {
                 "{message}"
             );
         }
-        let message = parse_users("users: [{username: a, password: 0123, role: x}]")
+        let message = parse_users(b"users: [{username: a, password: 0123, role: x}]")
             .err()
             .unwrap();
         assert!(
@@ -228,10 +220,19 @@ mod tests {
             "{message}"
         );
         let users =
-            parse_users("users:\r\n- {username: a, password: 0123, roles: [admin]}\r\n").unwrap();
+            parse_users(b"users:\r\n- {username: a, password: 0123, roles: [admin]}\r\n").unwrap();
         assert_eq!(
             (&*users[0].password, &*users[0].roles[0]),
             ("0123", "ADMIN")
         );
+    }
+
+    #[test]
+    fn users_and_roles_can_be_commented_out() {
+        assert!(parse_users(b"users:\n# - J\xf6rg").unwrap().is_empty());
+        let users = parse_users(b"users:\n- username: a\n  password: b\n  roles:\n  # - admin");
+        assert!(users.unwrap()[0].roles.is_empty());
+        let latin1 = parse_users(b"users:\n- {username: a, password: \xe4, roles: []}");
+        assert!(latin1.err().unwrap().contains("line 2 is not valid UTF-8"));
     }
 }

@@ -16,7 +16,7 @@ use super::super::security;
 use crate::act::Actor;
 use crate::certificates::brokers::{keystore, verify_client};
 use crate::certificates::{
-    Pair, authorities, certificates, issue, issue_client, new_authority, store, text, verify,
+    Pair, authorities, certificates, issue, issue_client, new_authority, pem_text, store, verify,
     verify_host,
 };
 use crate::desired::Desired;
@@ -206,7 +206,7 @@ async fn published_secret_has_a_clean_pkcs8_keystore_and_no_ca_key() {
     let published = quorum.get("meta-kafka");
     let keys: Vec<&String> = published.data.as_ref().unwrap().keys().collect();
     assert_eq!(keys, ["ca.crt", "keystore.pem"]);
-    let clean = text(&published, "keystore.pem").unwrap();
+    let clean = pem_text(&published, "keystore.pem").unwrap();
     assert!(clean.starts_with("-----BEGIN PRIVATE KEY-----\n"));
     assert_eq!(clean.matches("-----BEGIN").count(), 2);
     let pair = |key: String| Pair {

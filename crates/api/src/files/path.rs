@@ -1,12 +1,20 @@
-//! Tilde expansion for path settings. A shell expands `~` only at the start of a word, so it
+//! Tilde expansion for paths. A shell expands `~` only at the start of a word, so it
 //! survives in a YAML file, a systemd unit or `--log-dir=~/x`. Used literally, it would create a
 //! directory named `~`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Expands a leading `~`. On failure, returns a description of the expected value.
 pub fn expand(text: &str) -> Result<PathBuf, String> {
     expand_at(text, std::env::home_dir())
+}
+
+/// Expands a leading `~` in the path of a file that a flag or a context names.
+pub fn resolve(path: &Path) -> Result<PathBuf, String> {
+    match path.to_str().filter(|_| path.starts_with("~")) {
+        Some(text) => expand(text).map_err(|rule| format!("expected {rule}")),
+        None => Ok(path.to_owned()),
+    }
 }
 
 fn expand_at(text: &str, home: Option<PathBuf>) -> Result<PathBuf, String> {
@@ -30,8 +38,6 @@ fn expand_at(text: &str, home: Option<PathBuf>) -> Result<PathBuf, String> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]
