@@ -33,6 +33,7 @@ mod transaction;
 mod unregister_broker;
 mod update_leader;
 mod update_partition;
+mod weight;
 
 pub use self::allocate_producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK};
 pub use self::alter_acls::{ACL_CHANGES_MAX, AlterAcls};

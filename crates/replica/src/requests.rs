@@ -13,6 +13,8 @@ pub struct Proposal {
     /// The driver fills in the log time and state budget.
     pub envelope: Envelope,
     pub ack: Ack,
+    /// See [`dmq_metadata::Command::admin_weight`]. A command of weight 0 may overtake the others.
+    pub weight: usize,
 }
 
 /// When a write is acknowledged.

@@ -65,6 +65,11 @@ pub struct Settings {
     pub state_budget: Option<u64>,
     /// The maximum number of pending requests. Default 65,536.
     pub waiters_max: usize,
+    /// The weight of unapplied admin commands at which further ones wait. Default 20,000, which is
+    /// two of the largest commands.
+    pub admin_weight_max: usize,
+    /// How long an admin command waits for earlier ones. Default 8 s, below the timeout of a write.
+    pub admin_wait_ticks: u64,
     /// Commands needed to start a second group while one is uncommitted. Default 16.
     pub second_group_commands: usize,
     /// Commands needed to start a group regardless of how many are uncommitted. Default 1,024.
@@ -104,6 +109,8 @@ impl Settings {
             feed_bytes: QUEUE_BYTES_MAX,
             state_budget: None,
             waiters_max: 65_536,
+            admin_weight_max: 20_000,
+            admin_wait_ticks: ticks(8_000),
             second_group_commands: 16,
             full_group_commands: 1_024,
             follower_apply_ticks: 1,

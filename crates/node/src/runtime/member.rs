@@ -25,7 +25,7 @@ use super::change_buffer::ChangeLog;
 use super::handle::{CommandRequest, HandleError, Member, SnapshotFile};
 use super::queue::Sender;
 use super::status::PublishedStatus;
-use super::threads::{Beat, HashRing, STUCK_AFTER, ask};
+use super::threads::{Beat, DRIVER_QUEUE_MAX, HashRing, STUCK_AFTER, ask};
 use crate::config::Config;
 use crate::kafka::Kafka;
 use crate::metrics::Metrics;
@@ -47,6 +47,8 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(2);
 /// The [`Member`] implementation backed by the node's threads.
 pub struct RunningMember<D: Disk> {
     pub driver: Sender<DriverInput>,
+    /// The same queue with a separate bound, so that admin requests cannot crowd out brokers.
+    pub brokers: Sender<DriverInput>,
     /// The latest view published by the applier.
     pub view: Arc<ArcSwap<View>>,
     /// The latest status published by the driver.
@@ -76,6 +78,7 @@ impl<D: Disk> RunningMember<D> {
     ) -> Self {
         let kafka = config.kafka.as_ref();
         Self {
+            brokers: driver.with_own_quota(DRIVER_QUEUE_MAX),
             driver,
             view: Arc::new(ArcSwap::from_pointee(member.view.clone())),
             status,
@@ -101,11 +104,12 @@ impl<D: Disk> RunningMember<D> {
     /// if `timeout` expires.
     async fn call_driver<T: Send + 'static>(
         &self,
+        queue: &Sender<DriverInput>,
         timeout: Duration,
         on_timeout: impl FnOnce() -> RequestError,
         build: impl FnOnce(Reply<T>) -> DriverInput,
     ) -> Result<T, HandleError> {
-        match tokio::time::timeout(timeout, ask(&self.driver, build)).await {
+        match tokio::time::timeout(timeout, ask(queue, build)).await {
             Ok(result) => result.map_err(|error| self.with_address(error)),
             Err(_) => Err(on_timeout().into()),
         }
@@ -114,8 +118,13 @@ impl<D: Disk> RunningMember<D> {
     /// Takes a snapshot of the applied state and returns its position once it is durable.
     async fn snapshot(&self) -> Result<EntryId, HandleError> {
         let on_timeout = || RequestError::Unavailable("timed out taking a snapshot".to_owned());
-        self.call_driver(SNAPSHOT_TIMEOUT, on_timeout, DriverInput::TakeSnapshot)
-            .await
+        self.call_driver(
+            &self.driver,
+            SNAPSHOT_TIMEOUT,
+            on_timeout,
+            DriverInput::TakeSnapshot,
+        )
+        .await
     }
 
     /// Adds the controller's URL, which the driver does not know, to a `NotController` error.
@@ -140,7 +149,9 @@ impl<D: Disk> RunningMember<D> {
         };
         let build = |reply| DriverInput::Read(request, reply);
         let stuck = wait.saturating_add(DRIVER_GRACE);
-        self.call_driver(stuck, on_timeout, build).await.map(drop)
+        self.call_driver(&self.driver, stuck, on_timeout, build)
+            .await
+            .map(drop)
     }
 }
 
@@ -155,6 +166,7 @@ impl<D: Disk> Member for RunningMember<D> {
             ack,
             timeout,
         } = request;
+        let weight = command.admin_weight(&self.view.load().image);
         let envelope = Envelope {
             request_id: crate::runtime::ids::new_request_id(),
             principal,
@@ -166,12 +178,26 @@ impl<D: Disk> Member for RunningMember<D> {
             state_budget: None,
             command,
         };
-        let build = |reply| DriverInput::Propose(Proposal { envelope, ack }, reply);
+        let build = |reply| {
+            DriverInput::Propose(
+                Proposal {
+                    envelope,
+                    ack,
+                    weight,
+                },
+                reply,
+            )
+        };
         let _waiting = (ack == Ack::Projected).then(|| self.demand.enter());
         let started = Instant::now();
         let timeout = timeout.unwrap_or(self.deadlines.write);
         let on_timeout = || RequestError::OutcomeUnknown;
-        let write = self.call_driver(timeout, on_timeout, build).await?;
+        let queue = if weight == 0 {
+            &self.brokers
+        } else {
+            &self.driver
+        };
+        let write = self.call_driver(queue, timeout, on_timeout, build).await?;
         self.metrics
             .raft
             .propose
@@ -203,14 +229,15 @@ impl<D: Disk> Member for RunningMember<D> {
     async fn initialize(&self, request: InitializeRequest) -> Result<(), HandleError> {
         let on_timeout = || RequestError::Undecided("initialisation timed out".to_owned());
         let build = |reply| DriverInput::Initialize(request, reply);
-        self.call_driver(INITIALIZE_TIMEOUT, on_timeout, build)
+        self.call_driver(&self.driver, INITIALIZE_TIMEOUT, on_timeout, build)
             .await
     }
 
     async fn transfer(&self, request: TransferRequest) -> Result<Transferred, HandleError> {
         let on_timeout = || RequestError::Undecided("the leadership transfer timed out".to_owned());
         let build = |reply| DriverInput::Transfer(request, reply);
-        self.call_driver(TRANSFER_TIMEOUT, on_timeout, build).await
+        self.call_driver(&self.driver, TRANSFER_TIMEOUT, on_timeout, build)
+            .await
     }
 
     async fn change_membership(
@@ -219,14 +246,15 @@ impl<D: Disk> Member for RunningMember<D> {
     ) -> Result<Membership, HandleError> {
         let on_timeout = || RequestError::Undecided("the membership change timed out".to_owned());
         let build = |reply| DriverInput::ChangeMembership(request, reply);
-        self.call_driver(MEMBERSHIP_TIMEOUT, on_timeout, build)
+        self.call_driver(&self.driver, MEMBERSHIP_TIMEOUT, on_timeout, build)
             .await
     }
 
     async fn heartbeat(&self, heartbeat: Heartbeat) -> Result<HeartbeatOutcome, HandleError> {
         let on_timeout = || RequestError::NoQuorum;
         let build = |reply| DriverInput::Heartbeat(heartbeat, reply);
-        self.call_driver(HEARTBEAT_TIMEOUT, on_timeout, build).await
+        self.call_driver(&self.brokers, HEARTBEAT_TIMEOUT, on_timeout, build)
+            .await
     }
 
     async fn take_snapshot(&self) -> Result<SnapshotInfo, HandleError> {

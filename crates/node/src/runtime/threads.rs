@@ -3,7 +3,7 @@
 //!
 //! | Thread           | Runs            | Queue bound                                     |
 //! |------------------|-----------------|-------------------------------------------------|
-//! | `driver`         | `Driver`        | [`DRIVER_QUEUE_MAX`] plus [`PEER_QUEUE_MAX`]    |
+//! | `driver`         | `Driver`        | 2 × [`DRIVER_QUEUE_MAX`] + [`PEER_QUEUE_MAX`]   |
 //! | `log-writer`     | `LogWriter`     | The Raft core's limit on uncommitted bytes      |
 //! | `applier`        | `Applier`       | The Raft core's limit on uncommitted bytes      |
 //! | `applier-deputy` | `Applier`       | Shares the applier's queue                      |
@@ -35,9 +35,9 @@ pub use group::{Ended, Threads};
 pub use log_writer::spawn as spawn_log_writer;
 pub use snapshots::{SnapshotWork, spawn as spawn_snapshots};
 
-/// Maximum number of requests queued for the driver. Each takes about 2 microseconds, so a full
-/// queue adds about 30 ms of latency; beyond that, it is better to reject requests with
-/// `OVERLOADED`.
+/// Maximum number of requests queued for the driver, for brokers and for other clients. Each takes
+/// about 2 microseconds, so a full queue adds about 30 ms of latency; beyond that, it is better to
+/// reject requests with `OVERLOADED`.
 pub const DRIVER_QUEUE_MAX: usize = 16_384;
 /// Maximum number of peer messages queued for the driver. The limit is separate so that heartbeats,
 /// votes and appends get through under any client load. Raft flow control keeps each peer to a few

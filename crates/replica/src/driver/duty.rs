@@ -66,11 +66,12 @@ impl Driver {
     }
 
     /// Expires broker sessions, unless the image is far behind and may be missing new
-    /// registrations.
+    /// registrations, or heartbeats may have arrived that the driver has not seen.
     pub(super) fn tick_sessions(&mut self) {
         if let Duty::Controller(duties) = &mut self.duty
             && duties.is_confirmed
             && !self.image.backlog.is_long(self.now)
+            && !self.requests.heartbeats.delayed
         {
             self.out.counters.sessions_timed_out += duties.sessions.tick(self.image.brokers());
         }

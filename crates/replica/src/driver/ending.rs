@@ -158,6 +158,7 @@ impl Driver {
         responses.extend(self.requests.reads.drain());
         responses.extend(self.bootstrap.drain());
         responses.extend(self.requests.changes.drain());
+        self.release_admin_commands(true);
         let mut commands = std::mem::take(&mut self.requests.held);
         commands.append(&mut self.requests.arrived);
         self.reject_all(commands, &RequestError::Stopping);

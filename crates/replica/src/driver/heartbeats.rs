@@ -20,6 +20,8 @@ pub(super) struct Heartbeats {
     /// Oldest first. No queue is empty.
     queues: BTreeMap<BrokerId, VecDeque<Waiting>>,
     len: usize,
+    /// Whether further heartbeats may be waiting in the runtime.
+    pub(super) delayed: bool,
 }
 
 #[derive(Debug)]

@@ -13,6 +13,7 @@
 //! | `image` | applier progress, readiness | `image`, `pipeline`, `backlog`, `readiness`, `clock` |
 //! | `database` | database lag and the responses waiting on it | `database`, `lag` |
 //! | `requests` | pending commands and reads | `requests`, `proposals`, `writes`, `reads` |
+//! | | admin commands that wait for the applier | `admin_queue` |
 //! | | pending membership changes | `membership`, `new_voters` |
 //! | `pacing` | batching of appends and follower applies | `pacing` |
 //! | `duty` | broker sessions, the initial feature level | `duty`, `sessions`, `heartbeats` |
@@ -26,6 +27,7 @@
 //! | `ending` | shutdown | `ending` |
 //! | `out` | outputs, alarms and status | `outputs`, `status` |
 
+mod admin_queue;
 mod backlog;
 mod bootstrap;
 mod budget;
@@ -219,6 +221,7 @@ impl Driver {
             DriverInput::Campaign => self.step(Input::Campaign),
             DriverInput::Stop => self.stop(),
             DriverInput::Drained => self.requests.is_drained = true,
+            DriverInput::HeartbeatsDelayed(delayed) => self.requests.heartbeats.delayed = delayed,
             DriverInput::Alarm(kind, detail) => self.out.alarm(kind, detail),
             DriverInput::Log(output) => self.log_output(output),
             DriverInput::Applied(batch) => self.applied(batch),

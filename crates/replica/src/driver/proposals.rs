@@ -18,6 +18,7 @@ pub(super) struct Pending {
     reply: Option<Reply<CommittedWrite>>,
     envelope: Envelope,
     ack: Ack,
+    weight: usize,
     /// The tick from which the command is rejected rather than held.
     hold_until: u64,
 }
@@ -39,19 +40,54 @@ fn is_barrier(command: &Command) -> bool {
 }
 
 impl Driver {
-    /// Queues a client's command for the next group.
+    /// Queues a client's command for the next group, or behind the admin commands that wait.
     pub(super) fn proposal(&mut self, proposal: Proposal, reply: Reply<CommittedWrite>) {
-        self.requests.arrived.push(Pending {
+        let (weight, admin) = (proposal.weight, &mut self.requests.admin);
+        if weight > 0 && (admin.is_full() || admin.len() >= self.settings.waiters_max) {
+            return self.out.fail(reply, RequestError::Overloaded);
+        }
+        let pending = Pending {
             reply: Some(reply),
             envelope: proposal.envelope,
             ack: proposal.ack,
+            weight,
             hold_until: self.now + self.settings.hold_ticks,
-        });
+        };
+        if weight == 0 {
+            self.requests.arrived.push(pending);
+        } else {
+            let hold_until = self.now + self.settings.admin_wait_ticks;
+            admin.push(
+                weight,
+                Pending {
+                    hold_until,
+                    ..pending
+                },
+            );
+            self.release_admin_commands(false);
+        }
+    }
+
+    /// Adds the admin commands for which there is room to the next group, or all with `force`.
+    /// Rejects those that have waited too long, so that none is appended after its client has left.
+    pub(super) fn release_admin_commands(&mut self, force: bool) {
+        let now = self.now;
+        let is_expired = |pending: &Pending| now >= pending.hold_until;
+        while let Some(mut pending) = self.requests.admin.pop(|it| force || is_expired(it)) {
+            if is_expired(&pending) {
+                self.reject(pending, RequestError::Overloaded);
+            } else {
+                pending.hold_until = now + self.settings.hold_ticks;
+                self.requests.arrived.push(pending);
+            }
+        }
     }
 
     /// Proposes the controller's own, held and newly arrived commands as one batch. If there are
     /// only new commands, they wait until their group is due.
     pub(super) fn propose(&mut self) {
+        // A former controller must redirect its clients without waiting for its last writes.
+        self.release_admin_commands(!self.core.leads());
         let mut batch = self.own_proposals();
         batch.append(&mut self.requests.held);
         if !batch.is_empty() || self.pacing.is_group_due(self.requests.arrived.len()) {
@@ -75,6 +111,7 @@ impl Driver {
             reply: None,
             envelope: self.own_envelope(command),
             ack: Ack::Applied,
+            weight: 0,
             hold_until,
         });
         pending.collect()
@@ -233,6 +270,7 @@ impl Driver {
             let waiting = Waiting {
                 reply: pending.reply,
                 ack: pending.ack,
+                weight: pending.weight,
             };
             let id = EntryId::new(term, index);
             self.requests.writes.insert(id, waiting);
@@ -288,6 +326,7 @@ impl Driver {
     }
 
     fn reject(&mut self, pending: Pending, error: RequestError) {
+        self.requests.admin.finish(pending.weight);
         match (pending.reply, &mut self.duty) {
             (Some(reply), _) => self.out.fail(reply, error),
             (None, Duty::Controller(duties)) => {

@@ -1,5 +1,6 @@
 //! The driver's pending requests, except for bootstrap, transfer and snapshot requests.
 
+use super::admin_queue::AdminQueue;
 use super::heartbeats::Heartbeats;
 use super::membership::MemberChanges;
 use super::proposals::Pending;
@@ -10,6 +11,8 @@ use crate::Settings;
 /// Pending requests, grouped by what they are waiting for.
 #[derive(Debug)]
 pub(super) struct Requests {
+    /// Admin commands waiting for earlier ones to be applied.
+    pub(super) admin: AdminQueue<Pending>,
     /// Commands waiting for the next group.
     pub(super) arrived: Vec<Pending>,
     /// Commands waiting for a controller or a feature level.
@@ -26,6 +29,7 @@ pub(super) struct Requests {
 impl Requests {
     pub(super) fn new(settings: &Settings) -> Self {
         Self {
+            admin: AdminQueue::new(settings.admin_weight_max),
             arrived: Vec::new(),
             held: Vec::new(),
             writes: Writes::default(),
@@ -37,7 +41,7 @@ impl Requests {
     }
 
     pub(super) fn len(&self) -> usize {
-        let commands = self.arrived.len() + self.held.len() + self.writes.len();
+        let commands = self.admin.len() + self.arrived.len() + self.held.len() + self.writes.len();
         commands + self.reads.len() + self.heartbeats.len() + self.changes.len()
     }
 }

@@ -24,8 +24,8 @@ const SESSIONS_PER_COMMAND_MAX: usize = 10_000;
 #[derive(Clone, Debug)]
 pub(super) struct Sessions {
     alive: liveness::Sessions,
-    /// Counts the ticks in which the image was up to date. Only those count towards session
-    /// timeouts.
+    /// Counts the ticks in which the image was up to date and heartbeats got through. Only those
+    /// count towards session timeouts.
     clock: u64,
     /// The next command for each broker, triggered by its last heartbeat or by a timeout.
     due: BTreeMap<BrokerId, Command>,

@@ -13,6 +13,7 @@ pub(super) struct Waiting {
     /// `None` for the controller's own commands.
     pub(super) reply: Option<Reply<CommittedWrite>>,
     pub(super) ack: Ack,
+    pub(super) weight: usize,
 }
 
 /// A write and its outcome. [`RequestError::LeaderChanged`] means that an entry of another term
@@ -147,7 +148,8 @@ fn unknown(waiting: Waiting) -> Decided {
 
 impl Driver {
     pub(super) fn writes_decided(&mut self, decided: Vec<Decided>) {
-        for (Waiting { reply, ack }, result) in decided {
+        for (Waiting { reply, ack, weight }, result) in decided {
+            self.requests.admin.finish(weight);
             let Some(reply) = reply else { continue };
             match result {
                 Ok(write) => self.write_applied(reply, ack, write),
@@ -191,6 +193,7 @@ mod tests {
             let waiting = Waiting {
                 reply: Some(callers.reply(*index)),
                 ack: Ack::Applied,
+                weight: 0,
             };
             writes.insert(at(*term, *index), waiting);
         }

@@ -90,6 +90,9 @@ pub enum DriverInput {
     Stop,
     /// The runtime has no open requests left, so shutdown need not wait for clients.
     Drained,
+    /// Whether the runtime is so busy that heartbeats may be waiting in its queues. No broker
+    /// session expires meanwhile.
+    HeartbeatsDelayed(bool),
     /// Raises an alarm from the runtime with these details, or clears it.
     Alarm(AlarmKind, Option<String>),
     Log(LogOutput),

@@ -1,9 +1,9 @@
 //! Admission control on the controller. In AutoMQ#2057, a single oversized batch took down a
 //! quorum.
 
-use dmq_replica::{Ack, DriverInput, Proposal, RequestError, Settings};
+use dmq_replica::{Ack, CommittedWrite, DriverInput, Proposal, RequestError, Settings};
 
-use crate::shell::{self, Shell, envelope};
+use crate::shell::{self, PendingResponse, Shell, envelope};
 
 const ENTRY_BYTES: usize = 200;
 
@@ -21,7 +21,11 @@ fn register(broker: u32, host: usize) -> Proposal {
     let host = vec!["a".repeat(host.min(60)); host.div_ceil(60)].join(".");
     let envelope = envelope(shell::register(broker, &host));
     let ack = Ack::Applied;
-    Proposal { envelope, ack }
+    Proposal {
+        envelope,
+        ack,
+        weight: 1,
+    }
 }
 
 #[test]
@@ -72,4 +76,54 @@ fn writes_are_rejected_while_too_much_data_is_uncommitted() {
     }
     let late = shell.write(0, 5, Ack::Applied);
     assert!(late.is_done());
+}
+
+fn propose(shell: &mut Shell, broker: u32, weight: usize) -> PendingResponse<CommittedWrite> {
+    let proposal = Proposal {
+        weight,
+        ..register(broker, 5)
+    };
+    shell.submit(0, |reply| DriverInput::Propose(proposal, reply))
+}
+
+#[test]
+fn brokers_command_overtakes_the_admin_commands_that_wait_for_the_applier() {
+    let mut shell = Shell::initialized(1, |settings| settings.admin_weight_max = 10);
+    shell.nodes[0].applier_held = true;
+    let before = shell.status(0).last.index.0;
+    let admin: Vec<_> = [5, 5, 1_999, 1]
+        .map(|weight| propose(&mut shell, 1, weight))
+        .into();
+    assert_eq!(*propose(&mut shell, 1, 1).error(), RequestError::Overloaded);
+    let urgent = propose(&mut shell, 2, 0);
+    shell.nodes[0].applier_held = false;
+    shell.settle();
+    let position = |write: &PendingResponse<CommittedWrite>| write.done().id.index.0 - before;
+    assert_eq!(position(&urgent), 3);
+    assert_eq!(admin.iter().map(position).collect::<Vec<_>>(), [1, 2, 4, 5]);
+}
+
+#[test]
+fn waiting_admin_commands_are_redirected_when_leadership_is_lost() {
+    let mut shell = Shell::initialized(3, |settings| settings.admin_weight_max = 1);
+    shell.isolate(0);
+    let (appended, waiting) = (propose(&mut shell, 1, 1), propose(&mut shell, 2, 1));
+    shell.wait_for_response(&waiting);
+    assert!(matches!(
+        waiting.error(),
+        RequestError::NotController { .. }
+    ));
+    assert!(!appended.has_response());
+}
+
+#[test]
+fn admin_command_that_waits_too_long_is_rejected() {
+    let mut shell = Shell::initialized(1, |settings| settings.admin_weight_max = 1);
+    shell.nodes[0].applier_held = true;
+    let (appended, waiting) = (propose(&mut shell, 1, 1), propose(&mut shell, 2, 1));
+    shell.wait_for_response(&waiting);
+    assert_eq!(*waiting.error(), RequestError::Overloaded);
+    shell.nodes[0].applier_held = false;
+    shell.settle();
+    assert!(appended.is_done() && propose(&mut shell, 3, 1).is_done());
 }

@@ -62,7 +62,16 @@ fn budget_is_not_exceeded_by_pipelined_writes() {
     let mut shell = quorum();
     let write = |broker| {
         let (envelope, ack) = (envelope(register(broker, "localhost")), Ack::Applied);
-        move |reply| DriverInput::Propose(Proposal { envelope, ack }, reply)
+        move |reply| {
+            DriverInput::Propose(
+                Proposal {
+                    envelope,
+                    ack,
+                    weight: 1,
+                },
+                reply,
+            )
+        }
     };
     let writes = shell.submit_together(0, (0..30).map(write));
     let accepted = writes.iter().filter(|write| write.done().outcome.is_ok());

@@ -200,7 +200,14 @@ const UNKNOWN: FeatureLevel = FeatureLevel(FeatureLevel::MAX.0 + 1);
 fn unknown(reply: Reply<CommittedWrite>) -> DriverInput {
     let envelope = envelope(Command::SetFeatureLevel(UNKNOWN));
     let ack = Ack::Applied;
-    DriverInput::Propose(Proposal { envelope, ack }, reply)
+    DriverInput::Propose(
+        Proposal {
+            envelope,
+            ack,
+            weight: 1,
+        },
+        reply,
+    )
 }
 
 #[test]

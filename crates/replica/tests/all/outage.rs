@@ -148,3 +148,14 @@ fn transfer_prefers_a_member_that_is_caught_up() {
         assert_eq!(pending.done().to, fit);
     }
 }
+
+#[test]
+fn sessions_do_not_expire_while_heartbeats_are_delayed_in_the_runtime() {
+    let mut shell = with_brokers(1);
+    shell.send_input(0, DriverInput::HeartbeatsDelayed(true));
+    (0..2 * SESSION).for_each(|_| shell.tick());
+    shell.send_input(0, DriverInput::HeartbeatsDelayed(false));
+    shell.tick();
+    assert_eq!(fenced(&shell), 0);
+    shell.until("all are fenced", |shell| fenced(shell) == BROKERS as usize);
+}

@@ -31,6 +31,7 @@ fn registration(run: u32, previous_epoch: Option<BrokerEpoch>) -> Proposal {
             ..plain
         })),
         ack: Ack::Applied,
+        weight: 0,
     }
 }
 

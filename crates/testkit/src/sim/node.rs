@@ -270,6 +270,7 @@ pub(super) fn settings(params: &Params, id: MemberId, seed: u64) -> Settings {
     settings.cache_bytes = params.cache_bytes;
     settings.second_group_commands = 2;
     settings.full_group_commands = 3;
+    settings.admin_weight_max = 4;
     if params.pace == Pace::Busy {
         settings.session_ticks = 300;
     }

@@ -129,9 +129,17 @@ impl World {
             Task::Write { key, command, ack } => {
                 let envelope = client.envelope(key, command);
                 attempt = Some(envelope.request_id);
-                let ack = *ack;
+                // The client's number stands in for the image, so that some commands overtake.
+                let (ack, weight) = (*ack, number % 3);
                 let reply = self.reply_to_client(ticket, ClientResponse::Committed);
-                DriverInput::Propose(Proposal { envelope, ack }, reply)
+                DriverInput::Propose(
+                    Proposal {
+                        envelope,
+                        ack,
+                        weight,
+                    },
+                    reply,
+                )
             }
             Task::Read => self.read(ticket, true, None),
             Task::ReadOwn => self.read(ticket, false, Some(observed)),

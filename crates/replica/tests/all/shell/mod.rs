@@ -189,7 +189,11 @@ impl Shell {
         ack: Ack,
     ) -> PendingResponse<CommittedWrite> {
         let envelope = envelope(command);
-        let proposal = Proposal { envelope, ack };
+        let proposal = Proposal {
+            envelope,
+            ack,
+            weight: 1,
+        };
         self.submit(node, |reply| DriverInput::Propose(proposal, reply))
     }
 
