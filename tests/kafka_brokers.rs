@@ -45,6 +45,7 @@ async fn mixed_cluster_serves_kafka_clients_and_tools() -> anyhow::Result<()> {
         clients::admin_calls(cluster).await?;
         clients::very_large_entries(cluster).await?;
         faults::start_load(cluster).await?;
+        faults::forward_oversized_request(cluster).await?;
         faults::kill_controller(cluster).await?;
         faults::finish_load(cluster).await
     };
@@ -67,6 +68,7 @@ async fn acknowledged_records_survive_controller_and_broker_faults() -> anyhow::
         faults::fail_log_directory(cluster).await?;
         faults::kill_controller(cluster).await?;
         faults::pause_controller(cluster).await?;
+        faults::kill_broker_beside_a_stray(cluster).await?;
         faults::isolate_controller(cluster).await?;
         faults::kill_all_nodes(cluster).await?;
         faults::wipe_broker(cluster).await?;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::FakeBroker;
 use dmq_harness::local::{Process, Quorum, QuorumOptions, Rest, free_port, wait_until};
 use dmq_harness::terminal::Shell;
 use dmq_operator::certificates::{issue, new_authority};
@@ -60,7 +61,10 @@ fn every_alert_has_a_test_case_and_a_runbook() -> anyhow::Result<()> {
 #[ignore = "needs a server and Prometheus: cargo xtask test monitoring"]
 async fn dashboard_and_alert_queries_match_exported_metrics() -> anyhow::Result<()> {
     let shell = Shell::new("")?;
-    let mut quorum = Quorum::with_sample_data(with_certificate(&shell)?).await?;
+    let mut quorum = Quorum::with_sample_data(with_certificate(&shell)?.with_kafka()).await?;
+    quorum.serves_kafka(&[1, 2, 3]).await?;
+    let controller = quorum.controller().await?;
+    FakeBroker::start(quorum.kafka_port(controller)?, 0).await?;
     let (_process, port) = prometheus(&shell, &quorum.rest_ports())?;
     let dashboard: Value = serde_json::from_str(&read("manifests/monitoring/dashboard.json"))?;
     let targets = dashboard["panels"]

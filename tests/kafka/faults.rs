@@ -3,7 +3,9 @@
 use std::fs;
 
 use anyhow::ensure;
-use dmq_harness::kafka::Broker;
+use dmq_harness::kafka::{Broker, Connection, FakeBroker};
+use kafka_protocol::messages::CreateTopicsRequest;
+use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use serde_json::json;
 
 use crate::cluster::{Cluster, Partition};
@@ -68,6 +70,46 @@ pub(crate) async fn kill_controller(cluster: &mut Cluster) -> anyhow::Result<()>
         cluster.quorum.node(old)?.start()?;
         cluster.quorum.node(old)?.wait_until_ready().await?;
     }
+    recover(cluster).await
+}
+
+/// A broker forwards one request at a time, and sends it again if the connection is closed.
+pub(crate) async fn forward_oversized_request(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("forwarding a request above the size limit");
+    let config = CreatableTopicConfig::default().with_value(Some("x".repeat(30_000).into()));
+    let topic = CreatableTopic::default().with_configs(vec![config; 600]);
+    let request = CreateTopicsRequest::default().with_topics(vec![topic]);
+    let mut connection = Connection::open(cluster.brokers[0].port).await?;
+    let response = connection.send(&request, 7).await?;
+    ensure!(response.topics[0].error_code == -1, "{response:?}");
+    let controller = cluster.quorum.controller().await?;
+    let log = cluster.quorum.node(controller)?.log();
+    ensure!(
+        log.contains("the limit is 16777216"),
+        "no reason was logged"
+    );
+    use_controller(cluster, "after-oversized").await
+}
+
+/// A leftover process fetches beyond the end of the log, under an ID that never registered.
+pub(crate) async fn kill_broker_beside_a_stray(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("killing broker 2 while a stray process fetches");
+    let controller = cluster.quorum.controller().await?;
+    let mut stray = FakeBroker::connect(cluster.quorum.kafka_port(controller)?, 77).await?;
+    let beyond = stray.end_offset + (1 << 30);
+    stray.fetch(beyond).await?;
+    cluster.brokers[2].kill()?;
+    let has_failed_over = async |cluster: &mut Cluster| {
+        stray.fetch(beyond).await?;
+        let partitions = cluster.partitions(LOAD).await?;
+        Ok(partitions.iter().all(|it| !it.isr.contains(&2)))
+    };
+    cluster
+        .until("broker 2 has left its ISRs", has_failed_over)
+        .await?;
+    progress(cluster).await?;
+    cluster.brokers[2].start()?;
+    cluster.brokers[2].wait_until_ready().await?;
     recover(cluster).await
 }
 

@@ -7,12 +7,14 @@ use kafka_protocol::protocol::{self, VersionRange};
 
 use crate::auth::Rights;
 use crate::call::{Call, Requires};
+use crate::footprint::{self, Extra};
 use crate::frame::{Body, FrameError, Request, Responder};
 use crate::sasl::Message;
 use crate::shape::{Field, layouts};
 use crate::{admin, brokers, versions};
 
 pub(crate) const API_VERSIONS: i16 = <messages::ApiVersionsRequest as protocol::Request>::KEY;
+pub(crate) const ENVELOPE: i16 = <messages::EnvelopeRequest as protocol::Request>::KEY;
 /// The first version with topic IDs. Brokers from Kafka 4.0 on use 17 or later.
 const FETCH_VERSION_MIN: i16 = 13;
 
@@ -37,6 +39,10 @@ pub(crate) struct Api {
     pub(crate) requires: Requires,
     /// Whether it may arrive in an `Envelope`.
     pub(crate) is_forwardable: bool,
+    /// Whether brokers need it to keep serving, so that it must not wait behind admin requests.
+    pub(crate) is_urgent: bool,
+    /// The memory for a response that is much larger than its request.
+    pub(crate) extra: Extra,
     pub(crate) decode: Decode,
     header_version: fn(i16) -> i16,
     /// Decodes a body with the library and encodes it again.
@@ -56,6 +62,7 @@ macro_rules! direct {
                 Ok(responder.with_body(Body::$body(Box::new(request))))
             },
         )
+        .urgent()
     };
 }
 
@@ -126,7 +133,8 @@ pub(crate) static APIS: [Api; 29] = [
             Ok(responder.with_body(Body::Sasl(Message::Handshake(request.mechanism))))
         },
     )
-    .since(1),
+    .since(1)
+    .urgent(),
     // Every client that can talk to a controller has the flexible version.
     Api::new::<messages::SaslAuthenticateRequest>(
         "SaslAuthenticateRequest",
@@ -137,13 +145,15 @@ pub(crate) static APIS: [Api; 29] = [
             Ok(responder.with_body(Body::Sasl(Message::Token(request.auth_bytes))))
         },
     )
-    .since(2),
+    .since(2)
+    .urgent(),
     call!(
         ApiVersionsRequest,
         API_VERSIONS,
         Rights::Anyone,
         |_, version, context| { versions::plan(version, context) }
     )
+    .urgent()
     .requiring(Requires::Nothing),
     call!(
         BrokerRegistrationRequest,
@@ -151,27 +161,31 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ACTION,
         |request, _, context| brokers::register(&request, context)
     )
-    .requiring(Requires::NoHeldBroker),
+    .requiring(Requires::NoHeldBroker)
+    .urgent(),
     call!(
         AlterPartitionRequest,
         ALTER_PARTITION,
         CLUSTER_ACTION,
         |request, _, context| brokers::alter_partition(request, context)
     )
-    .requiring(Requires::NoHeldBroker),
+    .requiring(Requires::NoHeldBroker)
+    .urgent(),
     call!(
         AssignReplicasToDirsRequest,
         ASSIGN_REPLICAS_TO_DIRS,
         CLUSTER_ACTION,
         |request, _, context| brokers::assign_directories(request, context)
     )
-    .requiring(Requires::NoHeldBroker),
+    .requiring(Requires::NoHeldBroker)
+    .urgent(),
     call!(
         AllocateProducerIdsRequest,
         ALLOCATE_PRODUCER_IDS,
         CLUSTER_ACTION,
         |request, _, context| brokers::allocate_producer_ids(&request, context)
     )
+    .urgent()
     .forwardable(),
     call!(
         CreateTopicsRequest,
@@ -179,6 +193,7 @@ pub(crate) static APIS: [Api; 29] = [
         Rights::PerResource,
         admin::create_topics
     )
+    .needing(footprint::CREATED_TOPICS)
     .forwardable(),
     call!(
         DeleteTopicsRequest,
@@ -200,6 +215,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ALTER,
         admin::elect_leaders
     )
+    .needing(footprint::SCAN)
     .forwardable(),
     call!(
         AlterConfigsRequest,
@@ -230,6 +246,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_DESCRIBE,
         admin::list_partition_reassignments
     )
+    .needing(footprint::SCAN)
     .forwardable(),
     call!(
         UpdateFeaturesRequest,
@@ -251,6 +268,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_DESCRIBE,
         admin::describe_quorum
     )
+    .needing(footprint::SCAN)
     .requiring(Requires::Nothing)
     .forwardable(),
     call!(
@@ -259,6 +277,7 @@ pub(crate) static APIS: [Api; 29] = [
         Rights::PerResource,
         admin::describe_configs
     )
+    .needing(footprint::DESCRIBED_CONFIGS)
     .requiring(Requires::Nothing),
     call!(
         DescribeClusterRequest,
@@ -266,6 +285,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ALTER,
         admin::describe_cluster
     )
+    .needing(footprint::SCAN)
     .requiring(Requires::Nothing),
     call!(
         CreateAclsRequest,
@@ -280,6 +300,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ALTER,
         admin::delete_acls
     )
+    .needing(footprint::SCAN_PER_FILTER)
     .forwardable(),
     call!(
         DescribeAclsRequest,
@@ -287,6 +308,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_DESCRIBE,
         admin::describe_acls
     )
+    .needing(footprint::SCAN)
     .requiring(Requires::Nothing),
     call!(
         AlterUserScramCredentialsRequest,
@@ -325,6 +347,8 @@ impl Api {
             rights,
             requires: Requires::Leader,
             is_forwardable: false,
+            is_urgent: false,
+            extra: footprint::NO_EXTRA,
             decode,
             header_version: Q::header_version,
             #[cfg(test)]
@@ -350,6 +374,16 @@ impl Api {
 
     const fn forwardable(mut self) -> Self {
         self.is_forwardable = true;
+        self
+    }
+
+    const fn urgent(mut self) -> Self {
+        self.is_urgent = true;
+        self
+    }
+
+    const fn needing(mut self, extra: Extra) -> Self {
+        self.extra = extra;
         self
     }
 

@@ -10,9 +10,10 @@ use crate::api::FORWARDING;
 use crate::auth::{Access, Client, Notice};
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
-use crate::frame::{Encoded, Responder};
+use crate::frame::Responder;
 use crate::plan::Plan;
 use crate::refusal::Refuse;
+use crate::response::Encoded;
 
 /// What must hold before a node executes a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 //!    until a plan does not wait or that time is up.
 //! 2. If [`Plan::needs_snapshot`], it passes the snapshot that it keeps to [`Plan::snapshot`], and
 //!    keeps the result for `FetchSnapshot`.
-//! 3. It sends [`Plan::response`].
+//! 3. It sends what [`Plan::encode`] returns.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ use uuid::Uuid;
 use crate::log::leader::{Leader, size_limit};
 use crate::log::{Entry, MetadataLog, int64};
 use crate::snapshot::Snapshot;
-use crate::{Context, epoch};
+use crate::{Context, Encoded, Responder, epoch};
 
 /// The ID of `__cluster_metadata`.
 pub(crate) const TOPIC_ID: Uuid = Uuid::from_u128(1);
@@ -36,8 +36,8 @@ pub(crate) const TOPIC_ID: Uuid = Uuid::from_u128(1);
 pub const DENIED: ResponseError = ResponseError::TopicAuthorizationFailed;
 /// The longest that a fetch waits, whatever it requests.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// The most entries in a response. This bounds the work of [`plan`].
-const ENTRIES_MAX: usize = 4_096;
+/// The most entries in a response. This bounds the work of [`plan`], and what a slow reader holds.
+const ENTRIES_MAX: usize = 512;
 /// The offsets of one incarnation differ only in this many low bits.
 const INCARNATION_BITS: u32 = 40;
 
@@ -241,7 +241,7 @@ impl Plan {
         matches!(self.content(), Some(Content::Snapshot { .. }))
     }
 
-    /// Whether [`Self::response`] may take too long for an async task.
+    /// Whether [`Self::encode`] may take too long for an async task.
     pub fn is_large(&self) -> bool {
         let Some(Content::Records { entries, .. }) = self.content() else {
             return false;
@@ -267,18 +267,39 @@ impl Plan {
             if id.end_offset >= *end_min && id.epoch == epoch::batch(*term))
     }
 
-    /// Builds the response, encoding the entries that no broker has fetched before. `snapshot` is
-    /// the result of [`Self::snapshot`].
-    pub fn response(&self, snapshot: Option<&Snapshot>) -> FetchResponse {
-        self.try_response(snapshot)
-            .unwrap_or_else(|error| FetchResponse::default().with_error_code(error.code()))
+    /// Builds the response, encoding the entries that no broker has fetched before. All responses
+    /// share those bytes. `snapshot` is the result of [`Self::snapshot`].
+    pub fn encode(&self, responder: Responder, snapshot: Option<&Snapshot>) -> Encoded {
+        let (response, batches) = self.parts(snapshot);
+        responder.encode_sharing(|records| with_records(&response, records), batches)
+    }
+
+    /// Returns what [`Self::encode`] encodes.
+    #[cfg(any(test, feature = "fake-broker"))]
+    pub(crate) fn response(&self, snapshot: Option<&Snapshot>) -> FetchResponse {
+        let (response, batches) = self.parts(snapshot);
+        let records = match &batches[..] {
+            [only] => only.clone(),
+            all => all.concat::<u8>().into(),
+        };
+        with_records(&response, records)
+    }
+
+    /// Returns the response without its records, and their batches.
+    fn parts(&self, snapshot: Option<&Snapshot>) -> (FetchResponse, Vec<Bytes>) {
+        let failed = |error: ResponseError| FetchResponse::default().with_error_code(error.code());
+        self.try_parts(snapshot)
+            .unwrap_or_else(|error| (failed(error), Vec::new()))
     }
 
     fn content(&self) -> Option<&Content> {
         self.outcome.as_ref().ok().map(|(_, content)| content)
     }
 
-    fn try_response(&self, snapshot: Option<&Snapshot>) -> Result<FetchResponse, ResponseError> {
+    fn try_parts(
+        &self,
+        snapshot: Option<&Snapshot>,
+    ) -> Result<(FetchResponse, Vec<Bytes>), ResponseError> {
         let (leader, content) = self.outcome.as_ref().map_err(|error| *error)?;
         let current_leader = LeaderIdAndEpoch::default()
             .with_leader_id(BrokerId(leader.id))
@@ -287,6 +308,7 @@ impl Plan {
         let mut partition = PartitionData::default()
             .with_high_watermark(-1)
             .with_current_leader(current_leader);
+        let mut records = Vec::new();
         match content {
             Content::Redirect(error) => partition.error_code = error.code(),
             Content::Held | Content::Ahead => {}
@@ -302,8 +324,8 @@ impl Plan {
                 high_watermark,
                 bytes_max,
             } => {
-                let records = batches(entries, self.offset, *bytes_max);
-                partition.records = Some(records.ok_or(ResponseError::UnknownServerError)?);
+                let batches = batches(entries, self.offset, *bytes_max);
+                records = batches.ok_or(ResponseError::UnknownServerError)?;
                 partition.high_watermark = int64(*high_watermark);
             }
         }
@@ -315,15 +337,25 @@ impl Plan {
             .with_node_id(BrokerId(leader.id))
             .with_host(leader.host.clone())
             .with_port(leader.port.into());
-        Ok(FetchResponse::default()
+        let response = FetchResponse::default()
             .with_responses(vec![topic])
-            .with_node_endpoints(vec![endpoint]))
+            .with_node_endpoints(vec![endpoint]);
+        Ok((response, records))
     }
 }
 
-/// Joins whole batches from `offset` up to `bytes_max`. The first batch is exempt from that limit,
+fn with_records(response: &FetchResponse, records: Bytes) -> FetchResponse {
+    let mut response = response.clone();
+    let topics = response.responses.iter_mut();
+    if let Some(partition) = topics.flat_map(|topic| &mut topic.partitions).next() {
+        partition.records = Some(records);
+    }
+    response
+}
+
+/// Selects whole batches from `offset` up to `bytes_max`. The first batch is exempt from that limit,
 /// so that the broker always makes progress.
-fn batches(entries: &[Arc<Entry>], offset: u64, bytes_max: usize) -> Option<Bytes> {
+fn batches(entries: &[Arc<Entry>], offset: u64, bytes_max: usize) -> Option<Vec<Bytes>> {
     let mut chosen: Vec<Bytes> = Vec::new();
     let mut size = 0;
     'entries: for entry in entries {
@@ -335,8 +367,5 @@ fn batches(entries: &[Arc<Entry>], offset: u64, bytes_max: usize) -> Option<Byte
             chosen.push(batch.clone());
         }
     }
-    Some(match &chosen[..] {
-        [only] => only.clone(),
-        all => Bytes::from(all.concat::<u8>()),
-    })
+    Some(chosen)
 }

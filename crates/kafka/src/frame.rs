@@ -2,10 +2,10 @@
 
 use std::fmt::Display;
 
-use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use bytes::{Buf as _, Bytes};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{
-    BrokerHeartbeatRequest, EnvelopeRequest, EnvelopeResponse, FetchRequest, FetchSnapshotRequest,
+    BrokerHeartbeatRequest, EnvelopeRequest, FetchRequest, FetchSnapshotRequest,
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion};
 
@@ -13,9 +13,14 @@ use crate::api::{self, Api};
 use crate::auth::{self, Access};
 use crate::call::Call;
 use crate::failure::Failure;
+use crate::response::{Encoded, ErrorCode, Response};
 use crate::shape::{Reader, truncated};
 use crate::versions;
 
+/// The size of the length that starts a frame.
+pub(crate) const PREFIX_BYTES: usize = 4;
+/// The size of a [`Header`].
+pub const HEADER_BYTES: usize = 8;
 /// The largest request, excluding its length prefix.
 pub const REQUEST_BYTES_MAX: usize = 16 << 20;
 /// The most array items in one request, at all levels together. This allows ISR changes for about
@@ -29,6 +34,8 @@ pub enum FrameError {
     TooLarge(u32),
     #[error("the request has more than {0} items; split it into several requests")]
     TooManyItems(usize),
+    #[error("{0}")]
+    TooExpensive(String),
     #[error("version {version} of the request with API key {key} is not supported")]
     Unsupported { key: i16, version: i16 },
     #[error("failed to decode the request: {0}")]
@@ -37,8 +44,13 @@ pub enum FrameError {
     Unencodable(String),
 }
 
-/// A complete response frame.
-pub type Encoded = Result<Bytes, FrameError>;
+/// The part of a request's header that is the same in all versions.
+#[derive(Clone, Copy, Debug)]
+pub struct Header {
+    pub(crate) key: i16,
+    pub(crate) version: i16,
+    correlation_id: i32,
+}
 
 /// A decoded request.
 #[derive(Debug)]
@@ -57,8 +69,8 @@ pub enum Body {
     Call(Call),
     /// Part of the exchange that a [`crate::sasl::Session`] handles.
     Sasl(crate::sasl::Message),
-    /// The request is invalid, and this frame reports why.
-    Rejected(Bytes),
+    /// The request is invalid, and this response reports why.
+    Rejected(Response),
 }
 
 /// Encodes the response to one request.
@@ -76,7 +88,7 @@ impl FrameError {
         Self::Malformed(reason.to_string())
     }
 
-    fn unencodable(reason: impl Display) -> Self {
+    pub(crate) fn unencodable(reason: impl Display) -> Self {
         Self::Unencodable(reason.to_string())
     }
 }
@@ -87,6 +99,42 @@ pub fn request_length(prefix: [u8; 4]) -> Result<usize, FrameError> {
     let length = usize::try_from(declared).ok();
     let length = length.filter(|length| *length <= REQUEST_BYTES_MAX);
     length.ok_or(FrameError::TooLarge(declared))
+}
+
+impl Header {
+    /// Reads the start of a frame without its length prefix.
+    pub fn read(mut bytes: &[u8]) -> Result<Self, FrameError> {
+        if bytes.len() < HEADER_BYTES {
+            return Err(truncated());
+        }
+        Ok(Self {
+            key: bytes.get_i16(),
+            version: bytes.get_i16(),
+            correlation_id: bytes.get_i32(),
+        })
+    }
+
+    /// Whether brokers need this type of request to keep serving.
+    pub fn is_urgent(self) -> bool {
+        api::find(self.key).is_some_and(|api| api.is_urgent)
+    }
+
+    /// Whether the request is an envelope, in which a broker forwards one of its clients.
+    pub fn is_envelope(self) -> bool {
+        self.key == api::ENVELOPE
+    }
+
+    /// Rejects a request without decoding it.
+    ///
+    /// # Errors
+    /// Only an envelope has a response that needs nothing from the request. It must get one: after
+    /// a disconnection, a broker sends it again at once, and forwards nothing else meanwhile.
+    pub fn reject(self, fault: FrameError) -> Result<Request, FrameError> {
+        if !self.is_envelope() {
+            return Err(fault);
+        }
+        Responder::of(self, None)?.reject_envelope(&fault)
+    }
 }
 
 impl Request {
@@ -124,32 +172,37 @@ impl Request {
             };
             Ok(inner.with_body(Body::Call(call.on_behalf_of(client))))
         });
-        inner.or_else(|fault| {
-            let error = match fault {
-                FrameError::Unsupported { .. } => ResponseError::UnsupportedVersion,
-                _ => ResponseError::InvalidRequest,
-            };
-            Ok(Self {
-                responder: outer,
-                body: Body::Rejected(envelope_error(outer.correlation_id, error)?),
-            })
-        })
+        inner.or_else(|fault| outer.reject_envelope(&fault))
     }
 }
 
 impl Responder {
-    /// Reads the part of the header that is the same in all versions.
-    fn read(bytes: &mut Bytes, envelope: Option<i32>) -> Result<Self, FrameError> {
-        if bytes.len() < 8 {
-            return Err(truncated());
-        }
-        let (key, version, correlation_id) = (bytes.get_i16(), bytes.get_i16(), bytes.get_i32());
+    fn of(header: Header, envelope: Option<i32>) -> Result<Self, FrameError> {
+        let Header {
+            key,
+            version,
+            correlation_id,
+        } = header;
         Ok(Self {
             api: api::find(key).ok_or(FrameError::Unsupported { key, version })?,
             version,
             correlation_id,
             envelope,
         })
+    }
+
+    fn read(bytes: &mut Bytes, envelope: Option<i32>) -> Result<Self, FrameError> {
+        let header = Header::read(bytes)?;
+        bytes.advance(HEADER_BYTES);
+        Self::of(header, envelope)
+    }
+
+    fn reject_envelope(self, fault: &FrameError) -> Result<Request, FrameError> {
+        let error = match fault {
+            FrameError::Unsupported { .. } => ResponseError::UnsupportedVersion,
+            _ => ResponseError::InvalidRequest,
+        };
+        Ok(self.with_body(Body::Rejected(self.fail_envelope(error)?)))
     }
 
     fn decode_rest(self, mut bytes: Bytes) -> Result<Request, FrameError> {
@@ -204,47 +257,34 @@ impl Responder {
     }
 
     /// Encodes the response, in an envelope if the request came in one.
-    pub fn encode<R: Encodable + HeaderVersion>(self, response: &R) -> Encoded {
-        let inner = frame(self.correlation_id, response, self.library_version())?;
-        let Some(correlation_id) = self.envelope else {
-            return Ok(inner);
-        };
-        let envelope = EnvelopeResponse::default().with_response_data(Some(inner.slice(4..)));
-        frame(correlation_id, &envelope, 0)
+    pub fn encode<R: Encodable + HeaderVersion + ErrorCode>(self, body: &R) -> Encoded {
+        let response = Response::new(self.correlation_id, body, self.library_version())?;
+        match self.envelope {
+            Some(correlation_id) => response.into_envelope(correlation_id),
+            None => Ok(response),
+        }
+    }
+
+    /// Encodes the response to a request that cannot be forwarded. See [`Response::sharing`].
+    pub(crate) fn encode_sharing<R: Encodable + HeaderVersion + ErrorCode>(
+        self,
+        body: impl Fn(Bytes) -> R,
+        payload: Vec<Bytes>,
+    ) -> Encoded {
+        Response::sharing(self.correlation_id, body, payload, self.library_version())
     }
 
     /// Returns the frame that makes a broker forward the request to another node, or `None` if the
     /// request was not forwarded. The broker does not look for this error inside the envelope.
     pub(crate) fn redirect(self) -> Option<Encoded> {
-        Some(envelope_error(self.envelope?, ResponseError::NotController))
+        self.is_forwarded()
+            .then(|| self.fail_envelope(ResponseError::NotController))
     }
 
     /// Returns the frame that fails the envelope in which the request came.
     pub(crate) fn fail_envelope(self, error: ResponseError) -> Encoded {
-        envelope_error(self.envelope.unwrap_or(self.correlation_id), error)
+        Response::failed_envelope(self.envelope.unwrap_or(self.correlation_id), error)
     }
-}
-
-fn envelope_error(correlation_id: i32, error: ResponseError) -> Encoded {
-    let response = EnvelopeResponse::default()
-        .with_error_code(error.code())
-        .with_response_data(None);
-    frame(correlation_id, &response, 0)
-}
-
-fn frame<R: Encodable + HeaderVersion>(correlation_id: i32, body: &R, version: i16) -> Encoded {
-    let has_tags = R::header_version(version) >= 1;
-    let body_bytes = body.compute_size(version);
-    let length = 4 + usize::from(has_tags) + body_bytes.map_err(FrameError::unencodable)?;
-    let mut bytes = BytesMut::with_capacity(4 + length);
-    bytes.put_i32(i32::try_from(length).map_err(FrameError::unencodable)?);
-    bytes.put_i32(correlation_id);
-    if has_tags {
-        bytes.put_u8(0);
-    }
-    body.encode(&mut bytes, version)
-        .map_err(FrameError::unencodable)?;
-    Ok(bytes.freeze())
 }
 
 #[cfg(test)]

@@ -10,12 +10,14 @@ mod context;
 pub mod epoch;
 mod failure;
 pub mod fetch;
+mod footprint;
 mod frame;
 pub mod log;
 pub mod migrate;
 mod plan;
 mod ratio;
 mod refusal;
+mod response;
 pub mod sasl;
 mod shape;
 pub mod snapshot;
@@ -27,11 +29,13 @@ pub use brokers::heartbeat;
 pub use call::{Call, Requires};
 pub use context::{Context, Quorum, ReplicaState};
 pub use failure::{Failure, Outcome};
+pub use footprint::Footprint;
 pub use frame::{
-    Body, Encoded, FrameError, REQUEST_BYTES_MAX, REQUEST_ITEMS_MAX, Request, Responder,
-    request_length,
+    Body, FrameError, HEADER_BYTES, Header, REQUEST_BYTES_MAX, REQUEST_ITEMS_MAX, Request,
+    Responder, request_length,
 };
 pub use kafka_protocol::{ResponseError, messages, protocol};
 pub use log::MetadataLog;
 pub use plan::{Plan, Respond};
+pub use response::{Encoded, ErrorCode, Response};
 pub use snapshot::Snapshot;

@@ -96,7 +96,7 @@ impl MetadataLog {
     }
 
     /// Returns the lowest offset that a broker can fetch from without a snapshot.
-    pub(crate) fn start_offset(&self) -> u64 {
+    pub fn start_offset(&self) -> u64 {
         let oldest = self.entries.front();
         oldest.map_or(self.end_offset(), |entry| entry.offsets().start)
     }

@@ -20,8 +20,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::Request;
 
 use crate::failure::Failure;
+use crate::response::ErrorCode;
 
-pub(crate) trait Refuse: Request + Clone + Debug + Send + Sync + 'static {
+pub(crate) trait Refuse:
+    Request<Response: ErrorCode> + Clone + Debug + Send + Sync + 'static
+{
     fn refuse(&self, version: i16, failure: &Failure) -> Self::Response;
 }
 

@@ -16,7 +16,8 @@ pub(crate) use self::scram::hmac_algorithm;
 use crate::api::API_VERSIONS;
 use crate::auth::ANONYMOUS;
 use crate::failure::Failure;
-use crate::frame::{Body, Encoded, FrameError, Request, Responder};
+use crate::frame::{Body, FrameError, Request, Responder};
+use crate::response::{Encoded, Response};
 
 /// A SASL mechanism that the listener can offer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,10 +53,10 @@ pub enum Step {
     /// Serve it as [`Session::principal`].
     Serve,
     /// It was part of the exchange; send this frame.
-    Respond(Bytes),
+    Respond(Response),
     /// Send the frame if there is one, and close the connection. The reason holds no secrets.
     Close {
-        response: Option<Bytes>,
+        response: Option<Response>,
         reason: String,
     },
 }

@@ -34,11 +34,17 @@ pub(crate) enum Field {
 }
 
 /// Walks over a request without allocating.
+#[derive(Clone)]
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
     version: i16,
     is_flexible: bool,
-    items: usize,
+    /// The array items so far, at all levels.
+    pub(crate) items: usize,
+    /// The items of the outermost arrays so far.
+    pub(crate) entries: usize,
+    /// The number of arrays that enclose the current field.
+    depth: usize,
     items_max: usize,
 }
 
@@ -49,6 +55,8 @@ impl<'a> Reader<'a> {
             version,
             is_flexible,
             items: 0,
+            entries: 0,
+            depth: 0,
             items_max: REQUEST_ITEMS_MAX,
         }
     }
@@ -68,14 +76,7 @@ impl<'a> Reader<'a> {
     pub(crate) fn skip(&mut self, field: &Field) -> Result<(), FrameError> {
         match *field {
             Field::Fixed(size) => self.take(size).map(drop),
-            Field::Text => {
-                let length = if self.is_flexible {
-                    self.varint()?.saturating_sub(1)
-                } else {
-                    nullable(i16::from_be_bytes(self.array()?).into())?
-                };
-                self.take(length).map(drop)
-            }
+            Field::Text => self.text().map(drop),
             Field::Array(item) => {
                 let length = if self.is_flexible {
                     self.varint()?.saturating_sub(1)
@@ -83,7 +84,13 @@ impl<'a> Reader<'a> {
                     nullable(i32::from_be_bytes(self.array()?))?
                 };
                 self.count(length)?;
-                (0..length).try_for_each(|_| self.skip(item))
+                if self.depth == 0 {
+                    self.entries += length;
+                }
+                self.depth += 1;
+                (0..length).try_for_each(|_| self.skip(item))?;
+                self.depth -= 1;
+                Ok(())
             }
             Field::Struct(fields) => {
                 fields.iter().try_for_each(|field| self.skip(field))?;
@@ -97,6 +104,16 @@ impl<'a> Reader<'a> {
                 self.skip(field)
             }
         }
+    }
+
+    /// Reads a [`Field::Text`].
+    pub(crate) fn text(&mut self) -> Result<&'a [u8], FrameError> {
+        let length = if self.is_flexible {
+            self.varint()?.saturating_sub(1)
+        } else {
+            nullable(i16::from_be_bytes(self.array()?).into())?
+        };
+        self.take(length)
     }
 
     fn skip_tags(&mut self, fields: &[Field]) -> Result<(), FrameError> {

@@ -17,7 +17,7 @@ use kafka_protocol::messages::{
 use crate::log::batch::Writer;
 use crate::log::leader::{Leader, size_limit};
 use crate::log::{int64, records};
-use crate::{Context, epoch};
+use crate::{Context, Encoded, Responder, epoch};
 
 /// Identifies a snapshot. Every node encodes the same bytes for the same ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +76,21 @@ pub fn read(
 ) -> FetchSnapshotResponse {
     try_read(request, context, snapshot)
         .unwrap_or_else(|error| FetchSnapshotResponse::default().with_error_code(error.code()))
+}
+
+/// Encodes the result of [`read`] without copying its part of the snapshot.
+pub fn encode(responder: Responder, response: &FetchSnapshotResponse) -> Encoded {
+    let partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    let payload = partitions.map(|it| it.unaligned_records.clone()).collect();
+    let body = |chunk: Bytes| {
+        let mut response = response.clone();
+        let topics = response.topics.iter_mut();
+        if let Some(partition) = topics.flat_map(|topic| &mut topic.partitions).next() {
+            partition.unaligned_records = chunk;
+        }
+        response
+    };
+    responder.encode_sharing(body, payload)
 }
 
 fn try_read(

@@ -232,6 +232,13 @@ impl Image {
             .collect()
     }
 
+    /// Whether any partition has a replica on `broker`.
+    pub fn has_replicas_on(&self, broker: BrokerId) -> bool {
+        let index = &self.indexes.partitions_by_broker;
+        let first = index.get_next(&(broker, PartitionKey::default()));
+        first.is_some_and(|(id, _)| *id == broker)
+    }
+
     /// Returns the offline partitions that have a replica on any of `brokers`, sorted by topic ID
     /// and partition ID.
     pub fn offline_partitions_on_any(&self, brokers: &[BrokerId]) -> Vec<&Arc<Partition>> {

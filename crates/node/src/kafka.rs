@@ -1,11 +1,14 @@
 //! The listener for Apache Kafka brokers. It moves bytes, proposes commands and waits, and leaves
 //! all translation to `dmq_kafka`. See `docs/development/kafka-listener.md`.
 
+mod admission;
 mod calls;
 mod connection;
 mod denials;
 mod fetching;
+mod frames;
 mod heartbeats;
+mod lanes;
 mod login;
 mod positions;
 mod quorum;
@@ -17,6 +20,7 @@ use std::time::Instant;
 
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
+use dmq_metadata::{BrokerId, Image};
 use dmq_replica::{FeedInput, View};
 use tokio::sync::watch;
 
@@ -25,6 +29,7 @@ use self::fetching::SnapshotCache;
 pub(crate) use self::login::Authentication;
 use self::positions::Positions;
 pub(crate) use self::server::{connections_max, serve};
+use crate::metrics::{BrokerProgress, KafkaMetrics};
 
 /// The state that the applier and the listener's connections share.
 pub(crate) struct Kafka {
@@ -35,6 +40,7 @@ pub(crate) struct Kafka {
     snapshots: SnapshotCache,
     policy: Policy,
     denials: DenialLog,
+    metrics: KafkaMetrics,
 }
 
 /// The log and the view at its end. They share a lock, so that they always agree.
@@ -47,7 +53,12 @@ struct Applied {
 
 impl Kafka {
     /// Starts with an empty log that continues from `view`, and keeps about `records_max` records.
-    pub(crate) fn new(view: &View, records_max: usize, policy: Policy) -> Self {
+    pub(crate) fn new(
+        view: &View,
+        records_max: usize,
+        policy: Policy,
+        metrics: KafkaMetrics,
+    ) -> Self {
         Self {
             applied: RwLock::new(Applied {
                 log: MetadataLog::new(&view.image, view.last.term, records_max),
@@ -58,7 +69,8 @@ impl Kafka {
             positions: Mutex::default(),
             snapshots: SnapshotCache::default(),
             policy,
-            denials: DenialLog::default(),
+            denials: DenialLog::new(metrics.denials.clone()),
+            metrics,
         }
     }
 
@@ -101,15 +113,42 @@ impl Kafka {
         self.applies.send_replace(());
     }
 
-    /// Returns the ID and fetch offset of each held broker, in order of ID.
+    /// Returns the ID and fetch offset of each process that is held, in order of ID.
     pub(crate) fn held_brokers(&self) -> Vec<(u32, u64)> {
         let view = self.view();
         let is_lost = |offset| view.image.is_lost_offset(offset);
         self.positions().held(is_lost, Instant::now())
     }
 
-    fn is_any_held(&self) -> bool {
-        !self.held_brokers().is_empty()
+    /// Returns the progress of each registered Kafka broker. Only the controller knows it.
+    pub(crate) fn broker_progress(&self) -> Vec<BrokerProgress> {
+        let (view, now) = (self.view(), Instant::now());
+        let (positions, end) = (self.positions(), view.image.kafka_offset());
+        let brokers = view.image.brokers().filter(|broker| broker.kafka.is_some());
+        let progress = |id| BrokerProgress {
+            id,
+            heartbeat_age: positions.heartbeat_age(id, now),
+            lag: positions.served_offset(id).map(|it| end.saturating_sub(it)),
+        };
+        brokers.map(|broker| progress(broker.id.0)).collect()
+    }
+
+    /// Whether a hold pauses failover.
+    pub(crate) fn is_any_held(&self) -> bool {
+        self.holds(pauses_failover)
+    }
+
+    /// Whether this broker is held without pausing failover. It must not be given replicas.
+    fn is_stray(&self, broker: u32) -> bool {
+        self.holds(|image, id| id == broker && !pauses_failover(image, id))
+    }
+
+    fn holds(&self, selects: impl Fn(&Image, u32) -> bool) -> bool {
+        let image = &self.view().image;
+        let is_lost = |offset| image.is_lost_offset(offset);
+        let positions = self.positions();
+        let mut held = positions.held_brokers(is_lost, Instant::now());
+        held.any(|id| selects(image, id))
     }
 
     /// Whether partition leadership must stay where it is, because a broker is held, or one with a
@@ -132,4 +171,10 @@ impl Kafka {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether holding this broker pauses failover. The pause keeps the broker's replicas from being
+/// truncated to match a new leader, so a process without any must not stop the cluster.
+fn pauses_failover(image: &Image, id: u32) -> bool {
+    image.broker(BrokerId(id)).is_some() && image.has_replicas_on(BrokerId(id))
 }

@@ -24,6 +24,7 @@ use prometheus_client::registry::{Registry, Unit};
 use self::certificates::CertificateGauges;
 pub use self::controller::ControllerMetrics;
 use self::families::StatusGauges;
+pub(crate) use self::kafka::{BrokerProgress, KafkaMetrics};
 pub use self::reloads::ReloadGauges;
 use self::routes::RouteFamilies;
 pub use self::routes::RouteMetrics;
@@ -41,7 +42,7 @@ pub struct Metrics {
     pub projection: ProjectionMetrics,
     pub controller: ControllerMetrics,
     pub reloads: ReloadGauges,
-    pub(crate) kafka: kafka::KafkaGauges,
+    pub(crate) kafka: KafkaMetrics,
     status: StatusGauges,
     certificates: CertificateGauges,
     routes: RouteFamilies,
@@ -104,7 +105,7 @@ impl Metrics {
             projection: ProjectionMetrics::new(registry.sub_registry_with_prefix("projection")),
             controller: ControllerMetrics::new(registry.sub_registry_with_prefix("controller")),
             reloads: ReloadGauges::new(&mut registry),
-            kafka: kafka::KafkaGauges::new(registry.sub_registry_with_prefix("kafka")),
+            kafka: KafkaMetrics::new(registry.sub_registry_with_prefix("kafka")),
             status: StatusGauges::new(&mut registry),
             routes: RouteFamilies::new(registry.sub_registry_with_prefix("rest")),
             certificates: CertificateGauges::new(

@@ -12,6 +12,7 @@ pub mod runtimes;
 mod settings;
 pub mod shutdown;
 mod stale_database;
+mod stall_watch;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,9 +89,23 @@ pub async fn serve(
         options.bootstrap = true;
     }
     let ports = ports.listen()?;
+    let brokers = config
+        .kafka
+        .as_ref()
+        .map(|_| runtimes::for_kafka())
+        .transpose()?;
     let mut parts = Parts::start(&config, opened)?;
-    let servers = Servers::start(&config, accounts, java, ports, &parts, &clients);
-    let background = parts.background(&config, sources, &options);
+    let servers = Servers::start(
+        &config,
+        accounts,
+        java,
+        ports,
+        &parts,
+        &clients,
+        brokers.as_ref(),
+    );
+    let mut background = parts.background(&config, sources, &options);
+    background.push(parts.watch_stalls(brokers, clients));
     tracing::info!(
         node = config.node_id.0,
         rest = config.server.advertised_url,
@@ -168,6 +183,7 @@ impl Servers {
         ports: Ports<Listener>,
         parts: &Parts,
         clients: &runtime::Handle,
+        brokers: Option<&runtime::Handle>,
     ) -> Self {
         let (stop, stopped) = watch::channel(false);
         let settings = rest::Settings {
@@ -214,15 +230,16 @@ impl Servers {
             let serving = serve_rest(rest.clone(), listener, surface, stopped.clone());
             tasks.push(clients.spawn(serving));
         }
-        if let Some((listener, kafka)) = ports.kafka.zip(config.kafka.as_ref()) {
+        if let (Some(listener), Some(kafka), Some(brokers)) = (ports.kafka, &config.kafka, brokers)
+        {
             let authentication = crate::kafka::Authentication {
                 tls: parts.tls.kafka.clone(),
                 mechanisms: kafka.sasl_mechanisms.clone(),
                 gate: rest.gate(),
             };
-            let serving =
-                crate::kafka::serve(listener, parts.handle.clone(), authentication, stopped);
-            tasks.push(clients.spawn(serving));
+            let (handle, budget) = (parts.handle.clone(), config.memory.kafka_budget());
+            let serving = crate::kafka::serve(listener, handle, authentication, budget, stopped);
+            tasks.push(brokers.spawn(serving));
         }
         Self { rest, stop, tasks }
     }
@@ -263,6 +280,17 @@ async fn serve_peers(
 }
 
 impl Parts {
+    fn watch_stalls(
+        &self,
+        kafka: Option<runtime::Handle>,
+        rest: runtime::Handle,
+    ) -> tokio::task::JoinHandle<()> {
+        let handle = self.handle.clone();
+        let has_rest_brokers = move || handle.view().image.brokers().any(|it| it.kafka.is_none());
+        let driver = self.driver.clone();
+        tokio::spawn(stall_watch::run(kafka, rest, has_rest_brokers, driver))
+    }
+
     /// Returns the settings for forwarding requests to the REST ports of other nodes.
     fn forwarding(&self, config: &Config) -> Forwarding {
         let book = self.book.clone();

@@ -34,14 +34,7 @@ impl Connection {
         version: i16,
     ) -> anyhow::Result<R::Response> {
         self.correlation_id += 1;
-        let mut frame = Vec::<u8>::new();
-        RequestHeader::default()
-            .with_request_api_key(R::KEY)
-            .with_request_api_version(version)
-            .with_correlation_id(self.correlation_id)
-            .with_client_id(Some(StrBytes::from_static_str("dmq-test")))
-            .encode(&mut frame, R::header_version(version))?;
-        request.encode(&mut frame, version)?;
+        let frame = Self::frame(request, version, self.correlation_id)?;
         let what = || format!("no response to API key {}, version {version}", R::KEY);
         let frame = tokio::time::timeout(WAIT_TIMEOUT, self.exchange(&frame)).await;
         let frame = frame.with_context(what)?.with_context(what)?;
@@ -57,10 +50,40 @@ impl Connection {
         Ok(response)
     }
 
+    /// Encodes a request with its length prefix.
+    pub fn frame<R: Request>(
+        request: &R,
+        version: i16,
+        correlation_id: i32,
+    ) -> anyhow::Result<Vec<u8>> {
+        let mut bytes = Vec::<u8>::new();
+        RequestHeader::default()
+            .with_request_api_key(R::KEY)
+            .with_request_api_version(version)
+            .with_correlation_id(correlation_id)
+            .with_client_id(Some(StrBytes::from_static_str("dmq-test")))
+            .encode(&mut bytes, R::header_version(version))?;
+        request.encode(&mut bytes, version)?;
+        let length = i32::try_from(bytes.len())?.to_be_bytes();
+        Ok([length.as_slice(), &bytes].concat())
+    }
+
+    /// Sends a frame without waiting for its response.
+    pub async fn write(&mut self, frame: &[u8]) -> anyhow::Result<()> {
+        Ok(self.stream.write_all(frame).await?)
+    }
+
+    /// Reads a response without keeping it, and returns its size.
+    pub async fn skip_response(&mut self) -> anyhow::Result<u64> {
+        let length = u64::try_from(self.stream.read_i32().await?)?;
+        let mut response = (&mut self.stream).take(length);
+        let read = tokio::io::copy(&mut response, &mut tokio::io::sink()).await?;
+        ensure!(read == length, "the response is truncated");
+        Ok(length)
+    }
+
     async fn exchange(&mut self, request: &[u8]) -> anyhow::Result<Vec<u8>> {
-        let length = i32::try_from(request.len())?.to_be_bytes();
-        let frame = [length.as_slice(), request].concat();
-        self.stream.write_all(&frame).await?;
+        self.write(request).await?;
         let mut response = vec![0; usize::try_from(self.stream.read_i32().await?)?];
         self.stream.read_exact(&mut response).await?;
         Ok(response)

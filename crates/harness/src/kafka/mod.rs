@@ -1,7 +1,8 @@
 //! Runs unmodified Apache Kafka servers on loopback, and speaks their protocol.
 //!
 //! Reading order: [`Distribution`] (one Kafka version), [`Broker`] (a broker that uses our quorum),
-//! [`Controller`] (a KRaft controller to compare with), [`Connection`] (sends single requests).
+//! [`Controller`] (a KRaft controller to compare with), [`Connection`] (sends single requests),
+//! [`FakeBroker`] (a broker without a JVM).
 //! [`QuorumOptions::with_kafka`](crate::local::QuorumOptions::with_kafka) gives a quorum its
 //! listeners.
 
@@ -11,6 +12,7 @@ mod controller;
 mod controllers;
 pub mod differential;
 mod distribution;
+mod fake_broker;
 mod log_reader;
 mod quorum;
 mod sample_data;
@@ -21,6 +23,7 @@ pub use connection::Connection;
 pub use controller::Controller;
 pub use controllers::Controllers;
 pub use distribution::Distribution;
+pub use fake_broker::{FETCH_VERSION, FakeBroker};
 pub use log_reader::{Fetched, LogReader};
 pub use server::first_fault;
 

@@ -36,6 +36,8 @@ const SUBNETS_LEVEL: i16 = 32;
 const COMPARISONS_MAX: usize = 20_000_000;
 /// Bounds the response, which lists an ACL once for each filter that selects it.
 const MATCHES_MAX: usize = 10 * RECORDS_MAX;
+/// An ACL counts as a further match for each multiple of this length.
+const MATCH_BYTES: usize = 256;
 
 const CREATIONS: Packing<Acl> = Packing {
     changes_max: ACL_CHANGES_MAX,
@@ -230,7 +232,10 @@ fn resolve(
     for filter in &request.filters {
         filters.push(Filter::parse(filter).map(|filter| {
             let found = search.find(&filter);
-            matched += found.len();
+            matched += found
+                .iter()
+                .map(|acl| 1 + bytes(acl) / MATCH_BYTES)
+                .sum::<usize>();
             let with_position = |acl: Acl| {
                 let position = distinct.position(&acl);
                 (acl, position)

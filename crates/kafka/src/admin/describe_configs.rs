@@ -61,7 +61,7 @@ fn result(
     }
     if !with_synonyms {
         for config in &mut configs {
-            config.synonyms.clear();
+            config.synonyms = Vec::new();
         }
     }
     DescribeConfigsResult::default()

@@ -17,11 +17,11 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{self, Decodable, Encodable as _, HeaderVersion};
 use uuid::Uuid;
 
-use super::{Body, Encoded, FrameError, REQUEST_BYTES_MAX, Request, request_length};
+use super::{Body, FrameError, Header, REQUEST_BYTES_MAX, Request, request_length};
 use crate::api::APIS;
 use crate::auth::Access;
 use crate::shape::tests::{every_version, random_body};
-use crate::{Call, Context, Failure, Outcome, Quorum, Requires};
+use crate::{Call, Context, Encoded, Failure, Footprint, Outcome, Quorum, Requires, Response};
 
 const CORRELATION_ID: i32 = 7;
 
@@ -128,7 +128,8 @@ pub(crate) fn encode<Q: protocol::Request>(request: &Q, version: i16) -> Bytes {
     bytes.into()
 }
 
-pub(crate) fn unframed(mut frame: Bytes) -> Bytes {
+pub(crate) fn unframed(response: Response) -> Bytes {
+    let mut frame = response.into_bytes();
     let length = usize::try_from(frame.get_i32()).unwrap();
     assert_eq!(length, frame.len());
     frame
@@ -319,4 +320,60 @@ fn envelope_rejects_what_cannot_be_forwarded() {
         let response = Controller::new().send(&enveloped(content), 0);
         assert_eq!(response.error_code, error.code());
     }
+}
+
+fn rejection(request: Result<Request, FrameError>) -> Result<Option<ResponseError>, FrameError> {
+    match request?.body {
+        Body::Rejected(response) => Ok(response.error),
+        _ => Ok(None),
+    }
+}
+
+#[test]
+fn oversized_request_gets_a_response_only_if_it_is_an_envelope() {
+    let (direct, fault) = (encode(&create_topics(), 7), FrameError::TooLarge(1 << 30));
+    let reject = |frame: &[u8]| rejection(Header::read(frame).unwrap().reject(fault.clone()));
+    assert_eq!(reject(&direct), Err(fault.clone()));
+    let forwarded = encode(&enveloped(direct), 0);
+    assert_eq!(reject(&forwarded), Ok(Some(ResponseError::InvalidRequest)));
+}
+
+#[test]
+fn request_above_the_memory_limit_gets_the_best_error_that_fits() {
+    let mut request = create_topics();
+    request.topics = vec![request.topics[0].clone(); 10_000];
+    let direct = encode(&request, 7);
+    let forwarded = encode(&enveloped(direct.clone()), 0);
+    let decode = |frame: &Bytes, mib: usize| {
+        rejection(Footprint::measure(frame.clone(), mib << 20).decode())
+    };
+    for frame in [&direct, &forwarded] {
+        assert_eq!(decode(frame, 128), Ok(None));
+        assert_eq!(decode(frame, 8), Ok(Some(ResponseError::PolicyViolation)));
+    }
+    assert_eq!(
+        decode(&forwarded, 1),
+        Ok(Some(ResponseError::InvalidRequest))
+    );
+    let closed = decode(&direct, 1).unwrap_err().to_string();
+    assert!(closed.contains("the limit is 1; split it"), "{closed}");
+}
+
+#[test]
+fn only_the_requests_of_brokers_are_urgent() {
+    let is_urgent = |key| Header::read(&header(key, 0, 1)).unwrap().is_urgent();
+    let urgent = APIS.iter().filter(|api| is_urgent(api.key));
+    let names: Vec<_> = urgent.map(|api| api.name.replace("Request", "")).collect();
+    let expected = "Fetch FetchSnapshot BrokerHeartbeat SaslHandshake SaslAuthenticate ApiVersions \
+                    BrokerRegistration AlterPartition AssignReplicasToDirs AllocateProducerIds";
+    assert_eq!(names.join(" "), expected);
+}
+
+#[test]
+fn fault_of_a_forwarded_request_has_a_reason_for_the_log() {
+    let create = encode(&create_topics(), 7);
+    let reason = |content| Footprint::measure(encode(&enveloped(content), 0), 1 << 20).rejection();
+    assert_eq!(reason(create.clone()), None);
+    let truncated = reason(create.slice(..create.len() - 1)).unwrap();
+    assert!(truncated.contains("truncated"), "{truncated}");
 }

@@ -173,7 +173,7 @@ impl<'a> Client<'a> {
             Step::Serve => panic!("a SASL request was passed on"),
         };
         assert!(reason.is_none() || !self.session.is_authenticated());
-        let (mut bytes, version) = (frame.slice(4..), Q::VERSIONS.max);
+        let (mut bytes, version) = (frame.into_bytes().slice(4..), Q::VERSIONS.max);
         let header_version = <Q::Response as HeaderVersion>::header_version(version);
         ResponseHeader::decode(&mut bytes, header_version).unwrap();
         let response = <Q::Response as Decodable>::decode(&mut bytes, version);

@@ -13,6 +13,8 @@ use super::values::Values;
 const STATE_DIVISOR: u64 = 4;
 /// Lower bound on the budget, so that even a node with very little memory can start a cluster.
 const BUDGET_MIN: u64 = 4 << 20;
+/// With less, the Kafka listener would reject requests of ordinary size. It has no use for more.
+const KAFKA_BUDGET_RANGE: (usize, usize) = (32 << 20, 1 << 30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryConfig {
@@ -44,6 +46,12 @@ impl MemoryConfig {
     /// change to every partition.
     pub fn feed_bytes_max(&self) -> usize {
         self.share(3, 4)
+    }
+
+    /// Returns the budget that the Kafka listener divides among its connections and requests.
+    pub fn kafka_budget(&self) -> usize {
+        let (min, max) = KAFKA_BUDGET_RANGE;
+        self.share(1, 1).clamp(min, max)
     }
 
     /// Resolves `server.kept-changes`.

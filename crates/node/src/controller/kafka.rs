@@ -146,7 +146,8 @@ pub(crate) fn held_brokers(handle: &Handle) -> Vec<HeldBroker> {
 /// Returns the details of each alarm, or `None` for one that is clear.
 fn alarms(handle: &Handle, rejection: Option<&Rejection>) -> [(AlarmKind, Option<String>); 3] {
     let (status, view) = (handle.status(), handle.view());
-    let held = held_alarm(&held_brokers(handle), |offset| {
+    let is_paused = handle.kafka().is_some_and(|kafka| kafka.is_any_held());
+    let held = held_alarm(&held_brokers(handle), is_paused, |offset| {
         view.image.is_lost_offset(offset)
     });
     let listener = listener_alarm(&status, &view.image, rejection).or_else(|| {
@@ -173,7 +174,11 @@ fn authorizer_alarm(cause: &str) -> String {
 }
 
 /// Explains why brokers are held, and what releasing them would delete.
-fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<String> {
+fn held_alarm(
+    held: &[HeldBroker],
+    is_paused: bool,
+    is_lost: impl Fn(u64) -> bool,
+) -> Option<String> {
     let ids = |lost: bool| {
         let brokers = held.iter().filter(|broker| is_lost(broker.offset) == lost);
         let ids: Vec<String> = brokers.map(|broker| broker.id.to_string()).collect();
@@ -188,6 +193,13 @@ fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<Stri
         )
     });
     let foreign = ids(false).map(|ids| {
+        if !is_paused {
+            return format!(
+                "stray processes with the broker IDs {ids} get no metadata, because their metadata \
+                 log belongs to another history. They hold no replicas of this cluster, so \
+                 failover continues. Stop them, or point them to their own controllers"
+            );
+        }
         format!(
             "Kafka brokers {ids} get no metadata, because their metadata log belongs to another \
              history. Stop each one and copy its data, then delete its `__cluster_metadata-0` \
@@ -269,7 +281,7 @@ mod tests {
     #[test]
     fn held_alarm_offers_confirmation_only_for_lost_offsets() {
         let held = [(0, 5), (1, 900), (2, 6)].map(|(id, offset)| HeldBroker { id, offset });
-        let alarm = |held: &[HeldBroker]| held_alarm(held, |offset| offset < 10);
+        let alarm = |held: &[HeldBroker]| held_alarm(held, true, |offset| offset < 10);
         assert_eq!(alarm(&[]), None);
         let both = alarm(&held).unwrap();
         let (lost, foreign) = both.split_once(" | ").unwrap();
@@ -282,5 +294,7 @@ mod tests {
         }
         assert!(foreign.contains("brokers 1 ") && !foreign.contains("confirm"));
         assert_eq!(alarm(&held[1..2]).unwrap(), foreign);
+        let stray = held_alarm(&held[1..2], false, |_| false).unwrap();
+        assert!(stray.contains("stray processes") && !stray.contains("delete"));
     }
 }

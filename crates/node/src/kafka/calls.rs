@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use dmq_kafka::auth::Client;
-use dmq_kafka::{Call, Encoded, Failure, Outcome, Plan, Requires, ResponseError};
+use dmq_kafka::{
+    Call, Encoded, Failure, FrameError, Outcome, Requires, Respond, Responder, ResponseError,
+};
 use dmq_metadata::{Command, Envelope, Principal};
 
+use super::lanes::Workers;
 use super::quorum;
 use super::service::Service;
 use crate::runtime::handle::CommandRequest;
@@ -13,8 +16,42 @@ use crate::runtime::ids::new_request_id;
 use crate::runtime::member::now;
 
 impl Service {
+    /// Everything that takes time in proportion to the request runs on `workers`, including its
+    /// ACL lookups and freeing it.
+    pub(super) async fn call(
+        &self,
+        call: Call,
+        responder: Responder,
+        client: &Client,
+        workers: &Workers,
+    ) -> Encoded {
+        let call = Arc::new(call);
+        let executed = self.execute(&call, client, workers).await;
+        let (service, client) = (self.clone(), client.clone());
+        let respond = move || match executed {
+            Ok((respond, outcomes)) => {
+                let (view, mut quorum) = service.state();
+                if call.describes_replicas() {
+                    quorum::add_replicas(&mut quorum, &service.handle.status(), &service.kafka);
+                }
+                respond(&service.context(&view, &quorum, &client), outcomes)
+            }
+            Err(failure) => {
+                let (request, reason) = (responder.name(), &failure.message);
+                tracing::debug!(request, reason, "rejected a Kafka request");
+                call.refuse(&failure)
+            }
+        };
+        workers.run(respond).await?
+    }
+
     /// Fails if the request as a whole was not executed.
-    pub(super) async fn call(&self, call: &Arc<Call>, client: &Client) -> Result<Encoded, Failure> {
+    async fn execute(
+        &self,
+        call: &Arc<Call>,
+        client: &Client,
+        workers: &Workers,
+    ) -> Result<(Respond<Encoded>, Vec<Outcome>), Failure> {
         let term = match call.requires() {
             Requires::Nothing => None,
             Requires::Leader | Requires::NoHeldBroker => Some(self.active_term().await?),
@@ -24,7 +61,14 @@ impl Service {
                            kafka status`";
             return Err(Failure::new(ResponseError::RequestTimedOut, message));
         }
-        let plan = self.plan(Arc::clone(call), client.clone()).await?;
+        let plan = {
+            let (service, call, client) = (self.clone(), Arc::clone(call), client.clone());
+            move || {
+                let (view, quorum) = service.state();
+                call.plan(&service.context(&view, &quorum, &client))
+            }
+        };
+        let plan = workers.run(plan).await.map_err(internal)?;
         if let Some(term) = term
             && (plan.commands.is_empty() || plan.validate_only)
         {
@@ -32,29 +76,11 @@ impl Service {
         }
         let sender = call.forwarded_client().unwrap_or(client).recorded_as();
         let outcomes = if plan.validate_only {
-            self.preview(plan.commands, sender).await?
+            self.preview(plan.commands, sender, workers).await?
         } else {
             self.propose_all(plan.commands, &sender).await
         };
-        let (view, mut quorum) = self.state();
-        if call.describes_replicas() {
-            quorum::add_replicas(&mut quorum, &self.handle.status(), &self.kafka);
-        }
-        Ok((plan.respond)(
-            &self.context(&view, &quorum, client),
-            outcomes,
-        ))
-    }
-
-    /// Runs on a blocking thread, because a large request needs many ACL lookups even if all of it
-    /// is denied, and must not delay heartbeats.
-    async fn plan(&self, call: Arc<Call>, client: Client) -> Result<Plan<Encoded>, Failure> {
-        let service = self.clone();
-        blocking(move || {
-            let (view, quorum) = service.state();
-            call.plan(&service.context(&view, &quorum, &client))
-        })
-        .await
+        Ok((plan.respond, outcomes))
     }
 
     /// Proposes one command at a time, so that a large request does not hold up other clients.
@@ -85,6 +111,10 @@ impl Service {
             Command::RegisterBroker(register) => Some(register.broker_id.0),
             _ => None,
         };
+        if registering.is_some_and(|broker| self.kafka.is_stray(broker)) {
+            let message = "the broker is held; run `dmqctl kafka status`";
+            return Err(Failure::new(ResponseError::RequestTimedOut, message));
+        }
         let outcome = match command.check() {
             Ok(()) => {
                 let request = CommandRequest {
@@ -108,6 +138,7 @@ impl Service {
         &self,
         commands: Vec<Command>,
         sender: Principal,
+        workers: &Workers,
     ) -> Result<Vec<Outcome>, Failure> {
         let (view, state_budget) = (self.kafka.view(), self.handle.status().state_budget);
         let preview = move |command| {
@@ -124,13 +155,12 @@ impl Service {
             };
             dmq_metadata::preview(&view.image, &envelope).map_err(Failure::from)
         };
-        blocking(move || commands.into_iter().map(preview).collect()).await
+        let previews = workers.run(move || commands.into_iter().map(preview).collect());
+        previews.await.map_err(internal)
     }
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, Failure> {
-    let result = tokio::task::spawn_blocking(work).await;
-    result.map_err(|error| Failure::new(ResponseError::UnknownServerError, error.to_string()))
+#[allow(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn internal(error: FrameError) -> Failure {
+    Failure::new(ResponseError::UnknownServerError, error.to_string())
 }

@@ -6,14 +6,17 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_kafka::auth::{Audit, Client, Notice};
+use prometheus_client::metrics::counter::Counter;
 
 /// Each distinct line is logged at most once in this time.
 const INTERVAL: Duration = Duration::from_mins(1);
 /// The most lines in one interval.
 const LINES_MAX: usize = 100;
 
-#[derive(Default)]
-pub(super) struct DenialLog(Mutex<Logged>);
+pub(super) struct DenialLog {
+    logged: Mutex<Logged>,
+    denials: Counter,
+}
 
 /// The lines of the current interval.
 #[derive(Default)]
@@ -25,17 +28,25 @@ struct Logged {
 }
 
 impl DenialLog {
+    pub(super) fn new(denials: Counter) -> Self {
+        let logged = Mutex::default();
+        Self { logged, denials }
+    }
+
     /// Whether a broker has forwarded a user's request while the authorizer was off.
     pub(super) fn has_unchecked(&self) -> bool {
-        let logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         logged.has_unchecked
     }
 }
 
 impl Audit for DenialLog {
     fn record(&self, client: &Client, notice: Notice<'_>) {
+        if matches!(notice, Notice::Denied(..)) {
+            self.denials.inc();
+        }
         let line = || format!("{} {} {notice:?}", client.recorded_as(), client.address);
-        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         logged.has_unchecked |= matches!(notice, Notice::Unchecked(_));
         if !logged.is_due(line, Instant::now()) {
             return;

@@ -1,27 +1,30 @@
 //! Serves the metadata log: long polls for records, and a shared snapshot.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_kafka::auth::Client;
 use dmq_kafka::messages::{FetchRequest, FetchSnapshotRequest, FetchSnapshotResponse};
-use dmq_kafka::{Encoded, FrameError, Responder, Snapshot, fetch, snapshot};
-use dmq_metadata::DirectoryId;
+use dmq_kafka::{Body, Encoded, FrameError, Responder, Snapshot, fetch, snapshot};
+use dmq_metadata::{BrokerId, DirectoryId};
 use tokio::sync::Mutex;
-use tokio::task::{JoinError, spawn_blocking};
+use tokio::task::spawn_blocking;
 
 use super::positions::{FetchState, Fetched};
-use super::quorum;
 use super::service::Service;
+use super::{Kafka, quorum};
 
 /// A snapshot is dropped once no broker has used it for this long.
 const SNAPSHOT_IDLE: Duration = Duration::from_secs(15);
 /// Keeps a broker that may not read a snapshot from retrying 50 times per second.
 const DENIAL_DELAY: Duration = Duration::from_millis(500);
+/// How often a response that is still being sent is checked for bytes that the log has dropped.
+const DROPPED_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The snapshot that was last offered, and when it was last used. The lock is held while a snapshot
 /// is encoded, so that brokers that arrive together share the work.
 #[derive(Default)]
-pub(super) struct SnapshotCache(Mutex<Option<(Snapshot, Instant)>>);
+pub(super) struct SnapshotCache(Arc<Mutex<Option<(Snapshot, Instant)>>>);
 
 impl SnapshotCache {
     pub(super) fn drop_if_idle(&self) {
@@ -37,17 +40,50 @@ impl SnapshotCache {
         Some(snapshot.clone())
     }
 
-    async fn offer(&self, plan: fetch::Plan, responder: Responder) -> Result<Encoded, JoinError> {
-        let mut kept = self.0.lock().await;
-        let old = kept.take();
-        let (snapshot, response) = spawn_blocking(move || {
-            let snapshot = plan.snapshot(old.as_ref().map(|(snapshot, _)| snapshot));
-            let response = responder.encode(&plan.response(snapshot.as_ref()));
-            (snapshot, response)
-        })
-        .await?;
-        *kept = snapshot.map(|snapshot| (snapshot, Instant::now()));
-        Ok(response)
+    async fn offer(&self, plan: fetch::Plan, responder: Responder) -> Encoded {
+        // The thread holds the lock, so that its work is kept even if the connection is closed.
+        let mut kept = Arc::clone(&self.0).lock_owned().await;
+        let offered = spawn_blocking(move || {
+            let snapshot = plan.snapshot(kept.as_ref().map(|(snapshot, _)| snapshot));
+            let response = plan.encode(responder, snapshot.as_ref());
+            *kept = snapshot.map(|snapshot| (snapshot, Instant::now()));
+            response
+        });
+        let offered = offered.await;
+        offered.map_err(|error| FrameError::Unencodable(error.to_string()))?
+    }
+}
+
+/// Returns the offset at which a request reads the log, or at which its snapshot ends.
+pub(super) fn offset_of(request: &Body) -> Option<u64> {
+    let offset = match request {
+        Body::Fetch(it) => it.topics.first()?.partitions.first()?.fetch_offset,
+        Body::FetchSnapshot(it) => {
+            it.topics
+                .first()?
+                .partitions
+                .first()?
+                .snapshot_id
+                .end_offset
+        }
+        _ => return None,
+    };
+    offset.try_into().ok()
+}
+
+impl Kafka {
+    /// Resolves once the log no longer continues from `offset`. A response shares its bytes with the
+    /// log or the snapshot, so from then on a slow reader would be all that keeps them in memory.
+    pub(super) async fn dropped(&self, offset: Option<u64>) {
+        let Some(offset) = offset else {
+            return std::future::pending().await;
+        };
+        loop {
+            tokio::time::sleep(DROPPED_INTERVAL).await;
+            if offset < self.applied().log.start_offset() {
+                return;
+            }
+        }
     }
 }
 
@@ -66,14 +102,14 @@ impl Service {
                 _ => break plan,
             }
         };
-        let encoded = if plan.needs_snapshot() {
+        if plan.needs_snapshot() {
             self.kafka.snapshots.offer(plan, responder).await
         } else if plan.is_large() {
-            spawn_blocking(move || responder.encode(&plan.response(None))).await
+            let workers = &self.lanes.urgent.workers;
+            workers.run(move || plan.encode(responder, None)).await?
         } else {
-            Ok(responder.encode(&plan.response(None)))
-        };
-        encoded.map_err(|error| FrameError::Unencodable(error.to_string()))?
+            plan.encode(responder, None)
+        }
     }
 
     pub(super) async fn fetch_snapshot(
@@ -112,7 +148,18 @@ impl Service {
         }
         let mut plan = fetch::plan(request, version, &context, &applied.log);
         let broker = u32::try_from(plan.replica).ok();
-        if broker.is_some_and(|broker| self.kafka.positions().is_foreign(broker, plan.offset)) {
+        let mut partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
+        let directory = partitions
+            .next()
+            .map(|it| DirectoryId(it.replica_directory_id));
+        let Some((broker, directory)) = broker.zip(directory) else {
+            return plan;
+        };
+        if self
+            .kafka
+            .positions()
+            .is_foreign(broker, directory, plan.offset)
+        {
             plan.hold();
         }
         let state = if plan.is_held() {
@@ -128,17 +175,19 @@ impl Service {
         } else {
             FetchState::Behind
         };
+        let fetched = Fetched {
+            directory,
+            offset: plan.offset,
+            state,
+            at: Instant::now(),
+        };
+        let row = context.image.broker(BrokerId(broker)).cloned();
         drop(applied);
-        let mut partitions = request.topics.iter().flat_map(|topic| &topic.partitions);
-        if let (Some(broker), Some(partition)) = (broker, partitions.next()) {
-            let fetched = Fetched {
-                directory: DirectoryId(partition.replica_directory_id),
-                offset: plan.offset,
-                state,
-                at: Instant::now(),
-            };
-            self.kafka.positions().record(broker, fetched);
-        }
+        let registered = row.as_ref().map(|row| {
+            let registration = row.kafka.as_ref();
+            registration.map_or(&[][..], |it| &it.directories)
+        });
+        self.kafka.positions().record(broker, fetched, registered);
         plan
     }
 }

@@ -1,5 +1,7 @@
 //! Passes the heartbeats of Kafka brokers to the controller's sessions.
 
+use std::time::Instant;
+
 use dmq_kafka::auth::Client;
 use dmq_kafka::heartbeat::{self, Step};
 use dmq_kafka::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
@@ -22,7 +24,7 @@ impl Service {
         let read = self.kafka.applied().log.index_at(offset);
         let is_frozen = self.kafka.is_frozen();
         let step = heartbeat::plan(request, &self.kafka.view().image, read, is_frozen);
-        let (command, heartbeat) = match step {
+        let (command, mut heartbeat) = match step {
             Ok(Step::Renew(command, heartbeat)) => (command, heartbeat),
             Ok(Step::LetShutDown) => {
                 // If no broker turns out to be held, a later heartbeat moves the leaders first.
@@ -35,7 +37,22 @@ impl Service {
                 return Err(failure);
             }
         };
+        let broker = heartbeat.broker_id.0;
+        heartbeat.want_fence |= self.kafka.is_stray(broker);
+        self.kafka
+            .positions()
+            .record_heartbeat(broker, Instant::now());
         if let Some(command) = command {
+            // The session must not expire while the command waits for the log.
+            let view = self.kafka.view();
+            let renewal = view
+                .image
+                .broker(heartbeat.broker_id)
+                .map(|it| heartbeat::renewal(it));
+            drop(view);
+            if let Some(renewal) = renewal {
+                self.renew(renewal).await?;
+            }
             self.propose(*command, &client.recorded_as()).await??;
         }
         let outcome = self.renew(heartbeat).await?;

@@ -12,8 +12,9 @@ const LISTED_FOR: Duration = Duration::from_mins(5);
 const FOREIGN_HELD_FOR: Duration = Duration::from_secs(10);
 /// How long running brokers take to find a new leader. Their fetch timeout is 2 s by default.
 const DISCOVERY_TIME: Duration = Duration::from_secs(5);
-/// Bounds the memory that a client can use by inventing broker IDs.
-const BROKERS_MAX: usize = 10_000;
+/// Bounds the memory that a client can use by inventing broker IDs. A registered broker is always
+/// recorded.
+const BROKERS_MAX: usize = 1_000;
 
 /// How the leader classified a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,14 +45,51 @@ pub(super) struct Position {
 #[derive(Debug, Default)]
 pub(super) struct Positions {
     brokers: BTreeMap<u32, Position>,
+    /// The held processes that use the ID of a broker, but are known not to be that broker.
+    duplicates: BTreeMap<u32, Fetched>,
+    /// When each broker's session was last renewed by a heartbeat.
+    heartbeats: BTreeMap<u32, Instant>,
     /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Instant>,
 }
 
+impl Fetched {
+    fn is_served(&self) -> bool {
+        matches!(self.state, FetchState::CaughtUp | FetchState::Behind)
+    }
+
+    /// A broker with a lost offset stays held while it is stopped, because its data is still at
+    /// risk.
+    fn is_held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> bool {
+        match self.state {
+            FetchState::CaughtUp | FetchState::Behind => false,
+            FetchState::Lost => is_lost(self.offset),
+            FetchState::Foreign => now.duration_since(self.at) < FOREIGN_HELD_FOR,
+        }
+    }
+}
+
 impl Positions {
-    pub(super) fn record(&mut self, broker: u32, last: Fetched) {
+    /// `registered` has the log directories of the broker's registration, if it has one.
+    pub(super) fn record(
+        &mut self,
+        broker: u32,
+        last: Fetched,
+        registered: Option<&[DirectoryId]>,
+    ) {
         let before = self.brokers.get(&broker);
-        if before.is_none() && self.brokers.len() >= BROKERS_MAX {
+        if before.is_none() && registered.is_none() && self.brokers.len() >= BROKERS_MAX {
+            return;
+        }
+        // A separate metadata directory is not registered, so an unknown directory proves nothing
+        // until the broker has fetched from a known one.
+        let is_registered =
+            |it: &Fetched| registered.is_some_and(|all| all.contains(&it.directory));
+        if !last.is_served()
+            && !is_registered(&last)
+            && before.is_some_and(|before| is_registered(&before.last))
+        {
+            self.duplicates.insert(broker, last);
             return;
         }
         let caught_up_at = match last.state {
@@ -61,25 +99,50 @@ impl Positions {
         self.brokers.insert(broker, Position { last, caught_up_at });
     }
 
-    /// Returns the ID and offset of each held broker. One with a lost offset stays held while it is
-    /// stopped, because its data is still at risk.
-    pub(super) fn held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> Vec<(u32, u64)> {
-        let held = self.iter().filter(|(_, position)| {
-            let last = &position.last;
-            match last.state {
-                FetchState::CaughtUp | FetchState::Behind => false,
-                FetchState::Lost => is_lost(last.offset),
-                FetchState::Foreign => now.duration_since(last.at) < FOREIGN_HELD_FOR,
-            }
-        });
-        held.map(|(id, position)| (id, position.last.offset))
-            .collect()
+    pub(super) fn record_heartbeat(&mut self, broker: u32, now: Instant) {
+        self.heartbeats.insert(broker, now);
     }
 
-    /// Whether the broker's log was found to be from another history, and has not changed since.
-    pub(super) fn is_foreign(&self, broker: u32, offset: u64) -> bool {
-        let last = self.brokers.get(&broker).map(|position| position.last);
-        last.is_some_and(|last| last.state == FetchState::Foreign && last.offset == offset)
+    /// A broker that has sent this leader no heartbeat counts from the start of the leadership.
+    pub(super) fn heartbeat_age(&self, broker: u32, now: Instant) -> Duration {
+        let last = self.heartbeats.get(&broker).copied().or(self.cleared_at);
+        last.map_or(Duration::ZERO, |at| now.duration_since(at))
+    }
+
+    /// Returns the end of the broker's log, unless it is unknown or the broker is held.
+    pub(super) fn served_offset(&self, broker: u32) -> Option<u64> {
+        let last = self.brokers.get(&broker)?.last;
+        last.is_served().then_some(last.offset)
+    }
+
+    /// Returns the ID and offset of each held process, in order of ID.
+    pub(super) fn held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> Vec<(u32, u64)> {
+        let duplicates = self.duplicates.iter().map(|(id, last)| (*id, last));
+        let all = duplicates.chain(self.iter().map(|(id, position)| (id, &position.last)));
+        let held = all.filter(|(_, last)| last.is_held(&is_lost, now));
+        let by_id: BTreeMap<_, _> = held.map(|(id, last)| (id, last.offset)).collect();
+        by_id.into_iter().collect()
+    }
+
+    /// Returns the IDs of the held processes that may really be the brokers with those IDs.
+    pub(super) fn held_brokers(
+        &self,
+        is_lost: impl Fn(u64) -> bool,
+        now: Instant,
+    ) -> impl Iterator<Item = u32> {
+        self.iter()
+            .filter(move |(_, position)| position.last.is_held(&is_lost, now))
+            .map(|(id, _)| id)
+    }
+
+    /// Whether the log was found to be from another history, and has not changed since.
+    pub(super) fn is_foreign(&self, broker: u32, directory: DirectoryId, offset: u64) -> bool {
+        let own = self.brokers.get(&broker).map(|position| &position.last);
+        let mut all = own.into_iter().chain(self.duplicates.get(&broker));
+        all.any(|last| {
+            last.state == FetchState::Foreign
+                && (last.directory, last.offset) == (directory, offset)
+        })
     }
 
     /// Whether every running broker has had time to fetch from this leader.
@@ -92,18 +155,24 @@ impl Positions {
         self.brokers.iter().map(|(id, position)| (*id, position))
     }
 
-    /// Forgets the brokers that stopped fetching long ago, unless they must not be served.
+    /// Forgets the brokers that stopped fetching long ago, unless they must not be served or must
+    /// be told from a duplicate.
     pub(super) fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
-        self.brokers.retain(|_, Position { last, .. }| {
-            now.duration_since(last.at) < LISTED_FOR
+        let is_recent = |last: &Fetched| now.duration_since(last.at) < LISTED_FOR;
+        self.duplicates.retain(|_, last| is_recent(last));
+        self.brokers.retain(|id, Position { last, .. }| {
+            is_recent(last)
                 || last.state == FetchState::Foreign
-                || (last.state == FetchState::Lost && is_lost(last.offset))
+                || last.is_held(&is_lost, now)
+                || self.duplicates.contains_key(id)
         });
     }
 
     pub(super) fn clear(&mut self, now: Instant) {
-        self.brokers.clear();
-        self.cleared_at = Some(now);
+        *self = Self {
+            cleared_at: Some(now),
+            ..Self::default()
+        };
     }
 }
 
@@ -111,9 +180,11 @@ impl Positions {
 mod tests {
     use super::*;
 
+    const DIRECTORY: DirectoryId = DirectoryId::from_u128(100);
+
     fn fetched(state: FetchState, at: Instant) -> Fetched {
         Fetched {
-            directory: DirectoryId::from_u128(100),
+            directory: DIRECTORY,
             offset: 7,
             state,
             at,
@@ -123,8 +194,8 @@ mod tests {
     #[test]
     fn broker_with_a_lost_offset_stays_held_until_the_recovery_is_confirmed() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Lost, start));
-        positions.record(2, fetched(FetchState::Behind, start));
+        positions.record(1, fetched(FetchState::Lost, start), None);
+        positions.record(2, fetched(FetchState::Behind, start), None);
         let later = start + LISTED_FOR;
         positions.expire(|_| true, later);
         assert_eq!(positions.held(|_| true, later), [(1, 7)]);
@@ -137,7 +208,7 @@ mod tests {
     #[test]
     fn broker_from_another_history_is_held_only_while_it_fetches() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Foreign, start));
+        positions.record(1, fetched(FetchState::Foreign, start), None);
         assert_eq!(positions.held(|_| false, start), [(1, 7)]);
         assert_eq!(positions.held(|_| false, start + FOREIGN_HELD_FOR), []);
     }
@@ -145,12 +216,45 @@ mod tests {
     #[test]
     fn broker_from_another_history_is_remembered_until_its_log_changes() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Foreign, start));
-        positions.record(2, fetched(FetchState::Lost, start));
-        assert!(!positions.is_foreign(2, 7));
+        positions.record(1, fetched(FetchState::Foreign, start), None);
+        positions.record(2, fetched(FetchState::Lost, start), None);
+        assert!(!positions.is_foreign(2, DIRECTORY, 7));
         positions.expire(|_| false, start + LISTED_FOR);
-        assert!(positions.is_foreign(1, 7));
-        assert!(!positions.is_foreign(1, 0));
+        assert!(positions.is_foreign(1, DIRECTORY, 7));
+        assert!(!positions.is_foreign(1, DIRECTORY, 0));
+    }
+
+    #[test]
+    fn process_with_a_brokers_id_is_a_duplicate_only_once_the_broker_has_fetched() {
+        let (mut positions, start) = (Positions::default(), Instant::now());
+        let own = fetched(FetchState::CaughtUp, start);
+        let other = |at| Fetched {
+            directory: DirectoryId::from_u128(101),
+            ..fetched(FetchState::Foreign, at)
+        };
+        let (registered, later) = (Some(&[own.directory][..]), start + LISTED_FOR);
+        positions.record(1, other(start), registered);
+        assert_eq!(positions.held_brokers(|_| false, start).count(), 1);
+        positions.record(1, own, registered);
+        for at in [later, later + LISTED_FOR] {
+            positions.record(1, other(at), registered);
+            positions.expire(|_| false, at);
+            assert_eq!(positions.held_brokers(|_| false, at).count(), 0);
+            assert_eq!(positions.held(|_| false, at), [(1, 7)]);
+            assert!(positions.is_foreign(1, other(at).directory, 7));
+            assert!(!positions.is_foreign(1, own.directory, 7));
+        }
+    }
+
+    #[test]
+    fn invented_ids_do_not_hide_a_registered_broker() {
+        let (mut positions, start) = (Positions::default(), Instant::now());
+        for id in 1..5_000 {
+            positions.record(id, fetched(FetchState::Behind, start), None);
+        }
+        positions.record(0, fetched(FetchState::Lost, start), Some(&[]));
+        assert_eq!(positions.iter().count(), BROKERS_MAX + 1);
+        assert_eq!(positions.held(|_| true, start), [(0, 7)]);
     }
 
     #[test]
@@ -165,16 +269,16 @@ mod tests {
     #[test]
     fn held_broker_is_released_when_it_starts_afresh() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::Lost, start));
-        positions.record(1, fetched(FetchState::Behind, start));
+        positions.record(1, fetched(FetchState::Lost, start), None);
+        positions.record(1, fetched(FetchState::Behind, start), None);
         assert_eq!(positions.held(|_| true, start), []);
     }
 
     #[test]
     fn broker_that_falls_behind_keeps_the_time_when_it_was_caught_up() {
         let (mut positions, start) = (Positions::default(), Instant::now());
-        positions.record(1, fetched(FetchState::CaughtUp, start));
-        positions.record(1, fetched(FetchState::Behind, start + LISTED_FOR));
+        positions.record(1, fetched(FetchState::CaughtUp, start), None);
+        positions.record(1, fetched(FetchState::Behind, start + LISTED_FOR), None);
         let (_, position) = positions.iter().next().unwrap();
         assert_eq!(position.caught_up_at, Some(start));
     }

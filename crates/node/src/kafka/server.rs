@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::connection::Port;
+use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
 use crate::net::listener::Listener;
@@ -20,6 +21,8 @@ use crate::runtime::handle::Handle;
 /// A broker opens about six connections.
 const CONNECTIONS_MAX: usize = 8_192;
 const CONNECTIONS_MIN: usize = 32;
+/// The part of the state budget that allows one connection, with its buffers and a small request.
+const CONNECTION_BYTES: usize = 32 << 10;
 /// How long in-flight requests have to complete during shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay after a failed accept, which usually means that file descriptors are exhausted.
@@ -28,7 +31,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(100);
 /// The reason logged when a connection is evicted.
 const EVICTED: &str = "the port is at its connection limit, and this connection was the least \
-    recently active; raise the open file limit";
+    recently active; raise the limits on open files and memory";
 
 /// Returns the listener's share of the process's open file limit.
 pub(crate) fn connections_max(open_files: u64) -> usize {
@@ -37,21 +40,29 @@ pub(crate) fn connections_max(open_files: u64) -> usize {
 }
 
 /// Serves brokers until `stop` becomes true or its sender is dropped, then drains in-flight
-/// requests. Returns immediately if the handle has no Kafka state.
+/// requests. `budget` bounds the memory of connections and requests. Returns immediately if the
+/// handle has no Kafka state.
 pub(crate) async fn serve(
     listener: Listener,
     handle: Handle,
     authentication: Authentication,
+    budget: usize,
     mut stop: watch::Receiver<bool>,
 ) {
     let Some(kafka) = handle.kafka().cloned() else {
         return;
     };
     kafka.positions().clear(Instant::now());
-    let service = Service { handle, kafka };
+    let lanes = Arc::new(Lanes::new(budget));
+    let service = Service {
+        handle,
+        kafka,
+        lanes,
+    };
     let upkeep = tokio::spawn(upkeep(service.clone()));
     let port = Arc::new(Port::new(service, authentication));
-    let mut slots = Slots::new(connections_max(crate::net::limits::open_files()));
+    let limit = connections_max(crate::net::limits::open_files()).min(budget / CONNECTION_BYTES);
+    let mut slots = Slots::new(limit);
     let mut connections = JoinSet::new();
     loop {
         let (socket, peer, slot) = tokio::select! {

@@ -4,12 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_kafka::auth::{Access, Client};
-use dmq_kafka::{Body, Context, Encoded, Failure, Quorum, Request, ResponseError, heartbeat};
+use dmq_kafka::{
+    Body, Context, Encoded, Failure, Quorum, Request, ResponseError, heartbeat, snapshot,
+};
 use dmq_metadata::Term;
 use dmq_replica::{ReadRequest, RequestError, View};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use super::lanes::{Lanes, Workers};
 use super::{Kafka, quorum};
 use crate::runtime::handle::{Handle, HandleError};
 use crate::runtime::ids::new_topic_id;
@@ -22,6 +25,7 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Service {
     pub(super) handle: Handle,
     pub(super) kafka: Arc<Kafka>,
+    pub(super) lanes: Arc<Lanes>,
 }
 
 /// Notices applied entries and changes of leadership.
@@ -33,27 +37,26 @@ pub(super) struct Watcher {
 impl Service {
     /// Handles a request from the connection of `client`. Each handler authorises its request
     /// against the image that it acts on.
-    pub(super) async fn respond(&self, request: Request, client: &Client) -> Encoded {
+    pub(super) async fn respond(
+        &self,
+        request: Request,
+        client: &Client,
+        workers: &Workers,
+    ) -> Encoded {
         let responder = request.responder;
         match request.body {
             Body::Fetch(request) => self.fetch(&request, responder, client).await,
             Body::FetchSnapshot(request) => {
-                responder.encode(&self.fetch_snapshot(&request, responder, client).await)
+                let response = self.fetch_snapshot(&request, responder, client).await;
+                snapshot::encode(responder, &response)
             }
             Body::Heartbeat(request) => {
                 let response = self.heartbeat(&request, responder, client).await;
                 responder.encode(&response.unwrap_or_else(|failure| heartbeat::refusal(&failure)))
             }
-            Body::Call(call) => {
-                let call = Arc::new(call);
-                self.call(&call, client).await.unwrap_or_else(|failure| {
-                    let (request, reason) = (responder.name(), &failure.message);
-                    tracing::debug!(request, reason, "rejected a Kafka request");
-                    call.refuse(&failure)
-                })
-            }
+            Body::Call(call) => self.call(call, responder, client, workers).await,
             Body::Sasl(message) => message.refuse(responder),
-            Body::Rejected(frame) => Ok(frame),
+            Body::Rejected(response) => Ok(response),
         }
     }
 

@@ -12,7 +12,7 @@ use dmq_raft::{Configuration, DirectoryId, LogIndex, MemberId, NodeId, Role};
 use dmq_replica::{AlarmKind, MemberIdentity, Status};
 use http::{Method, StatusCode};
 
-use super::Metrics;
+use super::{BrokerProgress, Metrics};
 
 /// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]
@@ -31,6 +31,16 @@ fn manual_lists_every_metric() {
     metrics.reloads.observe("auth.file", false);
     let route = metrics.route("/livez");
     route.observe(&Method::GET, StatusCode::OK, Duration::ZERO);
+    let error = Some(dmq_kafka::ResponseError::NotController);
+    metrics
+        .kafka
+        .observe_request("Fetch", error, Duration::ZERO);
+    let broker = BrokerProgress {
+        id: 0,
+        heartbeat_age: Duration::ZERO,
+        lag: Some(0),
+    };
+    metrics.kafka.observe(&image, 0, &[broker]);
     page::check("node", &metrics.registry);
 }
 

@@ -77,6 +77,7 @@ impl<D: Disk> RunningMember<D> {
         config: &Config,
     ) -> Self {
         let kafka = config.kafka.as_ref();
+        let metrics = Arc::<Metrics>::default();
         Self {
             brokers: driver.with_own_quota(DRIVER_QUEUE_MAX),
             driver,
@@ -88,11 +89,16 @@ impl<D: Disk> RunningMember<D> {
                 config.server.kept_changes,
             )),
             kafka: kafka.map(|kafka| {
-                let policy = kafka.policy.clone();
-                Arc::new(Kafka::new(&member.view, kafka.kept_records, policy))
+                let (policy, metrics) = (kafka.policy.clone(), metrics.kafka.clone());
+                Arc::new(Kafka::new(
+                    &member.view,
+                    kafka.kept_records,
+                    policy,
+                    metrics,
+                ))
             }),
             snapshots: Arc::new(member.snapshots.clone()),
-            metrics: Arc::default(),
+            metrics,
             demand: Demand::default(),
             deadlines: Deadlines::of_election(config.raft.election_timeout),
             driver_beat: Arc::default(),

@@ -1,4 +1,4 @@
-//! The process's two Tokio runtimes, which keep client load from delaying quorum traffic.
+//! The process's Tokio runtimes, which keep client load from delaying quorum and broker traffic.
 
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -23,6 +23,13 @@ where
     // thread still waiting on a timer.
     std::mem::forget((clients, quorum));
     result
+}
+
+/// Starts the Kafka listener's runtime, so that brokers never wait for a REST request. It runs until
+/// the process exits.
+pub(super) fn for_kafka() -> Result<Handle, Failure> {
+    let runtime = Box::leak(Box::new(runtime("kafka")?));
+    Ok(runtime.handle().clone())
 }
 
 /// Gives each runtime half of the CPUs. With more workers, work stealing costs more than the tasks

@@ -194,8 +194,15 @@ pub(super) const SUITES: [Suite; 24] = [
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form::whole(1200),
         short: Some(Form {
-            targets: &["kafka_brokers"],
-            arguments: &["mixed_cluster", "drain_and_rebalance"],
+            targets: &["kafka_brokers", "kafka_limits"],
+            arguments: &[
+                "mixed_cluster",
+                "drain_and_rebalance",
+                "usual_floods",
+                "stray_process",
+                "port_metrics",
+                "overtakes",
+            ],
             ..Form::whole(180)
         }),
         shows_output: true,

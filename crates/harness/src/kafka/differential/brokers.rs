@@ -1,7 +1,7 @@
 //! Registrations, heartbeats, controlled shutdowns and unregistering.
 
 use dmq_testkit::dice::SeededRng;
-use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
+use kafka_protocol::messages::broker_registration_request::Feature;
 use kafka_protocol::messages::{
     AllocateProducerIdsRequest, BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest,
     UnregisterBrokerRequest,
@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::side::{Observed, Side, text};
 use super::{pick, pick_case};
-use crate::kafka::CLUSTER_ID;
+use crate::kafka::FakeBroker;
 use crate::wait::wait_until;
 
 /// The brokers that a sequence uses. All but the last are running at its start.
@@ -23,32 +23,14 @@ fn directory(id: i32) -> Uuid {
 }
 
 fn registration(side: &Side, id: i32, rng: &mut SeededRng) -> BrokerRegistrationRequest {
-    let features = [
-        ("metadata.version", 7, side.state.metadata_version().max(27)),
-        ("eligible.leader.replicas.version", 0, 1),
-        ("group.version", 0, 1),
-        ("kraft.version", 0, 1),
-        ("transaction.version", 0, 2),
-        // The last broker is older than the others.
-        ("share.version", 0, i16::from(id != 4)),
-    ];
-    let features = features.map(|(name, min, max)| {
-        Feature::default()
-            .with_name(text(name))
-            .with_min_supported_version(min)
-            .with_max_supported_version(max)
-    });
-    let listener = Listener::default()
-        .with_name(text("PLAINTEXT"))
-        .with_host(text("127.0.0.1"))
-        .with_port(9092);
-    BrokerRegistrationRequest::default()
-        .with_broker_id(BrokerId(id))
-        .with_cluster_id(text(CLUSTER_ID))
+    let mut request = FakeBroker::registration(id, side.state.metadata_version().max(27));
+    // The last broker is older than the others.
+    let share = Feature::default().with_name(text("share.version"));
+    request
+        .features
+        .push(share.with_max_supported_version(i16::from(id != 4)));
+    request
         .with_incarnation_id(Uuid::from_u64_pair(rng.roll(), rng.roll()))
-        .with_listeners(vec![listener])
-        .with_features(features.into())
-        .with_rack(None)
         .with_log_dirs(vec![directory(id)])
 }
 

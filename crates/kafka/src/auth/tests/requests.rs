@@ -80,7 +80,7 @@ struct Sent {
     denials: Vec<(String, AclOperation)>,
     unchecked: Vec<String>,
     /// The response to a call, as if its commands had timed out.
-    frame: Option<Bytes>,
+    frame: Option<crate::Response>,
 }
 
 fn send(controller: &Controller, connection: &str, frame: Bytes) -> Sent {

@@ -97,7 +97,9 @@ pub(in crate::rest) async fn get_metrics(State(app): State<App>) -> Result<Respo
         .unknown_voters
         .set(status.voters_without_address() as u64);
     let held = crate::controller::kafka::held_brokers(&app.handle);
-    app.metrics.kafka.observe(&view.image, held.len());
+    let kafka = app.handle.kafka().filter(|_| status.is_leader());
+    let brokers = kafka.map(|it| it.broker_progress()).unwrap_or_default();
+    app.metrics.kafka.observe(&view.image, held.len(), &brokers);
     app.metrics.observe_disk(*app.disk.borrow());
     for (port, valid) in app.tls.validities() {
         app.metrics.observe_certificate(port, &valid);
