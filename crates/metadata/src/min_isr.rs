@@ -19,6 +19,7 @@ use crate::image::Image;
 use crate::names::Principal;
 use crate::partition::Partition;
 use crate::property::Property;
+use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
 use crate::topic::{Topic, TopicRef};
 
@@ -92,7 +93,10 @@ pub fn configured(image: &Image, topic: &Topic, lowering: Option<&Lowering>) -> 
 
 /// Extends a transaction so that the reassignments in its `then` branch block no writes. The added
 /// conditions fail if the minimum of such a topic is no longer the one in `image`.
-pub fn keep_writable(image: &Image, transaction: &mut Transaction) {
+///
+/// # Errors
+/// Fails if the transaction also edits that minimum, because the edit would be lost.
+pub fn keep_writable(image: &Image, transaction: &mut Transaction) -> Result<(), Rejection> {
     let starting = transaction.then.iter().filter_map(|operation| {
         let Operation::AlterReassignment(alter) = operation else {
             return None;
@@ -105,17 +109,41 @@ pub fn keep_writable(image: &Image, transaction: &mut Transaction) {
         let (Some(topic), lowering) = (image.topic_by_id(id), lowerings.get(&id)) else {
             continue;
         };
-        if floor < configured(image, topic, lowering) {
-            let floor = running.get(&id).map_or(floor, |other| floor.min(*other));
-            let change = change(image, topic, lowering, Some(floor));
-            transaction.compare.extend(change.compare);
-            transaction.then.extend(change.then);
+        // Without Kafka, a topic's own minimum cannot be set above its replica count again.
+        let can_restore = image.serves_kafka() || previous(topic, lowering).is_none();
+        if !can_restore || floor >= configured(image, topic, lowering) {
+            continue;
         }
+        if transaction
+            .then
+            .iter()
+            .any(|it| edits_minimum(image, it, id))
+        {
+            let rule = "cannot be changed in the transaction that lowers it for a copy";
+            let code = RejectionCode::InvalidRequest;
+            return Err(Rejection::new(code, MIN_INSYNC_REPLICAS, &topic.name, rule));
+        }
+        let floor = running.get(&id).map_or(floor, |other| floor.min(*other));
+        let change = change(image, topic, lowering, Some(floor));
+        transaction.compare.extend(change.compare);
+        transaction.then.extend(change.then);
     }
+    Ok(())
+}
+
+fn edits_minimum(image: &Image, operation: &Operation, id: TopicId) -> bool {
+    matches!(operation, Operation::AlterConfigs(AlterConfigs {
+        resource: ConfigResource::Topic(topic),
+        edits,
+    }) if image.topic(topic).is_some_and(|topic| topic.id == id)
+        && edits.iter().any(|edit| edit.name == MIN_INSYNC_REPLICAS))
 }
 
 /// Returns a transaction for each lowering that is no longer what the copies in progress need.
-pub fn due(image: &Image) -> Vec<(Lowering, Transaction)> {
+///
+/// A copy can start between this call and the commit of a restoration, and no condition can detect
+/// that. The row is therefore kept until a later call has seen the restored value and no such copy.
+pub fn due(image: &Image) -> Vec<Transaction> {
     let lowerings = lowerings(image);
     if lowerings.is_empty() {
         return Vec::new();
@@ -123,31 +151,27 @@ pub fn due(image: &Image) -> Vec<(Lowering, Transaction)> {
     let running = running(image);
     let revise = |lowering: Lowering| {
         let topic = image.topic_by_id(lowering.topic);
-        let Some(topic) = topic.filter(|topic| lowering.is_in_effect(topic)) else {
-            // A new lowering of the topic may reuse the row, and must not lose it.
-            let forget = Transaction {
-                compare: Vec::from_iter(topic.map(|topic| unchanged(image, topic))),
-                then: Vec::from_iter(lowering.store(None)),
-                otherwise: Vec::new(),
-            };
-            return Some((lowering, forget));
+        // A new lowering of the topic may reuse the row, and must not lose it.
+        let forget = Transaction {
+            compare: Vec::from_iter(topic.map(|topic| unchanged(image, topic))),
+            then: Vec::from_iter(lowering.store(None)),
+            otherwise: Vec::new(),
+        };
+        let Some(topic) = topic else {
+            return Some(forget);
         };
         let minimum = configured(image, topic, Some(&lowering));
         let floor = running.get(&topic.id).copied().filter(|it| *it < minimum);
-        (floor != Some(lowering.value))
-            .then(|| (lowering, change(image, topic, Some(&lowering), floor)))
+        let change = || change(image, topic, Some(&lowering), floor);
+        if lowering.is_in_effect(topic) {
+            (floor != Some(lowering.value)).then(change)
+        } else if floor.is_some() && own_value(topic) == lowering.previous {
+            Some(change())
+        } else {
+            Some(forget)
+        }
     };
     lowerings.into_values().filter_map(revise).collect()
-}
-
-/// Returns the transaction that lowers a topic again if a copy needs that. A copy can start between
-/// [`due`] and the commit of its transaction, and no condition can detect that.
-pub fn overtaken(image: &Image, undone: &Lowering) -> Option<Transaction> {
-    let topic = image.topic_by_id(undone.topic)?;
-    let floor = *running(image).get(&topic.id)?;
-    let lowering = lowerings(image).remove(&topic.id);
-    (floor < image.min_insync_replicas(topic.id))
-        .then(|| change(image, topic, lowering.as_ref(), Some(floor)))
 }
 
 /// Lowers the topic's minimum to `floor`, or restores it if that is `None`.
@@ -155,7 +179,7 @@ fn change(image: &Image, topic: &Topic, old: Option<&Lowering>, floor: Option<u3
     let previous = previous(topic, old);
     let resource = ConfigResource::Topic(TopicRef::Id(topic.id));
     let mut then = vec![put(resource, MIN_INSYNC_REPLICAS, floor.or(previous))];
-    let outdated = old.filter(|old| floor.is_none() || old.previous != previous);
+    let outdated = old.filter(|old| old.previous != previous);
     then.extend(outdated.and_then(|old| old.store(None)));
     then.extend(floor.and_then(|value| {
         let new = Lowering {

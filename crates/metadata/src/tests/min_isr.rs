@@ -20,7 +20,7 @@ fn starting(cluster: &Cluster, partition: u32, target: &[u32]) -> Command {
         then: vec![operation],
         ..Transaction::default()
     };
-    min_isr::keep_writable(&cluster.image, &mut transaction);
+    min_isr::keep_writable(&cluster.image, &mut transaction).unwrap();
     Command::Transaction(transaction)
 }
 
@@ -36,8 +36,10 @@ fn catch_up(cluster: &mut Cluster, partition: u32) {
 
 /// Does what the controller does.
 fn settle(cluster: &mut Cluster) {
-    for (_, transaction) in min_isr::due(&cluster.image) {
-        cluster.expect(Command::Transaction(transaction));
+    for _ in 0..2 {
+        for transaction in min_isr::due(&cluster.image) {
+            cluster.expect(Command::Transaction(transaction));
+        }
     }
     assert_eq!(min_isr::due(&cluster.image), []);
 }
@@ -102,17 +104,29 @@ fn copy_that_overtakes_a_restoration_is_made_writable_again() {
     let mut cluster = cluster(&[&[1], &[1]]);
     start(&mut cluster, 0, &[2]);
     catch_up(&mut cluster, 0);
-    let (lowering, restore) = min_isr::due(&cluster.image).remove(0);
+    let restore = min_isr::due(&cluster.image).remove(0);
     start(&mut cluster, 1, &[2]);
     cluster.expect(Command::Transaction(restore));
     assert!(!is_writable(&cluster, 1));
-    let again = min_isr::overtaken(&cluster.image, &lowering).unwrap();
-    cluster.expect(Command::Transaction(again));
+    settle(&mut cluster);
     assert!(is_writable(&cluster, 1));
     catch_up(&mut cluster, 1);
     settle(&mut cluster);
     assert_eq!(own(&cluster), None);
-    assert_eq!(min_isr::overtaken(&cluster.image, &lowering), None);
+    assert!(min_isr::lowerings(&cluster.image).is_empty());
+}
+
+#[test]
+fn transaction_cannot_both_set_the_minimum_and_have_it_lowered() {
+    let Command::AlterConfigs(edit) = set("t", MIN_INSYNC_REPLICAS, "3") else {
+        unreachable!()
+    };
+    let start = Operation::AlterReassignment(reassignment("t", 0, &[2]));
+    let mut transaction = Transaction {
+        then: vec![start, Operation::AlterConfigs(edit)],
+        ..Transaction::default()
+    };
+    assert!(min_isr::keep_writable(&cluster(&[&[1]]).image, &mut transaction).is_err());
 }
 
 #[test]

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use dmq_metadata::{Command, Reply, Transaction, min_isr};
+use dmq_metadata::{Command, Transaction, min_isr};
 
 use crate::runtime::handle::{CommandRequest, Handle};
 
@@ -24,44 +24,23 @@ pub(crate) async fn reconcile(handle: &Handle) -> bool {
     if !handle.status().is_caught_up_leader() {
         return true;
     }
-    let due = min_isr::due(&handle.view().image);
     let mut is_done = true;
-    for (lowering, transaction) in due {
-        if let Err(error) = revise(handle, &lowering, transaction).await {
-            let topic_id = lowering.topic.0;
-            tracing::warn!(%topic_id, error, "failed to restore min.insync.replicas; retrying");
-            is_done = false;
+    // The second pass follows up on each restoration without delay.
+    for _ in 0..2 {
+        let due = min_isr::due(&handle.view().image);
+        for transaction in due {
+            if let Err(error) = commit(handle, transaction).await {
+                tracing::warn!(error, "failed to restore min.insync.replicas; retrying");
+                is_done = false;
+            }
         }
     }
     is_done
 }
 
-async fn revise(
-    handle: &Handle,
-    lowering: &min_isr::Lowering,
-    transaction: Transaction,
-) -> Result<(), String> {
-    let before = handle.view().image.min_insync_replicas(lowering.topic);
-    if !commit(handle, transaction).await? || before != lowering.value {
-        return Ok(());
-    }
-    let again = min_isr::overtaken(&handle.view().image, lowering);
-    if let Some(transaction) = again {
-        commit(handle, transaction).await?;
-    }
-    let view = handle.view();
-    if let Some(topic) = view.image.topic_by_id(lowering.topic) {
-        let value = view.image.min_insync_replicas(topic.id);
-        tracing::info!(topic = %topic.name, value, "revised min.insync.replicas after a copy");
-    }
-    Ok(())
-}
-
-/// Returns whether the transaction's conditions held.
-async fn commit(handle: &Handle, transaction: Transaction) -> Result<bool, String> {
+async fn commit(handle: &Handle, transaction: Transaction) -> Result<(), String> {
     let request = CommandRequest::own(Command::Transaction(transaction));
     let write = handle.propose(request).await;
     let outcome = write.map_err(|error| error.to_string())?.outcome;
-    let reply = outcome.map_err(|rejection| rejection.message)?;
-    Ok(matches!(reply, Reply::TransactionDone(done) if done.holds))
+    outcome.map(drop).map_err(|rejection| rejection.message)
 }

@@ -17,6 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::child::Child;
 use super::effective;
+use super::kafka::is_for_kafka;
 use super::meta::Desired;
 use super::volumes::{
     CA_DIR, CA_FILE, CREDENTIALS_DIR, DATA_DIR, LOG_DIR, PASSWORD, SOCKET_DIR, TOKEN_DIR,
@@ -101,7 +102,7 @@ fn short_hash(parts: impl Iterator<Item = String>) -> String {
 fn keys(desired: &Desired<'_>) -> Keys {
     let spec = &desired.cluster.spec;
     let mut keys = Keys::from([(table::LOG_FORMAT.to_string(), json!("json"))]);
-    let given = spec.config.iter();
+    let given = spec.config.iter().filter(|(key, _)| !is_for_kafka(key));
     keys.extend(given.map(|(key, text)| (key.clone(), typed(text))));
     let decided = [
         (table::CLUSTER_NODES, address_book(desired)),

@@ -44,6 +44,9 @@ impl<'a> Desired<'a> {
             ),
             (table::KAFKA_SASL_MECHANISMS, mechanisms.join(",")),
         ];
+        let given = table::SPEC_CONFIG.iter().filter(|it| is_for_kafka(it.path));
+        let config = &self.cluster.spec.config;
+        settings.extend(given.filter_map(|it| Some((*it, config.get(it.path)?.clone()))));
         settings.retain(|(_, value)| !value.is_empty());
         settings.extend(self.tls_settings(TlsPort::Kafka));
         settings
@@ -82,6 +85,12 @@ impl<'a> Desired<'a> {
         let servers: Vec<String> = hosts.map(|host| format!("{host}:{port}")).collect();
         servers.join(",")
     }
+}
+
+/// Whether a key of `spec.config` belongs to the listener. Such a key is passed in the environment,
+/// because an older release does not start if its file has a key that it does not know.
+pub(super) fn is_for_kafka(key: &str) -> bool {
+    key.starts_with("kafka.")
 }
 
 /// Renders `broker.properties`. The TLS configs have the listener's prefix, so that they leave the

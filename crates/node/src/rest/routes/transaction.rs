@@ -112,7 +112,7 @@ async fn transact(
     if write.query.keep_writable == Some(true) {
         let view = handle.read(linearizable(&request)).await?;
         if let Command::Transaction(transaction) = &mut request.command {
-            min_isr::keep_writable(&view.image, transaction);
+            min_isr::keep_writable(&view.image, transaction)?;
         }
         request.command.check()?;
     }

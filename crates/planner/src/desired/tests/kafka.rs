@@ -184,3 +184,19 @@ fn cert_manager_issues_a_long_lived_pkcs8_certificate_for_brokers() {
     assert_eq!(brokers["duration"], "43800h0m0s");
     assert_eq!(brokers["privateKey"]["encoding"], "PKCS8");
 }
+
+#[test]
+fn kafka_keys_of_the_config_stay_out_of_the_file_that_older_nodes_read() {
+    let (plain, mut configured) = (with_kafka(json!({})), with_kafka(json!({})));
+    let key = "kafka.initial-replication-factor".to_owned();
+    configured.spec.config.insert(key, "3".to_owned());
+    let [mut before, mut after] = [plain, configured].map(|it| template(&it, LISTENING));
+    let environment = after["spec"]["containers"][0]["env"].take();
+    let variable = json!({"name": "DMQ_KAFKA_INITIAL_REPLICATION_FACTOR", "value": "3"});
+    assert!(
+        environment.as_array().unwrap().contains(&variable),
+        "{environment}"
+    );
+    // The name of the ConfigMap includes the hash of its file.
+    assert_eq!(before["spec"]["volumes"].take(), after["spec"]["volumes"]);
+}
