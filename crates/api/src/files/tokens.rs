@@ -14,7 +14,8 @@ use crate::accounts::{generated_token, parse_hash};
 const FILE_BYTES_MAX: usize = 64 * 1024;
 /// A shorter token has less than 96 bits of entropy, even if it is random Base64.
 const SECRET_LENGTH_MIN: usize = 16;
-const COMMENT_STARTS: [&str; 5] = ["#", ";", "/*", "<!--", "```"];
+const COMMENT_STARTS: [&str; 6] = ["#", ";", "//", "```", "---", "==="];
+const BLOCK_COMMENTS: [(&str, &str); 2] = [("/*", "*/"), ("<!--", "-->")];
 
 /// The contents of a token file. It has no `Debug` output, to keep the tokens out of logs.
 #[non_exhaustive]
@@ -58,7 +59,12 @@ impl TokenFile {
             return Err("the file contains no token".to_owned());
         }
         let (mut tokens, mut skipped, mut has_hash) = (Vec::new(), Vec::new(), false);
+        let mut block_end = None;
         for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
+            if let Some(end) = block_end.or_else(|| block_comment_end(line)) {
+                block_end = (!line.contains(end)).then_some(end);
+                continue;
+            }
             match classify(line) {
                 Line::Token(token) => tokens.push((number, token.to_owned())),
                 Line::Comment => {}
@@ -147,14 +153,23 @@ fn classify(line: &str) -> Line<'_> {
     }
 }
 
+/// Returns what ends the block comment that the line starts, if it starts one.
+fn block_comment_end(line: &str) -> Option<&'static str> {
+    let line = line.trim_start_matches('\u{feff}').trim_start();
+    let mut blocks = BLOCK_COMMENTS.into_iter();
+    blocks.find_map(|(start, end)| line.starts_with(start).then_some(end))
+}
+
 fn is_comment(line: &str) -> bool {
-    // One in 4,096 tokens from `openssl rand -base64` starts with two slashes.
+    // One in 4,096 tokens from `openssl rand -base64 32` starts with two slashes. Padding tells it
+    // from a comment, because a padded token that was commented out is two characters too long.
     let is_base64 = line.len() >= SECRET_LENGTH_MIN
         && line.len().is_multiple_of(4)
-        && line.contains(|letter: char| letter.is_ascii_uppercase())
+        && line.starts_with("//")
+        && line.ends_with('=')
+        && !line.ends_with("===")
         && (line.bytes()).all(|byte| byte.is_ascii_alphanumeric() || b"+/=".contains(&byte));
-    COMMENT_STARTS.iter().any(|start| line.starts_with(start))
-        || (line.starts_with("//") && !is_base64)
+    !is_base64 && COMMENT_STARTS.iter().any(|start| line.starts_with(start))
 }
 
 /// Whether a line is a rule such as `---`, or a heading such as `==admin==`, `[admin]` or `admin:`.
@@ -168,7 +183,13 @@ fn is_marker(line: &str) -> bool {
         .or_else(|| inside('[', ']'))
         .or_else(|| inside('<', '>'));
     let is_name = |name: &str| (name.chars()).all(|it| it.is_alphanumeric() || "-_.".contains(it));
+    let is_border = |letter: char| "<>[](){}*=|~".contains(letter);
+    let word = line.trim_matches(|it| is_border(it) || it == '/');
+    let is_decorated = line.starts_with(is_border)
+        && line.ends_with(is_border)
+        && (word.chars()).all(|it| it.is_alphabetic() || "-_.".contains(it));
     is_framed
+        || is_decorated
         || heading.is_some_and(is_name)
         || !line.contains(|letter: char| letter.is_ascii_alphanumeric())
 }
@@ -191,6 +212,10 @@ mod tests {
         let hash = hash(TOKEN);
         let made = [
             format!("#{TOKEN}"),
+            format!("/*\n{TOKEN}0\n*/"),
+            format!("<!-- old:\n{TOKEN}0\n-->"),
+            "//AdminTokenFile\n//4Zk1Qm9xLr0VbT7cYwA2Hs\n//4Zk1Qm9x+Lr0VbT7cYw2A==".to_owned(),
+            "</tokens>\n[[admin]]\n*admin*\n=admin=\n---production-admins".to_owned(),
             format!("//{TOKEN}"),
             format!("# token: {TOKEN}"),
             format!("hash:  {hash}"),

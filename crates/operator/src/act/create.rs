@@ -47,7 +47,7 @@ impl Actor<'_> {
             return Ok(true);
         }
         Err(Error::Unusable(format!(
-            "Secret {} has no value for the key `token`; delete the Secret so that the operator \
+            "Secret {} has no token under the key `token`; delete the Secret so that the operator \
              recreates it",
             found.name_any()
         )))

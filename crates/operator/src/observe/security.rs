@@ -236,11 +236,11 @@ fn of_port(
 }
 
 fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
-    let token = |role| {
-        secrets
-            .get(&names::token(name, role))
-            .ok()
-            .and_then(Token::of)
+    // A value without a token, such as a commented-out one, is the user's and is not replaced.
+    let is_missing = |role| {
+        let secret = secrets.get(&names::token(name, role));
+        let value = secret.and_then(|secret| value(secret, key::TOKEN));
+        value.unwrap_or_default().trim_ascii().is_empty()
     };
     let mounted = secrets
         .get(&names::mounted_accounts(name))
@@ -250,7 +250,7 @@ fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
             .tokens
             .iter()
             .copied()
-            .filter(|role| token(*role).is_none())
+            .filter(|role| is_missing(*role))
             .collect(),
         wanted: secrets
             .accounts_file(name, auth)

@@ -228,8 +228,16 @@ fn check_principal(principal: &str) -> anyhow::Result<()> {
             bail!("the type of principal {principal} is case-sensitive; write User:{name}")
         }
         Some((_, "")) => bail!("principal {principal} has no name"),
-        Some((_, name)) if name.contains(" User:") || name.contains(",User:") => {
-            bail!("principal {principal} is a list; separate its principals with commas")
+        Some((_, name)) if name.starts_with(' ') => {
+            bail!("principal {principal} has a space after its type, so it matches no user")
+        }
+        Some((_, name))
+            if name.contains(" User:")
+                || name.contains(",User:")
+                || name.contains(char::is_control)
+                || (name.contains(';') && !name.contains('=')) =>
+        {
+            bail!("principal {principal:?} is a list; separate its principals with commas")
         }
         Some(_) => Ok(()),
     }
@@ -342,6 +350,18 @@ mod tests {
             let selected = stored.iter().filter(|acl| selects(acl));
             let selected: Vec<String> = selected.map(summary).collect();
             assert_eq!(selected.join(","), expected, "{flags}");
+        }
+    }
+
+    #[test]
+    fn principal_that_would_match_no_user_is_rejected() {
+        for principal in [
+            "User:a\nUser:b",
+            "User:eve;bob",
+            "User: eve",
+            "User:a User:b",
+        ] {
+            assert!(check_principal(principal).is_err(), "{principal}");
         }
     }
 
