@@ -31,7 +31,7 @@ enum Line<'a> {
     Token(&'a str),
     Comment,
     Hash,
-    Spaced,
+    Spaced(&'a str),
     NotUtf8,
 }
 
@@ -59,17 +59,16 @@ impl TokenFile {
             return Err("the file contains no token".to_owned());
         }
         let (mut tokens, mut skipped, mut has_hash) = (Vec::new(), Vec::new(), false);
+        let is_single_line = !text.trim().contains(['\n', '\r']);
         let mut block_end = None;
         for (number, line) in (1..).zip(text.split(['\n', '\r'])) {
-            if let Some(end) = block_end.or_else(|| block_comment_end(line)) {
-                block_end = (!line.contains(end)).then_some(end);
-                continue;
-            }
-            match classify(line) {
+            match classify(before_block_comment(line, &mut block_end)) {
+                // Beside other lines, a passphrase cannot be told from a banner.
+                Line::Spaced(phrase) if is_single_line => tokens.push((number, phrase.to_owned())),
                 Line::Token(token) => tokens.push((number, token.to_owned())),
                 Line::Comment => {}
                 Line::Hash => has_hash = true,
-                Line::Spaced => skipped.push(format!(
+                Line::Spaced(_) => skipped.push(format!(
                     "line {number} is ignored, because a token cannot contain spaces; start a \
                      comment with `#`"
                 )),
@@ -137,27 +136,37 @@ fn without_comment(line: &str) -> &str {
 }
 
 fn classify(line: &str) -> Line<'_> {
-    // Concatenated files have byte order marks in the middle.
-    let line = without_comment(line.trim_start_matches('\u{feff}'));
+    let line = without_comment(line);
     let word = secret(line);
     if line.to_ascii_lowercase().starts_with("hash:") || parse_hash(word).is_some() {
         Line::Hash
     } else if is_comment(word) || is_marker(word) {
         Line::Comment
-    } else if word.contains(char::is_whitespace) {
-        Line::Spaced
     } else if word.contains(char::REPLACEMENT_CHARACTER) {
         Line::NotUtf8
+    } else if word.contains(char::is_whitespace) {
+        Line::Spaced(line)
     } else {
         Line::Token(line)
     }
 }
 
-/// Returns what ends the block comment that the line starts, if it starts one.
-fn block_comment_end(line: &str) -> Option<&'static str> {
-    let line = line.trim_start_matches('\u{feff}').trim_start();
-    let mut blocks = BLOCK_COMMENTS.into_iter();
-    blocks.find_map(|(start, end)| line.starts_with(start).then_some(end))
+/// Returns the part of a line before any block comment. `end` is what closes the open block.
+fn before_block_comment<'a>(line: &'a str, end: &mut Option<&'static str>) -> &'a str {
+    // Concatenated files have byte order marks in the middle.
+    let line = line.trim_start_matches('\u{feff}');
+    if end.is_none() && is_comment(line.trim()) {
+        return "";
+    }
+    let opened = BLOCK_COMMENTS.into_iter().find_map(|(start, end)| {
+        let (before, _) = without_comment(line).split_once(start)?;
+        (before.is_empty() || before.ends_with(char::is_whitespace)).then_some((before, end))
+    });
+    let Some((before, closing)) = end.map(|end| ("", end)).or(opened) else {
+        return line;
+    };
+    *end = (!line.contains(closing)).then_some(closing);
+    before
 }
 
 fn is_comment(line: &str) -> bool {
@@ -228,7 +237,7 @@ mod tests {
     #[test]
     fn comments_markers_and_hashes_are_never_tokens() {
         for other in other_lines() {
-            let alone = parse(&other);
+            let alone = parse(&format!("{other}\n#{TOKEN}"));
             assert_eq!(alone.secrets().count(), 0, "{other}");
             assert!(alone.first().unwrap_err().contains("no token"), "{other}");
             for file in text::as_saved(&format!("\n{other}\n {TOKEN} \n{other}\n")) {
@@ -249,6 +258,23 @@ mod tests {
             "p4$$#w0rd;[x]:größe",
         ] {
             assert_eq!(parse(token).secrets().collect::<Vec<_>>(), [token]);
+        }
+    }
+
+    #[test]
+    fn passphrase_is_a_token_only_in_a_file_of_one_line() {
+        assert_eq!(parse("\nopen sesame\r\n").first().unwrap(), "open sesame");
+        assert!(parse("Admin tokens\n#old").first().is_err());
+    }
+
+    #[test]
+    fn block_comment_starts_after_a_token_but_not_within_a_comment() {
+        for text in [
+            "a1 /* old:\nb2\n*/\nc3",
+            "# /*\na1 # /*\nc3",
+            "a1 <!-- b2 -->\nc3",
+        ] {
+            assert_eq!(parse(text).secrets().collect::<Vec<_>>(), ["a1", "c3"]);
         }
     }
 

@@ -53,6 +53,14 @@ const LIMITS: [&str; 5] = [
 
 /// Runs forever, on every node that has a Kafka listener.
 pub(crate) async fn run(handle: Handle, config: KafkaConfig, driver: Sender<DriverInput>) {
+    for (pool, _) in &config.broker_thread_pools {
+        if default_size(without_listener(pool)).is_none() {
+            tracing::warn!(
+                pool,
+                "`{KAFKA_BROKER_THREAD_POOLS}` names an unknown thread pool"
+            );
+        }
+    }
     let mut raised = None;
     loop {
         // An image that is still catching up may be older than a change that has fixed the problem.
@@ -123,8 +131,8 @@ pub(crate) fn alarm(image: &Image, in_files: &[(String, u64)]) -> Option<String>
         format!(
             "a new or wiped Kafka broker would reject {}, and then ignore all dynamic configs, \
              including min.insync.replicas, which can lose acknowledged records. Change each back \
-             with kafka-configs.sh, or put the size in every broker's file and list it in \
-             `{KAFKA_BROKER_THREAD_POOLS}`",
+             with kafka-configs.sh, at most halving or doubling it per step, or put the size in \
+             every broker's file, list it in `{KAFKA_BROKER_THREAD_POOLS}` and restart the nodes",
             rejected.join(" and ")
         )
     })
