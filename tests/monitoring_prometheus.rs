@@ -64,7 +64,7 @@ async fn dashboard_and_alert_queries_match_exported_metrics() -> anyhow::Result<
     let mut quorum = Quorum::with_sample_data(with_certificate(&shell)?.with_kafka()).await?;
     quorum.serves_kafka(&[1, 2, 3]).await?;
     let controller = quorum.controller().await?;
-    FakeBroker::start(quorum.kafka_port(controller)?, 0).await?;
+    let mut broker = FakeBroker::start(quorum.kafka_port(controller)?, 0).await?;
     let (_process, port) = prometheus(&shell, &quorum.rest_ports())?;
     let dashboard: Value = serde_json::from_str(&read("manifests/monitoring/dashboard.json"))?;
     let targets = dashboard["panels"]
@@ -87,6 +87,7 @@ async fn dashboard_and_alert_queries_match_exported_metrics() -> anyhow::Result<
             &json!({"topicName": "more", "assignments": [[101]]}),
         )
         .await?;
+    broker.heartbeat().await?;
     for query in queries.chain(alert_metrics()) {
         wait_for(port, &query).await?;
     }
@@ -205,10 +206,9 @@ async fn wait_for(port: u16, query: &str) -> anyhow::Result<()> {
             body["errorType"].is_null() || body["errorType"] == "unavailable",
             "{body}"
         );
-        Ok(body["data"]["result"][0]["value"][1]
-            .as_str()
-            .filter(|number| *number != "NaN")
-            .map(drop))
+        let series = body["data"]["result"].as_array().into_iter().flatten();
+        let mut values = series.filter_map(|it| it["value"][1].as_str());
+        Ok(values.any(|number| number != "NaN").then_some(()))
     });
     found.await.with_context(|| query.to_owned())
 }
