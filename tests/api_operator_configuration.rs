@@ -1,4 +1,4 @@
-//! Runs the real server with the node configs that the operator generates, taken from the planner's
+//! Runs the real server with the node configs that the operator generates, taken from its
 //! golden files. This catches a key that is renamed on only one side.
 
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ const USAGE: i32 = 2;
 
 /// Returns the `node.yaml` of each golden test case.
 fn files() -> anyhow::Result<Vec<PathBuf>> {
-    let dir = checkout().join("crates/planner/testdata/desired");
+    let dir = checkout().join("crates/operator-core/testdata/desired");
     let cases = std::fs::read_dir(&dir).with_context(|| dir.display().to_string())?;
     let file = |case: std::io::Result<std::fs::DirEntry>| Ok(case?.path().join("node.yaml"));
     cases.map(file).collect()

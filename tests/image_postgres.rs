@@ -13,9 +13,9 @@ use tempfile::TempDir;
 const REFERENCE: &str = "docker.io/library/postgres:15";
 
 /// The script that the operator runs in the sidecar container.
-const SIDECAR: &str = include_str!("../crates/planner/src/desired/sidecar.sh");
+const SIDECAR: &str = include_str!("../crates/operator-core/src/desired/sidecar.sh");
 /// What the operator runs first if the sidecar has another user than the image's own.
-const ANY_USER: &str = include_str!("../crates/planner/src/desired/sidecar_any_user.sh");
+const ANY_USER: &str = include_str!("../crates/operator-core/src/desired/sidecar_any_user.sh");
 
 /// The sidecar's environment.
 const SIDECAR_VARIABLES: [(&str, &str); 4] = [

@@ -12,7 +12,7 @@ on:
       - "crates/testenv/**"
       - "crates/node/**"
       - "crates/operator/**"
-      - "crates/planner/**"
+      - "crates/operator-core/**"
       - "crates/harness/**"
       - "crates/settings/**"
       - "manifests/**"

@@ -4,7 +4,7 @@
 //! ([`report`]), executes the plan ([`act`]) and publishes Events. A plan contains at most one
 //! disruptive action.
 //!
-//! The pure decision logic lives in `dmq-planner`: [`observed`], [`plan`], [`desired`] (owned
+//! The pure decision logic lives in `dmq-operator-core`: [`observed`], [`plan`], [`desired`] (owned
 //! resources) and [`report`]. This crate does the I/O: [`observe`], [`act`], [`nodes`] and
 //! [`access`] (the members' REST API), [`certificates`], [`streams`] (member events), [`places`]
 //! (pod placement) and [`process`] (leader election, health and metrics).
@@ -30,4 +30,4 @@ mod resources;
 mod stop;
 pub mod streams;
 
-pub use dmq_planner::{desired, observed, plan, quiescence, report, settings};
+pub use dmq_operator_core::{desired, observed, plan, quiescence, report, settings};

@@ -1,7 +1,7 @@
 //! Observes a quorum through concurrent live reads, never from a cache.
 //!
 //! Start with [`observe`]. The submodules are `reads` (Kubernetes API), `members` (node queries),
-//! `pods`, `tasks` and `problem` (conversion for the planner), `machines` (Kubernetes nodes),
+//! `pods`, `tasks` and `problem` (conversion to `Observed`), `machines` (Kubernetes nodes),
 //! `volumes` (node affinity), `security` (certificates and accounts) and `causes` (why members are
 //! missing).
 
@@ -58,7 +58,7 @@ use crate::streams::Followed;
 /// The observed state of a quorum, plus everything needed to execute a plan.
 #[derive(Debug)]
 pub struct Observation {
-    /// Input to the planner and the status.
+    /// Input to the plan and the status.
     pub observed: Observed,
     /// Metadata of the live owned resources.
     pub children: Children,

@@ -96,7 +96,7 @@ impl Actor<'_> {
     }
 
     /// Deletes an owned resource that the spec disables. No ownership check is needed: a resource
-    /// with another owner is reported as a conflict, and the planner then omits this action.
+    /// with another owner is reported as a conflict, and the next plan omits this action.
     pub(super) async fn remove(&self, kind: &ApiResource, name: &str) -> Result<bool, Error> {
         let Some(live) = self.seen.children.get(&kind.kind, name) else {
             return Ok(false);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use dmq_crd::backup::{BackupPhase, BackupSettings};
 use dmq_crd::names::annotation;
 use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster, Reason};
-use dmq_planner::schedule::Schedule;
+use dmq_operator_core::schedule::Schedule;
 use jiff::Timestamp;
 use kube::ResourceExt as _;
 

@@ -1,4 +1,4 @@
-//! Converts pods, PVCs and the StatefulSet into the planner's types.
+//! Converts pods, PVCs and the StatefulSet into the types of `operator-core`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

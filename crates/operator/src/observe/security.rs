@@ -1,4 +1,4 @@
-//! Reads the TLS and account Secrets, and summarises them for the planner.
+//! Reads the TLS and account Secrets, and summarises them for `operator-core`.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -18,7 +18,15 @@ const TRIES: [(&str, &str); 2] = [("walker", "20000"), ("sim", "60")];
 
 /// Packages and randomised tests, fastest first.
 const QUICK_FIRST: [&str; 9] = [
-    "raft", "metadata", "replica", "log", "store", "operator", "planner", "walker", "sim",
+    "raft",
+    "metadata",
+    "replica",
+    "log",
+    "store",
+    "operator",
+    "operator-core",
+    "walker",
+    "sim",
 ];
 
 /// A test binary.

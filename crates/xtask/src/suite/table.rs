@@ -39,7 +39,7 @@ pub(super) const SUITES: [Suite; 24] = [
     },
     Suite {
         name: "operator",
-        about: "operator unit tests and randomised tests of the planner",
+        about: "operator unit tests and randomised tests of its decisions",
         quick: true,
         long: Form::whole(60),
         is_randomised: true,
@@ -326,7 +326,7 @@ pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
     match named {
         Some(suite) => suite.name,
         None if package == "dmq-store" && target != "dmq_store" => "store",
-        None if ["dmq_operator", "dmq_planner"].contains(&target) => "operator",
+        None if ["dmq_operator", "dmq_operator_core"].contains(&target) => "operator",
         None => "unit",
     }
 }
@@ -369,7 +369,10 @@ mod tests {
         assert_eq!(suite_of("dmq-store", "conformance"), "store");
         assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
         assert_eq!(suite_of("dmq-operator", "dmq_operator"), "operator");
-        assert_eq!(suite_of("dmq-planner", "dmq_planner"), "operator");
+        assert_eq!(
+            suite_of("dmq-operator-core", "dmq_operator_core"),
+            "operator"
+        );
     }
 
     fn names(text: &str) -> Vec<String> {

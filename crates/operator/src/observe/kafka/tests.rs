@@ -56,7 +56,7 @@ impl Quorum {
         })
     }
 
-    /// Lets time pass, then writes Secrets until the planner has nothing more to do.
+    /// Lets time pass, then writes Secrets until the plan is empty.
     async fn after_hours(&mut self, hours: i64) -> Rotation {
         self.now += SignedDuration::from_hours(hours);
         let (context, _triggers) = self.api().context();

@@ -427,8 +427,8 @@ impl World {
         self.check_deletion(ordinal, fresh);
         self.check_approval(ordinal, reason, fresh);
         if self.votes(ordinal) {
-            // A node that was already down does not count as stopped by the planner.
-            self.watch.stopped_by_planner.insert(ordinal);
+            // A node that was already down does not count as stopped by the operator.
+            self.watch.stopped_by_operator.insert(ordinal);
         }
         *self.watch.restarts.entry(ordinal).or_default() += 1;
         self.stop(ordinal);

@@ -222,10 +222,10 @@ impl World {
         replacement.pod_name.strip_prefix("meta-")?.parse().ok()
     }
 
-    /// Checks a voter change against the members' actual state rather than what the planner
+    /// Checks a voter change against the members' actual state rather than what the operator
     /// observed.
     fn check_voters(&mut self, before: &Config, voters: &[Voter]) {
-        let stopped = self.watch.stopped_by_planner.clone();
+        let stopped = self.watch.stopped_by_operator.clone();
         let (old, staying) = (ordinals(&before.voters), ordinals(voters));
         let gone = || old.iter().filter(|ordinal| !staying.contains(ordinal));
         let mut changed = gone().chain(staying.iter().filter(|ordinal| !old.contains(ordinal)));
@@ -233,12 +233,12 @@ impl World {
         let is_replacement = changed.all(|ordinal| Some(*ordinal) == self.to_replace());
         let harms = gone().any(|ordinal| self.is_healthy_member(*ordinal));
         for ordinal in gone() {
-            self.watch.stopped_by_planner.remove(ordinal);
+            self.watch.stopped_by_operator.remove(ordinal);
         }
         let needed = |ordinal: &i32| self.voting().contains(ordinal);
         if stopped.iter().any(needed) && (harms || !is_replacement) {
             self.record_violation(format!(
-                "changed the voters while {stopped:?} were still down after the planner stopped \
+                "changed the voters while {stopped:?} were still down after the operator stopped \
                  them"
             ));
         }

@@ -246,7 +246,7 @@ impl Action {
     }
 }
 
-/// The planner's findings. The status is built from these and the observed state.
+/// The findings of a plan. The status is built from these and the observed state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     pub stage: Stage,

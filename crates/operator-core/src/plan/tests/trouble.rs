@@ -162,7 +162,7 @@ fn rolling_update_waits_without_stalling_if_pause_is_disabled() {
             .plan();
         assert!(
             plan.is_harmless(),
-            "the planner must never take down two members: {plan:?}"
+            "the operator must never take down two members: {plan:?}"
         );
         assert_eq!(plan.stalled(), None);
         assert!(plan.at(Stage::Rolling));

@@ -173,6 +173,6 @@ impl World {
         self.commit = disk.matched;
         self.term += 1_000;
         self.leader = None;
-        self.watch.stopped_by_planner.clear();
+        self.watch.stopped_by_operator.clear();
     }
 }

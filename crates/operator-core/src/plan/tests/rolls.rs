@@ -354,7 +354,7 @@ fn removed_controller_is_not_stopped_while_it_is_leader() {
 }
 
 #[test]
-fn planner_waits_for_transfer_in_progress() {
+fn operator_waits_for_transfer_in_progress() {
     let mut scene = Scene::running(3).new_template().replaced(1).replaced(2);
     scene.leader().quorum.transferring_to = Some(2);
     let plan = scene.plan();

@@ -1,6 +1,6 @@
-//! A model of the planner's environment: the API objects of one quorum, the StatefulSet controller,
-//! kubelets, volumes, elections and replication. It executes the planner's actions and flags
-//! harmful ones.
+//! A model of the operator's environment: the API objects of one quorum, the StatefulSet
+//! controller, kubelets, volumes, elections and replication. It executes the operator's actions and
+//! flags harmful ones.
 
 mod kubernetes;
 mod machines;
@@ -85,7 +85,7 @@ pub(super) struct World {
     pub(super) term: u64,
     pub(super) commit: u64,
     pub(super) electing: i64,
-    /// Counters and invariant checks for the planner's actions.
+    /// Counters and invariant checks for the operator's actions.
     pub(super) watch: watch::Watch,
     /// How many times the PVCs have been restored with new UIDs.
     pub(super) claim_restores: u32,

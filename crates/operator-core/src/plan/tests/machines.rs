@@ -187,7 +187,7 @@ fn automatic_replacement_waits_for_rolling_update() {
     let mut world = led_by_first(3);
     automatic(&mut world);
     world.configure("new");
-    while !world.watch.stopped_by_planner.contains(&2) {
+    while !world.watch.stopped_by_operator.contains(&2) {
         seconds(&mut world, 1);
     }
     seconds(&mut world, 3);

@@ -1,5 +1,5 @@
 //! Random walks that interleave user actions, crashes, failures and incomplete observations. The
-//! planner must never violate an invariant, and the quorum must converge once the faults stop.
+//! operator must never violate an invariant, and the quorum must converge once the faults stop.
 
 use std::cell::RefCell;
 use std::io::Write as _;
@@ -379,8 +379,8 @@ fn random_walks_are_safe_and_converge() {
     let _ = writeln!(std::io::stderr(), "{table}");
 }
 
-/// Two pods are down, one of them stopped by the planner, when the template changes again. No other
-/// pod may be stopped until that one is back.
+/// Two pods are down, one of them stopped by the operator, when the template changes again. No
+/// other pod may be stopped until that one is back.
 #[test]
 fn second_template_change_waits_for_stopped_pod() {
     let mut world = steady(5);
@@ -393,12 +393,12 @@ fn second_template_change_waits_for_stopped_pod() {
     happens(&mut world, Event::Version(2));
     for _ in 0..60 {
         happens(&mut world, Event::Time(1, true));
-        if world.watch.stopped_by_planner.contains(&2) {
+        if world.watch.stopped_by_operator.contains(&2) {
             break;
         }
     }
     assert!(
-        world.watch.stopped_by_planner.contains(&2),
+        world.watch.stopped_by_operator.contains(&2),
         "pod 2 was never stopped"
     );
     happens(&mut world, Event::LosePod(3));

@@ -1,4 +1,4 @@
-//! Counts the planner's actions and checks its safety invariants.
+//! Counts the operator's actions and checks its safety invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,12 +10,12 @@ use crate::observed::{Identity, Observed};
 use crate::plan::tests::scene::PlanExt as _;
 use crate::plan::{Action, Plan, Requeue, Stage, plan};
 
-/// A record of the planner's behaviour in one world.
+/// A record of the operator's behaviour in one world.
 #[derive(Clone, Debug, Default)]
 pub(in crate::plan::tests) struct Watch {
-    /// Voters whose pods the planner deleted and that are not back yet.
-    pub(in crate::plan::tests) stopped_by_planner: BTreeSet<i32>,
-    /// How many times the planner deleted each ordinal's pod.
+    /// Voters whose pods the operator deleted and that are not back yet.
+    pub(in crate::plan::tests) stopped_by_operator: BTreeSet<i32>,
+    /// How many times the operator deleted each ordinal's pod.
     pub(in crate::plan::tests) restarts: BTreeMap<i32, u32>,
     pub(in crate::plan::tests) transfers: u32,
     /// How many times pods were notified of new addresses.
@@ -29,7 +29,7 @@ pub(in crate::plan::tests) struct Watch {
     pub(in crate::plan::tests) saw_no_leader: bool,
     /// Whether any volume has been lost.
     pub(in crate::plan::tests) data_was_lost: bool,
-    /// The first invariant that the planner violated.
+    /// The first invariant that the operator violated.
     pub(in crate::plan::tests) violation: Option<String>,
 }
 
@@ -190,7 +190,7 @@ impl World {
         }
     }
 
-    /// Checks that no volume holds data when the planner offers the command that deletes them all.
+    /// Checks that no volume holds data when the operator offers the command that deletes them all.
     fn check_data_loss(&mut self, planned: &Plan) {
         if planned.report.stage != Stage::DataLost || !self.watch.is_fresh {
             return;
@@ -261,14 +261,14 @@ impl World {
         }
         let others: Vec<i32> = self
             .watch
-            .stopped_by_planner
+            .stopped_by_operator
             .iter()
             .copied()
             .filter(|other| *other != ordinal)
             .collect();
         if self.up(ordinal) && self.electors().contains(&ordinal) && !others.is_empty() {
             self.record_violation(format!(
-                "stopped voter {ordinal} while {others:?} were still down after the planner \
+                "stopped voter {ordinal} while {others:?} were still down after the operator \
                  stopped them"
             ));
         }
@@ -302,11 +302,11 @@ impl World {
         }
     }
 
-    /// Removes voters that have recovered from `stopped_by_planner`.
+    /// Removes voters that have recovered from `stopped_by_operator`.
     pub(super) fn note_recoveries(&mut self) {
         let back: Vec<i32> = self
             .watch
-            .stopped_by_planner
+            .stopped_by_operator
             .iter()
             .copied()
             .filter(|ordinal| {
@@ -319,7 +319,7 @@ impl World {
             })
             .collect();
         for ordinal in back {
-            self.watch.stopped_by_planner.remove(&ordinal);
+            self.watch.stopped_by_operator.remove(&ordinal);
         }
     }
 }

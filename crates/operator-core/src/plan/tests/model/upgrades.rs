@@ -1,4 +1,4 @@
-//! Models feature levels, approvals and maintenance windows, and checks that the planner respects
+//! Models feature levels, approvals and maintenance windows, and checks that the operator respects
 //! them.
 
 use dmq_api::rest::features::FeaturesResponse;

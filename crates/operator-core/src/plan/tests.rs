@@ -1,4 +1,4 @@
-//! Planner tests: short scenarios, plus random and exhaustive walks through a model of Kubernetes
+//! Tests of `plan`: short scenarios, plus random and exhaustive walks through a model of Kubernetes
 //! and the quorum.
 
 mod bootstrap;

@@ -183,7 +183,7 @@ pub struct StatefulSet {
     pub claim_sizes: BTreeMap<String, String>,
     pub terminating: bool,
     /// Whether the StatefulSet matches the current spec and settings. Until it does,
-    /// `update_revision` refers to an older template, so the planner neither restarts pods nor
+    /// `update_revision` refers to an older template, so the operator neither restarts pods nor
     /// reports the quorum as up to date.
     pub applied: bool,
     /// Who caused the pending pod template change, if there is one.

@@ -65,7 +65,7 @@ fn fingerprint(world: &World) -> u64 {
         world.term,
         world.commit,
         world.electing,
-        world.watch.stopped_by_planner,
+        world.watch.stopped_by_operator,
     )
     .hash(&mut hasher);
     hasher.finish()
@@ -226,7 +226,7 @@ fn rolling_update_is_safe_while_awaiting_approval() {
 #[test]
 fn rolling_update_is_safe_before_leadership_transfer() {
     must_hold_from(rolling(|world| {
-        world.watch.restarts.len() == 2 && world.watch.stopped_by_planner.is_empty()
+        world.watch.restarts.len() == 2 && world.watch.stopped_by_operator.is_empty()
     }));
 }
 

@@ -1,4 +1,4 @@
-//! Checks that the table of operations in the documentation matches the planner's behaviour.
+//! Checks that the table of operations in the documentation matches the operator's behaviour.
 
 use std::collections::{BTreeMap, BTreeSet};
 

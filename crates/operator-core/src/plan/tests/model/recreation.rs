@@ -52,7 +52,7 @@ impl World {
         }
         self.pods.clear();
         (self.leader, self.task, self.restoring) = (None, None, None);
-        self.watch.stopped_by_planner.clear();
+        self.watch.stopped_by_operator.clear();
         self.claim_restores += u32::from(how == Recreation::Restored);
     }
 
@@ -65,7 +65,7 @@ impl World {
     }
 
     /// Whether the custom resource was recreated after the identity was recorded, but before the
-    /// voters were. The planner cannot tell that from the loss of the voters and all data.
+    /// voters were. The operator cannot tell that from the loss of the voters and all data.
     pub(in crate::plan::tests) fn was_recreated_before_bootstrap(&self) -> bool {
         let identity = self.identity.as_ref();
         identity.is_some_and(|identity| identity.cluster_uid != self.cluster.object_uid())

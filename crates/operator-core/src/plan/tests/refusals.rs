@@ -1,4 +1,4 @@
-//! Tests for changes that the planner rejects, and for the work that continues regardless.
+//! Tests for changes that the operator rejects, and for the work that continues regardless.
 
 use dmq_crd::names::annotation;
 
@@ -79,7 +79,7 @@ fn conflicting_resource_is_never_adopted() {
 }
 
 #[test]
-fn planner_waits_for_leftover_owned_resources_to_be_deleted() {
+fn operator_waits_for_leftover_owned_resources_to_be_deleted() {
     let mut scene = Scene::running(3).leaderless();
     scene.seen.conflicts = vec![Conflict {
         object: "Service/meta".to_owned(),
@@ -275,7 +275,7 @@ fn missing_secret_blocks_pod_creation_and_restarts() {
 }
 
 #[test]
-fn planner_waits_for_terminating_stateful_set() {
+fn operator_waits_for_terminating_stateful_set() {
     let mut scene = Scene::running(3).new_template();
     scene
         .seen
