@@ -17,11 +17,11 @@ use rustix::process::Signal;
 use tokio::task::JoinSet;
 
 use crate::disk;
+use crate::dmq::{self, NODES, PREFIX, Quorum};
 use crate::etcd::Etcd;
 use crate::grpc::{Keys, Putter};
 use crate::http::request_once;
 use crate::load::{Client as _, next_id};
-use crate::ours::{self, NODES, PREFIX, Quorum};
 use crate::process::say;
 use crate::server::{Server, wait_for};
 use crate::table::{median_duration, milliseconds};
@@ -138,9 +138,9 @@ pub(crate) async fn run(options: FailoverOptions) -> anyhow::Result<()> {
         others = format!("; {}", etcd.description()?);
     }
     let nodes = directory.path().join("nodes");
-    let mut quorum = Quorum::start(nodes, Vec::new(), ours::LONG_SESSION)?;
+    let mut quorum = Quorum::start(nodes, Vec::new(), dmq::LONG_SESSION)?;
     let controller = quorum.controller().await?;
-    ours::register_fake_brokers(quorum.rest_port(controller), ours::BROKERS).await?;
+    dmq::register_fake_brokers(quorum.rest_port(controller), dmq::BROKERS).await?;
     text += &trials(&mut quorum, options.trials).await?;
     say(&format!(
         "\nWrite downtime after signalling the leader. DMQ with default \
@@ -152,9 +152,9 @@ pub(crate) async fn run(options: FailoverOptions) -> anyhow::Result<()> {
 /// Stresses a healthy quorum, first with CPU contention and then with slow disks. Fails if the
 /// leader changes.
 async fn strain(directory: &Path, time: Duration) -> anyhow::Result<()> {
-    let mut quorum = Quorum::start(directory.join("nodes"), Vec::new(), ours::LONG_SESSION)?;
+    let mut quorum = Quorum::start(directory.join("nodes"), Vec::new(), dmq::LONG_SESSION)?;
     let controller = quorum.controller().await?;
-    ours::register_fake_brokers(quorum.rest_port(controller), ours::BROKERS).await?;
+    dmq::register_fake_brokers(quorum.rest_port(controller), dmq::BROKERS).await?;
     let cores = std::thread::available_parallelism()?.get();
     let busy = vec!["while :; do :; done".to_owned(); BUSY_PER_CORE * cores];
     // The chaos suite injects disk latency the same way.

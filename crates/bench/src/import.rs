@@ -11,8 +11,8 @@ use http::Method;
 use serde_json::json;
 
 use crate::disk;
+use crate::dmq::{self, NODES, PREFIX, Quorum};
 use crate::http::request_once;
-use crate::ours::{self, NODES, PREFIX, Quorum};
 use crate::outage::create_topics;
 use crate::process::say;
 use crate::server::{Server, free_ports, wait_for};
@@ -50,7 +50,7 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
     let ports = free_ports::<NODES>()?;
     let flags = ports.map(|port| format!("--kafka.port={port}"));
     let nodes = directory.join("nodes");
-    let mut quorum = Quorum::start_with_flags(nodes, ours::LONG_SESSION, "", flags.into())?;
+    let mut quorum = Quorum::start_with_flags(nodes, dmq::LONG_SESSION, "", flags.into())?;
     let controller = quorum.controller().await?;
     let (port, status) = (quorum.rest_port(controller), format!("{PREFIX}/kafka"));
     wait_for("the quorum serves Kafka", async || {
@@ -58,7 +58,7 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
         Ok((response.json()?["enabled"] == json!(true)).then_some(()))
     })
     .await?;
-    ours::register_fake_brokers(port, BROKERS).await?;
+    dmq::register_fake_brokers(port, BROKERS).await?;
     create_topics(port, partitions, TOPIC_PARTITIONS).await?;
     quorum.wait_for_sync().await?;
     let sizes = quorum
@@ -94,7 +94,7 @@ async fn import(directory: &Path) -> anyhow::Result<(Duration, u64)> {
 }
 
 fn server(directory: &Path, arguments: &[&str]) -> anyhow::Result<Command> {
-    let mut command = ours::server()?;
+    let mut command = dmq::server()?;
     command.args(arguments).current_dir(directory);
     Ok(command)
 }

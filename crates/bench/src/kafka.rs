@@ -18,7 +18,7 @@ use anyhow::{Context as _, bail};
 use dmq_xtask::bench::KafkaOptions;
 
 use self::jvm::Kafka;
-use self::report::{Figure, Metric, Report};
+use self::report::{Measurement, Metric, Report};
 use crate::disk;
 use crate::process::say;
 
@@ -68,7 +68,7 @@ pub(crate) async fn run(options: KafkaOptions) -> anyhow::Result<()> {
 async fn trials(
     options: &KafkaOptions,
     mut trial: impl AsyncFnMut(u16) -> anyhow::Result<Duration>,
-) -> anyhow::Result<Figure> {
+) -> anyhow::Result<Measurement> {
     let deadline = Instant::now() + Duration::from_secs(options.seconds);
     let mut seconds = Vec::new();
     for number in 0..options.trials {
@@ -80,5 +80,5 @@ async fn trials(
             break;
         }
     }
-    Figure::median(seconds).context("no trial succeeded")
+    Measurement::median(seconds).context("no trial succeeded")
 }

@@ -9,6 +9,7 @@
 mod cell;
 mod cpu;
 mod disk;
+mod dmq;
 mod etcd;
 mod failover;
 mod grpc;
@@ -16,12 +17,11 @@ mod http;
 mod import;
 mod kafka;
 mod load;
-mod ours;
 mod outage;
 mod postgres;
+mod processes;
 mod quorum;
 mod readers;
-mod running;
 mod scale;
 mod schedule;
 mod server;
@@ -55,7 +55,7 @@ fn main() -> ExitCode {
 
 fn run(Options { server, command }: Options) -> anyhow::Result<()> {
     if let Some(binary) = server {
-        ours::use_server(binary);
+        dmq::use_server(binary);
     }
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -14,8 +14,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::disk;
+use crate::dmq::{NODES, PREFIX, Quorum, post};
 use crate::http::request_once;
-use crate::ours::{NODES, PREFIX, Quorum, post};
 use crate::process::say;
 use crate::server::wait_for;
 

@@ -7,12 +7,12 @@ use anyhow::Context as _;
 use dmq_xtask::bench::{QuorumOptions, Side};
 
 use crate::cell::{Cell, request, system};
+use crate::dmq::Backlog;
 use crate::etcd::Etcd;
 use crate::load::{Sample, settle};
-use crate::ours::Backlog;
 use crate::postgres::Postgres;
 use crate::process::say;
-use crate::running::{Measured, Running};
+use crate::processes::{CellResult, RunningCell};
 use crate::table::{Rounds, markdown, microseconds, milliseconds};
 use crate::{disk, schedule};
 
@@ -41,7 +41,7 @@ pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
 }
 
 /// Describes how well the databases kept up during a round.
-fn remarks(measured: &Measured) -> Vec<String> {
+fn remarks(measured: &CellResult) -> Vec<String> {
     let mut remarks = Vec::new();
     if measured.unprojected_responses > 0 {
         let late = measured.unprojected_responses;
@@ -103,7 +103,7 @@ async fn measure(
     group: &[Cell],
     options: &QuorumOptions,
     directory: &Path,
-) -> anyhow::Result<Vec<Measured>> {
+) -> anyhow::Result<Vec<CellResult>> {
     let failed = match attempt(group, options, directory).await {
         Ok(results) => return Ok(results),
         Err(error) => error,
@@ -116,10 +116,10 @@ async fn attempt(
     group: &[Cell],
     options: &QuorumOptions,
     directory: &Path,
-) -> anyhow::Result<Vec<Measured>> {
+) -> anyhow::Result<Vec<CellResult>> {
     let mut sides = Vec::new();
     for cell in group {
-        sides.push(Running::start(*cell, directory).await?);
+        sides.push(RunningCell::start(*cell, directory).await?);
     }
     settle().await;
     for (position, turn) in schedule::turns(options, group.len()) {
@@ -129,5 +129,5 @@ async fn attempt(
             side.catch_up().await.context(name)?;
         }
     }
-    Ok(sides.into_iter().map(Running::finish).collect())
+    Ok(sides.into_iter().map(RunningCell::finish).collect())
 }

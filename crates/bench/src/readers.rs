@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::{JoinSet, LocalSet, spawn_blocking};
 
-use crate::ours::{self, PREFIX, Quorum, post};
+use crate::dmq::{self, PREFIX, Quorum, post};
 use crate::process::say;
 use crate::table::milliseconds;
 use crate::{cpu, disk};
@@ -41,13 +41,13 @@ pub(crate) async fn run(options: ReadersOptions) -> anyhow::Result<()> {
 
 /// Runs one measurement and returns its table row.
 async fn measure(directory: PathBuf, readers: u16, partitions: u16) -> anyhow::Result<String> {
-    let mut quorum = Quorum::start(directory, Vec::new(), ours::LONG_SESSION)?;
+    let mut quorum = Quorum::start(directory, Vec::new(), dmq::LONG_SESSION)?;
     let controller = quorum.controller().await?;
     let (port, process) = (
         quorum.rest_port(controller),
         quorum.node(controller).process(),
     );
-    let broker = ours::register_fake_brokers(port, ours::BROKERS).await?[0];
+    let broker = dmq::register_fake_brokers(port, dmq::BROKERS).await?[0];
     quorum.wait_for_sync().await?;
     let mut reading = JoinSet::new();
     for _ in 0..readers {

@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use crate::disk;
+use crate::dmq::{self, NODES, Quorum, number, post};
 use crate::load::{Sample, Turn, settle};
-use crate::ours::{self, NODES, Quorum, number, post};
 use crate::process::say;
 use crate::server::wait_for;
 use crate::table::milliseconds;
@@ -69,9 +69,9 @@ async fn measure(
     options: &ScaleOptions,
 ) -> anyhow::Result<Column> {
     let time = |time: Duration| format!("{:.2} s", time.as_secs_f64());
-    let mut quorum = Quorum::start(directory, Vec::new(), ours::LONG_SESSION)?;
+    let mut quorum = Quorum::start(directory, Vec::new(), dmq::LONG_SESSION)?;
     let port = controller_port(&mut quorum).await?;
-    let brokers = ours::register_fake_brokers(port, BROKERS).await?;
+    let brokers = dmq::register_fake_brokers(port, BROKERS).await?;
     let partitions = u64::from(topics) * u64::from(options.partitions);
     let mut column = vec![("partitions", partitions.to_string())];
 
@@ -150,7 +150,7 @@ async fn fence(quorum: &mut Quorum, (id, epoch): (u64, u64)) -> anyhow::Result<(
     })
     .await?;
     let took = started.elapsed();
-    let moved = ours::metric(port, "dmq_controller_imbalanced_partitions").await?;
+    let moved = dmq::metric(port, "dmq_controller_imbalanced_partitions").await?;
     Ok((took, moved))
 }
 
@@ -215,12 +215,12 @@ async fn measure_updates(
     options: &ScaleOptions,
 ) -> anyhow::Result<Column> {
     let port = controller_port(quorum).await?;
-    let partitions = ours::create_topic(port, TOPIC, PARTITIONS, brokers).await?;
+    let partitions = dmq::create_topic(port, TOPIC, PARTITIONS, brokers).await?;
     quorum.wait_for_sync().await?;
     let servers = quorum.processes();
     let alone = update(port, &partitions, servers.clone(), options).await?;
 
-    let partitions = ours::partitions(port, TOPIC, brokers).await?;
+    let partitions = dmq::partitions(port, TOPIC, brokers).await?;
     let during_snapshots = tokio::select! {
         sample = update(port, &partitions, servers, options) => sample?,
         failed = take_snapshots(port) => match failed? {},
@@ -236,7 +236,7 @@ async fn measure_updates(
 
 async fn update(
     port: u16,
-    partitions: &[ours::Partition],
+    partitions: &[dmq::Partition],
     servers: Vec<u32>,
     options: &ScaleOptions,
 ) -> anyhow::Result<Sample> {

@@ -7,7 +7,7 @@ use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::{ClientConfig, RootCertStore};
 use tokio_rustls::TlsConnector;
 
-use crate::ours::NODES;
+use crate::dmq::NODES;
 
 /// Writes the certificate and key to `directory`. Returns the nodes' TLS settings and a connector
 /// for the clients. The REST port is permissive because only the measured clients use TLS.

@@ -8,9 +8,9 @@ use async_trait::async_trait;
 use dmq_xtask::bench::PARTITIONS;
 use http::Method;
 
+use crate::dmq::{PREFIX, Partition};
 use crate::http::{Connection, Endpoint, Response};
 use crate::load::{Client, Load, next_id};
-use crate::ours::{PREFIX, Partition};
 
 /// The topic used by the update and read workloads.
 pub(crate) const TOPIC: &str = "bench";

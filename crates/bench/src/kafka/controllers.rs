@@ -11,7 +11,7 @@ use super::CLUSTER_ID;
 use super::connection::{Connection, check};
 use super::jvm::{Kafka, write_properties};
 use super::supervised::{Supervised, retry};
-use crate::ours::{self, NODES};
+use crate::dmq::{self, NODES};
 use crate::server::free_ports;
 
 /// The IDs under which our nodes appear by default.
@@ -153,10 +153,10 @@ async fn kraft(
 }
 
 fn dmq(dir: &Path, ports: [u16; NODES], session: Duration) -> anyhow::Result<Vec<Supervised>> {
-    let rest_ports = ours::configure(dir, session, "")?;
+    let rest_ports = dmq::configure(dir, session, "")?;
     let mut servers = Vec::new();
     for (node, (rest_port, port)) in rest_ports.into_iter().zip(ports).enumerate() {
-        let mut command = ours::command(dir, node, rest_port)?;
+        let mut command = dmq::command(dir, node, rest_port)?;
         command.arg(format!("--kafka.port={port}"));
         let log = dir.join(format!("node-{}.log", node + 1));
         servers.push(Supervised::new(command, log));

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use super::connection::{Connection, create_once, create_request, small_topic, topic, topic_name};
 use super::controllers::{Controllers, quorum_properties};
 use super::jvm::{Kafka, write_properties};
-use super::report::{Figure, Metric, Report};
+use super::report::{Measurement, Metric, Report};
 use super::supervised::{STEP_TIMEOUT, Supervised, retry};
 use super::{CLUSTER_ID, trials};
 use crate::load::settle;
@@ -50,19 +50,19 @@ pub(super) async fn run(
     let mut cluster = Cluster::new(kafka, dir, controllers)?;
     cluster.warm_up().await?;
     if options.rows.contains(&KafkaRow::Create) {
-        let figure = cluster.create_topics(options.requests.into()).await;
-        report.record(side, Metric::Create, figure);
+        let measurement = cluster.create_topics(options.requests.into()).await;
+        report.record(side, Metric::Create, measurement);
     }
     if options.rows.contains(&KafkaRow::Stall) {
-        let figure = trials(options, async |_| cluster.kill_leader().await).await;
-        report.record(side, Metric::Stall, figure);
+        let measurement = trials(options, async |_| cluster.kill_leader().await).await;
+        report.record(side, Metric::Stall, measurement);
     }
     if options.rows.contains(&KafkaRow::Shutdown) {
-        let figure = trials(options, async |trial| {
+        let measurement = trials(options, async |trial| {
             cluster.shut_down(usize::from(trial) % BROKERS).await
         })
         .await;
-        report.record(side, Metric::Shutdown, figure);
+        report.record(side, Metric::Shutdown, measurement);
     }
     Ok(())
 }
@@ -130,7 +130,7 @@ impl Cluster {
     }
 
     /// Returns the median latency of `count` requests, after half as many that are not timed.
-    async fn create_topics(&self, count: usize) -> anyhow::Result<Figure> {
+    async fn create_topics(&self, count: usize) -> anyhow::Result<Measurement> {
         let mut connection = Connection::open(self.ports[0]).await?;
         let mut seconds = Vec::new();
         for _ in 0..count / 2 + count {
@@ -140,7 +140,7 @@ impl Cluster {
             seconds.push(started.elapsed().as_secs_f64());
             sleep(CREATE_INTERVAL).await;
         }
-        Figure::median(seconds.split_off(count / 2)).context("no request was timed")
+        Measurement::median(seconds.split_off(count / 2)).context("no request was timed")
     }
 
     /// Returns the time from killing the leader until a broker has created a topic.

@@ -43,7 +43,7 @@ impl Metric {
         }
     }
 
-    fn show(self, Figure { value, samples }: Figure) -> String {
+    fn show(self, Measurement { value, samples }: Measurement) -> String {
         match self {
             Self::IdleMemory | Self::LoadedMemory => format!("{value:.0} MiB"),
             Self::Create | Self::Fencing => format!("{:.1} ms (n={samples})", value * 1_000.0),
@@ -54,12 +54,12 @@ impl Metric {
 
 /// The result of one side, in seconds or MiB.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Figure {
+pub(super) struct Measurement {
     value: f64,
     samples: usize,
 }
 
-impl Figure {
+impl Measurement {
     pub(super) fn single(value: f64) -> Self {
         Self { value, samples: 1 }
     }
@@ -78,7 +78,7 @@ impl Figure {
 pub(super) struct Report<'a> {
     options: &'a KafkaOptions,
     /// A failed measurement is `None`.
-    results: BTreeMap<Metric, BTreeMap<KafkaSide, Option<Figure>>>,
+    results: BTreeMap<Metric, BTreeMap<KafkaSide, Option<Measurement>>>,
 }
 
 impl<'a> Report<'a> {
@@ -94,10 +94,10 @@ impl<'a> Report<'a> {
         &mut self,
         side: KafkaSide,
         metric: Metric,
-        result: anyhow::Result<Figure>,
+        result: anyhow::Result<Measurement>,
     ) {
         let text = match &result {
-            Ok(figure) => metric.show(*figure),
+            Ok(measurement) => metric.show(*measurement),
             Err(error) => format!("failed: {error:#}"),
         };
         say(&format!("{}, {}: {text}", name(side), self.title(metric)));
@@ -139,7 +139,7 @@ impl<'a> Report<'a> {
         let result = |side: KafkaSide| self.results.get(&metric)?.get(&side).copied();
         let (kraft, dmq) = (result(KafkaSide::Kraft), result(KafkaSide::Dmq));
         let [kraft_cell, dmq_cell] = [kraft, dmq].map(|result| match result {
-            Some(Some(figure)) => metric.show(figure),
+            Some(Some(measurement)) => metric.show(measurement),
             Some(None) => "failed".to_owned(),
             None => "-".to_owned(),
         });
@@ -198,10 +198,13 @@ mod tests {
 
     #[test]
     fn median_averages_the_middle_values() {
-        let figure = |value, samples| Some(Figure { value, samples });
-        assert_eq!(Figure::median(vec![9.0, 1.0, 2.0]), figure(2.0, 3));
-        assert_eq!(Figure::median(vec![4.0, 2.0]), figure(3.0, 2));
-        assert_eq!(Figure::median(Vec::new()), None);
+        let measurement = |value, samples| Some(Measurement { value, samples });
+        assert_eq!(
+            Measurement::median(vec![9.0, 1.0, 2.0]),
+            measurement(2.0, 3)
+        );
+        assert_eq!(Measurement::median(vec![4.0, 2.0]), measurement(3.0, 2));
+        assert_eq!(Measurement::median(Vec::new()), None);
     }
 
     #[test]
@@ -209,8 +212,8 @@ mod tests {
         let options = options();
         let mut report = Report::new(&options);
         for metric in [Metric::Stall, Metric::Shutdown] {
-            report.record(KafkaSide::Kraft, metric, Ok(Figure::single(2.0)));
-            report.record(KafkaSide::Dmq, metric, Ok(Figure::single(1.0)));
+            report.record(KafkaSide::Kraft, metric, Ok(Measurement::single(2.0)));
+            report.record(KafkaSide::Dmq, metric, Ok(Measurement::single(1.0)));
         }
         let (stall, shutdown) = (report.line(Metric::Stall), report.line(Metric::Shutdown));
         let expected = "| 2.00 s (n=1) | 1.00 s (n=1) | 0.50 | under 1/5 | no |";
@@ -223,7 +226,7 @@ mod tests {
     fn early_end_fails_only_the_selected_rows_without_a_result() {
         let options = options();
         let mut report = Report::new(&options);
-        report.record(KafkaSide::Dmq, Metric::Stall, Ok(Figure::single(1.0)));
+        report.record(KafkaSide::Dmq, Metric::Stall, Ok(Measurement::single(1.0)));
         let metrics = [Metric::Stall, Metric::Create, Metric::Shutdown];
         report.finish(KafkaSide::Dmq, &metrics, Err(anyhow!("no leader")));
         let table = report.table();

@@ -18,10 +18,10 @@ use super::connection::{Connection, check, create_once, create_request, small_to
 use super::controllers::Controllers;
 use super::jvm::Kafka;
 use super::observer::{Observer, Position};
-use super::report::{Figure, Metric, Report};
+use super::report::{Measurement, Metric, Report};
 use super::supervised::{Supervised, retry};
 use super::{CLUSTER_ID, trials};
-use crate::ours::LONG_SESSION;
+use crate::dmq::LONG_SESSION;
 
 /// The number of fencings that are not timed.
 const WARM_UP: u16 = 2;
@@ -129,15 +129,15 @@ pub(super) async fn run(
         report.record(side, Metric::Fencing, cluster.fencings(options).await);
     }
     if options.rows.contains(&KafkaRow::Start) {
-        let figure = trials(options, async |_| cluster.restart().await).await;
-        report.record(side, Metric::Start, figure);
+        let measurement = trials(options, async |_| cluster.restart().await).await;
+        report.record(side, Metric::Start, measurement);
     }
     Ok(())
 }
 
-async fn idle_memory(controllers: &Controllers) -> anyhow::Result<Figure> {
+async fn idle_memory(controllers: &Controllers) -> anyhow::Result<Measurement> {
     sleep(IDLE).await;
-    controllers.memory().map(Figure::single)
+    controllers.memory().map(Measurement::single)
 }
 
 /// Creates the brokers and the topics. Returns a heartbeat for each broker.
@@ -216,7 +216,7 @@ async fn unfence(port: u16, heartbeats: &[BrokerHeartbeatRequest]) -> anyhow::Re
 }
 
 impl Cluster {
-    async fn fencings(&mut self, options: &KafkaOptions) -> anyhow::Result<Figure> {
+    async fn fencings(&mut self, options: &KafkaOptions) -> anyhow::Result<Measurement> {
         for victim in 0..WARM_UP {
             self.fence(victim).await.context("failed to warm up")?;
         }

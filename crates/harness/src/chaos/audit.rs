@@ -13,7 +13,7 @@ use dmq_metadata::ClusterId;
 use dmq_testkit::checkers::operation::Operation;
 use dmq_testkit::checkers::{SeenLogs, judge};
 
-use super::stage::{CLUSTER, Stage};
+use super::environment::{CLUSTER, Environment};
 
 /// Interval between log reads. It is short enough to read every node's entries well before they are
 /// purged.
@@ -87,30 +87,25 @@ pub(super) struct Findings {
 /// Waits until all nodes reach the same index, stops them, and checks the history against the log
 /// and the final state.
 pub(super) async fn examine(
-    stage: &mut Stage,
+    env: &mut Environment,
     history: &[Operation],
     mut log: SeenLogs,
 ) -> anyhow::Result<Findings> {
-    stage.quorum.registered().await?;
-    let commit = stage.quorum.same_state_everywhere().await?;
-    let node = stage.ids()[0];
-    let response = stage
-        .quorum
-        .rest(node)?
-        .get("/state-hash")
-        .await?
-        .success()?;
+    env.quorum.registered().await?;
+    let commit = env.quorum.same_state_everywhere().await?;
+    let node = env.ids()[0];
+    let response = env.quorum.rest(node)?.get("/state-hash").await?.success()?;
     ensure!(
         response.number("index")? == commit,
         "the log is still growing: {}",
         response.text
     );
-    for id in stage.ids() {
-        let status = stage.quorum.node(id)?.stop().await?;
+    for id in env.ids() {
+        let status = env.quorum.node(id)?.stop().await?;
         ensure!(status.success(), "node {id} exited with {status}");
     }
-    for id in stage.ids() {
-        let directory = stage.quorum.data_directory(id);
+    for id in env.ids() {
+        let directory = env.quorum.data_directory(id);
         log.absorb_final(&format!("node {id}"), &directory, commit)?;
     }
     let log = log.committed();

@@ -95,19 +95,19 @@ impl Databases {
     }
 
     /// Blocks all databases until [`Self::thaw`] is called.
-    pub(super) fn freeze(&self, quorum: &Quorum, ids: &[u32]) -> anyhow::Result<Frozen> {
+    pub(super) fn freeze(&self, quorum: &Quorum, ids: &[u32]) -> anyhow::Result<FreezeGuard> {
         if let Self::Postgres(servers) = self {
             servers.iter().for_each(Postgres::pause);
-            return Ok(Frozen { _locks: Vec::new() });
+            return Ok(FreezeGuard { _locks: Vec::new() });
         }
         let locks = ids.iter().map(|id| lock(&file(quorum, *id)));
-        Ok(Frozen {
+        Ok(FreezeGuard {
             _locks: locks.collect::<anyhow::Result<_>>()?,
         })
     }
 
     /// Unblocks the databases.
-    pub(super) fn thaw(&self, frozen: Option<Frozen>) {
+    pub(super) fn thaw(&self, frozen: Option<FreezeGuard>) {
         self.servers().iter().for_each(Postgres::resume);
         drop(frozen);
     }
@@ -115,7 +115,7 @@ impl Databases {
 
 /// Guard for frozen databases. Dropping it releases the SQLite locks.
 #[derive(Debug)]
-pub(super) struct Frozen {
+pub(super) struct FreezeGuard {
     _locks: Vec<Lock>,
 }
 

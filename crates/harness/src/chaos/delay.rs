@@ -57,7 +57,7 @@ impl DelayLine {
             socket,
             relay: theirs,
             waiting: BinaryHeap::new(),
-            dice: SeededRng::new(seed),
+            rng: SeededRng::new(seed),
         };
         let stopped = Arc::clone(&stop);
         let thread = std::thread::spawn(move || line.run(&stopped));
@@ -80,7 +80,7 @@ struct Line {
     socket: UnixDatagram,
     relay: std::path::PathBuf,
     waiting: BinaryHeap<Reverse<(Instant, Vec<u8>)>>,
-    dice: SeededRng,
+    rng: SeededRng,
 }
 
 impl Line {
@@ -94,7 +94,7 @@ impl Line {
                 .set_read_timeout(Some(pause.max(Duration::from_micros(100))));
             if let Ok(length) = self.socket.recv(&mut frame) {
                 let delay =
-                    Duration::from_millis(DELAY_MS_MIN + self.dice.below(DELAY_MS_SPREAD) as u64);
+                    Duration::from_millis(DELAY_MS_MIN + self.rng.below(DELAY_MS_SPREAD) as u64);
                 self.waiting
                     .push(Reverse((Instant::now() + delay, frame[..length].to_vec())));
             }

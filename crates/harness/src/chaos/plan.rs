@@ -63,37 +63,37 @@ impl Constraints {
 /// Schedules every supported fault once. The seed determines the order and whether each fault
 /// targets the controller or a follower.
 pub(super) fn every_fault(constraints: &Constraints, seed: u64) -> Vec<Step> {
-    let mut dice = SeededRng::new(seed);
+    let mut rng = SeededRng::new(seed);
     let mut faults = constraints.candidates();
-    shuffle(&mut faults, &mut dice);
+    shuffle(&mut faults, &mut rng);
     faults
         .into_iter()
-        .map(|fault| step(fault, &mut dice))
+        .map(|fault| step(fault, &mut rng))
         .collect()
 }
 
 /// Schedules random faults, avoiding consecutive repeats unless there is only one candidate.
 pub(super) fn mix(constraints: &Constraints, seed: u64, steps: usize) -> Vec<Step> {
-    let mut dice = SeededRng::new(seed);
+    let mut rng = SeededRng::new(seed);
     let candidates = constraints.candidates();
     let mut plan: Vec<Step> = Vec::new();
     while plan.len() < steps && !candidates.is_empty() {
-        let fault = candidates[dice.below(candidates.len())];
+        let fault = candidates[rng.below(candidates.len())];
         let again = plan.last().is_some_and(|last| last.fault == fault);
         if !again || candidates.len() == 1 {
-            plan.push(step(fault, &mut dice));
+            plan.push(step(fault, &mut rng));
         }
     }
     plan
 }
 
-fn step(fault: FaultName, dice: &mut SeededRng) -> Step {
-    let victim = if dice.once_in(2) {
+fn step(fault: FaultName, rng: &mut SeededRng) -> Step {
+    let victim = if rng.once_in(2) {
         Victim::Controller
     } else {
-        Victim::Follower(dice.below(64))
+        Victim::Follower(rng.below(64))
     };
-    let hold = Duration::from_millis(HOLD_MS + dice.below(HOLD_SPREAD_MS) as u64);
+    let hold = Duration::from_millis(HOLD_MS + rng.below(HOLD_SPREAD_MS) as u64);
     Step {
         fault,
         victim,
@@ -101,9 +101,9 @@ fn step(fault: FaultName, dice: &mut SeededRng) -> Step {
     }
 }
 
-fn shuffle(faults: &mut [FaultName], dice: &mut SeededRng) {
+fn shuffle(faults: &mut [FaultName], rng: &mut SeededRng) {
     for at in (1..faults.len()).rev() {
-        faults.swap(at, dice.below(at + 1));
+        faults.swap(at, rng.below(at + 1));
     }
 }
 

@@ -9,11 +9,11 @@ use dmq_testkit::checkers::operation::{Moment, Operation};
 
 use super::audit::Auditor;
 use super::client::Clients;
+use super::environment::Environment;
 use super::faults::Fault;
 use super::options::Options;
 use super::plan::{Step, Victim};
 use super::report::{Report, Row, print_line};
-use super::stage::Stage;
 use crate::load::Event;
 use crate::local::{WAIT_TIMEOUT, wait_until};
 
@@ -39,14 +39,14 @@ pub(super) struct Outcome {
 }
 
 /// Executes the plan and returns the observations.
-pub(super) async fn run(stage: &mut Stage, options: &Options) -> anyhow::Result<Outcome> {
-    let clients = Clients::start(stage.addresses(false), options.seed).await?;
-    let auditor = Auditor::start(stage.directories());
+pub(super) async fn run(env: &mut Environment, options: &Options) -> anyhow::Result<Outcome> {
+    let clients = Clients::start(env.addresses(false), options.seed).await?;
+    let auditor = Auditor::start(env.directories());
     let mut report = Report::default();
     let mut failure = None;
     for step in options.plan() {
         let mut step_runner = StepRunner {
-            stage,
+            env,
             clients: &clients,
         };
         match step_runner.perform(step).await {
@@ -71,7 +71,7 @@ pub(super) async fn run(stage: &mut Stage, options: &Options) -> anyhow::Result<
 
 /// Executes a single step.
 struct StepRunner<'a> {
-    stage: &'a mut Stage,
+    env: &'a mut Environment,
     clients: &'a Clients,
 }
 
@@ -83,11 +83,11 @@ impl StepRunner<'_> {
         let mut fault = step.fault.make();
         let injected_at = self.clients.meter().now();
         self.clients
-            .set_nodes(self.stage.addresses(fault.uses_spare()));
+            .set_nodes(self.env.addresses(fault.uses_spare()));
         self.hold(fault.as_mut(), node, step.hold).await?;
         let healed_at = self.clients.meter().now();
-        self.clients.set_nodes(self.stage.addresses(false));
-        fault.heal(self.stage, node).await?;
+        self.clients.set_nodes(self.env.addresses(false));
+        fault.heal(self.env, node).await?;
         self.recovered().await?;
         let window = |from: Moment, to: Moment| self.clients.meter().window(from, to);
         Ok(Row {
@@ -101,11 +101,11 @@ impl StepRunner<'_> {
 
     /// Resolves the target to a node ID, based on the current controller.
     async fn victim(&mut self, victim: Victim) -> anyhow::Result<u32> {
-        let controller = self.stage.quorum.controller().await?;
+        let controller = self.env.quorum.controller().await?;
         let Victim::Follower(number) = victim else {
             return Ok(controller);
         };
-        let mut others = self.stage.ids();
+        let mut others = self.env.ids();
         others.retain(|id| *id != controller);
         Ok(others[number % others.len()])
     }
@@ -120,7 +120,7 @@ impl StepRunner<'_> {
     ) -> anyhow::Result<()> {
         let started = Instant::now();
         let mut before = self.clients.meter().count(Event::Write);
-        fault.inject(self.stage, node).await?;
+        fault.inject(self.env, node).await?;
         let progress =
             |before| self.clients.meter().count(Event::Write) >= before + PROGRESS_WRITES;
         if fault.is_one_shot() {
@@ -128,7 +128,7 @@ impl StepRunner<'_> {
         }
         before = self.clients.meter().count(Event::Write);
         while started.elapsed() < time
-            || !fault.has_effect(self.stage, node).await?
+            || !fault.has_effect(self.env, node).await?
             || fault.leaves_majority() && !progress(before)
         {
             if started.elapsed() > WAIT_TIMEOUT {
@@ -146,20 +146,20 @@ impl StepRunner<'_> {
 
     /// Fails if a node has exited unexpectedly.
     fn check(&mut self) -> anyhow::Result<()> {
-        let nodes = self.stage.quorum.nodes();
+        let nodes = self.env.quorum.nodes();
         nodes.iter_mut().try_for_each(crate::local::Node::check)
     }
 
     /// Waits until all nodes follow the same controller, and until they and their databases have
     /// reached its commit index at the end of the fault.
     async fn recovered(&mut self) -> anyhow::Result<()> {
-        let controller = self.stage.quorum.controller().await?;
-        let rest = self.stage.quorum.rest(controller)?;
+        let controller = self.env.quorum.controller().await?;
+        let rest = self.env.quorum.rest(controller)?;
         let response = rest.get("/controller").await?.success()?;
         let committed = response.number("commitIndex")?;
-        self.stage.quorum.applied(committed).await?;
-        for id in self.stage.ids() {
-            let rest = self.stage.quorum.rest(id)?;
+        self.env.quorum.applied(committed).await?;
+        for id in self.env.ids() {
+            let rest = self.env.quorum.rest(id)?;
             let what = format!("the database of node {id} has caught up");
             wait_until(&what, async || {
                 let response = rest.get("/controller").await?.success()?;

@@ -31,7 +31,7 @@ use self::caller::Caller;
 pub use self::caller::SUPER_USERS;
 pub use self::report::Report;
 use self::report::{Difference, Kind};
-use self::side::{Observed, Side};
+use self::side::{Observation, Side};
 use self::state::{State, Subject};
 use super::Connection;
 use super::log_reader::describe_quorum;
@@ -178,7 +178,7 @@ impl Pair {
     /// Returns the first differing field of each subject, and those subjects.
     fn state_differences(
         &self,
-        observed: &Observed,
+        observed: &Observation,
         before: &[State; 2],
     ) -> (Vec<Difference>, Vec<Subject>) {
         let kraft = self.kraft.state.facts(&before[0]);
@@ -216,7 +216,10 @@ impl Pair {
 }
 
 /// Returns the differences in error codes, and those in the other fields.
-fn response_differences(kraft: &Observed, ours: &Observed) -> (Vec<Difference>, Vec<Difference>) {
+fn response_differences(
+    kraft: &Observation,
+    ours: &Observation,
+) -> (Vec<Difference>, Vec<Difference>) {
     let (mut in_errors, mut in_fields) = (Vec::new(), Vec::new());
     for key in kraft
         .facts
@@ -248,7 +251,12 @@ fn response_differences(kraft: &Observed, ours: &Observed) -> (Vec<Difference>, 
 }
 
 /// Sends one random request. A reset starts a fresh cluster instead.
-async fn step(side: &mut Side, mode: Mode, is_reset: bool, seed: u64) -> anyhow::Result<Observed> {
+async fn step(
+    side: &mut Side,
+    mode: Mode,
+    is_reset: bool,
+    seed: u64,
+) -> anyhow::Result<Observation> {
     let rng = &mut SeededRng::new(seed);
     side.sent.clear();
     if is_reset {
@@ -291,7 +299,7 @@ async fn step(side: &mut Side, mode: Mode, is_reset: bool, seed: u64) -> anyhow:
 }
 
 /// Sends one random request of a random client.
-async fn forwarded_step(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+async fn forwarded_step(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     match rng.below(20) {
         // Brokers respond to this request themselves, so it cannot be forwarded.
         0 => return acls::describe(side, rng).await,
@@ -315,7 +323,7 @@ async fn forwarded_step(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<
         13 => brokers::allocate(side, rng).await,
         _ => {
             let response = side.send(&describe_quorum(), 2).await?;
-            let mut observed = Observed::new("DescribeQuorum", "valid");
+            let mut observed = Observation::new("DescribeQuorum", "valid");
             observed.error("", response.error_code);
             observed.field("", "topics", &response.topics.len());
             Ok(observed)

@@ -29,7 +29,7 @@ pub struct LogReader {
 }
 
 #[derive(Debug, Default)]
-pub struct Fetched {
+pub struct FetchedRecords {
     /// The records of a snapshot, which replaces everything that was fetched before.
     pub snapshot: Option<Vec<Record>>,
     /// The records after the snapshot, or after the reader's previous position.
@@ -38,7 +38,10 @@ pub struct Fetched {
 
 impl LogReader {
     /// Fetches at least up to the current high watermark.
-    pub async fn catch_up(&mut self, connection: &mut Connection) -> anyhow::Result<Fetched> {
+    pub async fn catch_up(
+        &mut self,
+        connection: &mut Connection,
+    ) -> anyhow::Result<FetchedRecords> {
         let request = describe_quorum();
         let (epoch, end) = wait_until("the controller leads", async || {
             let response = connection.send(&request, 2).await?;
@@ -50,7 +53,7 @@ impl LogReader {
             Ok(quorum.map(|quorum| (quorum.leader_epoch, quorum.high_watermark)))
         })
         .await?;
-        let mut fetched = Fetched::default();
+        let mut fetched = FetchedRecords::default();
         wait_until("the log is fetched up to the high watermark", async || {
             if self.offset < end {
                 self.fetch(connection, epoch, &mut fetched).await?;
@@ -65,7 +68,7 @@ impl LogReader {
         &mut self,
         connection: &mut Connection,
         epoch: i32,
-        fetched: &mut Fetched,
+        fetched: &mut FetchedRecords,
     ) -> anyhow::Result<()> {
         let partition = FetchPartition::default()
             .with_current_leader_epoch(epoch)

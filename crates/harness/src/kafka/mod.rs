@@ -24,7 +24,7 @@ pub use controller::Controller;
 pub use controllers::Controllers;
 pub use distribution::Distribution;
 pub use fake_broker::{FETCH_VERSION, FakeBroker};
-pub use log_reader::{Fetched, LogReader};
+pub use log_reader::{FetchedRecords, LogReader};
 pub use server::first_fault;
 
 /// The cluster ID of local quorums, and of the KRaft controller.

@@ -8,21 +8,21 @@
 
 mod columns;
 mod load;
-mod machine;
 mod namespace;
 mod operator;
 mod proxy;
 mod quorum;
+mod signal;
 mod store;
 mod tools;
 mod wait;
 
 pub use columns::{Columns, Row};
 pub use load::{Load, Report};
-pub use machine::signal;
 pub use namespace::Namespace;
 pub use operator::Operator;
 pub use quorum::Quorum;
+pub use signal::signal;
 pub use store::{allow_s3, start_s3};
 pub use tools::{apply, apply_rejected, chart, evict, get, helm, kubectl, kubectl_rejected};
 pub use wait::{WAIT_TIMEOUT, until};

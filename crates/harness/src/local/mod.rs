@@ -6,11 +6,12 @@
 //! [`wait_until`] (used for all waiting).
 
 mod crash_points;
+mod doc_blocks;
+mod final_check;
 mod links;
 mod members;
 mod node;
 mod options;
-mod page;
 mod ports;
 mod postgres;
 mod process;
@@ -18,20 +19,19 @@ mod purge;
 mod quorum;
 mod sample_data;
 pub mod stores;
-mod verdict;
 mod workload;
 
 pub use crate::rest::{ADMIN_TOKEN, HttpResponse, Rest, retry_until};
 pub use crate::wait::{WAIT_TIMEOUT, wait_until};
 pub use crash_points::{CRASH_POINTS, CrashPhase, CrashPoint, OnError, chosen_crash_points};
+pub use doc_blocks::{CodeBlock, code_blocks, page_blocks};
+pub use final_check::{check_exactly_once, check_exactly_once_before_recovery, check_rows};
 pub use links::Links;
 pub use node::{Node, Placement, server_binary};
 pub use options::QuorumOptions;
-pub use page::{CodeBlock, code_blocks, page_blocks};
 pub use ports::{free_port, free_ports_in_a_row};
 pub use postgres::Postgres;
 pub use process::Process;
 pub use quorum::Quorum;
 pub use sample_data::{READER_TOKEN, reader_account};
-pub use verdict::{check_exactly_once, check_exactly_once_before_recovery, check_rows};
 pub use workload::{Load, start_fake_brokers};

@@ -6,7 +6,7 @@ use std::thread;
 use anyhow::{Context as _, anyhow};
 use serde_json::{Map, Value};
 
-use super::folder::Cluster;
+use super::directory::Cluster;
 use super::processes::holder;
 use crate::image::{self, Archive, Contents};
 use crate::process::output;

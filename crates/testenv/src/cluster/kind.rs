@@ -7,9 +7,9 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 
-use super::folder::Cluster;
+use super::directory::Cluster;
+use super::handle::RunningCluster;
 use super::options::Options;
-use super::running::Running;
 use super::{binaries, images, owner};
 use crate::image::Archive;
 use crate::progress::Steps;
@@ -20,7 +20,7 @@ const MARK: &str = "kind.yaml";
 
 /// Creates the cluster if it does not exist, and loads the images. A newly created cluster is
 /// deleted on failure.
-pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running> {
+pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<RunningCluster> {
     ensure!(
         apt::find("kind").is_some(),
         "`kind` not found on PATH: install it from https://kind.sigs.k8s.io or use `--provider \
@@ -78,7 +78,7 @@ pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running
             cluster.name
         ));
     }
-    made.map(|()| Running::new(cluster, owner))
+    made.map(|()| RunningCluster::new(cluster, owner))
 }
 
 fn load(cluster: &Cluster, archives: &[Archive]) -> anyhow::Result<()> {

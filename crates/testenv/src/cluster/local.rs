@@ -11,10 +11,10 @@ use std::time::Instant;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 
-use super::folder::{Cluster, clusters};
+use super::directory::{Cluster, clusters};
+use super::handle::RunningCluster;
 use super::options::Options;
-use super::processes::{self, Parts, SCRIPT};
-use super::running::Running;
+use super::processes::{self, Components, SCRIPT};
 use super::{binaries, images, owner};
 use crate::apt;
 use crate::image::Archive;
@@ -35,7 +35,7 @@ const BINARIES: [(&str, &str); 9] = [
 ];
 
 /// Starts the cluster. If it is already running, only loads the images that have changed.
-pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running> {
+pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<RunningCluster> {
     let steps = Steps::new(4);
     steps.announce("checking prerequisites");
     check_host(&cluster.run)?;
@@ -73,7 +73,7 @@ pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running
         }
         started?;
     }
-    Ok(Running::new(cluster, owner))
+    Ok(RunningCluster::new(cluster, owner))
 }
 
 /// Stops the cluster and removes its directory.
@@ -151,7 +151,7 @@ fn start(cluster: &Cluster, nodes: u8, archives: &[Archive]) -> anyhow::Result<(
         let seconds = begun.elapsed().as_secs_f64();
         say(&format!("{what} ready after {seconds:.1} s"));
     };
-    let mut parts = Parts::new(cluster);
+    let mut parts = Components::new(cluster);
     let control = parts.open(0, "")?;
     serve(&mut parts, control)?;
     for part in ["etcd", "apiserver"] {
@@ -180,7 +180,7 @@ fn start(cluster: &Cluster, nodes: u8, archives: &[Archive]) -> anyhow::Result<(
 }
 
 /// Forwards a host port to the API server, and writes a kubeconfig that points to it.
-fn serve(parts: &mut Parts<'_>, control: u32) -> anyhow::Result<()> {
+fn serve(parts: &mut Components<'_>, control: u32) -> anyhow::Result<()> {
     let cluster = parts.cluster;
     let listener = TcpListener::bind("127.0.0.1:0").context("failed to bind a loopback port")?;
     let port = listener.local_addr()?;
@@ -199,7 +199,7 @@ fn serve(parts: &mut Parts<'_>, control: u32) -> anyhow::Result<()> {
 /// Waits for the API server, starts the remaining components, and waits until pods can be
 /// scheduled.
 fn make_kubernetes(
-    parts: &mut Parts<'_>,
+    parts: &mut Components<'_>,
     control: u32,
     holders: &[(u8, u32)],
 ) -> anyhow::Result<()> {

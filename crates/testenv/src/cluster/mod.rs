@@ -2,14 +2,14 @@
 //! preloaded. `down` removes everything except the empty directory `/tmp/hostpath_pv`.
 
 mod binaries;
-mod folder;
+mod directory;
+mod handle;
 mod images;
 mod kind;
 mod local;
 mod options;
 mod owner;
 mod processes;
-mod running;
 mod serve;
 mod teardown;
 
@@ -19,10 +19,10 @@ use anyhow::ensure;
 use clap::Subcommand;
 
 use crate::process::say;
-use folder::Cluster;
+use directory::Cluster;
+pub use handle::RunningCluster;
 use options::DEFAULT_NAME;
 pub use options::{Options, Provider};
-pub use running::Running;
 pub use teardown::down;
 
 /// The `cluster` subcommands.
@@ -68,7 +68,7 @@ pub fn run(command: Command) -> anyhow::Result<()> {
 }
 
 /// Starts the cluster, or reuses it if it is already running. On return, it can schedule pods.
-pub fn up(options: &Options) -> anyhow::Result<Running> {
+pub fn up(options: &Options) -> anyhow::Result<RunningCluster> {
     let cluster = Cluster::of(&options.name)?;
     let provider = Provider::or_default(options.provider);
     ensure!(

@@ -11,7 +11,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
 
-use super::folder::Cluster;
+use super::directory::Cluster;
 use crate::process::own_executable;
 
 pub(super) const FILE: &str = "owner.lock";

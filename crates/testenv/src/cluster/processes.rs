@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::folder::Cluster;
+use super::directory::Cluster;
 use crate::apt;
 
 /// The environment variable that holds the directory of a process's cluster.
@@ -67,12 +67,12 @@ impl Cluster {
 
 /// Starts a cluster's components and detects when one exits.
 #[derive(Debug)]
-pub(super) struct Parts<'a> {
+pub(super) struct Components<'a> {
     pub(super) cluster: &'a Cluster,
     children: Vec<(String, Child)>,
 }
 
-impl<'a> Parts<'a> {
+impl<'a> Components<'a> {
     pub(super) fn new(cluster: &'a Cluster) -> Self {
         Self {
             cluster,
@@ -341,7 +341,7 @@ mod tests {
         };
         fs::create_dir(cluster.logs()).unwrap();
         assert!(!all_running(&cluster), "nothing has been started yet");
-        let mut parts = Parts::new(&cluster);
+        let mut parts = Components::new(&cluster);
         for part in ["one", "two"] {
             let mut sleep = Command::new("sleep");
             sleep.arg("60").env(CLUSTER, &cluster.run);

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::time::Duration;
 
-use super::folder::{Cluster, clusters};
+use super::directory::{Cluster, clusters};
 use super::owner::FILE;
 use super::{kind, local, processes};
 use crate::process::say;

@@ -6,8 +6,8 @@ mod docker;
 mod dynamic;
 mod kafka;
 mod oci;
-mod ours;
 mod postgres;
+mod product;
 mod published;
 mod store;
 
@@ -21,7 +21,7 @@ use crate::apt;
 use crate::process::say;
 pub use binaries::is_static;
 pub use oci::architecture;
-pub use ours::Contents;
+pub use product::Contents;
 pub use published::{Platform, write_layout};
 pub use store::Archive;
 use store::Store;
@@ -33,7 +33,7 @@ pub fn all(contents: Contents) -> anyhow::Result<Vec<Archive>> {
     let mut archives = std::thread::scope(|scope| {
         // Overlap the PostgreSQL downloads with compiling our binaries.
         let postgres = scope.spawn(|| postgres::archive(&store));
-        let mut archives = ours::archives(&store, contents)?;
+        let mut archives = product::archives(&store, contents)?;
         let postgres = postgres.join();
         archives.push(postgres.map_err(|_| anyhow!("the PostgreSQL image build panicked"))??);
         anyhow::Ok(archives)

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 
-use super::{oci, ours};
+use super::{oci, product};
 
 /// The contents of an image for one architecture.
 pub struct Platform {
@@ -25,7 +25,7 @@ pub fn write_layout(
     platforms: &[Platform],
     licences: &[(&str, String)],
 ) -> anyhow::Result<()> {
-    let run = ours::config(name, version).with_context(|| format!("unknown image `{name}`"))?;
+    let run = product::config(name, version).with_context(|| format!("unknown image `{name}`"))?;
     let mut layers = Vec::new();
     for platform in platforms {
         let mut files = Vec::new();

@@ -7,7 +7,7 @@ use anyhow::{Context as _, anyhow};
 
 use super::definition::{Need, Suite};
 use super::{Options, memory};
-use crate::cluster::{self, Provider, Running};
+use crate::cluster::{self, Provider, RunningCluster};
 use crate::release::Release;
 use crate::{apt, chaos, image, process, s3, workspace};
 
@@ -30,7 +30,7 @@ pub(super) struct Prerequisites<'a> {
     /// The environment variables of each satisfied prerequisite.
     satisfied: Vec<(Need, Environment)>,
     /// Each cluster that was started, or its startup error.
-    clusters: Vec<Result<Running, String>>,
+    clusters: Vec<Result<RunningCluster, String>>,
 }
 
 impl<'a> Prerequisites<'a> {

@@ -13,7 +13,7 @@ use dmq_testkit::dice::SeededRng;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::scene::Scene;
+use super::shared::Shared;
 use super::topics::Topics;
 use crate::load::{Client, Event, Request, brokers};
 use crate::wait::wait_until;
@@ -32,21 +32,21 @@ const GIVE_UP_ONCE_IN: usize = 4;
 
 pub(super) struct Actor {
     number: u32,
-    scene: Arc<Scene>,
-    dice: SeededRng,
+    shared: Arc<Shared>,
+    rng: SeededRng,
     client: Client,
     /// Highest log index seen in any response.
     seen_index: u64,
 }
 
 impl Actor {
-    pub(super) fn new(number: u32, seed: u64, scene: Arc<Scene>) -> Self {
+    pub(super) fn new(number: u32, seed: u64, shared: Arc<Shared>) -> Self {
         let seed = seed.wrapping_mul(1_000_003).wrapping_add(u64::from(number));
-        let client = Client::new(scene.nodes().clone(), 0, Arc::clone(&scene.meter));
+        let client = Client::new(shared.nodes().clone(), 0, Arc::clone(&shared.meter));
         Self {
             number,
-            scene,
-            dice: SeededRng::new(seed),
+            shared,
+            rng: SeededRng::new(seed),
             client,
             seen_index: 0,
         }
@@ -55,7 +55,7 @@ impl Actor {
     /// Registers and unfences the brokers. The checkers need the registrations in the history.
     pub(super) async fn start_brokers(mut self) -> anyhow::Result<()> {
         for id in REPLICAS {
-            let call = Call::RegisterBroker(id, self.scene.fresh());
+            let call = Call::RegisterBroker(id, self.shared.fresh());
             let request = request(&call)?;
             let broker: BrokerResponse = wait_until("a fake broker is registered", async || {
                 match self.attempt(&call, &request).await {
@@ -65,7 +65,7 @@ impl Actor {
             })
             .await?;
             brokers::unfence(&mut self.client, id, broker.broker_epoch).await?;
-            self.scene
+            self.shared
                 .topics()
                 .broker_epochs
                 .insert(id, broker.broker_epoch);
@@ -96,45 +96,45 @@ impl Actor {
 
     /// Picks the next call, with about three writes for every five reads.
     fn draw(&mut self) -> Call {
-        let (topic, seen) = self.scene.topics().draw(&mut self.dice);
-        match self.dice.weighted(&[36, 2, 38, 12, 6, 2, 4, 2]) {
+        let (topic, seen) = self.shared.topics().draw(&mut self.rng);
+        match self.rng.weighted(&[36, 2, 38, 12, 6, 2, 4, 2]) {
             0 => self.draw_write(topic, seen),
-            1 => Call::RegisterBroker(self.draw_broker_or_extra(), self.scene.fresh()),
+            1 => Call::RegisterBroker(self.draw_broker_or_extra(), self.shared.fresh()),
             2 => Call::GetTopic(topic, Freshness::Linearizable),
             3 => Call::GetTopic(topic, self.local()),
             4 => self.list(Freshness::Linearizable),
             5 => self.list(Freshness::Local(0)),
             6 => Call::GetBroker(self.draw_broker_or_extra(), Freshness::Linearizable),
-            _ => Call::simple_write(self.scene.fresh(), topic),
+            _ => Call::simple_write(self.shared.fresh(), topic),
         }
     }
 
     fn draw_write(&mut self, topic: Arc<str>, seen: Option<PartitionResponse>) -> Call {
         let create = |mark| Call::CreateTopic(Arc::clone(&topic), mark);
         let Some((leader, seen)) = seen.and_then(|seen| Some((seen.leader_id?, seen))) else {
-            return match self.dice.weighted(&[8, 1, 1]) {
-                0 => create(self.scene.fresh()),
+            return match self.rng.weighted(&[8, 1, 1]) {
+                0 => create(self.shared.fresh()),
                 1 => Call::DeleteTopic(topic),
                 _ => Call::ElectLeader(topic, self.draw_broker()),
             };
         };
-        match self.dice.weighted(&[10, 3, 3, 2]) {
+        match self.rng.weighted(&[10, 3, 3, 2]) {
             0 => self.draw_update(topic, leader, &seen),
             1 => Call::ElectLeader(topic, self.draw_broker()),
             2 => Call::DeleteTopic(topic),
-            _ => create(self.scene.fresh()),
+            _ => create(self.shared.fresh()),
         }
     }
 
     /// Builds an update that shrinks the ISR to the leader or expands it to all replicas.
     fn draw_update(&mut self, topic: Arc<str>, leader: u32, seen: &PartitionResponse) -> Call {
-        let shrinks = (seen.isr.len() > 1) != self.dice.once_in(8);
+        let shrinks = (seen.isr.len() > 1) != self.rng.once_in(8);
         let isr = if shrinks {
             vec![leader]
         } else {
             REPLICAS.to_vec()
         };
-        let broker_epoch = self.scene.topics().broker_epochs.get(&leader).copied();
+        let broker_epoch = self.shared.topics().broker_epochs.get(&leader).copied();
         Call::UpdatePartition {
             topic,
             leader,
@@ -146,11 +146,11 @@ impl Actor {
     }
 
     fn draw_broker(&mut self) -> u32 {
-        REPLICAS[self.dice.below(REPLICAS.len())]
+        REPLICAS[self.rng.below(REPLICAS.len())]
     }
 
     fn draw_broker_or_extra(&mut self) -> u32 {
-        if self.dice.once_in(3) {
+        if self.rng.once_in(3) {
             EXTRA_BROKER
         } else {
             self.draw_broker()
@@ -158,7 +158,7 @@ impl Actor {
     }
 
     fn local(&mut self) -> Freshness {
-        let min_index = if self.dice.once_in(2) {
+        let min_index = if self.rng.once_in(2) {
             self.seen_index
         } else {
             0
@@ -167,13 +167,13 @@ impl Actor {
     }
 
     fn list(&mut self, freshness: Freshness) -> Call {
-        let prefix = Topics::draw_prefix(&mut self.dice);
+        let prefix = Topics::draw_prefix(&mut self.rng);
         Call::ListTopics(prefix, freshness)
     }
 
     /// Sends a write to the controller and retries until it gets a response or gives up.
     async fn write(&mut self, call: &Call, request: &Request, stopped: &watch::Receiver<bool>) {
-        let mut repeats = self.dice.once_in(REPEAT_ONCE_IN);
+        let mut repeats = self.rng.once_in(REPEAT_ONCE_IN);
         let mut unknown = false;
         for _ in 0..ATTEMPTS_MAX {
             let is_done = match self.attempt(call, request).await {
@@ -184,7 +184,7 @@ impl Actor {
                 Outcome::Rejected { at: None, .. } => false,
                 Outcome::Unknown | Outcome::Broken { .. } => {
                     unknown = true;
-                    self.dice.once_in(GIVE_UP_ONCE_IN)
+                    self.rng.once_in(GIVE_UP_ONCE_IN)
                 }
             };
             if is_done || *stopped.borrow() {
@@ -192,7 +192,7 @@ impl Actor {
             }
         }
         if let Some(topic) = call.topic().filter(|_| unknown) {
-            self.scene.topics().record_abandoned(topic);
+            self.shared.topics().record_abandoned(topic);
         }
     }
 }
@@ -201,15 +201,15 @@ impl Actor {
 impl Actor {
     /// Sends a write to the controller if it is known, and anything else to a random node.
     async fn attempt(&mut self, call: &Call, request: &Request) -> Outcome {
-        let nodes = self.scene.nodes().clone();
-        let turn = self.dice.below(nodes.len());
+        let nodes = self.shared.nodes().clone();
+        let turn = self.rng.below(nodes.len());
         let node = nodes[turn].clone();
         self.client.set_nodes(nodes, turn);
         let mut request = request.clone();
         request
             .path
             .push(if request.path.contains('?') { '&' } else { '?' });
-        request.path += &query(call, self.dice.once_in(PROJECTED_ONCE_IN));
+        request.path += &query(call, self.rng.once_in(PROJECTED_ONCE_IN));
         let (attempt, event) = if call.is_write() {
             (self.client.attempt(&request).await, Event::Write)
         } else {
@@ -225,9 +225,9 @@ impl Actor {
             outcome: attempt.outcome.clone(),
         };
         if operation.is_decided() {
-            self.scene.meter.record_at(event, attempt.returned);
+            self.shared.meter.record_at(event, attempt.returned);
         }
-        self.scene.history().push(operation);
+        self.shared.history().push(operation);
         self.learn(call, &attempt.outcome);
         attempt.outcome
     }
@@ -245,7 +245,7 @@ impl Actor {
             } => {
                 self.seen_index = self.seen_index.max(*index);
                 if let (Some(topic), "UNKNOWN_TOPIC_OR_PARTITION") = (call.topic(), &**code) {
-                    self.scene.topics().record_state(topic, None);
+                    self.shared.topics().record_state(topic, None);
                 }
             }
             Outcome::Rejected { at: None, .. } | Outcome::Unknown | Outcome::Broken { .. } => {}
@@ -264,7 +264,7 @@ impl Actor {
                 .ok()
                 .and_then(|topic| topic.partitions.into_iter().next()),
         };
-        self.scene.topics().record_state(topic, seen);
+        self.shared.topics().record_state(topic, seen);
     }
 }
 

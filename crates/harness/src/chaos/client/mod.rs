@@ -6,7 +6,7 @@
 
 mod actor;
 mod history;
-mod scene;
+mod shared;
 mod topics;
 
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 
 use self::actor::{Actor, TIMEOUT};
-use self::scene::Scene;
+use self::shared::Shared;
 use crate::load::{Endpoint, Meter};
 use crate::rest::Rest;
 
@@ -33,7 +33,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(200);
 /// The clients, running on a dedicated thread. They stop on [`Clients::stop`] or on drop.
 #[derive(Debug)]
 pub(super) struct Clients {
-    scene: Arc<Scene>,
+    shared: Arc<Shared>,
     http: reqwest::Client,
     stop: watch::Sender<bool>,
     ended: oneshot::Receiver<anyhow::Result<()>>,
@@ -51,9 +51,9 @@ impl Clients {
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(TIMEOUT)
             .build()?;
-        let scene = Arc::new(Scene::new());
+        let shared = Arc::new(Shared::new());
         let clients = Self {
-            scene: Arc::clone(&scene),
+            shared: Arc::clone(&shared),
             http,
             stop,
             ended,
@@ -63,7 +63,7 @@ impl Clients {
             .name("clients".to_owned())
             .spawn(move || {
                 // The receiver is gone if the clients were dropped.
-                let _ = end.send(perform(&scene, seed, ready, &stopped));
+                let _ = end.send(perform(&shared, seed, ready, &stopped));
             })?;
         if began.await.is_err() {
             clients
@@ -77,7 +77,7 @@ impl Clients {
 
     /// Returns the meter. It counts a write once the state machine has accepted or rejected it.
     pub(super) fn meter(&self) -> &Meter {
-        &self.scene.meter
+        &self.shared.meter
     }
 
     /// Updates the node IDs and URLs after a membership change.
@@ -86,20 +86,20 @@ impl Clients {
             id: Some(id),
             rest: Rest::with(self.http.clone(), url),
         });
-        *self.scene.nodes() = endpoints.collect();
+        *self.shared.nodes() = endpoints.collect();
     }
 
     /// Waits for in-flight operations and returns the history, ordered by completion time.
     pub(super) async fn stop(self) -> anyhow::Result<Vec<Operation>> {
         self.stop.send_replace(true);
         self.ended.await.context("client thread panicked")??;
-        Ok(std::mem::take(&mut self.scene.history().operations))
+        Ok(std::mem::take(&mut self.shared.history().operations))
     }
 }
 
 /// Entry point of the client thread.
 fn perform(
-    scene: &Arc<Scene>,
+    shared: &Arc<Shared>,
     seed: u64,
     ready: oneshot::Sender<()>,
     stopped: &watch::Receiver<bool>,
@@ -108,7 +108,7 @@ fn perform(
         .enable_all()
         .build()?;
     runtime.block_on(async {
-        let actor = |number| Actor::new(number, seed, Arc::clone(scene));
+        let actor = |number| Actor::new(number, seed, Arc::clone(shared));
         actor(BROKERS_CLIENT).start_brokers().await?;
         let period = Duration::from_secs(1) * CLIENTS / OPERATIONS_PER_SECOND;
         let mut actors = JoinSet::new();

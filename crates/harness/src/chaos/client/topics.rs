@@ -48,12 +48,8 @@ impl Topics {
     }
 
     /// Picks a topic and returns its last known state. Half of all operations go to the same topic.
-    pub(super) fn draw(&mut self, dice: &mut SeededRng) -> (Arc<str>, Option<PartitionResponse>) {
-        let number = if dice.once_in(2) {
-            0
-        } else {
-            dice.below(SLOTS)
-        };
+    pub(super) fn draw(&mut self, rng: &mut SeededRng) -> (Arc<str>, Option<PartitionResponse>) {
+        let number = if rng.once_in(2) { 0 } else { rng.below(SLOTS) };
         let slot = &mut self.slots[number];
         slot.uses += 1;
         let drawn = (Arc::clone(&slot.name), slot.seen.clone());
@@ -64,8 +60,8 @@ impl Topics {
     }
 
     /// Picks a random slot and returns the prefix shared by all its names.
-    pub(super) fn draw_prefix(dice: &mut SeededRng) -> Arc<str> {
-        format!("c-{}-", dice.below(SLOTS)).into()
+    pub(super) fn draw_prefix(rng: &mut SeededRng) -> Arc<str> {
+        format!("c-{}-", rng.below(SLOTS)).into()
     }
 
     /// Records the state that a client saw, or `None` if the topic did not exist.

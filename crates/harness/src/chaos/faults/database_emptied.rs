@@ -2,14 +2,14 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 
 #[derive(Default)]
 pub(super) struct DatabaseEmptied;
 
 #[async_trait(?Send)]
 impl Fault for DatabaseEmptied {
-    async fn inject(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        stage.databases.empty(&mut stage.quorum, node)
+    async fn inject(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        env.databases.empty(&mut env.quorum, node)
     }
 }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage, StoreKind};
+use super::{Environment, Fault, StoreKind};
 
 #[derive(Default)]
 pub(super) struct DatabaseKilled;
@@ -17,11 +17,11 @@ impl Fault for DatabaseKilled {
         false
     }
 
-    async fn inject(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        stage.databases.kill().await
+    async fn inject(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        env.databases.kill().await
     }
 
-    async fn heal(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        stage.databases.restart().await
+    async fn heal(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        env.databases.restart().await
     }
 }

@@ -2,12 +2,12 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
-use crate::chaos::databases::Frozen;
+use super::{Environment, Fault};
+use crate::chaos::databases::FreezeGuard;
 
 #[derive(Default)]
 pub(super) struct DatabaseSlow {
-    frozen: Option<Frozen>,
+    frozen: Option<FreezeGuard>,
 }
 
 #[async_trait(?Send)]
@@ -16,14 +16,14 @@ impl Fault for DatabaseSlow {
         false
     }
 
-    async fn inject(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        let ids = stage.ids();
-        self.frozen = Some(stage.databases.freeze(&stage.quorum, &ids)?);
+    async fn inject(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        let ids = env.ids();
+        self.frozen = Some(env.databases.freeze(&env.quorum, &ids)?);
         Ok(())
     }
 
-    async fn heal(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        stage.databases.thaw(self.frozen.take());
+    async fn heal(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        env.databases.thaw(self.frozen.take());
         Ok(())
     }
 }

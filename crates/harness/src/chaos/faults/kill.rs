@@ -2,18 +2,18 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 
 #[derive(Default)]
 pub(super) struct Kill;
 
 #[async_trait(?Send)]
 impl Fault for Kill {
-    async fn inject(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        stage.quorum.node(node)?.kill()
+    async fn inject(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        env.quorum.node(node)?.kill()
     }
 
-    async fn heal(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        stage.quorum.node(node)?.start()
+    async fn heal(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        env.quorum.node(node)?.start()
     }
 }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 
 #[derive(Default)]
 pub(super) struct KillAll;
@@ -17,16 +17,16 @@ impl Fault for KillAll {
         false
     }
 
-    async fn inject(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        for id in stage.ids() {
-            stage.quorum.node(id)?.kill()?;
+    async fn inject(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        for id in env.ids() {
+            env.quorum.node(id)?.kill()?;
         }
         Ok(())
     }
 
-    async fn heal(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        for id in stage.ids() {
-            stage.quorum.node(id)?.start()?;
+    async fn heal(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        for id in env.ids() {
+            env.quorum.node(id)?.start()?;
         }
         Ok(())
     }

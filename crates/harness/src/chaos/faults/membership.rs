@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 
 #[derive(Default)]
 pub(super) struct Membership;
@@ -17,21 +17,21 @@ impl Fault for Membership {
         true
     }
 
-    async fn inject(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        let (spare, voters) = (stage.spare, stage.ids());
-        stage.start_empty(spare).await?;
-        stage.quorum.add_observer(spare).await?;
+    async fn inject(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        let (spare, voters) = (env.spare, env.ids());
+        env.start_empty(spare).await?;
+        env.quorum.add_observer(spare).await?;
         let all = [&voters[..], &[spare]].concat();
-        stage.set_voters(&all).await?;
+        env.set_voters(&all).await?;
         let others: Vec<u32> = all.into_iter().filter(|id| *id != node).collect();
-        stage.set_voters(&others).await?;
-        stage.quorum.add_observer(node).await?;
-        stage.set_voters(&voters).await
+        env.set_voters(&others).await?;
+        env.quorum.add_observer(node).await?;
+        env.set_voters(&voters).await
     }
 
     /// Kills the spare node, which has kept running since its removal.
-    async fn heal(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        let spare = stage.spare;
-        stage.quorum.node(spare)?.kill()
+    async fn heal(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        let spare = env.spare;
+        env.quorum.node(spare)?.kill()
     }
 }

@@ -2,18 +2,18 @@
 //! first line of the file becomes its description in `docs/development/testing.md`.
 
 mod bridge;
-mod cut_off;
 mod database_emptied;
 mod database_killed;
 mod database_slow;
-mod deaf;
 mod delay;
 mod disk_full;
+mod drop_inbound;
+mod drop_outbound;
+mod isolate;
 mod kill;
 mod kill_all;
 mod loss;
 mod membership;
-mod mute;
 mod pause;
 mod ring;
 mod rolling_restart;
@@ -27,8 +27,8 @@ use clap::ValueEnum;
 use clap::builder::PossibleValue;
 
 use super::databases::StoreKind;
+use super::environment::Environment;
 use super::rules::Rules;
-use super::stage::Stage;
 
 /// A temporary failure. The defaults suit network faults, which only need to implement
 /// [`Fault::rules`].
@@ -65,18 +65,18 @@ pub(super) trait Fault {
     }
 
     /// Injects the fault, targeting `node`.
-    async fn inject(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        stage.network.set(self.rules(stage.nodes(), node))
+    async fn inject(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        env.network.set(self.rules(env.nodes(), node))
     }
 
     /// Whether the fault has taken effect yet. Until it does, nothing is being tested.
-    async fn has_effect(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<bool> {
-        stage.network.has_matched()
+    async fn has_effect(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<bool> {
+        env.network.has_matched()
     }
 
     /// Reverts the fault.
-    async fn heal(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        stage.network.set(Rules::default())
+    async fn heal(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        env.network.set(Rules::default())
     }
 }
 
@@ -103,9 +103,9 @@ faults! {
     kill::Kill,
     kill_all::KillAll,
     pause::Pause,
-    cut_off::CutOff,
-    mute::Mute,
-    deaf::Deaf,
+    isolate::Isolate,
+    drop_outbound::DropOutbound,
+    drop_inbound::DropInbound,
     bridge::Bridge,
     ring::Ring,
     loss::Loss,

@@ -3,7 +3,7 @@
 use anyhow::ensure;
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 
 #[derive(Default)]
 pub(super) struct RollingRestart;
@@ -18,9 +18,9 @@ impl Fault for RollingRestart {
         false
     }
 
-    async fn inject(&mut self, stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
-        for id in stage.ids() {
-            let node = stage.quorum.node(id)?;
+    async fn inject(&mut self, env: &mut Environment, _node: u32) -> anyhow::Result<()> {
+        for id in env.ids() {
+            let node = env.quorum.node(id)?;
             let status = node.stop().await?;
             ensure!(
                 status.success(),
@@ -30,7 +30,7 @@ impl Fault for RollingRestart {
             node.wait_until_ready().await?;
             // Readiness means that the node has caught up. Also wait until it follows the
             // controller before stopping the next one.
-            stage.quorum.controller().await?;
+            env.quorum.controller().await?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use async_trait::async_trait;
 use rustix::process::Signal;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 use crate::local::Process;
 
 #[derive(Default)]
@@ -17,20 +17,20 @@ pub(super) struct SlowDisk {
 
 #[async_trait(?Send)]
 impl Fault for SlowDisk {
-    async fn inject(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        let pid = stage.quorum.node(node)?.pid()?;
+    async fn inject(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        let pid = env.quorum.node(node)?.pid()?;
         let mut strace = Command::new("strace");
         strace
             .args(["-qq", "-f", "-o", "/dev/null"])
             .args(["-e", "trace=fsync,fdatasync"])
             .args(["-e", "inject=fsync,fdatasync:delay_enter=500ms"])
             .args(["-p", &pid.to_string()]);
-        let log = stage.quorum.dir().join("strace.log");
+        let log = env.quorum.dir().join("strace.log");
         self.tracer = Some(Process::start(&mut strace, log)?);
         Ok(())
     }
 
-    async fn has_effect(&mut self, _stage: &mut Stage, _node: u32) -> anyhow::Result<bool> {
+    async fn has_effect(&mut self, _env: &mut Environment, _node: u32) -> anyhow::Result<bool> {
         let tracer = self.tracer.as_mut().context("strace is not running")?;
         ensure!(
             tracer.exit_status()?.is_none(),
@@ -40,7 +40,7 @@ impl Fault for SlowDisk {
         Ok(true)
     }
 
-    async fn heal(&mut self, _stage: &mut Stage, _node: u32) -> anyhow::Result<()> {
+    async fn heal(&mut self, _env: &mut Environment, _node: u32) -> anyhow::Result<()> {
         // SIGTERM makes strace detach cleanly, so that all threads resume.
         let mut tracer = self.tracer.take().context("strace is not running")?;
         tracer.signal(Signal::TERM)?;

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 
-use super::{Fault, Stage};
+use super::{Environment, Fault};
 use crate::local::wait_until;
 
 /// Number of entries that the other nodes must apply before the wiped node rejoins.
@@ -17,22 +17,22 @@ impl Fault for Wiped {
         true
     }
 
-    async fn inject(&mut self, stage: &mut Stage, node: u32) -> anyhow::Result<()> {
-        stage.quorum.node(node)?.kill()?;
-        stage.start_empty(node).await?;
-        wait_for_writes(stage).await?;
-        stage.quorum.add_observer(node).await?;
-        stage.set_voters(&stage.ids()).await
+    async fn inject(&mut self, env: &mut Environment, node: u32) -> anyhow::Result<()> {
+        env.quorum.node(node)?.kill()?;
+        env.start_empty(node).await?;
+        wait_for_writes(env).await?;
+        env.quorum.add_observer(node).await?;
+        env.set_voters(&env.ids()).await
     }
 }
 
 /// Waits for writes to resume. Otherwise the fault could end a few milliseconds after the election,
 /// before any client has had time to write.
-async fn wait_for_writes(stage: &mut Stage) -> anyhow::Result<()> {
+async fn wait_for_writes(env: &mut Environment) -> anyhow::Result<()> {
     let mut first = None;
     wait_until("writes resume without the wiped node", async || {
-        let controller = stage.quorum.leading().await?;
-        let seen = stage.quorum.rest(controller)?.get("/controller").await?;
+        let controller = env.quorum.leading().await?;
+        let seen = env.quorum.rest(controller)?.get("/controller").await?;
         let applied = seen.number("appliedIndex")?;
         Ok((applied >= *first.get_or_insert(applied) + ENTRIES).then_some(()))
     })

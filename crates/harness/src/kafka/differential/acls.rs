@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
     CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest, DescribeAclsResponse,
 };
 
-use super::side::{Observed, Side, text};
+use super::side::{Observation, Side, text};
 use super::state::Acl;
 use super::{NEWEST_VERSION, pick, pick_case};
 use crate::wait::wait_until;
@@ -202,7 +202,7 @@ pub(super) async fn reset(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resul
     settle(side).await
 }
 
-pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let cases = [
         "valid",
         "duplicate",
@@ -226,7 +226,7 @@ pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
     let acls = [acl, other];
     let response = side.send(&creation(&acls), pick(rng, &[1, 3])).await?;
     settle(side).await?;
-    let mut observed = Observed::new("CreateAcls", case);
+    let mut observed = Observation::new("CreateAcls", case);
     observed.field("", "results", &response.results.len());
     for (acl, result) in acls.iter().zip(response.results) {
         observed.error(&acl.to_string(), result.error_code);
@@ -234,13 +234,13 @@ pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
     Ok(observed)
 }
 
-pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let (case, count) = pick_case(rng, &[("valid", 1), ("valid", 1), ("two filters", 2)]);
     let filters = (0..count).map(|_| filter(side, rng)).collect();
     let request = DeleteAclsRequest::default().with_filters(filters);
     let response = side.send(&request, pick(rng, &[1, 3])).await?;
     settle(side).await?;
-    let mut observed = Observed::new("DeleteAcls", case);
+    let mut observed = Observation::new("DeleteAcls", case);
     for (index, result) in response.filter_results.iter().enumerate() {
         let item = format!("filter {index}");
         let deleted = result.matching_acls.iter().filter(|it| it.error_code == 0);
@@ -259,10 +259,10 @@ pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
     Ok(observed)
 }
 
-pub(super) async fn describe(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn describe(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let request = description(filter(side, rng));
     let response = side.send(&request, pick(rng, &[1, 3])).await?;
-    let mut observed = Observed::new("DescribeAcls", "valid");
+    let mut observed = Observation::new("DescribeAcls", "valid");
     observed.error("", response.error_code);
     observed.field("", "resources", &response.resources.len());
     observed.field("", "ACLs", &lines(described(&response)));

@@ -8,7 +8,7 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use super::side::{Observed, Side, text};
+use super::side::{Observation, Side, text};
 use super::{pick, pick_case};
 use crate::kafka::FakeBroker;
 use crate::wait::wait_until;
@@ -56,8 +56,8 @@ fn running(side: &Side, rng: &mut SeededRng) -> i32 {
     }
 }
 
-pub(super) async fn start_all(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
-    let mut observed = Observed::new("BrokerRegistration", "start");
+pub(super) async fn start_all(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
+    let mut observed = Observation::new("BrokerRegistration", "start");
     for id in BROKERS.into_iter().take(4) {
         let request = registration(side, id, rng);
         let registered = side.send(&request, 4).await?;
@@ -71,7 +71,7 @@ pub(super) async fn start_all(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
     Ok(observed)
 }
 
-pub(super) async fn register(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn register(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let id = pick(rng, &BROKERS);
     let mut request = registration(side, id, rng);
     let case = match side.state.brokers.get(&id) {
@@ -108,7 +108,7 @@ pub(super) async fn register(side: &mut Side, rng: &mut SeededRng) -> anyhow::Re
         _ => {}
     }
     let response = side.send(&request, 4).await?;
-    let mut observed = Observed::new("BrokerRegistration", case);
+    let mut observed = Observation::new("BrokerRegistration", case);
     observed.error("", response.error_code);
     observed.field(
         "",
@@ -121,7 +121,7 @@ pub(super) async fn register(side: &mut Side, rng: &mut SeededRng) -> anyhow::Re
     Ok(observed)
 }
 
-pub(super) async fn heartbeat(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn heartbeat(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let mut request = beat(side, running(side, rng));
     let cases = [
         "valid",
@@ -140,7 +140,7 @@ pub(super) async fn heartbeat(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
         _ => {}
     }
     let response = side.send(&request, pick(rng, &[0, 1])).await?;
-    let mut observed = Observed::new("BrokerHeartbeat", case);
+    let mut observed = Observation::new("BrokerHeartbeat", case);
     observed.error("", response.error_code);
     observed.field("", "caught up", &response.is_caught_up);
     observed.field("", "fenced", &response.is_fenced);
@@ -149,7 +149,7 @@ pub(super) async fn heartbeat(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
 }
 
 /// Runs a whole controlled shutdown, because the number of heartbeats that it takes may differ.
-pub(super) async fn shut_down(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn shut_down(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let id = running(side, rng);
     let response = wait_until("the broker may shut down", async || {
         let request = beat(side, id).with_want_shut_down(true);
@@ -169,24 +169,27 @@ pub(super) async fn shut_down(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
     if response.should_shut_down {
         side.stopped.insert(id);
     }
-    let mut observed = Observed::new("BrokerHeartbeat", "shutdown");
+    let mut observed = Observation::new("BrokerHeartbeat", "shutdown");
     observed.error("", response.error_code);
     observed.field("", "fenced", &response.is_fenced);
     Ok(observed)
 }
 
-pub(super) async fn unregister(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
-    let mut observed = Observed::new("UnregisterBroker", "valid");
+pub(super) async fn unregister(
+    side: &mut Side,
+    rng: &mut SeededRng,
+) -> anyhow::Result<Observation> {
+    let mut observed = Observation::new("UnregisterBroker", "valid");
     observed.error("", remove(side, pick(rng, &BROKERS)).await?);
     Ok(observed)
 }
 
-pub(super) async fn allocate(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn allocate(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let id = pick(rng, &BROKERS);
     let request = AllocateProducerIdsRequest::default()
         .with_broker_id(BrokerId(id))
         .with_broker_epoch(epoch(side, id));
-    let mut observed = Observed::new("AllocateProducerIds", "valid");
+    let mut observed = Observation::new("AllocateProducerIds", "valid");
     observed.error("", side.send(&request, 0).await?.error_code);
     Ok(observed)
 }

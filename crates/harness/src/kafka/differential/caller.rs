@@ -9,7 +9,7 @@ use kafka_protocol::messages::{
 };
 use kafka_protocol::protocol::{Decodable, Encodable, HeaderVersion, Request};
 
-use super::side::{Observed, Side, text};
+use super::side::{Observation, Side, text};
 use super::state::State;
 use super::{pick, pick_case};
 use crate::kafka::Connection;
@@ -108,7 +108,7 @@ impl Caller {
 pub(super) async fn damaged_envelope(
     side: &mut Side,
     rng: &mut SeededRng,
-) -> anyhow::Result<Observed> {
+) -> anyhow::Result<Observation> {
     let mut envelope = Caller::random(rng).envelope(&describe_quorum(), 2)?;
     let principal = envelope.request_principal.clone().unwrap_or_default();
     let cases = ["valid", "null", "truncated", "newer", "longer", "address"];
@@ -123,7 +123,7 @@ pub(super) async fn damaged_envelope(
     if case == "address" {
         envelope.client_host_address.truncate(3);
     }
-    let mut observed = Observed::new("Envelope", case);
+    let mut observed = Observation::new("Envelope", case);
     observed.error("", side.send(&envelope, 0).await?.error_code);
     Ok(observed)
 }

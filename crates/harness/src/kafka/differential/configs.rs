@@ -11,7 +11,7 @@ use kafka_protocol::messages::{
     alter_configs_request,
 };
 
-use super::side::{Observed, Side, text};
+use super::side::{Observation, Side, text};
 use super::state::{BROKER, TOPIC};
 use super::{pick, pick_case, topics};
 
@@ -121,7 +121,7 @@ fn has_eligible_replicas(side: &Side, only: &str) -> bool {
     partitions.any(|partition| !partition.eligible.is_empty())
 }
 
-pub(super) async fn alter(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn alter(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let is_disputed = rng.once_in(6);
     let edits = if is_disputed { DISPUTED_EDITS } else { EDITS };
     let (case, kind, name, operation, config, value) = pick(rng, edits);
@@ -137,7 +137,7 @@ pub(super) async fn alter(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resul
         .with_resources(vec![resource(kind, name, operation, config, value); copies])
         .with_validate_only(is_disputed || breaks_kraft || rng.once_in(10));
     let response = side.send(&request, pick(rng, &[0, 1])).await?;
-    let mut observed = Observed::new("IncrementalAlterConfigs", case);
+    let mut observed = Observation::new("IncrementalAlterConfigs", case);
     for result in response.responses {
         let item = format!("{} {}", result.resource_type, result.resource_name);
         observed.error(&item, result.error_code);
@@ -150,7 +150,7 @@ async fn replace(
     topic: &str,
     name: &str,
     value: &str,
-) -> anyhow::Result<Observed> {
+) -> anyhow::Result<Observation> {
     let key = (TOPIC, topic.to_owned(), MIN_ISR.to_owned());
     let changes_min_isr = name == MIN_ISR || side.state.configs.contains_key(&key);
     let config = alter_configs_request::AlterableConfig::default()
@@ -168,7 +168,7 @@ async fn replace(
     } else {
         "valid"
     };
-    let mut observed = Observed::new("AlterConfigs", case);
+    let mut observed = Observation::new("AlterConfigs", case);
     for result in side.send(&request, 2).await?.responses {
         observed.error(&result.resource_name, result.error_code);
     }
@@ -186,7 +186,7 @@ fn feature_update(name: &str, level: i16, upgrade_type: i8) -> UpdateFeaturesReq
 pub(super) async fn update_feature(
     side: &mut Side,
     rng: &mut SeededRng,
-) -> anyhow::Result<Observed> {
+) -> anyhow::Result<Observation> {
     let name = pick(
         rng,
         &["group.version", "transaction.version", "share.version"],
@@ -215,7 +215,7 @@ pub(super) async fn update_feature(
     // The other cases could not be undone for the next sequence.
     let request = feature_update(name, level, upgrade_type).with_validate_only(case != "valid");
     let response = side.send(&request, pick(rng, &[1, 2])).await?;
-    let mut observed = Observed::new("UpdateFeatures", case);
+    let mut observed = Observation::new("UpdateFeatures", case);
     observed.error("", response.error_code);
     for result in response.results {
         observed.field(&result.feature, "results", &result.error_code);

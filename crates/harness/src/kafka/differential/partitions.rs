@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use super::side::{Observed, Side, broker_ids, topic_name};
+use super::side::{Observation, Side, broker_ids, topic_name};
 use super::state::{NO_LEADER, Partition};
 use super::{brokers, pick, pick_case, topics};
 
@@ -50,7 +50,7 @@ fn proposed_isr(side: &Side, rng: &mut SeededRng, partition: &Partition, sender:
     members
 }
 
-pub(super) async fn alter_isr(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn alter_isr(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let (_, mut topic_id, index, partition) = existing(side, rng);
     let case = if rng.once_in(4) {
         pick(rng, &ISR_FAULTS)
@@ -93,7 +93,7 @@ pub(super) async fn alter_isr(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
         .with_broker_epoch(epoch)
         .with_topics(vec![topic.with_partitions(vec![data])]);
     let response = side.send(&request, 3).await?;
-    let mut observed = Observed::new("AlterPartition", case);
+    let mut observed = Observation::new("AlterPartition", case);
     observed.error("", response.error_code);
     for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
         observed.error("partition", result.error_code);
@@ -118,7 +118,7 @@ pub(super) async fn alter_isr(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
     Ok(observed)
 }
 
-pub(super) async fn elect(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn elect(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let (mut name, _, index, _) = existing(side, rng);
     let case = pick_case(
         rng,
@@ -149,7 +149,7 @@ pub(super) async fn elect(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resul
         })
         .with_topic_partitions((case != "all").then(|| vec![topic]));
     let response = side.send(&request, pick(rng, &[1, 2])).await?;
-    let mut observed = Observed::new("ElectLeaders", case);
+    let mut observed = Observation::new("ElectLeaders", case);
     observed.error("", response.error_code);
     for topic in response.replica_election_results {
         let name = topic.topic.as_str();
@@ -164,7 +164,7 @@ pub(super) async fn elect(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resul
     Ok(observed)
 }
 
-pub(super) async fn reassign(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn reassign(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let (name, _, index, partition) = existing(side, rng);
     let count = pick(rng, &[1, 2, 2, 3, 3, 3]);
     let target = brokers::some(side, rng, count);
@@ -196,7 +196,7 @@ pub(super) async fn reassign(side: &mut Side, rng: &mut SeededRng) -> anyhow::Re
         .with_allow_replication_factor_change(!rng.once_in(5))
         .with_topics(vec![topic]);
     let response = side.send(&request, 1).await?;
-    let mut observed = Observed::new("AlterPartitionReassignments", case);
+    let mut observed = Observation::new("AlterPartitionReassignments", case);
     observed.error("", response.error_code);
     // KRaft repeats a denial for each partition, but clients read only the first error.
     if observed.is_denied() {
@@ -217,11 +217,11 @@ pub(super) async fn reassign(side: &mut Side, rng: &mut SeededRng) -> anyhow::Re
     Ok(observed)
 }
 
-pub(super) async fn list_reassignments(side: &mut Side) -> anyhow::Result<Observed> {
+pub(super) async fn list_reassignments(side: &mut Side) -> anyhow::Result<Observation> {
     let response = side
         .send(&ListPartitionReassignmentsRequest::default(), 0)
         .await?;
-    let mut observed = Observed::new("ListPartitionReassignments", "valid");
+    let mut observed = Observation::new("ListPartitionReassignments", "valid");
     observed.error("", response.error_code);
     for topic in response.topics {
         for moving in &topic.partitions {

@@ -19,7 +19,7 @@ pub(super) const ERROR: &str = "error";
 
 /// A normalised response, without messages, IDs, epochs or any order that has no meaning.
 #[derive(Debug)]
-pub(super) struct Observed {
+pub(super) struct Observation {
     pub(super) request: &'static str,
     /// What is special about the request.
     pub(super) case: &'static str,
@@ -27,7 +27,7 @@ pub(super) struct Observed {
     pub(super) facts: BTreeMap<(String, &'static str), String>,
 }
 
-impl Observed {
+impl Observation {
     pub(super) fn new(request: &'static str, case: &'static str) -> Self {
         Self {
             request,

@@ -16,7 +16,7 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use super::side::{Observed, Side, broker_ids, text, topic_name};
+use super::side::{Observation, Side, broker_ids, text, topic_name};
 use super::state::Topic;
 use super::{brokers, pick, pick_case};
 
@@ -78,7 +78,7 @@ fn valid_topic(side: &Side, rng: &mut SeededRng, name: &str) -> CreatableTopic {
         .with_configs(configs)
 }
 
-pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let case = pick_case(rng, &CREATE_CASES);
     let name = if case == "valid" {
         pick(rng, &NAMES)
@@ -118,7 +118,7 @@ pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
         .with_timeout_ms(TIMEOUT_MS)
         .with_validate_only(case == "automatic" || rng.once_in(10));
     let response = side.send(&request, pick(rng, &[2, 4, 5, 7, 7])).await?;
-    let mut observed = Observed::new("CreateTopics", case);
+    let mut observed = Observation::new("CreateTopics", case);
     for result in response.topics {
         let item = result.name.as_str();
         observed.error(item, result.error_code);
@@ -138,7 +138,7 @@ pub(super) async fn create(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
     Ok(observed)
 }
 
-pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let (name, topic) = existing(side, rng);
     let target = |name: Option<&str>, id: Uuid| {
         let state = DeleteTopicState::default().with_name(name.map(topic_name));
@@ -158,7 +158,7 @@ pub(super) async fn delete(side: &mut Side, rng: &mut SeededRng) -> anyhow::Resu
     let (case, topics) = pick(rng, &cases);
     let request = DeleteTopicsRequest::default().with_topics(topics);
     let response = side.send(&request.with_timeout_ms(TIMEOUT_MS), 6).await?;
-    let mut observed = Observed::new("DeleteTopics", case);
+    let mut observed = Observation::new("DeleteTopics", case);
     observed.field("", "results", &response.responses.len());
     for result in response.responses {
         // KRaft shuffles the results.
@@ -179,7 +179,7 @@ pub(super) async fn remove(side: &mut Side, name: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) async fn grow(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn grow(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observation> {
     let (name, topic) = existing(side, rng);
     let first = topic.partitions.get(&0).cloned().unwrap_or_default();
     let cases = [
@@ -215,7 +215,7 @@ pub(super) async fn grow(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result
         .with_timeout_ms(TIMEOUT_MS)
         .with_validate_only(case == "automatic");
     let response = side.send(&request, pick(rng, &[0, 3])).await?;
-    let mut observed = Observed::new("CreatePartitions", case);
+    let mut observed = Observation::new("CreatePartitions", case);
     observed.field("", "results", &response.results.len());
     for result in response.results {
         observed.error(&result.name, result.error_code);

@@ -8,7 +8,7 @@ use kafka_protocol::messages::alter_user_scram_credentials_request::{
 };
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterUserScramCredentialsRequest};
 
-use super::side::{Observed, Side, text};
+use super::side::{Observation, Side, text};
 use super::state::Entity;
 use super::{pick, pick_case};
 
@@ -17,16 +17,16 @@ const USERS: [&str; 2] = ["alice", "b|ob%7C"];
 const MECHANISMS: [(i8, usize); 2] = [(1, 32), (2, 64)];
 
 /// The type and name of each part of an entity.
-type Parts = &'static [(&'static str, Option<&'static str>)];
+type EntityComponents = &'static [(&'static str, Option<&'static str>)];
 
-const CLIENTS: [Parts; 4] = [
+const CLIENTS: [EntityComponents; 4] = [
     &[("user", Some("alice"))],
     &[("user", None)],
     &[("client-id", Some("a|b"))],
     &[("user", Some("alice")), ("client-id", None)],
 ];
-const ADDRESSES: [Parts; 2] = [&[("ip", Some("192.0.2.1"))], &[("ip", None)]];
-const INVALID_ENTITIES: [Parts; 4] = [
+const ADDRESSES: [EntityComponents; 2] = [&[("ip", Some("192.0.2.1"))], &[("ip", None)]];
+const INVALID_ENTITIES: [EntityComponents; 4] = [
     &[],
     &[("group", Some("g"))],
     &[("user", Some(""))],
@@ -59,7 +59,7 @@ fn upsertion(rng: &mut SeededRng, name: &str) -> ScramCredentialUpsertion {
 pub(super) async fn alter_credentials(
     side: &mut Side,
     rng: &mut SeededRng,
-) -> anyhow::Result<Observed> {
+) -> anyhow::Result<Observation> {
     let cases = [
         "valid",
         "deletion",
@@ -86,7 +86,7 @@ pub(super) async fn alter_credentials(
         .with_upsertions(upsertions)
         .with_deletions(deletions);
     let results = side.send(&request, 0).await?.results;
-    let mut observed = Observed::new("AlterUserScramCredentials", case);
+    let mut observed = Observation::new("AlterUserScramCredentials", case);
     observed.field("", "results", &results.len());
     for result in results {
         observed.error(&result.user, result.error_code);
@@ -114,7 +114,10 @@ fn entry<'a>(
         .with_ops(vec![operation])
 }
 
-pub(super) async fn alter_quotas(side: &mut Side, rng: &mut SeededRng) -> anyhow::Result<Observed> {
+pub(super) async fn alter_quotas(
+    side: &mut Side,
+    rng: &mut SeededRng,
+) -> anyhow::Result<Observation> {
     let (client, (key, value)) = (pick(rng, &CLIENTS), pick(rng, &CLIENT_QUOTAS));
     let address = pick(rng, &ADDRESSES);
     let cases = [
@@ -137,7 +140,7 @@ pub(super) async fn alter_quotas(side: &mut Side, rng: &mut SeededRng) -> anyhow
         .with_entries(vec![entry(parts.iter().copied(), key, value)])
         .with_validate_only(rng.once_in(8));
     let response = side.send(&request, pick(rng, &[0, 1])).await?;
-    let mut observed = Observed::new("AlterClientQuotas", case);
+    let mut observed = Observation::new("AlterClientQuotas", case);
     for result in response.entries {
         let parts = result.entity.iter().map(|part| {
             let name = part.entity_name.as_deref().map(str::to_owned);

@@ -3,9 +3,9 @@
 use super::{Fault, Rules};
 
 #[derive(Default)]
-pub(super) struct CutOff;
+pub(super) struct Isolate;
 
-impl Fault for CutOff {
+impl Fault for Isolate {
     fn rules(&self, nodes: u32, node: u32) -> Rules {
         Rules::dropped(nodes, |from, to| from == node || to == node)
     }

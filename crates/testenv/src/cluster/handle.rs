@@ -3,11 +3,11 @@
 use std::fs::File;
 use std::path::PathBuf;
 
-use super::folder::Cluster;
+use super::directory::Cluster;
 
 /// A cluster that is ready to use.
 #[derive(Debug)]
-pub struct Running {
+pub struct RunningCluster {
     /// The value for `KUBECONFIG`.
     pub kubeconfig: PathBuf,
     /// The directory that contains `kubectl` and `helm`, to add to `PATH`.
@@ -15,7 +15,7 @@ pub struct Running {
     _owner: Option<File>,
 }
 
-impl Running {
+impl RunningCluster {
     pub(super) fn new(cluster: &Cluster, owner: Option<File>) -> Self {
         Self {
             kubeconfig: cluster.kubeconfig(),

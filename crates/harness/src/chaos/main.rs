@@ -6,28 +6,28 @@ use std::process::ExitCode;
 
 use anyhow::Context as _;
 
+use super::environment::Environment;
 use super::options::Options;
 use super::report::print_line;
 use super::runner;
-use super::stage::Stage;
-use super::{audit, contain};
+use super::{audit, namespaces};
 
 /// Exit code for a run that found no violations but had too little load to be valid.
 const INVALID: u8 = 75;
 
 /// Runs the test, retrying once if the first run is invalid.
 pub fn main(options: &Options) -> anyhow::Result<ExitCode> {
-    if let Some(dir) = contain::inside() {
+    if let Some(dir) = namespaces::inside() {
         return inside(&dir, options);
     }
     print_line(&format!("$ {}", options.command()));
     for step in options.plan() {
         print_line(&format!("  {step}"));
     }
-    let mut status = contain::run_inside()?;
+    let mut status = namespaces::run_inside()?;
     if status.code() == Some(i32::from(INVALID)) {
         print_line("retrying the run once");
-        status = contain::run_inside()?;
+        status = namespaces::run_inside()?;
     }
     if status.success() {
         return Ok(ExitCode::SUCCESS);
@@ -45,22 +45,22 @@ fn inside(dir: &Path, options: &Options) -> anyhow::Result<ExitCode> {
 }
 
 async fn execute(dir: &Path, options: &Options) -> anyhow::Result<ExitCode> {
-    let mut stage = Stage::build(
-        &dir.join("stage"),
+    let mut env = Environment::build(
+        &dir.join("environment"),
         options.nodes,
         options.store,
         options.seed,
     )
     .await
     .context("failed to set up the test environment")?;
-    let outcome = runner::run(&mut stage, options).await?;
+    let outcome = runner::run(&mut env, options).await?;
     audit::write_history(dir, &outcome.history)?;
     if let Some(failure) = outcome.failure {
-        return Err(failure.context(stage.quorum.logs()));
+        return Err(failure.context(env.quorum.logs()));
     }
-    let findings = audit::examine(&mut stage, &outcome.history, outcome.log)
+    let findings = audit::examine(&mut env, &outcome.history, outcome.log)
         .await
-        .with_context(|| stage.quorum.logs())?;
+        .with_context(|| env.quorum.logs())?;
     print_line(&format!(
         "\n{}\n\n{}",
         findings.summary,

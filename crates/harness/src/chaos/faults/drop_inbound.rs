@@ -3,9 +3,9 @@
 use super::{Fault, Rules};
 
 #[derive(Default)]
-pub(super) struct Deaf;
+pub(super) struct DropInbound;
 
-impl Fault for Deaf {
+impl Fault for DropInbound {
     fn rules(&self, nodes: u32, node: u32) -> Rules {
         Rules::dropped(nodes, |_, to| to == node)
     }

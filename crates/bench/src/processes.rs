@@ -8,18 +8,18 @@ use dmq_xtask::bench::{PARTITIONS, Side, Workload};
 use tempfile::TempDir;
 
 use crate::cell::Cell;
+use crate::dmq::{self, Backlog, Quorum};
 use crate::etcd::Etcd;
 use crate::grpc::{self, Getter, Keys, Putter};
 use crate::http::Endpoint;
 use crate::load::{Load, Sample, Turn};
-use crate::ours::{self, Backlog, Quorum};
 use crate::postgres::Postgres;
 use crate::workload::{Ack, Creator, Reader, TOPIC, not_projected, updaters};
 use crate::{disk, tls};
 
 /// A cell that is ready to run. Field order matters: the clients are dropped first, then the nodes,
 /// the database and the files.
-pub(crate) struct Running {
+pub(crate) struct RunningCell {
     load: Load,
     unprojected_responses: u64,
     backlog: Option<Backlog>,
@@ -31,7 +31,7 @@ pub(crate) struct Running {
 }
 
 /// The result of a cell in one round.
-pub(crate) struct Measured {
+pub(crate) struct CellResult {
     pub(crate) sample: Sample,
     /// Number of responses that should have waited for the database but did not.
     pub(crate) unprojected_responses: u64,
@@ -44,7 +44,7 @@ enum Nodes {
     Ours(Quorum),
 }
 
-impl Running {
+impl RunningCell {
     /// Starts the servers in a new directory under `parent` and connects the clients.
     pub(crate) async fn start(cell: Cell, parent: &Path) -> anyhow::Result<Self> {
         let directory = disk::empty(parent)?;
@@ -99,8 +99,8 @@ impl Running {
     }
 
     /// Kills the servers and returns the result.
-    pub(crate) fn finish(self) -> Measured {
-        Measured {
+    pub(crate) fn finish(self) -> CellResult {
+        CellResult {
             sample: self.load.sample(),
             unprojected_responses: self.unprojected_responses,
             backlog: self.backlog,
@@ -138,7 +138,7 @@ async fn start_ours(
 ) -> anyhow::Result<(Nodes, usize, Load)> {
     let mut urls = Vec::new();
     if let Some(database) = database {
-        for node in 1..=ours::NODES {
+        for node in 1..=dmq::NODES {
             urls.push(database.create_database(&format!("node{node}"))?);
         }
     }
@@ -147,7 +147,7 @@ async fn start_ours(
     let mut quorum = Quorum::start_with(
         directory.join("nodes"),
         urls,
-        ours::LONG_SESSION,
+        dmq::LONG_SESSION,
         &settings.unwrap_or_default(),
     )?;
     let mut servers = quorum.processes();
@@ -167,8 +167,8 @@ async fn our_load(
     node: Endpoint<'_>,
     servers: Vec<u32>,
 ) -> anyhow::Result<Load> {
-    let brokers = ours::register_fake_brokers(node.port, ours::BROKERS).await?;
-    let partitions = ours::create_topic(node.port, TOPIC, PARTITIONS, &brokers).await?;
+    let brokers = dmq::register_fake_brokers(node.port, dmq::BROKERS).await?;
+    let partitions = dmq::create_topic(node.port, TOPIC, PARTITIONS, &brokers).await?;
     // Let the databases catch up first, because responses do not wait for one that is lagging.
     quorum.wait_for_sync().await?;
     let ack = match cell.side {

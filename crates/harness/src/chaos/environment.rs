@@ -30,7 +30,7 @@ pub(super) const CLUSTER: &str = "chaos";
 
 /// The nodes and the resources they run on.
 #[derive(Debug)]
-pub(super) struct Stage {
+pub(super) struct Environment {
     /// Declared first, so that the nodes are dropped before the resources they use.
     pub(super) quorum: Quorum,
     /// ID of the spare node. It has the highest ID and only runs during membership changes.
@@ -41,7 +41,7 @@ pub(super) struct Stage {
     pub(super) databases: Databases,
 }
 
-impl Stage {
+impl Environment {
     /// Builds the environment under `dir` and waits for a controller. Must run inside the
     /// [`super::contain`] namespaces.
     pub(super) async fn build(

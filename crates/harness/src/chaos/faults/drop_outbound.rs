@@ -3,9 +3,9 @@
 use super::{Fault, Rules};
 
 #[derive(Default)]
-pub(super) struct Mute;
+pub(super) struct DropOutbound;
 
-impl Fault for Mute {
+impl Fault for DropOutbound {
     fn rules(&self, nodes: u32, node: u32) -> Rules {
         Rules::dropped(nodes, |from, _| from == node)
     }

@@ -8,7 +8,7 @@ use super::topics::Topics;
 use crate::load::{Endpoint, Meter};
 
 #[derive(Debug)]
-pub(super) struct Scene {
+pub(super) struct Shared {
     pub(super) meter: Arc<Meter>,
     nodes: Mutex<Vec<Endpoint>>,
     topics: Mutex<Topics>,
@@ -17,7 +17,7 @@ pub(super) struct Scene {
     fresh: AtomicU64,
 }
 
-impl Scene {
+impl Shared {
     pub(super) fn new() -> Self {
         Self {
             meter: Arc::default(),
