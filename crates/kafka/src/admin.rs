@@ -22,7 +22,7 @@ mod partitions;
 mod quotas;
 mod reassignments;
 mod resource;
-mod rows;
+mod security_batch;
 #[cfg(test)]
 mod tests;
 

@@ -9,8 +9,8 @@ use crate::auth::Rights;
 use crate::call::{Call, Requires};
 use crate::footprint::{self, Extra};
 use crate::frame::{Body, FrameError, Request, Responder};
+use crate::length_check::{Field, layouts};
 use crate::sasl::Message;
-use crate::shape::{Field, layouts};
 use crate::{admin, brokers, versions};
 
 pub(crate) const API_VERSIONS: i16 = <messages::ApiVersionsRequest as protocol::Request>::KEY;
@@ -352,7 +352,7 @@ impl Api {
             decode,
             header_version: Q::header_version,
             #[cfg(test)]
-            recode: crate::shape::tests::recode::<Q>,
+            recode: crate::length_check::tests::recode::<Q>,
         }
     }
 

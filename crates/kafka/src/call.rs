@@ -9,10 +9,10 @@ use kafka_protocol::protocol::Request;
 use crate::api::FORWARDING;
 use crate::auth::{Access, Client, Notice};
 use crate::context::Context;
+use crate::error_response::Refuse;
 use crate::failure::{Failure, Outcome};
 use crate::frame::Responder;
 use crate::plan::Plan;
-use crate::refusal::Refuse;
 use crate::response::Encoded;
 
 /// What must hold before a node executes a request.

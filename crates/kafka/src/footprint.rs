@@ -8,7 +8,7 @@ use kafka_protocol::ResponseError;
 use crate::api;
 use crate::failure::Failure;
 use crate::frame::{Body, FrameError, HEADER_BYTES, Header, Request};
-use crate::shape::Reader;
+use crate::length_check::Reader;
 
 /// What any request needs.
 const BASE_BYTES: usize = 16 << 10;

@@ -13,8 +13,8 @@ use crate::api::{self, Api};
 use crate::auth::{self, Access};
 use crate::call::Call;
 use crate::failure::Failure;
+use crate::length_check::{Reader, truncated};
 use crate::response::{Encoded, ErrorCode, Response};
-use crate::shape::{Reader, truncated};
 use crate::versions;
 
 /// The size of the length that starts a frame.

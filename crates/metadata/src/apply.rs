@@ -11,7 +11,7 @@ use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
-use crate::kafka::{Span, history};
+use crate::kafka::{Span, lost_offsets};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
@@ -140,7 +140,7 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
         image.absorb(&Change::PutPartition(Arc::new(row)));
     }
     if image.serves_kafka() {
-        let (offset, lost) = history::start_at(image, index);
+        let (offset, lost) = lost_offsets::start_at(image, index);
         if let Some(lost) = &lost {
             image.absorb(lost);
         }

@@ -13,7 +13,7 @@ use crate::changes::Change;
 use crate::command::{Command, Operation};
 use crate::ids::{BrokerId, LogIndex};
 use crate::image::Image;
-use crate::kafka::history::LOST_OFFSETS;
+use crate::kafka::lost_offsets::LOST_OFFSETS;
 use crate::kafka::voters::ID_BASE;
 use crate::kafka::{Acl, Quota, QuotaKey, ScramUser, Voter, voters_of};
 use crate::names::Principal;

@@ -3,12 +3,12 @@
 pub(crate) mod conflicts;
 mod kafka_rules;
 mod kind;
-mod named;
+mod lookup;
 mod syntax;
 mod table;
 
 pub use self::kind::ConfigKind;
-pub(crate) use self::named::Named;
+pub(crate) use self::lookup::Named;
 use self::table::{
     BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, CLUSTER_CONFIGS, GROUP_CONFIGS, KAFKA_TOPIC_CONFIGS,
     OF_LEVEL_1, USER_CONFIGS,

@@ -1,10 +1,10 @@
 //! The metadata image, which holds the complete state at one log index. It uses persistent maps, so
 //! cloning is cheap.
 
-mod absorb;
 mod configs;
 mod counts;
 mod kafka;
+mod update;
 mod usage;
 
 use std::collections::BTreeSet;

@@ -8,13 +8,13 @@
 mod acls;
 pub(crate) mod configs;
 pub(crate) mod features;
-mod fields;
-pub(crate) mod history;
 pub mod import;
+pub(crate) mod lost_offsets;
+mod property_codec;
 mod quotas;
+pub(crate) mod record_offsets;
 mod registration;
 mod scram;
-pub(crate) mod span;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod voters;
@@ -24,11 +24,11 @@ pub use self::acls::{
 };
 pub use self::configs::{config_problems, property_value, topic_configs};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};
-pub use self::fields::NAME_LENGTH_MAX;
+pub use self::property_codec::NAME_LENGTH_MAX;
 pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
+pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit};
 pub use self::registration::{BrokerFeature, Registration};
 pub use self::scram::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, ScramUser};
-pub use self::span::{BATCH_RECORDS, Span, TopicEdit};
 pub use self::voters::{Voter, voters_of};
 
 /// The topic that brokers fetch the metadata log from. No other topic may have this name.

@@ -6,11 +6,11 @@
 //! registration. Both are only proposals: each command carries the broker epoch, and has no effect
 //! if that epoch is stale by the time it is applied.
 
-mod runs;
+mod incarnations;
 
 use std::collections::BTreeMap;
 
-pub use self::runs::Runs;
+pub use self::incarnations::Runs;
 use crate::broker::Broker;
 use crate::command::{BrokerSession, Command, RegisterBroker};
 use crate::ids::{BrokerEpoch, BrokerId, LogIndex};

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use dmq_kafka::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use dmq_kafka::sasl::{Environment, Mechanism, Session, Step};
-use dmq_kafka::{Request, protocol, subject};
+use dmq_kafka::{Request, protocol, x500_name};
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism, ScramUser};
 
 use crate::{Target, Verdict};
@@ -26,7 +26,7 @@ pub(super) const SASL: Target = Target {
 
 pub(super) const SUBJECT: Target = Target {
     name: "certificate_subject",
-    run: |input| match subject::principal(input) {
+    run: |input| match x500_name::principal(input) {
         Some(principal) => Verdict::accepted(&principal),
         None => Verdict::refused(&"malformed subject"),
     },

@@ -22,13 +22,13 @@ use kafka_protocol::messages::{
 };
 
 use self::filter::{Filter, Search};
-use super::rows::{Packing, RECORDS_MAX, Results, too_many};
+use super::security_batch::{Packing, RECORDS_MAX, Results, too_many};
 use super::{invalid_request, status, text};
 use crate::auth::is_subnet;
 use crate::context::Context;
+use crate::error_response::Refuse as _;
 use crate::failure::Failure;
 use crate::plan::Plan;
-use crate::refusal::Refuse as _;
 
 /// The first `metadata.version` at which the host of an ACL can be a subnet.
 const SUBNETS_LEVEL: i16 = 32;

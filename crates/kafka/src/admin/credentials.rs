@@ -15,12 +15,12 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 use ring::{digest, hmac};
 
-use super::rows::{self, Packing, RECORDS_MAX, too_many};
+use super::security_batch::{self, Packing, RECORDS_MAX, too_many};
 use super::status;
 use crate::context::Context;
+use crate::error_response::Refuse as _;
 use crate::failure::Failure;
 use crate::plan::Plan;
-use crate::refusal::Refuse as _;
 use crate::sasl::hmac_algorithm;
 
 const PACKING: Packing<Edit> = Packing {
@@ -62,7 +62,12 @@ pub(crate) fn alter_user_scram_credentials(
     let mut edits = Vec::new();
     let users: Vec<_> = by_user
         .into_iter()
-        .map(|(name, edit)| (name, edit.map(|edit| rows::push(&mut edits, edit))))
+        .map(|(name, edit)| {
+            (
+                name,
+                edit.map(|edit| security_batch::push(&mut edits, edit)),
+            )
+        })
         .collect();
     PACKING.plan(edits, move |results| {
         let results = users.into_iter().map(|(name, item)| {

@@ -8,12 +8,12 @@ use kafka_protocol::messages::alter_client_quotas_request::EntryData;
 use kafka_protocol::messages::alter_client_quotas_response as response;
 use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasResponse};
 
-use super::rows::{self, Packing, RECORDS_MAX, too_many};
+use super::security_batch::{self, Packing, RECORDS_MAX, too_many};
 use super::{distinct, invalid_request, status};
 use crate::context::Context;
+use crate::error_response::{Refuse as _, quota_entity};
 use crate::failure::Failure;
 use crate::plan::Plan;
-use crate::refusal::{Refuse as _, quota_entity};
 
 const PACKING: Packing<QuotaUpdate> = Packing {
     changes_max: QUOTA_ENTITIES_MAX,
@@ -30,7 +30,7 @@ pub(crate) fn alter_client_quotas(
     let (mut alterations, mut items) = (Vec::new(), Vec::new());
     for (entry, unique) in distinct(entries, |entry| parts(entry)) {
         let alteration = unique.and_then(|()| parse(entry));
-        let position = alteration.map(|it| rows::push(&mut alterations, it));
+        let position = alteration.map(|it| security_batch::push(&mut alterations, it));
         items.push((quota_entity(entry), position));
     }
     let records = alterations.iter().map(|it| records(it, context.image));

@@ -8,8 +8,8 @@ use kafka_protocol::protocol::Decodable as _;
 
 use super::Client;
 use crate::failure::Failure;
-use crate::shape::Field::{self, AtMost, Fixed, Struct, Text};
-use crate::shape::Reader;
+use crate::length_check::Field::{self, AtMost, Fixed, Struct, Text};
+use crate::length_check::Reader;
 
 /// A type, a name, and whether the client used a delegation token.
 const PRINCIPAL: Field = AtMost(64, &Struct(&[Text, Text, Fixed(1)]));

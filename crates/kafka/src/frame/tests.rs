@@ -20,7 +20,7 @@ use uuid::Uuid;
 use super::{Body, FrameError, Header, REQUEST_BYTES_MAX, Request, request_length};
 use crate::api::APIS;
 use crate::auth::Access;
-use crate::shape::tests::{every_version, random_body};
+use crate::length_check::tests::{every_version, random_body};
 use crate::{Call, Context, Encoded, Failure, Footprint, Outcome, Quorum, Requires, Response};
 
 const CORRELATION_ID: i32 = 7;

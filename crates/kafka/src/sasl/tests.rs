@@ -21,7 +21,7 @@ use ring::{digest, hmac, pbkdf2};
 use super::{Environment, Mechanism, Session, Step};
 use crate::api::API_VERSIONS;
 use crate::frame::{Body, Request};
-use crate::shape::tests::{every_version, random_body};
+use crate::length_check::tests::{every_version, random_body};
 
 /// The values of the example in RFC 7677.
 const SALT: &str = "W22ZaJ0SNY7soEsUEjb6gQ==";

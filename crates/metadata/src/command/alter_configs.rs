@@ -24,7 +24,7 @@ use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 use crate::scope::Scope;
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::topic::{Topic, TopicRef};
 use crate::wire::{DecodeError, Wire, message, present, wire_choice, wire_list, wire_struct};
 
@@ -126,11 +126,11 @@ impl Body for AlterConfigs {
             (Subtract, "cleanup.policy", "delete"),
             (Set, "ssl.key.password", "secret"),
         ];
-        let (action, name, value) = drawn::one_of(rng, &edits);
+        let (action, name, value) = generators::one_of(rng, &edits);
         let resource = if rng.once_in(3) {
             ConfigResource::Scope(Scope::Broker(None))
         } else {
-            ConfigResource::Topic(drawn::topic(rng))
+            ConfigResource::Topic(generators::topic(rng))
         };
         let edits = vec![fixtures::edit(action, name, value)];
         Some(Self { resource, edits })

@@ -11,7 +11,7 @@ use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
 use crate::reply::Reply;
 #[cfg(test)]
-use crate::tests::{drawn, security};
+use crate::tests::{generators, security};
 use crate::wire::{wire_list, wire_struct};
 
 /// The maximum number of entities in one command.
@@ -117,9 +117,9 @@ impl Body for AlterClientQuotas {
 
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let entity = security::user(drawn::one_of(rng, &["ann", "a|b"]));
-        let name = drawn::one_of(rng, &["producer_byte_rate", "request_percentage"]);
-        let value = drawn::one_of(rng, &[None, Some("100"), Some("0.5")]);
+        let entity = security::user(generators::one_of(rng, &["ann", "a|b"]));
+        let name = generators::one_of(rng, &["producer_byte_rate", "request_percentage"]);
+        let value = generators::one_of(rng, &[None, Some("100"), Some("0.5")]);
         let edits = vec![security::quota_edit(name, value)];
         Some(QuotaUpdate { entity, edits }.into())
     }

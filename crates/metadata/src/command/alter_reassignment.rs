@@ -14,7 +14,7 @@ use crate::reassignment::on_replicas;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::topic::{Topic, TopicRef};
 use crate::wire::wire_struct;
 
@@ -50,9 +50,9 @@ impl Body for AlterReassignment {
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
         Some(Self {
-            topic: drawn::topic(rng),
+            topic: generators::topic(rng),
             partition_id: PartitionId(rng.scaled(2)),
-            target: drawn::brokers(rng),
+            target: generators::brokers(rng),
         })
     }
 }

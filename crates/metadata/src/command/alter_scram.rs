@@ -11,7 +11,7 @@ use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
 use crate::reply::Reply;
 #[cfg(test)]
-use crate::tests::{drawn, security};
+use crate::tests::{generators, security};
 use crate::wire::wire_struct;
 
 /// The maximum number of credentials that one command sets and deletes.
@@ -52,7 +52,7 @@ impl Body for AlterScramCredentials {
 
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let credential = security::credential(drawn::one_of(rng, &["ann", "a|b"]));
+        let credential = security::credential(generators::one_of(rng, &["ann", "a|b"]));
         let mut alter = Self::default();
         if rng.once_in(3) {
             alter.delete.push(credential.user);

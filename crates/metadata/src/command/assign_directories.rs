@@ -11,7 +11,7 @@ use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::{BatchDone, Reply};
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::topic::TopicRef;
 use crate::wire::{wire_list, wire_struct};
 use crate::{directories, election};
@@ -74,9 +74,9 @@ impl Body for AssignDirectories {
             broker_id: BrokerId(rng.scaled(6)),
             epoch: BrokerEpoch(rng.scaled(20).into()),
             assignments: vec![DirectoryAssignment {
-                topic_id: fixtures::topic_id(drawn::one_of(rng, &["a", "b.c"])),
+                topic_id: fixtures::topic_id(generators::one_of(rng, &["a", "b.c"])),
                 partition_id: PartitionId(rng.scaled(2)),
-                directory: DirectoryId::from_u128(drawn::one_of(rng, &[1, 100, 101])),
+                directory: DirectoryId::from_u128(generators::one_of(rng, &[1, 100, 101])),
             }],
         })
     }

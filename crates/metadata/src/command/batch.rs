@@ -7,7 +7,7 @@ use crate::ids::FeatureLevel;
 use crate::rejection::Rejection;
 use crate::reply::{BatchDone, Reply};
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::wire::wire_struct;
 
 /// The maximum length in bytes of an operation's rejection message. The batch's idempotency record
@@ -54,7 +54,7 @@ impl Body for Batch {
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
         Some(Self {
-            operations: drawn::operations(rng),
+            operations: generators::operations(rng),
         })
     }
 }

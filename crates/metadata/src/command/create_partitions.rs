@@ -10,7 +10,7 @@ use crate::ids::{BrokerId, PartitionId};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::{Reply, TopicCreated};
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::topic::{Topic, TopicRef};
 use crate::wire::wire_struct;
 
@@ -48,9 +48,9 @@ impl Body for CreatePartitions {
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
         Some(Self {
-            topic: drawn::topic(rng),
+            topic: generators::topic(rng),
             count: rng.scaled(7),
-            assigned: rng.once_in(3).then(|| vec![drawn::brokers(rng)]),
+            assigned: rng.once_in(3).then(|| vec![generators::brokers(rng)]),
         })
     }
 }

@@ -9,7 +9,7 @@ use crate::config::{MIN_INSYNC_REPLICAS, conflicts};
 use crate::image::Image;
 #[cfg(test)]
 use crate::kafka::tests as fixtures;
-use crate::kafka::{METADATA_TOPIC, Voter, features, history, voters};
+use crate::kafka::{METADATA_TOPIC, Voter, features, lost_offsets, voters};
 use crate::names::TopicName;
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
@@ -57,7 +57,7 @@ impl EnableKafka {
         }
         check_existing_rows(image)?;
         check_ids(image, self.id_base, &self.voters)?;
-        let (offset, lost) = history::start_at(image, context.index);
+        let (offset, lost) = lost_offsets::start_at(image, context.index);
         let base = self.id_base.to_string();
         let mut changes = vec![Change::put(Scope::Kafka, voters::ID_BASE, base)];
         changes.extend(voters::put(image, self.id_base, &self.voters));

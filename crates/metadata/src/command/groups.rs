@@ -14,7 +14,7 @@ use crate::names::{AppId, TopicName};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::wire::wire_struct;
 
 /// The maximum number of groups. The limit exists because fencing or unfencing a broker scans all
@@ -56,7 +56,7 @@ impl Body for FindOrCreateGroup {
 
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let app = AppId::parse(drawn::one_of(rng, &["x", "y"])).ok()?;
+        let app = AppId::parse(generators::one_of(rng, &["x", "y"])).ok()?;
         Some(Self {
             topic: fixtures::topic_name("a"),
             app,

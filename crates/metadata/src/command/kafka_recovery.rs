@@ -4,7 +4,7 @@
 use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
-use crate::kafka::history::LOST_OFFSETS;
+use crate::kafka::lost_offsets::LOST_OFFSETS;
 use crate::rejection::Rejection;
 #[cfg(test)]
 use crate::reply::Reply;

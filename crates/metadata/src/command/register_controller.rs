@@ -48,7 +48,7 @@ impl Body for RegisterController {
 
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let url = crate::tests::drawn::one_of(rng, &["http://a:1", "http://b:2"]);
+        let url = crate::tests::generators::one_of(rng, &["http://a:1", "http://b:2"]);
         let mut command = tests::register(1 + rng.scaled(2), url);
         command.registration.take_if(|_| rng.once_in(3));
         Some(command)

@@ -12,7 +12,7 @@ use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 use crate::scope::Scope;
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::wire::wire_struct;
 
 /// The maximum number of flags that can be enabled, or that a broker can advertise.
@@ -50,7 +50,7 @@ impl Body for SetFlags {
 
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
-        let flags = vec![fixtures::flag(drawn::one_of(rng, &["x", "y"]))];
+        let flags = vec![fixtures::flag(generators::one_of(rng, &["x", "y"]))];
         let (on, off) = if rng.once_in(4) {
             (flags, Vec::new())
         } else {

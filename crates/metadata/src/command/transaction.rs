@@ -11,7 +11,7 @@ use crate::partition::Partition;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::{Reply, TransactionDone};
 #[cfg(test)]
-use crate::tests::{drawn, fixtures};
+use crate::tests::{fixtures, generators};
 use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, message, present, wire_choice, wire_list, wire_struct};
 
@@ -119,14 +119,14 @@ impl Body for Transaction {
     #[cfg(test)]
     fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
         let comparison = Comparison {
-            subject: Subject::CreatedIndex(drawn::topic(rng)),
+            subject: Subject::CreatedIndex(generators::topic(rng)),
             relation: Relation::Equal,
             value: "0".to_owned(),
         };
         Some(Self {
             compare: vec![comparison],
-            then: drawn::operations(rng),
-            otherwise: drawn::operations(rng),
+            then: generators::operations(rng),
+            otherwise: generators::operations(rng),
         })
     }
 }

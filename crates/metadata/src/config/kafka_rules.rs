@@ -2,7 +2,7 @@
 //! supported broker, because a broker parses stored values again at every start.
 
 use super::ConfigKind::{Integer, Replicas, Word};
-use super::named::{Named, without_listener};
+use super::lookup::{Named, without_listener};
 use super::table::THREADS_MAX;
 use super::{ConfigSpec, invalid_name, syntax};
 use crate::rejection::{Rejection, RejectionCode};

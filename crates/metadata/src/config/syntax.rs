@@ -128,7 +128,7 @@ mod tests {
     use dmq_ids::Rng;
 
     use super::{is_client_match, is_duration, is_pattern};
-    use crate::tests::drawn::one_of;
+    use crate::tests::generators::one_of;
 
     #[test]
     fn duration_needs_ordered_unsigned_parts() {

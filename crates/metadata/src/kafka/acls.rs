@@ -6,7 +6,7 @@ use std::fmt;
 use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::fields::{self, NAME_LENGTH_MAX, coded, invalid};
+use super::property_codec::{self, NAME_LENGTH_MAX, coded, invalid};
 use crate::ids::LogIndex;
 use crate::image::Image;
 use crate::property::Property;
@@ -104,7 +104,7 @@ impl Acl {
     /// Returns `INVALID_REQUEST` on field `resourceName`, `principal` or `host`.
     pub fn check(&self) -> Result<(), Rejection> {
         let name = &self.resource_name;
-        fields::check_name("resourceName", name)?;
+        property_codec::check_name("resourceName", name)?;
         if self.resource_type == ResourceType::Cluster && name != CLUSTER_RESOURCE {
             let rule = format!("the cluster resource must be named {CLUSTER_RESOURCE}");
             return Err(invalid("resourceName", name, &rule));
@@ -113,8 +113,8 @@ impl Acl {
             let rule = "must be a type and a name separated by a colon, such as User:alice";
             return Err(invalid("principal", &self.principal, rule));
         }
-        fields::check("principal", &self.principal, NAME_LENGTH_MAX)?;
-        fields::check("host", &self.host, HOST_LENGTH_MAX)
+        property_codec::check("principal", &self.principal, NAME_LENGTH_MAX)?;
+        property_codec::check("host", &self.host, HOST_LENGTH_MAX)
     }
 
     /// Returns the ID of [`Self::to_property`]. For a stored row, use [`acl_id`].
@@ -150,7 +150,7 @@ impl Acl {
             operation,
             permission,
             _index,
-        ] = fields::split(name)?;
+        ] = property_codec::split(name)?;
         Some(Self {
             resource_type: ResourceType::from_name(&kind)?,
             pattern: PatternType::from_name(&pattern)?,
@@ -164,7 +164,7 @@ impl Acl {
 
     /// Returns the property's name up to the index.
     fn prefix(&self) -> String {
-        fields::join(&[
+        property_codec::join(&[
             self.resource_type.as_str(),
             self.pattern.as_str(),
             &self.resource_name,
@@ -215,7 +215,7 @@ impl Image {
         pattern: PatternType,
         name: &str,
     ) -> impl Iterator<Item = Acl> + use<'a> {
-        let prefix = fields::join(&[resource_type.as_str(), pattern.as_str(), name, ""]);
+        let prefix = property_codec::join(&[resource_type.as_str(), pattern.as_str(), name, ""]);
         self.properties_from(&Scope::Acls, &prefix)
             .take_while(move |row| row.name.starts_with(&prefix))
             .filter_map(acl_of)
@@ -223,7 +223,7 @@ impl Image {
 
     /// Whether the resource name of any prefixed ACL starts with `start`.
     pub fn has_acl_prefix(&self, resource_type: ResourceType, start: &str) -> bool {
-        let key = fields::join(&[
+        let key = property_codec::join(&[
             resource_type.as_str(),
             PatternType::Prefixed.as_str(),
             start,

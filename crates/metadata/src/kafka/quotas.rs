@@ -7,7 +7,7 @@
 use core::net::IpAddr;
 use std::fmt;
 
-use super::fields::{self, invalid};
+use super::property_codec::{self, invalid};
 use crate::image::Image;
 use crate::property::Property;
 use crate::rejection::Rejection;
@@ -109,7 +109,7 @@ impl QuotaEntity {
         }
         for (kind, name) in self.parts() {
             if let Some(name) = name.name() {
-                fields::check_name(kind, name)?;
+                property_codec::check_name(kind, name)?;
             }
         }
         // A broker that fails to resolve a host name skips its remaining quota changes.
@@ -140,7 +140,7 @@ impl QuotaKey {
         if *scope != Scope::ClientQuotas {
             return None;
         }
-        let [user, client_id, ip, name] = fields::split(name)?;
+        let [user, client_id, ip, name] = property_codec::split(name)?;
         let entity = QuotaEntity {
             user: EntityName::from_field(&user),
             client_id: EntityName::from_field(&client_id),
@@ -155,7 +155,7 @@ impl QuotaKey {
             .map(|part| part.as_ref().map(EntityName::to_field).unwrap_or_default());
         PropertyKey {
             scope: Scope::ClientQuotas,
-            name: fields::join(&[&user, &client_id, &ip, &self.name]),
+            name: property_codec::join(&[&user, &client_id, &ip, &self.name]),
         }
     }
 }

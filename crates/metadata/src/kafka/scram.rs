@@ -4,7 +4,7 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use super::fields::{self, coded, invalid};
+use super::property_codec::{self, coded, invalid};
 use crate::image::Image;
 use crate::property::Property;
 use crate::rejection::Rejection;
@@ -48,7 +48,7 @@ impl ScramUser {
         if *scope != Scope::ScramCredentials {
             return None;
         }
-        let [name, mechanism] = fields::split(name)?;
+        let [name, mechanism] = property_codec::split(name)?;
         let mechanism = ScramMechanism::from_name(&mechanism)?;
         Some(Self { name, mechanism })
     }
@@ -56,7 +56,7 @@ impl ScramUser {
     pub fn key(&self) -> PropertyKey {
         PropertyKey {
             scope: Scope::ScramCredentials,
-            name: fields::join(&[&self.name, self.mechanism.as_str()]),
+            name: property_codec::join(&[&self.name, self.mechanism.as_str()]),
         }
     }
 
@@ -65,7 +65,7 @@ impl ScramUser {
     /// # Errors
     /// Returns `INVALID_REQUEST` on field `user`.
     pub fn check(&self) -> Result<(), Rejection> {
-        fields::check_name("user", &self.name)
+        property_codec::check_name("user", &self.name)
     }
 }
 
@@ -103,7 +103,7 @@ impl ScramCredential {
 
     pub fn to_property(&self) -> Property {
         let PropertyKey { scope, name } = self.user.key();
-        let value = fields::join(&[
+        let value = property_codec::join(&[
             &self.iterations.to_string(),
             &to_hex(&self.salt),
             &to_hex(&self.stored_key),
@@ -119,7 +119,7 @@ impl ScramCredential {
     }
 
     fn from_value(user: ScramUser, value: &str) -> Option<Self> {
-        let [iterations, salt, stored_key, server_key] = fields::split(value)?;
+        let [iterations, salt, stored_key, server_key] = property_codec::split(value)?;
         Some(Self {
             user,
             salt: from_hex(&salt)?,

@@ -139,11 +139,11 @@ fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
             cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
         }
         for _ in 0..30 {
-            let partition = super::drawn::one_of(&mut rng, &[0, 1, 2]);
+            let partition = super::generators::one_of(&mut rng, &[0, 1, 2]);
             let row = cluster.partition("t", partition);
             if row.reassignment.is_none() {
                 let mut target = vec![1, 2, 3, 4];
-                target.rotate_left(super::drawn::one_of(&mut rng, &[0, 1, 2, 3]));
+                target.rotate_left(super::generators::one_of(&mut rng, &[0, 1, 2, 3]));
                 target.truncate(row.replicas.len() + usize::from(rng.once_in(4)));
                 start(&mut cluster, partition, &target);
             } else if rng.once_in(3) {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use dmq_ids::Rng;
 
-use super::drawn::one_of;
 use super::fixtures::{Cluster, configure};
+use super::generators::one_of;
 use crate::RejectionCode::{InvalidConfig, InvalidRequest};
 use crate::kafka::tests::{records, serving};
 use crate::kafka::{

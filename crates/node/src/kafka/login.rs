@@ -59,7 +59,7 @@ impl Environment for Login<'_> {
 /// Returns the principal of a certificate that the TLS handshake has verified.
 pub(super) fn principal_of(certificate: &CertificateDer<'_>) -> io::Result<String> {
     let parsed = webpki::EndEntityCert::try_from(certificate).ok();
-    let principal = parsed.and_then(|parsed| dmq_kafka::subject::principal(parsed.subject()));
+    let principal = parsed.and_then(|parsed| dmq_kafka::x500_name::principal(parsed.subject()));
     principal.ok_or_else(|| io::Error::other("the client certificate's subject is malformed"))
 }
 

@@ -12,7 +12,7 @@ use super::{acl, client, with_acls};
 use crate::api::{APIS, Api};
 use crate::auth::{ANONYMOUS, Access, Audit, Client, Notice, Policy};
 use crate::frame::tests::{Controller, create_topics, decode, encode, header, unframed};
-use crate::shape::tests::random_body;
+use crate::length_check::tests::random_body;
 use crate::{Body, Context, Failure, Request};
 
 const BROKER: &str = "User:broker";

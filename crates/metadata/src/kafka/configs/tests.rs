@@ -7,8 +7,8 @@ use crate::ConfigAction::{Append, Delete, Set};
 use crate::RejectionCode::{InvalidConfig, InvalidRequest, UnsupportedVersion};
 use crate::config::TOPIC_CONFIGS;
 use crate::kafka::tests::enable;
-use crate::tests::drawn::one_of;
 use crate::tests::fixtures::{Cluster, configure, create, create_topic, edit, set};
+use crate::tests::generators::one_of;
 use crate::{
     Batch, Command, ConfigSpec, CreateTopic, FeatureLevel, Operation, Scope, TopicConfigs,
     Transaction,
