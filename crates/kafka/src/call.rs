@@ -9,7 +9,7 @@ use kafka_protocol::protocol::Request;
 use crate::api::FORWARDING;
 use crate::auth::{Access, Client, Notice};
 use crate::context::Context;
-use crate::error_response::Refuse;
+use crate::error_response::ErrorResponse;
 use crate::failure::{Failure, Outcome};
 use crate::frame::Responder;
 use crate::plan::Plan;
@@ -43,16 +43,20 @@ trait Translate: Debug + Send + Sync {
     fn refuse(&self, responder: Responder, failure: &Failure) -> Encoded;
 }
 
-struct Typed<Q: Request> {
+struct TypedRequest<Q: Request> {
     request: Q,
     handler: Handler<Q>,
 }
 
 impl Call {
-    pub(crate) fn new<Q: Refuse>(responder: Responder, request: Q, handler: Handler<Q>) -> Self {
+    pub(crate) fn new<Q: ErrorResponse>(
+        responder: Responder,
+        request: Q,
+        handler: Handler<Q>,
+    ) -> Self {
         Self {
             responder,
-            request: Box::new(Typed { request, handler }),
+            request: Box::new(TypedRequest { request, handler }),
             forwarded: None,
         }
     }
@@ -132,7 +136,7 @@ fn as_seen_by<'a>(client: Option<&'a Client>, context: &Context<'a>) -> Context<
     Context { access, ..*context }
 }
 
-impl<Q: Refuse> Translate for Typed<Q> {
+impl<Q: ErrorResponse> Translate for TypedRequest<Q> {
     fn plan(&self, responder: Responder, context: &Context<'_>) -> Plan<Encoded> {
         let plan = (self.handler)(self.request.clone(), responder.version(), context);
         let respond = plan.respond;
@@ -149,11 +153,11 @@ impl<Q: Refuse> Translate for Typed<Q> {
     }
 
     fn refuse(&self, responder: Responder, failure: &Failure) -> Encoded {
-        responder.encode(&self.request.refuse(responder.version(), failure))
+        responder.encode(&self.request.error_response(responder.version(), failure))
     }
 }
 
-impl<Q: Refuse> Debug for Typed<Q> {
+impl<Q: ErrorResponse> Debug for TypedRequest<Q> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // The request itself may contain passwords.
         f.write_str(std::any::type_name::<Q>())

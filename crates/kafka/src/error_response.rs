@@ -22,17 +22,17 @@ use kafka_protocol::protocol::Request;
 use crate::failure::Failure;
 use crate::response::ErrorCode;
 
-pub(crate) trait Refuse:
+pub(crate) trait ErrorResponse:
     Request<Response: ErrorCode> + Clone + Debug + Send + Sync + 'static
 {
-    fn refuse(&self, version: i16, failure: &Failure) -> Self::Response;
+    fn error_response(&self, version: i16, failure: &Failure) -> Self::Response;
 }
 
 /// For responses with a top-level error code and, optionally, a message.
 macro_rules! at_top_level {
     ($($request:ident $(: $with_message:ident)?,)*) => {$(
-        impl Refuse for messages::$request {
-            fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+        impl ErrorResponse for messages::$request {
+            fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
                 <Self::Response as Default>::default()
                     .with_error_code(failure.code())
                     $(.$with_message(Some(failure.text())))?
@@ -59,8 +59,8 @@ at_top_level! {
 /// For responses with one result per config resource.
 macro_rules! per_resource {
     ($request:ident, $result:ty, $with_results:ident) => {
-        impl Refuse for messages::$request {
-            fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+        impl ErrorResponse for messages::$request {
+            fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
                 let results = self.resources.iter().map(|resource| {
                     <$result>::default()
                         .with_resource_type(resource.resource_type)
@@ -86,8 +86,8 @@ per_resource!(
     with_responses
 );
 
-impl Refuse for messages::CreateTopicsRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::CreateTopicsRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let topics = self.topics.iter().map(|topic| {
             CreatableTopicResult::default()
                 .with_name(topic.name.clone())
@@ -98,8 +98,8 @@ impl Refuse for messages::CreateTopicsRequest {
     }
 }
 
-impl Refuse for messages::DeleteTopicsRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::DeleteTopicsRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let result = |name| {
             DeletableTopicResult::default()
                 .with_name(name)
@@ -113,8 +113,8 @@ impl Refuse for messages::DeleteTopicsRequest {
     }
 }
 
-impl Refuse for messages::CreatePartitionsRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::CreatePartitionsRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let results = self.topics.iter().map(|topic| {
             CreatePartitionsTopicResult::default()
                 .with_name(topic.name.clone())
@@ -125,8 +125,8 @@ impl Refuse for messages::CreatePartitionsRequest {
     }
 }
 
-impl Refuse for messages::ElectLeadersRequest {
-    fn refuse(&self, version: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::ElectLeadersRequest {
+    fn error_response(&self, version: i16, failure: &Failure) -> Self::Response {
         let partition = |id: &i32| {
             PartitionResult::default()
                 .with_partition_id(*id)
@@ -145,8 +145,8 @@ impl Refuse for messages::ElectLeadersRequest {
     }
 }
 
-impl Refuse for messages::CreateAclsRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::CreateAclsRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let result = AclCreationResult::default()
             .with_error_code(failure.code())
             .with_error_message(Some(failure.text()));
@@ -154,8 +154,8 @@ impl Refuse for messages::CreateAclsRequest {
     }
 }
 
-impl Refuse for messages::DeleteAclsRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::DeleteAclsRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let result = DeleteAclsFilterResult::default()
             .with_error_code(failure.code())
             .with_error_message(Some(failure.text()));
@@ -164,8 +164,8 @@ impl Refuse for messages::DeleteAclsRequest {
     }
 }
 
-impl Refuse for messages::AlterUserScramCredentialsRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::AlterUserScramCredentialsRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let deleted = self.deletions.iter().map(|item| &item.name);
         let upserted = self.upsertions.iter().map(|item| &item.name);
         let users: BTreeSet<_> = deleted.chain(upserted).collect();
@@ -179,8 +179,8 @@ impl Refuse for messages::AlterUserScramCredentialsRequest {
     }
 }
 
-impl Refuse for messages::AlterClientQuotasRequest {
-    fn refuse(&self, _: i16, failure: &Failure) -> Self::Response {
+impl ErrorResponse for messages::AlterClientQuotasRequest {
+    fn error_response(&self, _: i16, failure: &Failure) -> Self::Response {
         let entries = self.entries.iter().map(|entry| {
             alter_client_quotas_response::EntryData::default()
                 .with_entity(quota_entity(entry))

@@ -137,12 +137,12 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
     };
     let rows: Vec<Partition> = image.partitions().map(raised).collect();
     for row in rows {
-        image.absorb(&Change::PutPartition(Arc::new(row)));
+        image.update(&Change::PutPartition(Arc::new(row)));
     }
     if image.serves_kafka() {
         let (offset, lost) = lost_offsets::start_at(image, index);
         if let Some(lost) = &lost {
-            image.absorb(lost);
+            image.update(lost);
         }
         image.set_kafka_offset(offset);
     }
@@ -170,7 +170,7 @@ fn check_known(index: LogIndex, envelope: &Envelope) -> Result<(), ApplyError> {
 fn execute(image: &mut Image, envelope: &Envelope, rows: &mut Vec<Change>) -> Outcome {
     let decision = decide(image, image.index(), envelope)?;
     for change in &decision.changes {
-        image.absorb(change);
+        image.update(change);
     }
     rows.extend(decision.changes);
     if let Some(level) = decision.feature_level {

@@ -8,7 +8,7 @@ mod syntax;
 mod table;
 
 pub use self::kind::ConfigKind;
-pub(crate) use self::lookup::Named;
+pub(crate) use self::lookup::NamedConfig;
 use self::table::{
     BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, CLUSTER_CONFIGS, GROUP_CONFIGS, KAFKA_TOPIC_CONFIGS,
     OF_LEVEL_1, USER_CONFIGS,
@@ -87,20 +87,20 @@ impl ConfigSpec {
     /// Returns `INVALID_CONFIG` on field `configs` if the config is unknown or cannot be set in
     /// this scope.
     pub fn find(scope: Option<&Scope>, name: &str) -> Result<Self, Rejection> {
-        Named::find(scope, name).map(|config| config.spec)
+        NamedConfig::find(scope, name).map(|config| config.spec)
     }
 
     /// Whether `name` is a config of this kind of resource. `None` selects topics.
     pub fn is_known(scope: Option<&Scope>, name: &str) -> bool {
         match scope {
             None => Self::of_topic(name).is_some(),
-            Some(scope) => Named::in_scope(scope, name).is_some(),
+            Some(scope) => NamedConfig::in_scope(scope, name).is_some(),
         }
     }
 
     /// Whether only the controller uses the config `name` of `scope`, so that no broker gets it.
     pub fn is_controller_only(scope: &Scope, name: &str) -> bool {
-        Named::in_scope(scope, name).is_some_and(|config| config.is_controller_only())
+        NamedConfig::in_scope(scope, name).is_some_and(|config| config.is_controller_only())
     }
 
     /// Whether the value must be redacted.
@@ -141,7 +141,8 @@ impl ConfigSpec {
 
 /// Whether the value of the broker config `name` must be redacted.
 pub(crate) fn is_sensitive(name: &str) -> bool {
-    Named::in_scope(&Scope::Broker(None), name).is_none_or(|config| config.spec.is_sensitive())
+    NamedConfig::in_scope(&Scope::Broker(None), name)
+        .is_none_or(|config| config.spec.is_sensitive())
 }
 
 /// Whether the value of the config `name` must be redacted when its resource is not known.
@@ -231,13 +232,14 @@ impl TopicConfigs {
     /// Returns `INVALID_CONFIG` for the first that does not.
     pub fn check_without_kafka(&self) -> Result<(), Rejection> {
         self.iter()
-            .try_for_each(|(name, _)| Named::find(None, name)?.check_without_kafka(None))
+            .try_for_each(|(name, _)| NamedConfig::find(None, name)?.check_without_kafka(None))
     }
 
     /// Checks that Kafka brokers accept all of these values.
     pub(crate) fn check_for_kafka(&self) -> Result<(), Rejection> {
-        self.iter()
-            .try_for_each(|(name, value)| Named::find(None, name)?.check_for_kafka(None, value))
+        self.iter().try_for_each(|(name, value)| {
+            NamedConfig::find(None, name)?.check_for_kafka(None, value)
+        })
     }
 
     /// Sets an already validated value, or removes the override if `value` is `None`.

@@ -19,11 +19,11 @@ const ID_BYTES: usize = 16;
 ///
 /// It adds a single pointer to the row, and versions of the row share the list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Directories(Option<Arc<Encoded>>);
+pub struct Directories(Option<Arc<DirectoryBytes>>);
 
 /// The directory IDs in big-endian form, with zero for an unassigned replica. Never empty.
 #[derive(Debug, PartialEq, Eq)]
-struct Encoded(Box<[[u8; ID_BYTES]]>);
+struct DirectoryBytes(Box<[[u8; ID_BYTES]]>);
 
 impl Directories {
     /// Iterates over the directories. `None` stands for an unassigned replica.
@@ -69,7 +69,7 @@ impl FromIterator<Option<DirectoryId>> for Directories {
             id.to_be_bytes()
         };
         let ids: Box<[[u8; ID_BYTES]]> = directories.into_iter().map(encode).collect();
-        Self((!ids.is_empty()).then(|| Arc::new(Encoded(ids))))
+        Self((!ids.is_empty()).then(|| Arc::new(DirectoryBytes(ids))))
     }
 }
 

@@ -10,7 +10,7 @@ mod incarnations;
 
 use std::collections::BTreeMap;
 
-pub use self::incarnations::Runs;
+pub use self::incarnations::Incarnations;
 use crate::broker::Broker;
 use crate::command::{BrokerSession, Command, RegisterBroker};
 use crate::ids::{BrokerEpoch, BrokerId, LogIndex};
@@ -161,7 +161,7 @@ impl Sessions {
     pub fn blocking_epoch(
         &self,
         now: u64,
-        runs: &Runs,
+        runs: &Incarnations,
         register: &RegisterBroker,
     ) -> Option<BrokerEpoch> {
         let last_seen = self.last_seen.get(&register.broker_id)?;

@@ -26,7 +26,7 @@ use super::security_batch::{Packing, RECORDS_MAX, Results, too_many};
 use super::{invalid_request, status, text};
 use crate::auth::is_subnet;
 use crate::context::Context;
-use crate::error_response::Refuse as _;
+use crate::error_response::ErrorResponse as _;
 use crate::failure::Failure;
 use crate::plan::Plan;
 
@@ -58,15 +58,15 @@ const DELETIONS: Packing<Acl> = Packing {
 
 /// The ACLs that a request changes, without duplicates.
 #[derive(Default)]
-struct Distinct {
+struct DistinctAcls {
     acls: Vec<Acl>,
     positions: BTreeMap<Acl, usize>,
 }
 
-/// The ACLs that a filter selects, each with its position in [`Distinct`].
+/// The ACLs that a filter selects, each with its position in [`DistinctAcls`].
 type Matches = Result<Vec<(Acl, usize)>, Failure>;
 
-impl Distinct {
+impl DistinctAcls {
     fn position(&mut self, acl: &Acl) -> usize {
         *self.positions.entry(acl.clone()).or_insert_with(|| {
             self.acls.push(acl.clone());
@@ -81,16 +81,16 @@ pub(crate) fn create_acls(
     context: &Context<'_>,
 ) -> Plan<CreateAclsResponse> {
     if let Err(failure) = require_authorizer(context) {
-        return Plan::ready(request.refuse(version, &failure));
+        return Plan::ready(request.error_response(version, &failure));
     }
-    let (image, mut distinct) = (context.image, Distinct::default());
+    let (image, mut distinct) = (context.image, DistinctAcls::default());
     let creations = request.creations.iter();
     let items: Vec<_> = creations
         .map(|creation| parse(creation, image).map(|acl| distinct.position(&acl)))
         .collect();
     let is_new = |acl: &&Acl| image.acl_row(acl).is_none();
     if distinct.acls.iter().filter(is_new).count() > RECORDS_MAX {
-        return Plan::ready(request.refuse(version, &too_many("ACLs")));
+        return Plan::ready(request.error_response(version, &too_many("ACLs")));
     }
     CREATIONS.plan(distinct.acls, move |results| {
         let results = items.into_iter().map(|item| {
@@ -112,13 +112,13 @@ pub(crate) fn delete_acls(
     let resolved = require_authorizer(context).and_then(|()| resolve(&request, context.image));
     match resolved {
         Ok((acls, _)) if context.access.is_opened_by_deleting(&acls) => {
-            Plan::ready(request.refuse(version, &last_acl()))
+            Plan::ready(request.error_response(version, &last_acl()))
         }
         Ok((acls, filters)) => DELETIONS.plan(acls, move |results| {
             let filters = filters.into_iter().map(|matches| deleted(matches, results));
             DeleteAclsResponse::default().with_filter_results(filters.collect())
         }),
-        Err(failure) => Plan::ready(request.refuse(version, &failure)),
+        Err(failure) => Plan::ready(request.error_response(version, &failure)),
     }
 }
 
@@ -137,7 +137,7 @@ pub(crate) fn describe_acls(
         .with_permission_type(request.permission_type);
     let filter = match require_authorizer(context).and_then(|()| Filter::parse(&filter)) {
         Ok(filter) => filter,
-        Err(failure) => return Plan::ready(request.refuse(version, &failure)),
+        Err(failure) => return Plan::ready(request.error_response(version, &failure)),
     };
     let mut resources = BTreeMap::<_, Vec<_>>::new();
     for acl in Search::new(context.image).find(&filter) {
@@ -227,7 +227,7 @@ fn resolve(
     request: &DeleteAclsRequest,
     image: &Image,
 ) -> Result<(Vec<Acl>, Vec<Matches>), Failure> {
-    let (mut search, mut distinct) = (Search::new(image), Distinct::default());
+    let (mut search, mut distinct) = (Search::new(image), DistinctAcls::default());
     let (mut filters, mut matched) = (Vec::new(), 0);
     for filter in &request.filters {
         filters.push(Filter::parse(filter).map(|filter| {

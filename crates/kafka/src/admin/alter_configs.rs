@@ -34,7 +34,7 @@ type Edits = BTreeMap<StrBytes, (i8, Option<StrBytes>)>;
 
 /// What happens to the configs that a request does not mention.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Others {
+enum OtherConfigs {
     Keep,
     Delete,
 }
@@ -88,7 +88,7 @@ fn incremental(
         let edits = configs.map(|config| (config.name, (config.config_operation, config.value)));
         ((given.resource_type, given.resource_name), edits.collect())
     });
-    let plan = plan(context, resources.collect(), Others::Keep, route);
+    let plan = plan(context, resources.collect(), OtherConfigs::Keep, route);
     plan.with_validate_only(request.validate_only)
         .map(|outcomes| {
             let results = outcomes.into_iter().map(|((kind, name), outcome)| {
@@ -113,7 +113,7 @@ fn replacing(
         let edits = configs.map(|config| (config.name, (SET, config.value)));
         ((given.resource_type, given.resource_name), edits.collect())
     });
-    let plan = plan(context, resources.collect(), Others::Delete, route);
+    let plan = plan(context, resources.collect(), OtherConfigs::Delete, route);
     plan.with_validate_only(request.validate_only)
         .map(|outcomes| {
             let results = outcomes.into_iter().map(|((kind, name), outcome)| {
@@ -131,7 +131,7 @@ fn replacing(
 fn plan(
     context: &Context<'_>,
     resources: Vec<(Key, Edits)>,
-    others: Others,
+    others: OtherConfigs,
     route: Route,
 ) -> Plan<Vec<(Key, Outcome)>> {
     let mut items = Vec::new();
@@ -146,7 +146,7 @@ fn operation(
     context: &Context<'_>,
     (kind, name): &Key,
     mut edits: Edits,
-    others: Others,
+    others: OtherConfigs,
     route: Route,
 ) -> Result<Operation, Failure> {
     if ![TOPIC, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP].contains(kind) {
@@ -156,12 +156,14 @@ fn operation(
     let (image, access) = (context.image, &context.access);
     match (*kind, others) {
         // Loggers are rejected below. Kafka checks this right first, in incremental requests only.
-        (BROKER_LOGGER, Others::Keep) => access.require_cluster(AclOperation::ClusterAction)?,
-        (BROKER_LOGGER, Others::Delete) => {}
+        (BROKER_LOGGER, OtherConfigs::Keep) => {
+            access.require_cluster(AclOperation::ClusterAction)?
+        }
+        (BROKER_LOGGER, OtherConfigs::Delete) => {}
         _ => resource::authorize(access, AclOperation::AlterConfigs, *kind, name)?,
     }
     let resource = resource::parse(*kind, name)?;
-    if others == Others::Delete {
+    if others == OtherConfigs::Delete {
         for name in replaced_names(image, &resource) {
             edits.entry(name).or_insert((DELETE, None));
         }

@@ -18,7 +18,7 @@ use ring::{digest, hmac};
 use super::security_batch::{self, Packing, RECORDS_MAX, too_many};
 use super::status;
 use crate::context::Context;
-use crate::error_response::Refuse as _;
+use crate::error_response::ErrorResponse as _;
 use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::sasl::hmac_algorithm;
@@ -43,7 +43,7 @@ pub(crate) fn alter_user_scram_credentials(
     context: &Context<'_>,
 ) -> Plan<AlterUserScramCredentialsResponse> {
     if request.deletions.len() + request.upsertions.len() > RECORDS_MAX {
-        return Plan::ready(request.refuse(version, &too_many("credentials")));
+        return Plan::ready(request.error_response(version, &too_many("credentials")));
     }
     let (deletions, upsertions) = (request.deletions.iter(), request.upsertions.iter());
     let deletions = deletions.map(|item| (&item.name, deletion(item, context.image)));

@@ -11,7 +11,7 @@ use kafka_protocol::messages::{AlterClientQuotasRequest, AlterClientQuotasRespon
 use super::security_batch::{self, Packing, RECORDS_MAX, too_many};
 use super::{distinct, invalid_request, status};
 use crate::context::Context;
-use crate::error_response::{Refuse as _, quota_entity};
+use crate::error_response::{ErrorResponse as _, quota_entity};
 use crate::failure::Failure;
 use crate::plan::Plan;
 
@@ -35,7 +35,7 @@ pub(crate) fn alter_client_quotas(
     }
     let records = alterations.iter().map(|it| records(it, context.image));
     if records.sum::<usize>() > RECORDS_MAX {
-        return Plan::ready(request.refuse(version, &too_many("quotas")));
+        return Plan::ready(request.error_response(version, &too_many("quotas")));
     }
     let plan = PACKING.plan(alterations, move |results| {
         let entries = items.into_iter().map(|(entity, item)| {

@@ -17,7 +17,7 @@ mod state;
 mod tests;
 
 pub use self::batches::{Position, ReadError, Scan};
-pub use self::convert::{Imported, Options};
+pub use self::convert::{ImportedCluster, Options};
 pub use self::files::{Files, MetaProperties};
 pub use self::problems::Problems;
 pub use self::replay::Replay;

@@ -36,7 +36,7 @@ struct Node {
 }
 
 /// The error code and the reason with which a connection was closed.
-type Closed = (i16, String);
+type CloseReason = (i16, String);
 
 impl Node {
     fn new(name: &str, mechanism: ScramMechanism, iterations: u32) -> Self {
@@ -188,7 +188,7 @@ impl<'a> Client<'a> {
         response.error_code
     }
 
-    fn token(&mut self, token: impl AsRef<[u8]>) -> Result<String, Closed> {
+    fn token(&mut self, token: impl AsRef<[u8]>) -> Result<String, CloseReason> {
         let bytes = token.as_ref().to_vec().into();
         let request = SaslAuthenticateRequest::default().with_auth_bytes(bytes);
         match self.send(&request) {
@@ -206,7 +206,7 @@ impl<'a> Client<'a> {
 }
 
 /// Runs a SCRAM exchange that starts with `first`, and returns the principal.
-fn scram(node: &Node, first: &str, password: &str) -> Result<String, Closed> {
+fn scram(node: &Node, first: &str, password: &str) -> Result<String, CloseReason> {
     let mechanism = node.credential.user.mechanism;
     let mut client = Client::using(node, Mechanism::Scram(mechanism));
     let challenge = client.token(first)?;
@@ -217,7 +217,7 @@ fn scram(node: &Node, first: &str, password: &str) -> Result<String, Closed> {
     Ok(client.session.principal().to_owned())
 }
 
-fn plain(node: &Node, token: &str) -> Result<String, Closed> {
+fn plain(node: &Node, token: &str) -> Result<String, CloseReason> {
     let mut client = Client::using(node, Mechanism::Plain);
     client.token(token)?;
     assert!(client.is_served());
@@ -225,7 +225,7 @@ fn plain(node: &Node, token: &str) -> Result<String, Closed> {
 }
 
 #[track_caller]
-fn assert_fails(result: Result<String, Closed>, cause: &str) {
+fn assert_fails(result: Result<String, CloseReason>, cause: &str) {
     let (code, reason) = result.unwrap_err();
     assert_eq!(code, SaslAuthenticationFailed.code());
     assert!(reason.contains(cause), "{reason}");

@@ -61,7 +61,7 @@ pub(super) fn execute_once(
         outcome: outcome.clone(),
     };
     let change = Change::PutDedup(Arc::new(entry));
-    image.absorb(&change);
+    image.update(&change);
     rows.push(change);
     (outcome, None)
 }
@@ -75,7 +75,7 @@ pub(super) fn remove_expired(image: &mut Image) -> Vec<Change> {
     let delete = |entry: &Arc<DedupEntry>| Change::DeleteDedup(entry.key.clone());
     let changes: Vec<Change> = expired.take(EXPIRED_PER_ENTRY_MAX).map(delete).collect();
     for change in &changes {
-        image.absorb(change);
+        image.update(change);
     }
     changes
 }

@@ -11,7 +11,7 @@ use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
 use crate::changes::Change;
 use crate::config::{
-    ConfigSpec, MIN_INSYNC_REPLICAS, Named, UNCLEAN_LEADER_ELECTION, conflicts, invalid_name,
+    ConfigSpec, MIN_INSYNC_REPLICAS, NamedConfig, UNCLEAN_LEADER_ELECTION, conflicts, invalid_name,
     may_be_sensitive,
 };
 use crate::dedup::Fingerprint;
@@ -77,8 +77,9 @@ impl Body for AlterConfigs {
             scope,
             None | Some(Scope::Broker(_) | Scope::User(_) | Scope::Controller(_) | Scope::Flags)
         );
-        let needs_kafka =
-            |edit: &ConfigEdit| Named::find(scope, &edit.name).is_ok_and(|found| found.needs_kafka);
+        let needs_kafka = |edit: &ConfigEdit| {
+            NamedConfig::find(scope, &edit.name).is_ok_and(|found| found.needs_kafka)
+        };
         if is_common_scope && !self.edits.iter().any(needs_kafka) {
             FeatureLevel::ZERO
         } else {
@@ -160,7 +161,7 @@ impl AlterConfigs {
         let scope = self.resource.scope();
         self.edits
             .iter()
-            .try_for_each(|edit| Named::find(scope, &edit.name)?.check_without_kafka(scope))
+            .try_for_each(|edit| NamedConfig::find(scope, &edit.name)?.check_without_kafka(scope))
     }
 
     /// Checks a request that no Kafka broker has validated. Deletions are always allowed, so that a
@@ -173,7 +174,7 @@ impl AlterConfigs {
             return Ok(());
         };
         for edit in &self.edits {
-            let config = Named::find(Some(scope), &edit.name)?;
+            let config = NamedConfig::find(Some(scope), &edit.name)?;
             if edit.action != ConfigAction::Delete && config.needs_broker_validation() {
                 let rule = "only a broker can check that it would still start with this config; \
                             set it with kafka-configs.sh --bootstrap-server";
@@ -214,7 +215,7 @@ impl AlterConfigs {
 
     /// Returns the canonical name of the config that an edit changes.
     fn setting_of<'a>(&self, edit: &'a ConfigEdit) -> Option<&'a str> {
-        let config = Named::find(self.resource.scope(), &edit.name);
+        let config = NamedConfig::find(self.resource.scope(), &edit.name);
         config.ok().map(|config| config.name)
     }
 
@@ -274,8 +275,8 @@ impl AlterConfigs {
     ) -> Result<(Vec<&str>, Vec<Change>), Rejection> {
         let (mut changed, mut changes) = (Vec::new(), Vec::new());
         for edit in &self.edits {
-            let config = Named::find(Some(scope), &edit.name)?;
-            let Named { name, spec, .. } = config;
+            let config = NamedConfig::find(Some(scope), &edit.name)?;
+            let NamedConfig { name, spec, .. } = config;
             let effective = image.layers(scope, name, spec).next();
             let value = edit.result(spec, effective.map(|(_, value)| value))?;
             if image.serves_kafka() {
@@ -352,7 +353,7 @@ fn under_new_min_isr(
 fn with_changes(image: &Image, changes: &[Change]) -> Image {
     let mut after = image.clone();
     for change in changes {
-        after.absorb(change);
+        after.update(change);
     }
     after
 }

@@ -141,7 +141,7 @@ impl<'a> Sequence<'a> {
             return Ok(Err(rejection));
         }
         for change in &decision.changes {
-            self.image.absorb(change);
+            self.image.update(change);
         }
         for change in decision.changes {
             self.keep(change);

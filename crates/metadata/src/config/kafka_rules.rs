@@ -2,7 +2,7 @@
 //! supported broker, because a broker parses stored values again at every start.
 
 use super::ConfigKind::{Integer, Replicas, Word};
-use super::lookup::{Named, without_listener};
+use super::lookup::{NamedConfig, without_listener};
 use super::table::THREADS_MAX;
 use super::{ConfigSpec, invalid_name, syntax};
 use crate::rejection::{Rejection, RejectionCode};
@@ -113,7 +113,7 @@ impl ConfigSpec {
     }
 }
 
-impl Named<'_> {
+impl NamedConfig<'_> {
     /// Checks that brokers accept the canonical `value` for this config in `scope`.
     pub(crate) fn check_for_kafka(
         &self,

@@ -14,7 +14,7 @@ use crate::scope::Scope;
 
 /// A config and the name under which it is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Named<'a> {
+pub(crate) struct NamedConfig<'a> {
     /// Differs from `spec.name` for an open-ended broker config.
     pub(crate) name: &'a str,
     pub(crate) spec: ConfigSpec,
@@ -22,7 +22,7 @@ pub(crate) struct Named<'a> {
     pub(crate) needs_kafka: bool,
 }
 
-impl<'a> Named<'a> {
+impl<'a> NamedConfig<'a> {
     /// Looks up a config in `scope`, or a topic config if `scope` is `None`.
     pub(crate) fn find(scope: Option<&Scope>, name: &'a str) -> Result<Self, Rejection> {
         let Some(scope) = scope else {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Image;
 use crate::config::{
-    ConfigSpec, DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, NUM_PARTITIONS, Named,
+    ConfigSpec, DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, NUM_PARTITIONS, NamedConfig,
     TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
 };
 use crate::controller::{ControllerRegistration, FIELDS};
@@ -160,7 +160,7 @@ impl Image {
         if matches!(scope, Scope::Broker(_)) {
             let defaults = self.configs_in(&Scope::Broker(None));
             for row in self.configs_in(scope).chain(defaults) {
-                if let Some(config) = Named::in_scope(scope, &row.name) {
+                if let Some(config) = NamedConfig::in_scope(scope, &row.name) {
                     specs.entry(config.name).or_insert(config.spec);
                 }
             }

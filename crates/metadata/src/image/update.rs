@@ -40,7 +40,7 @@ impl Image {
     }
 
     /// Applies one change to the image.
-    pub(crate) fn absorb(&mut self, change: &Change) {
+    pub(crate) fn update(&mut self, change: &Change) {
         match change {
             Change::PutTopic(topic) => self.put_topic(topic),
             Change::DeleteTopic(id) => self.delete_topic(*id),

@@ -4,7 +4,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::config::Named;
+use crate::config::NamedConfig;
 use crate::image::Image;
 use crate::property::Property;
 use crate::rejection::Rejection;
@@ -65,8 +65,8 @@ fn validated<'a>(
     scope: Option<&Scope>,
     name: &'a str,
     value: &str,
-) -> Result<Named<'a>, Rejection> {
-    let config = Named::find(scope, name)?;
+) -> Result<NamedConfig<'a>, Rejection> {
+    let config = NamedConfig::find(scope, name)?;
     config.check_for_kafka(scope, value).map(|()| config)
 }
 

@@ -12,7 +12,7 @@ use std::fmt::Display;
 use super::features::{self, FEATURES, INITIAL_LEVELS, KRAFT_VERSION};
 use super::{Acl, Quota, ScramCredential, Voter, voters};
 use crate::changes::Change;
-use crate::config::{MIN_INSYNC_REPLICAS, Named, invalid_name};
+use crate::config::{MIN_INSYNC_REPLICAS, NamedConfig, invalid_name};
 use crate::ids::{
     BrokerEpoch, DirectoryId, FeatureLevel, LogIndex, NodeId, RequestId, Term, WallTime,
 };
@@ -94,7 +94,7 @@ impl Builder {
         });
         let levels = required.map(|(name, level)| features::put(name, level));
         for change in levels.chain([base]).chain(voters) {
-            image.absorb(&change);
+            image.update(&change);
         }
         Ok(Self {
             image,
@@ -118,7 +118,7 @@ impl Builder {
             }
             Some(_) if name == KRAFT_VERSION => return Ok(()),
             Some(_) => {
-                self.image.absorb(&features::put(name, level));
+                self.image.update(&features::put(name, level));
                 return Ok(());
             }
         };
@@ -169,7 +169,7 @@ impl Builder {
                 shutdown_index: is_stopping.then_some(self.index),
                 ..Broker::clone(&row)
             };
-            self.image.absorb(&Change::PutBroker(row.into()));
+            self.image.update(&Change::PutBroker(row.into()));
         }
         Ok(())
     }
@@ -206,7 +206,7 @@ impl Builder {
     }
 
     fn put(&mut self, property: Property) {
-        self.image.absorb(&Change::PutProperty(property.into()));
+        self.image.update(&Change::PutProperty(property.into()));
     }
 
     fn run(&mut self, command: Command) -> Outcome {
@@ -234,7 +234,7 @@ impl Builder {
 /// # Errors
 /// Returns `INVALID_CONFIG`, without the value if that is sensitive.
 pub fn check_config(scope: Option<&Scope>, name: &str, value: &str) -> Result<(), Rejection> {
-    let config = Named::find(scope, name)?;
+    let config = NamedConfig::find(scope, name)?;
     if config.name != name {
         let rule = format!("Kafka ignores it, but here it would set {}", config.name);
         return Err(invalid_name(name, &rule));

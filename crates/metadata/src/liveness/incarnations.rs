@@ -11,7 +11,7 @@ use crate::image::Brokers;
 
 /// The current instance of every registered broker.
 #[derive(Clone, Debug, Default)]
-pub struct Runs(BTreeMap<BrokerId, Run>);
+pub struct Incarnations(BTreeMap<BrokerId, Run>);
 
 #[derive(Clone, Debug)]
 struct Run {
@@ -21,7 +21,7 @@ struct Run {
     predecessor: Option<Arc<Broker>>,
 }
 
-impl Runs {
+impl Incarnations {
     /// Creates a tracker for the given brokers, with no history.
     pub fn new(brokers: &Brokers) -> Self {
         let mut runs = Self::default();

@@ -31,12 +31,12 @@ pub struct Reader {
     /// The number of the next record.
     number: u64,
     /// `None` until the header has been read.
-    loading: Option<Loading>,
+    loading: Option<PartialImage>,
 }
 
 /// A partially loaded image.
 #[derive(Debug)]
-struct Loading {
+struct PartialImage {
     image: Image,
     level: FeatureLevel,
     expected: StateHash,
@@ -153,7 +153,7 @@ impl Reader {
             .and_then(|record: message::Record| known("a record", record.kind))
             .map_err(|error| self.with_location(error.into()))?;
         let taken = match (&mut self.loading, kind) {
-            (None, Kind::Header(header)) => Loading::begin(header).map(|loading| {
+            (None, Kind::Header(header)) => PartialImage::begin(header).map(|loading| {
                 self.loading = Some(loading);
             }),
             (None, _) => out_of_order("the first record is not a header"),
@@ -179,7 +179,7 @@ impl Reader {
     }
 }
 
-impl Loading {
+impl PartialImage {
     fn begin(header: message::SnapshotHeader) -> Result<Self, RecordError> {
         check_format("a snapshot", header.format)?;
         let level = FeatureLevel::from_message(header.feature_level)?;
@@ -235,7 +235,7 @@ impl Loading {
             }
         };
         self.check_order(position)?;
-        self.image.absorb(&change);
+        self.image.update(&change);
         Ok(())
     }
 

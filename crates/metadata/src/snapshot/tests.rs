@@ -177,7 +177,7 @@ fn partitions_must_match_their_topics() {
     let cluster = cluster();
     let assert_rejected = |change: Change| {
         let mut image = cluster.image.clone();
-        image.absorb(&change);
+        image.update(&change);
         let error = read(&[&content(&image)]).unwrap_err();
         assert!(matches!(error, SnapshotError::Order { .. }), "{error}");
     };
@@ -207,11 +207,11 @@ fn extra_partition_does_not_mask_a_missing_one() {
         partition_id: PartitionId(3),
         ..Partition::clone(&cluster.partition("a.b", 2))
     };
-    image.absorb(&Change::DeletePartitions(topic.id));
+    image.update(&Change::DeletePartitions(topic.id));
     for id in [0, 1] {
-        image.absorb(&Change::PutPartition(cluster.partition("a.b", id)));
+        image.update(&Change::PutPartition(cluster.partition("a.b", id)));
     }
-    image.absorb(&Change::PutPartition(Arc::new(row)));
+    image.update(&Change::PutPartition(Arc::new(row)));
     let error = read(&[&content(&image)]).unwrap_err();
     assert!(error.to_string().contains("is out of range"), "{error}");
 }

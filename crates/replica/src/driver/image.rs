@@ -1,6 +1,6 @@
 //! Tracks the applier's progress and the work queued for it. The applier owns the image itself.
 
-use dmq_metadata::liveness::Runs;
+use dmq_metadata::liveness::Incarnations;
 use dmq_metadata::{Brokers, FeatureLevel, LogTime};
 use dmq_raft::{EntryId, Input, LogIndex};
 
@@ -22,7 +22,7 @@ pub(super) struct ImageState {
     feature_level: FeatureLevel,
     brokers: Brokers,
     state_bytes: u64,
-    pub(super) runs: Runs,
+    pub(super) runs: Incarnations,
     /// Whether the applier has stopped at an entry that this version does not support.
     is_stopped: bool,
     pub(super) clock: LogClock,
@@ -44,7 +44,7 @@ impl ImageState {
             feature_level: view.image.feature_level(),
             brokers: view.image.broker_rows().clone(),
             state_bytes: view.image.state_bytes(),
-            runs: Runs::new(view.image.broker_rows()),
+            runs: Incarnations::new(view.image.broker_rows()),
             is_stopped: false,
             clock: LogClock::new(view.image.log_time(), settings.tick),
             pipeline: Pipeline::new(view.last.index).behind(commit),

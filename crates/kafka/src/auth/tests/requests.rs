@@ -75,7 +75,7 @@ impl Audit for Notices {
     }
 }
 
-struct Sent {
+struct SentRequest {
     commands: usize,
     denials: Vec<(String, AclOperation)>,
     unchecked: Vec<String>,
@@ -83,11 +83,16 @@ struct Sent {
     frame: Option<crate::Response>,
 }
 
-fn send(controller: &Controller, connection: &str, frame: Bytes) -> Sent {
+fn send(controller: &Controller, connection: &str, frame: Bytes) -> SentRequest {
     send_under(&Policy::default(), controller, connection, frame)
 }
 
-fn send_under(policy: &Policy, controller: &Controller, connection: &str, frame: Bytes) -> Sent {
+fn send_under(
+    policy: &Policy,
+    controller: &Controller,
+    connection: &str,
+    frame: Bytes,
+) -> SentRequest {
     let (client, notices) = (client(connection), Notices::default());
     let access = Access::new(policy, &controller.image, &client, &notices);
     let request = Request::decode(frame).unwrap();
@@ -104,7 +109,7 @@ fn send_under(policy: &Policy, controller: &Controller, connection: &str, frame:
         let is_allowed = request.responder.authorize(&access).is_ok();
         (usize::from(is_allowed), None)
     };
-    Sent {
+    SentRequest {
         commands,
         denials: notices.denials.into_inner(),
         unchecked: notices.unchecked.into_inner(),

@@ -5,7 +5,7 @@
 
 use std::io::Read;
 
-use super::fields::{Decoded, Fields};
+use super::fields::{DecodeResult, Fields};
 
 /// The batch's offset and length, which the length does not count.
 const PREFIX_BYTES: u64 = 12;
@@ -152,7 +152,7 @@ fn read_next(input: &mut impl Read, buffer: &mut Vec<u8>) -> Result<bool, String
 }
 
 impl<'a> Batch<'a> {
-    fn parse(bytes: &'a [u8]) -> Decoded<Self> {
+    fn parse(bytes: &'a [u8]) -> DecodeResult<Self> {
         let mut fields = Fields::new(bytes);
         let base_offset = fields.natural64()?;
         fields.int32()?; // The length.
@@ -207,7 +207,7 @@ impl<'a> Batch<'a> {
     }
 }
 
-fn key_and_value<'a>(records: &mut Fields<'a>, delta: u32) -> Decoded<(&'a [u8], &'a [u8])> {
+fn key_and_value<'a>(records: &mut Fields<'a>, delta: u32) -> DecodeResult<(&'a [u8], &'a [u8])> {
     let length = records.zigzag()?;
     let mut record = Fields::new(records.take(length)?);
     record.int8()?; // The attributes.

@@ -48,7 +48,7 @@ pub struct Options {
 
 /// A KRaft cluster's state, ready to be written as a backup.
 #[derive(Debug)]
-pub struct Imported {
+pub struct ImportedCluster {
     pub image: Image,
     pub term: Term,
     /// The lowest producer ID that KRaft had not allocated.
@@ -69,7 +69,7 @@ impl Replay {
     ///
     /// # Errors
     /// Lists everything that cannot be carried over.
-    pub fn finish(self, options: &Options) -> Result<Imported, Problems> {
+    pub fn finish(self, options: &Options) -> Result<ImportedCluster, Problems> {
         let position = self.position();
         let (state, mut problems) = (self.state, self.problems);
         let origin = Origin {
@@ -106,10 +106,10 @@ impl Replay {
 }
 
 impl Conversion {
-    fn finish(mut self) -> Result<Imported, Problems> {
+    fn finish(mut self) -> Result<ImportedCluster, Problems> {
         self.leave("controller registrations", self.state.controllers.len());
         match self.builder.finish() {
-            Ok((image, term)) if self.problems.is_empty() => Ok(Imported {
+            Ok((image, term)) if self.problems.is_empty() => Ok(ImportedCluster {
                 image,
                 term,
                 next_producer_id: self.state.next_producer_id,

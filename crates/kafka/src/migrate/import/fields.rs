@@ -4,7 +4,7 @@ use dmq_metadata::BrokerId;
 use uuid::Uuid;
 
 /// The error says what is wrong with the bytes.
-pub(super) type Decoded<T> = Result<T, &'static str>;
+pub(super) type DecodeResult<T> = Result<T, &'static str>;
 
 /// The most items that an array allocates before they have been read.
 const PREALLOCATED_MAX: usize = 16;
@@ -25,7 +25,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Checks that every byte has been read.
-    pub(super) fn end(&self) -> Decoded<()> {
+    pub(super) fn end(&self) -> DecodeResult<()> {
         if self.rest.is_empty() {
             Ok(())
         } else {
@@ -37,7 +37,7 @@ impl<'a> Fields<'a> {
         self.rest
     }
 
-    pub(super) fn take(&mut self, length: impl TryInto<usize>) -> Decoded<&'a [u8]> {
+    pub(super) fn take(&mut self, length: impl TryInto<usize>) -> DecodeResult<&'a [u8]> {
         let split = length.try_into().ok();
         let split = split.and_then(|length| self.rest.split_at_checked(length));
         let (taken, rest) = split.ok_or("a field does not fit in its record")?;
@@ -45,52 +45,52 @@ impl<'a> Fields<'a> {
         Ok(taken)
     }
 
-    pub(super) fn fixed<const N: usize>(&mut self) -> Decoded<[u8; N]> {
+    pub(super) fn fixed<const N: usize>(&mut self) -> DecodeResult<[u8; N]> {
         let split = self.rest.split_first_chunk();
         let (taken, rest) = split.ok_or("a field does not fit in its record")?;
         self.rest = rest;
         Ok(*taken)
     }
 
-    pub(super) fn int8(&mut self) -> Decoded<i8> {
+    pub(super) fn int8(&mut self) -> DecodeResult<i8> {
         self.fixed().map(i8::from_be_bytes)
     }
 
-    pub(super) fn int16(&mut self) -> Decoded<i16> {
+    pub(super) fn int16(&mut self) -> DecodeResult<i16> {
         self.fixed().map(i16::from_be_bytes)
     }
 
-    pub(super) fn int32(&mut self) -> Decoded<i32> {
+    pub(super) fn int32(&mut self) -> DecodeResult<i32> {
         self.fixed().map(i32::from_be_bytes)
     }
 
-    pub(super) fn int64(&mut self) -> Decoded<i64> {
+    pub(super) fn int64(&mut self) -> DecodeResult<i64> {
         self.fixed().map(i64::from_be_bytes)
     }
 
     /// Reads an `int32` that must not be negative.
-    pub(super) fn natural32(&mut self) -> Decoded<u32> {
+    pub(super) fn natural32(&mut self) -> DecodeResult<u32> {
         u32::try_from(self.int32()?).map_err(|_| "an ID, epoch or count is negative")
     }
 
     /// Reads an `int64` that must not be negative.
-    pub(super) fn natural64(&mut self) -> Decoded<u64> {
+    pub(super) fn natural64(&mut self) -> DecodeResult<u64> {
         u64::try_from(self.int64()?).map_err(|_| "an ID, epoch or offset is negative")
     }
 
-    pub(super) fn boolean(&mut self) -> Decoded<bool> {
+    pub(super) fn boolean(&mut self) -> DecodeResult<bool> {
         Ok(self.int8()? != 0)
     }
 
-    pub(super) fn uuid(&mut self) -> Decoded<Uuid> {
+    pub(super) fn uuid(&mut self) -> DecodeResult<Uuid> {
         self.fixed().map(Uuid::from_bytes)
     }
 
-    pub(super) fn broker(&mut self) -> Decoded<BrokerId> {
+    pub(super) fn broker(&mut self) -> DecodeResult<BrokerId> {
         self.natural32().map(BrokerId)
     }
 
-    pub(super) fn varint(&mut self) -> Decoded<u64> {
+    pub(super) fn varint(&mut self) -> DecodeResult<u64> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
             let [byte] = self.fixed()?;
@@ -102,22 +102,22 @@ impl<'a> Fields<'a> {
         Err("a varint is too long")
     }
 
-    pub(super) fn zigzag(&mut self) -> Decoded<i64> {
+    pub(super) fn zigzag(&mut self) -> DecodeResult<i64> {
         let value = self.varint()?;
         Ok((value >> 1).cast_signed() ^ -(value & 1).cast_signed())
     }
 
     /// Reads the length of a compact string or array, which is `None` for null.
-    fn length(&mut self) -> Decoded<Option<u64>> {
+    fn length(&mut self) -> DecodeResult<Option<u64>> {
         Ok(self.varint()?.checked_sub(1))
     }
 
-    pub(super) fn bytes(&mut self) -> Decoded<Vec<u8>> {
+    pub(super) fn bytes(&mut self) -> DecodeResult<Vec<u8>> {
         let length = required(self.length()?)?;
         self.take(length).map(<[u8]>::to_vec)
     }
 
-    pub(super) fn nullable_string(&mut self) -> Decoded<Option<String>> {
+    pub(super) fn nullable_string(&mut self) -> DecodeResult<Option<String>> {
         let Some(length) = self.length()? else {
             return Ok(None);
         };
@@ -125,15 +125,15 @@ impl<'a> Fields<'a> {
         Ok(Some(text.to_owned()))
     }
 
-    pub(super) fn string(&mut self) -> Decoded<String> {
+    pub(super) fn string(&mut self) -> DecodeResult<String> {
         required(self.nullable_string()?)
     }
 
     /// Every item takes at least one byte, so a false length fails at the end of the record.
     pub(super) fn nullable_array<T>(
         &mut self,
-        mut item: impl FnMut(&mut Self) -> Decoded<T>,
-    ) -> Decoded<Option<Box<[T]>>> {
+        mut item: impl FnMut(&mut Self) -> DecodeResult<T>,
+    ) -> DecodeResult<Option<Box<[T]>>> {
         let Some(length) = self.length()? else {
             return Ok(None);
         };
@@ -147,16 +147,16 @@ impl<'a> Fields<'a> {
 
     pub(super) fn array<T>(
         &mut self,
-        item: impl FnMut(&mut Self) -> Decoded<T>,
-    ) -> Decoded<Box<[T]>> {
+        item: impl FnMut(&mut Self) -> DecodeResult<T>,
+    ) -> DecodeResult<Box<[T]>> {
         required(self.nullable_array(item)?)
     }
 
     /// Reads an array of structs that have no known tagged fields.
     pub(super) fn structs<T>(
         &mut self,
-        mut item: impl FnMut(&mut Self) -> Decoded<T>,
-    ) -> Decoded<Box<[T]>> {
+        mut item: impl FnMut(&mut Self) -> DecodeResult<T>,
+    ) -> DecodeResult<Box<[T]>> {
         self.array(|fields| {
             let value = item(fields)?;
             fields.no_tags().map(|()| value)
@@ -166,8 +166,8 @@ impl<'a> Fields<'a> {
     /// Reads the tagged fields that end a struct. `field` returns whether it knows the tag.
     pub(super) fn tags(
         &mut self,
-        mut field: impl FnMut(u64, &mut Self) -> Decoded<bool>,
-    ) -> Decoded<()> {
+        mut field: impl FnMut(u64, &mut Self) -> DecodeResult<bool>,
+    ) -> DecodeResult<()> {
         for _ in 0..self.varint()? {
             let (tag, length) = (self.varint()?, self.varint()?);
             let mut value = Self::new(self.take(length)?);
@@ -180,11 +180,11 @@ impl<'a> Fields<'a> {
         Ok(())
     }
 
-    pub(super) fn no_tags(&mut self) -> Decoded<()> {
+    pub(super) fn no_tags(&mut self) -> DecodeResult<()> {
         self.tags(|_, _| Ok(false))
     }
 }
 
-fn required<T>(value: Option<T>) -> Decoded<T> {
+fn required<T>(value: Option<T>) -> DecodeResult<T> {
     value.ok_or("a required field is null")
 }

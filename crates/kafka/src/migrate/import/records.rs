@@ -9,7 +9,7 @@ use dmq_metadata::kafka::{
 use dmq_metadata::{BrokerId, TopicId};
 use uuid::Uuid;
 
-use super::fields::{Decoded, Fields};
+use super::fields::{DecodeResult, Fields};
 use super::rows::{self, BrokerChange, BrokerRow, PartitionChange, PartitionRow};
 
 /// The entity types and names of a quota, sorted, and the name of the quota.
@@ -66,7 +66,7 @@ fn version_max(kind: u64) -> Option<u64> {
 }
 
 impl Record {
-    pub(super) fn decode(value: &[u8]) -> Decoded<Self> {
+    pub(super) fn decode(value: &[u8]) -> DecodeResult<Self> {
         let fields = &mut Fields::new(value);
         let (frame, kind, version) = (fields.varint()?, fields.varint()?, fields.varint()?);
         if frame != 1 {
@@ -91,7 +91,7 @@ impl Record {
 }
 
 /// Reads a whole record if it is of a type that reads its own tagged fields.
-fn with_tags(fields: &mut Fields<'_>, kind: u64, version: u64) -> Decoded<Option<Record>> {
+fn with_tags(fields: &mut Fields<'_>, kind: u64, version: u64) -> DecodeResult<Option<Record>> {
     Ok(Some(match kind {
         0 => {
             let id = fields.broker()?;
@@ -130,7 +130,7 @@ fn with_tags(fields: &mut Fields<'_>, kind: u64, version: u64) -> Decoded<Option
 }
 
 /// Reads any other record, up to its tagged fields.
-fn without_tags(fields: &mut Fields<'_>, kind: u64) -> Decoded<Record> {
+fn without_tags(fields: &mut Fields<'_>, kind: u64) -> DecodeResult<Record> {
     Ok(match kind {
         1 => {
             let (id, _epoch) = (fields.broker()?, fields.int64()?);
@@ -184,7 +184,7 @@ fn without_tags(fields: &mut Fields<'_>, kind: u64) -> Decoded<Record> {
     })
 }
 
-fn credential(fields: &mut Fields<'_>) -> Decoded<Record> {
+fn credential(fields: &mut Fields<'_>) -> DecodeResult<Record> {
     let (name, code) = (fields.string()?, fields.int8()?);
     let (salt, stored_key, server_key) = (fields.bytes()?, fields.bytes()?, fields.bytes()?);
     let iterations = fields.natural32()?;
@@ -202,7 +202,7 @@ fn credential(fields: &mut Fields<'_>) -> Decoded<Record> {
     Ok(Record::Credential(key, Some(Box::new(credential))))
 }
 
-fn acl(fields: &mut Fields<'_>) -> Decoded<Record> {
+fn acl(fields: &mut Fields<'_>) -> DecodeResult<Record> {
     let (id, resource, resource_name) = (fields.uuid()?, fields.int8()?, fields.string()?);
     let (pattern, principal, host) = (fields.int8()?, fields.string()?, fields.string()?);
     let (operation, permission) = (fields.int8()?, fields.int8()?);
@@ -227,7 +227,7 @@ fn acl(fields: &mut Fields<'_>) -> Decoded<Record> {
 }
 
 impl Control {
-    pub(super) fn decode(key: &[u8], value: &[u8]) -> Decoded<Self> {
+    pub(super) fn decode(key: &[u8], value: &[u8]) -> DecodeResult<Self> {
         let mut key = Fields::new(key);
         let (_key_version, kind) = (key.int16()?, key.int16()?);
         let fields = &mut Fields::new(value);
@@ -255,7 +255,7 @@ impl Control {
 }
 
 /// Reads a voter, and returns its ID.
-fn voter(fields: &mut Fields<'_>) -> Decoded<u32> {
+fn voter(fields: &mut Fields<'_>) -> DecodeResult<u32> {
     let (id, _directory) = (fields.natural32()?, fields.uuid()?);
     fields.structs(|it| Ok((it.string()?, it.string()?, it.int16()?)))?; // The listeners.
     fields.fixed::<4>()?; // The supported range of `kraft.version`.

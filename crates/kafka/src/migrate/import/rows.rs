@@ -4,7 +4,7 @@ use dmq_metadata::kafka::BrokerFeature;
 use dmq_metadata::{BrokerId, LeaderRecovery};
 use uuid::Uuid;
 
-use super::fields::{Decoded, Fields};
+use super::fields::{DecodeResult, Fields};
 
 const NO_LEADER: i32 = -1;
 const NO_LEADER_CHANGE: i32 = -2;
@@ -45,7 +45,7 @@ pub(super) struct PartitionChange {
 
 impl PartitionRow {
     /// Reads a `PartitionRecord` from its list of replicas onwards.
-    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> Decoded<Self> {
+    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> DecodeResult<Self> {
         let mut row = Self {
             replicas: fields.array(Fields::broker)?,
             isr: fields.array(Fields::broker)?,
@@ -75,7 +75,7 @@ impl PartitionRow {
 
     /// Every change raises the partition epoch. One that names a leader, even the same one, raises
     /// the leader epoch too.
-    pub(super) fn merge(&mut self, change: PartitionChange) -> Decoded<()> {
+    pub(super) fn merge(&mut self, change: PartitionChange) -> DecodeResult<()> {
         fn update<T>(field: &mut T, value: Option<T>) {
             if let Some(value) = value {
                 *field = value;
@@ -108,7 +108,7 @@ impl PartitionRow {
 
 impl PartitionChange {
     /// Reads the tagged fields of a `PartitionChangeRecord`.
-    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> Decoded<Self> {
+    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> DecodeResult<Self> {
         let mut change = Self {
             isr: None,
             leader: NO_LEADER_CHANGE,
@@ -139,11 +139,11 @@ impl PartitionChange {
     }
 }
 
-fn brokers(fields: &mut Fields<'_>) -> Decoded<Option<Brokers>> {
+fn brokers(fields: &mut Fields<'_>) -> DecodeResult<Option<Brokers>> {
     fields.nullable_array(Fields::broker)
 }
 
-fn leader(id: i32) -> Decoded<Option<BrokerId>> {
+fn leader(id: i32) -> DecodeResult<Option<BrokerId>> {
     match u32::try_from(id) {
         Ok(id) => Ok(Some(BrokerId(id))),
         Err(_) if id == NO_LEADER => Ok(None),
@@ -151,7 +151,7 @@ fn leader(id: i32) -> Decoded<Option<BrokerId>> {
     }
 }
 
-fn recovery(fields: &mut Fields<'_>) -> Decoded<Option<LeaderRecovery>> {
+fn recovery(fields: &mut Fields<'_>) -> DecodeResult<Option<LeaderRecovery>> {
     match fields.int8()? {
         -1 => Ok(None),
         0 => Ok(Some(LeaderRecovery::Recovered)),
@@ -193,7 +193,7 @@ pub(super) struct BrokerChange {
 }
 
 /// Reads the listeners of a broker or controller.
-pub(super) fn endpoints(fields: &mut Fields<'_>) -> Decoded<Box<[Endpoint]>> {
+pub(super) fn endpoints(fields: &mut Fields<'_>) -> DecodeResult<Box<[Endpoint]>> {
     fields.structs(|fields| {
         Ok(Endpoint {
             name: fields.string()?,
@@ -205,7 +205,7 @@ pub(super) fn endpoints(fields: &mut Fields<'_>) -> Decoded<Box<[Endpoint]>> {
 }
 
 /// Reads the supported features of a broker or controller.
-pub(super) fn features(fields: &mut Fields<'_>) -> Decoded<Box<[BrokerFeature]>> {
+pub(super) fn features(fields: &mut Fields<'_>) -> DecodeResult<Box<[BrokerFeature]>> {
     fields.structs(|fields| {
         Ok(BrokerFeature {
             name: fields.string()?,
@@ -217,7 +217,7 @@ pub(super) fn features(fields: &mut Fields<'_>) -> Decoded<Box<[BrokerFeature]>>
 
 impl BrokerRow {
     /// Reads a `RegisterBrokerRecord` after its broker ID.
-    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> Decoded<Self> {
+    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> DecodeResult<Self> {
         let mut row = Self {
             uses_zookeeper: version >= 2 && fields.boolean()?,
             incarnation: fields.uuid()?,
@@ -240,7 +240,7 @@ impl BrokerRow {
         Ok(row)
     }
 
-    pub(super) fn merge(&mut self, change: BrokerChange) -> Decoded<()> {
+    pub(super) fn merge(&mut self, change: BrokerChange) -> DecodeResult<()> {
         if change.epoch != self.epoch {
             return Err("it changes a broker that has another epoch");
         }
@@ -258,7 +258,7 @@ impl BrokerRow {
 
 impl BrokerChange {
     /// Reads a `FenceBrokerRecord` or an `UnfenceBrokerRecord` after its broker ID.
-    pub(super) fn decode_fencing(fields: &mut Fields<'_>, is_fenced: bool) -> Decoded<Self> {
+    pub(super) fn decode_fencing(fields: &mut Fields<'_>, is_fenced: bool) -> DecodeResult<Self> {
         let change = Self {
             epoch: fields.natural64()?,
             is_fenced: Some(is_fenced),
@@ -268,7 +268,7 @@ impl BrokerChange {
     }
 
     /// Reads a `BrokerRegistrationChangeRecord` after its broker ID.
-    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> Decoded<Self> {
+    pub(super) fn decode(fields: &mut Fields<'_>, version: u64) -> DecodeResult<Self> {
         let mut change = Self {
             epoch: fields.natural64()?,
             ..Self::default()

@@ -6,7 +6,7 @@ use dmq_metadata::kafka::{Acl, ScramCredential};
 use dmq_metadata::{BrokerId, TopicId};
 use uuid::Uuid;
 
-use super::fields::Decoded;
+use super::fields::DecodeResult;
 use super::records::{QuotaId, Record};
 use super::rows::{BrokerRow, PartitionRow};
 
@@ -41,7 +41,7 @@ pub(super) struct State {
 
 impl State {
     /// Fails where KRaft would fail to load the record.
-    pub(super) fn apply(&mut self, record: Record) -> Decoded<()> {
+    pub(super) fn apply(&mut self, record: Record) -> DecodeResult<()> {
         match record {
             Record::Broker(id, row) => set(&mut self.brokers, id, row),
             Record::ChangeBroker(id, change) => {
@@ -98,7 +98,7 @@ impl State {
         Ok(())
     }
 
-    fn create_topic(&mut self, id: TopicId, name: String) -> Decoded<()> {
+    fn create_topic(&mut self, id: TopicId, name: String) -> DecodeResult<()> {
         if self.topics.contains_key(&id) || self.topic_ids.contains_key(&name) {
             return Err("its topic already exists");
         }

@@ -3,7 +3,7 @@
 use bytes::BufMut as _;
 use dmq_metadata::{BrokerId, Image, LeaderRecovery, Partition};
 
-use super::{Imported, Options, Position, Replay};
+use super::{ImportedCluster, Options, Position, Replay};
 
 const TOPIC_ID: [u8; 16] = [7; 16];
 const DIRECTORY: [u8; 16] = [9; 16];
@@ -144,7 +144,7 @@ fn replay(more: &[Vec<u8>]) -> Result<Replay, String> {
     read.map(|()| replay).map_err(|error| error.to_string())
 }
 
-fn import(more: &[Vec<u8>]) -> Result<Imported, String> {
+fn import(more: &[Vec<u8>]) -> Result<ImportedCluster, String> {
     let imported = replay(more)?.finish(&options(Some(2)));
     imported.map_err(|problems| problems.to_string())
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::{AlterConfigs, ConfigAction, ConfigEdit};
-use crate::config::{ConfigKind, ConfigSpec, Named, may_be_sensitive};
+use crate::config::{ConfigKind, ConfigSpec, NamedConfig, may_be_sensitive};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
 
@@ -25,8 +25,8 @@ impl AlterConfigs {
 }
 
 impl ConfigEdit {
-    pub(super) fn check(&self, scope: Option<&Scope>) -> Result<Named<'_>, Rejection> {
-        let config = Named::find(scope, &self.name)?;
+    pub(super) fn check(&self, scope: Option<&Scope>) -> Result<NamedConfig<'_>, Rejection> {
+        let config = NamedConfig::find(scope, &self.name)?;
         let spec = config.spec;
         match self.action {
             ConfigAction::Delete => Ok(config),

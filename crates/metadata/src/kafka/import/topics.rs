@@ -41,7 +41,7 @@ impl Builder {
             configs: TopicConfigs::parse(pairs)?,
         };
         check_topic(&self.image, &topic)?;
-        self.image.absorb(&Change::PutTopic(Arc::new(topic)));
+        self.image.update(&Change::PutTopic(Arc::new(topic)));
         for (number, row) in (0..).zip(partitions) {
             let broken = if row.topic_id == id && row.partition_id.0 == number {
                 broken_rule(&row)
@@ -49,12 +49,12 @@ impl Builder {
                 Some("it is missing")
             };
             if let Some(rule) = broken {
-                self.image.absorb(&Change::DeletePartitions(id));
-                self.image.absorb(&Change::DeleteTopic(id));
+                self.image.update(&Change::DeletePartitions(id));
+                self.image.update(&Change::DeleteTopic(id));
                 return Err(invalid("partition", number, rule));
             }
             let row = Arc::new(normalised(&self.image, row));
-            self.image.absorb(&Change::PutPartition(row));
+            self.image.update(&Change::PutPartition(row));
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use dmq_kafka::migrate::import::{Imported, Options};
+use dmq_kafka::migrate::import::{ImportedCluster, Options};
 use dmq_log::{Disk as _, FileDisk};
 use dmq_replica::Backup;
 
@@ -111,7 +111,7 @@ fn most_up_to_date(sources: &[Source]) -> Result<&Source, Failure> {
 }
 
 /// Writes a temporary file that only the user can read, verifies it, and renames it into place.
-fn write(output: &Path, imported: Imported) -> Result<Backup, Failure> {
+fn write(output: &Path, imported: ImportedCluster) -> Result<Backup, Failure> {
     let failed =
         |error: io::Error| Failure::failed(format!("cannot write {}: {error}", output.display()));
     let directory = directory_of(output);

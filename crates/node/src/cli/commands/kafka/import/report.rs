@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use dmq_kafka::migrate::import::{Imported, Position};
+use dmq_kafka::migrate::import::{ImportedCluster, Position};
 use dmq_metadata::{BrokerId, ClusterId, Image, MIN_INSYNC_REPLICAS, Scope};
 
 use super::source::Source;
@@ -55,7 +55,7 @@ pub(super) fn origin(
 }
 
 /// Counts what was found, and what is left behind.
-pub(super) fn contents(imported: &Imported) -> String {
+pub(super) fn contents(imported: &ImportedCluster) -> String {
     let image = &imported.image;
     let counts = image.counts();
     let features = image.kafka_features();
