@@ -1,16 +1,16 @@
 //! Runs a three-node DMQ quorum and sets up the brokers and topics that the workloads need.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::local::{self, Node, QuorumOptions};
 use http::Method;
 use serde_json::{Value, json};
 
 use crate::http::request_once;
-use crate::server::{Server, free_ports, wait_for};
+use crate::wait_for;
 use crate::workspace::SERVER_BINARY;
 
 pub(crate) const NODES: usize = 3;
@@ -35,13 +35,11 @@ pub(crate) fn use_server(binary: PathBuf) {
     SERVER.get_or_init(|| binary);
 }
 
-/// A running three-node quorum.
+/// A running three-node quorum. Its nodes are indexed from 0, like etcd's, and its waits poll with
+/// the benchmarks' own light client, because some of them are timed.
 pub(crate) struct Quorum {
-    nodes: Vec<Server>,
-    rest_ports: [u16; NODES],
-    directory: PathBuf,
-    /// One additional flag for each node, or none.
-    flags: Vec<String>,
+    local: local::Quorum,
+    rest_ports: Vec<u16>,
 }
 
 /// How far the SQL projections have fallen behind the log.
@@ -54,47 +52,12 @@ pub(crate) struct Backlog {
 }
 
 impl Quorum {
-    /// Starts three new nodes under `directory`. `store_urls` holds one database URL per node;
-    /// leave it empty to use SQLite. `session` is the broker session timeout.
-    pub(crate) fn start(
-        directory: PathBuf,
-        store_urls: Vec<String>,
-        session: Duration,
-    ) -> anyhow::Result<Self> {
-        Self::start_with(directory, store_urls, session, "")
-    }
-
-    /// Like [`Self::start`], but appends `settings` to the config file.
-    pub(crate) fn start_with(
-        directory: PathBuf,
-        store_urls: Vec<String>,
-        session: Duration,
-        settings: &str,
-    ) -> anyhow::Result<Self> {
-        let flags = store_urls.into_iter();
-        let flags = flags.map(|url| format!("--store.url={url}")).collect();
-        Self::start_with_flags(directory, session, settings, flags)
-    }
-
-    /// Like [`Self::start_with`], but passes one of `flags` to each node.
-    pub(crate) fn start_with_flags(
-        directory: PathBuf,
-        session: Duration,
-        settings: &str,
-        flags: Vec<String>,
-    ) -> anyhow::Result<Self> {
-        let rest_ports = configure(&directory, session, settings)?;
-        let mut quorum = Self {
-            nodes: Vec::new(),
-            rest_ports,
-            directory,
-            flags,
-        };
-        for node in 0..NODES {
-            let server = quorum.spawn(node)?;
-            quorum.nodes.push(server);
-        }
-        Ok(quorum)
+    /// Starts three new nodes under `directory`.
+    pub(crate) async fn start(directory: &Path, options: &QuorumOptions) -> anyhow::Result<Self> {
+        let mut local = prepare(directory, options).await?;
+        local.start_all()?;
+        let rest_ports = local.rest_ports();
+        Ok(Self { local, rest_ports })
     }
 
     /// Returns the REST port of the node at this index.
@@ -104,14 +67,11 @@ impl Quorum {
 
     /// Waits until all nodes agree on a controller and returns its index.
     pub(crate) async fn controller(&mut self) -> anyhow::Result<usize> {
-        let Self {
-            nodes, rest_ports, ..
-        } = self;
         wait_for("all nodes agree on a controller", async || {
             let mut seen = Vec::new();
-            for (node, port) in nodes.iter_mut().zip(*rest_ports) {
+            for node in self.local.nodes() {
                 node.check()?;
-                seen.push(leader_seen_by(port).await);
+                seen.push(leader_seen_by(node.rest_port).await);
             }
             let agreed = seen
                 .iter()
@@ -122,8 +82,8 @@ impl Quorum {
     }
 
     /// Returns the PIDs of all nodes.
-    pub(crate) fn processes(&self) -> Vec<u32> {
-        self.nodes.iter().map(Server::process).collect()
+    pub(crate) fn processes(&mut self) -> anyhow::Result<Vec<u32>> {
+        self.local.nodes().iter().map(Node::pid).collect()
     }
 
     /// Waits until every node's database has caught up with the commit index. Returns the current
@@ -146,7 +106,7 @@ impl Quorum {
     /// Returns the projection backlog. A run that leaves a backlog overstates its throughput.
     pub(crate) async fn backlog(&self) -> anyhow::Result<Backlog> {
         let mut backlog = Backlog::default();
-        for port in self.rest_ports {
+        for &port in &self.rest_ports {
             let entries = metric(port, "dmq_projection_lag").await?;
             let rebuilds = metric(port, "dmq_projection_rebuilds_total").await?;
             backlog.entries = backlog.entries.max(entries);
@@ -163,15 +123,15 @@ impl Quorum {
             .json()
     }
 
-    pub(crate) fn node(&mut self, node: usize) -> &mut Server {
-        &mut self.nodes[node]
+    pub(crate) fn node(&mut self, node: usize) -> &mut Node {
+        &mut self.local.nodes()[node]
     }
 
-    /// Restarts stopped nodes and waits until they are ready.
+    /// Restarts signalled nodes and waits until they are ready.
     pub(crate) async fn restart(&mut self, nodes: &[usize]) -> anyhow::Result<()> {
         for node in nodes {
-            self.nodes[*node].wait()?;
-            self.nodes[*node] = self.spawn(*node)?;
+            self.node(*node).wait_for_exit().await?;
+            self.node(*node).start()?;
         }
         for node in nodes {
             self.ready(*node).await?;
@@ -182,7 +142,7 @@ impl Quorum {
     async fn ready(&mut self, node: usize) -> anyhow::Result<()> {
         let port = self.rest_ports[node];
         wait_for("the restarted node is ready", async || {
-            self.nodes[node].check()?;
+            self.node(node).check()?;
             let response = request_once(port, Method::GET, "/readyz", "").await;
             Ok(response
                 .ok()
@@ -191,67 +151,32 @@ impl Quorum {
         .await
         .map(drop)
     }
-
-    fn spawn(&self, node: usize) -> anyhow::Result<Server> {
-        let id = node + 1;
-        let mut command = command(&self.directory, node, self.rest_ports[node])?;
-        command.args(self.flags.get(node));
-        Server::start(command, self.directory.join(format!("node-{id}.log")))
-    }
 }
 
-/// Writes the config file of a new quorum, followed by `settings`. Returns free REST ports.
-pub(crate) fn configure(
+/// Returns the options of a quorum that has its defaults, except for the broker session timeout.
+pub(crate) fn options(session: Duration) -> QuorumOptions {
+    QuorumOptions::default().with("broker.session-timeout-ms", session.as_millis().to_string())
+}
+
+/// Configures a quorum in `directory` that runs the benchmarked binary, without starting it.
+pub(crate) async fn prepare(
     directory: &Path,
-    session: Duration,
-    settings: &str,
-) -> anyhow::Result<[u16; NODES]> {
-    std::fs::create_dir_all(directory)?;
-    let peer_ports = free_ports::<NODES>()?;
-    std::fs::write(
-        directory.join("quorum.yaml"),
-        configuration(directory, &peer_ports, session) + settings,
-    )?;
-    free_ports()
-}
-
-/// Returns a command that runs the server binary.
-pub(crate) fn server() -> anyhow::Result<Command> {
-    let default_binary = std::env::current_exe()?.with_file_name(SERVER_BINARY);
-    Ok(Command::new(SERVER.get().unwrap_or(&default_binary)))
-}
-
-/// Returns the command that starts the node at this index of the quorum in `directory`.
-pub(crate) fn command(directory: &Path, node: usize, rest_port: u16) -> anyhow::Result<Command> {
-    let mut command = server()?;
-    command
-        .args(["serve", "--bootstrap", "--config"])
-        .arg(directory.join("quorum.yaml"))
-        .arg(format!("--dmq.kraft.node-id={}", node + 1))
-        .arg(format!("--server.port={rest_port}"));
-    Ok(command)
-}
-
-/// Renders the config file. All tunables keep their defaults except the broker session timeout.
-fn configuration(directory: &Path, peer_ports: &[u16], session: Duration) -> String {
-    let mut lines: Vec<String> = ["dmq:", "  kraft:", "    cluster:", "      nodes:"]
-        .map(str::to_owned)
-        .to_vec();
-    for (node, port) in peer_ports.iter().enumerate() {
-        lines.push(format!(
-            "        - {{ id: {}, host: 127.0.0.1, port: {port} }}",
-            node + 1
-        ));
+    options: &QuorumOptions,
+) -> anyhow::Result<local::Quorum> {
+    let (mut quorum, binary) = (
+        local::Quorum::prepare_in(directory, options).await?,
+        binary()?,
+    );
+    for node in quorum.nodes() {
+        node.set_program(Some(&binary));
     }
-    lines.push(format!(
-        "    raft: {{ log-dir: \"{}\" }}",
-        directory.join("data").display()
-    ));
-    lines.push(format!(
-        "broker: {{ session-timeout-ms: {} }}\n",
-        session.as_millis()
-    ));
-    lines.join("\n")
+    Ok(quorum)
+}
+
+/// Returns the benchmarked server binary.
+pub(crate) fn binary() -> anyhow::Result<PathBuf> {
+    let default_binary = std::env::current_exe()?.with_file_name(SERVER_BINARY);
+    Ok(SERVER.get().cloned().unwrap_or(default_binary))
 }
 
 async fn leader_seen_by(port: u16) -> Option<usize> {
@@ -393,11 +318,11 @@ pub(crate) fn number(of: &Value, field: &str) -> anyhow::Result<u64> {
 mod tests {
     use super::*;
 
-    #[test]
-    fn server_option_overrides_node_binary() {
+    #[tokio::test]
+    async fn server_option_overrides_node_binary() {
         let directory = tempfile::tempdir().unwrap();
         use_server(directory.path().join("other-server"));
-        let started = Quorum::start(directory.path().into(), Vec::new(), LONG_SESSION);
+        let started = Quorum::start(directory.path(), &options(LONG_SESSION)).await;
         let error = started.err().unwrap().to_string();
         assert!(error.ends_with("/other-server"), "{error}");
     }

@@ -4,11 +4,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
+use dmq_harness::local::{Process, free_ports};
 use dmq_testenv::cluster;
 use serde_json::Value;
 
 use crate::grpc::{Leader, leader};
-use crate::server::{Server, free_ports, wait_for};
+use crate::wait_for;
 
 const NODES: usize = 3;
 
@@ -23,7 +24,7 @@ const SETTINGS: [&str; 5] = [
 
 /// A running three-node etcd cluster.
 pub(crate) struct Etcd {
-    nodes: Vec<Server>,
+    nodes: Vec<Process>,
     client_ports: [u16; NODES],
     http_ports: [u16; NODES],
     peer_ports: [u16; NODES],
@@ -61,7 +62,7 @@ impl Etcd {
 
     /// Returns the PIDs of all nodes.
     pub(crate) fn processes(&self) -> Vec<u32> {
-        self.nodes.iter().map(Server::process).collect()
+        self.nodes.iter().map(Process::id).collect()
     }
 
     /// Returns the client port of the node at this index.
@@ -69,7 +70,7 @@ impl Etcd {
         self.client_ports[node]
     }
 
-    pub(crate) fn node(&mut self, node: usize) -> &mut Server {
+    pub(crate) fn node(&mut self, node: usize) -> &mut Process {
         &mut self.nodes[node]
     }
 
@@ -91,7 +92,7 @@ impl Etcd {
 
     /// Restarts a stopped node and waits until it has discovered the leader.
     pub(crate) async fn restart(&mut self, node: usize) -> anyhow::Result<()> {
-        self.nodes[node].wait()?;
+        self.nodes[node].wait().await?;
         self.nodes[node] = self.spawn(node)?;
         wait_for("the restarted etcd node finds the leader", async || {
             self.nodes[node].check()?;
@@ -105,7 +106,7 @@ impl Etcd {
         self.directory.join(format!("etcd-{node}.log"))
     }
 
-    fn spawn(&self, node: usize) -> anyhow::Result<Server> {
+    fn spawn(&self, node: usize) -> anyhow::Result<Process> {
         let address = |port: u16| format!("http://127.0.0.1:{port}");
         let client = address(self.client_ports[node]);
         // etcd recommends separate ports for HTTP and gRPC.
@@ -128,7 +129,7 @@ impl Etcd {
             .arg(format!("--initial-cluster={}", members.join(",")))
             .arg("--initial-cluster-state=new")
             .arg("--logger=zap");
-        Server::start(command, self.log(node))
+        Process::start(&mut command, self.log(node))
     }
 }
 

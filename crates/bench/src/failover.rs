@@ -11,6 +11,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use dmq_harness::local::Process;
 use dmq_xtask::bench::FailoverOptions;
 use http::Method;
 use rustix::process::Signal;
@@ -23,8 +24,8 @@ use crate::grpc::{Keys, Putter};
 use crate::http::request_once;
 use crate::load::{Client as _, next_id};
 use crate::process::say;
-use crate::server::{Server, wait_for};
 use crate::table::{median_duration, milliseconds};
+use crate::wait_for;
 
 /// Interval between writes to each node.
 const INTERVAL: Duration = Duration::from_millis(10);
@@ -44,7 +45,7 @@ trait System: 'static {
 
     fn port(&self, node: usize) -> u16;
 
-    fn node(&mut self, node: usize) -> &mut Server;
+    fn node(&mut self, node: usize) -> anyhow::Result<&mut Process>;
 
     /// Restarts a stopped node and waits until it has rejoined the cluster.
     async fn restart(&mut self, node: usize) -> anyhow::Result<()>;
@@ -64,8 +65,8 @@ impl System for Quorum {
         self.rest_port(node)
     }
 
-    fn node(&mut self, node: usize) -> &mut Server {
-        self.node(node)
+    fn node(&mut self, node: usize) -> anyhow::Result<&mut Process> {
+        self.node(node).process()
     }
 
     async fn restart(&mut self, node: usize) -> anyhow::Result<()> {
@@ -92,8 +93,8 @@ impl System for Etcd {
         self.port(node)
     }
 
-    fn node(&mut self, node: usize) -> &mut Server {
-        self.node(node)
+    fn node(&mut self, node: usize) -> anyhow::Result<&mut Process> {
+        Ok(self.node(node))
     }
 
     async fn restart(&mut self, node: usize) -> anyhow::Result<()> {
@@ -138,7 +139,7 @@ pub(crate) async fn run(options: FailoverOptions) -> anyhow::Result<()> {
         others = format!("; {}", etcd.description()?);
     }
     let nodes = directory.path().join("nodes");
-    let mut quorum = Quorum::start(nodes, Vec::new(), dmq::LONG_SESSION)?;
+    let mut quorum = Quorum::start(&nodes, &dmq::options(dmq::LONG_SESSION)).await?;
     let controller = quorum.controller().await?;
     dmq::register_fake_brokers(quorum.rest_port(controller), dmq::BROKERS).await?;
     text += &trials(&mut quorum, options.trials).await?;
@@ -152,7 +153,8 @@ pub(crate) async fn run(options: FailoverOptions) -> anyhow::Result<()> {
 /// Stresses a healthy quorum, first with CPU contention and then with slow disks. Fails if the
 /// leader changes.
 async fn strain(directory: &Path, time: Duration) -> anyhow::Result<()> {
-    let mut quorum = Quorum::start(directory.join("nodes"), Vec::new(), dmq::LONG_SESSION)?;
+    let mut quorum =
+        Quorum::start(&directory.join("nodes"), &dmq::options(dmq::LONG_SESSION)).await?;
     let controller = quorum.controller().await?;
     dmq::register_fake_brokers(quorum.rest_port(controller), dmq::BROKERS).await?;
     let cores = std::thread::available_parallelism()?.get();
@@ -160,7 +162,7 @@ async fn strain(directory: &Path, time: Duration) -> anyhow::Result<()> {
     // The chaos suite injects disk latency the same way.
     let delay = "-e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_enter=500ms";
     let slow = |node| format!("exec strace -qq -f -o /dev/null {delay} -p {node}");
-    let slow = quorum.processes().into_iter().map(slow).collect();
+    let slow = quorum.processes()?.into_iter().map(slow).collect();
     let strains = [
         (format!("{BUSY_PER_CORE} busy processes per core"), busy),
         ("fsync delayed by 500 ms".to_owned(), slow),
@@ -198,14 +200,14 @@ async fn strained(
     for script in scripts {
         let mut shell = Command::new("sh");
         shell.args(["-c", script]);
-        running.push(Server::start(shell, log.to_owned())?);
+        running.push(Process::start(&mut shell, log.to_owned())?);
     }
     tokio::time::sleep(time).await;
     load.wait_until_accepted_since(Instant::now()).await?;
     for process in &mut running {
         process.check()?;
         process.signal(Signal::TERM)?;
-        process.wait()?;
+        process.wait().await?;
     }
     Ok(outage(&load.stop().await?, began).downtime)
 }
@@ -249,9 +251,9 @@ async fn trial<S: System>(system: &mut S, signal: Signal) -> anyhow::Result<Outa
     let load = Load::start::<S>((0..NODES).map(|node| system.port(node)).collect());
     load.wait_until_accepted_since(Instant::now()).await?;
     let signalled = Instant::now();
-    system.node(victim).signal(signal)?;
+    system.node(victim)?.signal(signal)?;
     wait_for("the leader exits", async || {
-        Ok(system.node(victim).has_exited()?.then_some(()))
+        Ok(system.node(victim)?.exit_status()?.map(drop))
     })
     .await?;
     load.wait_until_accepted_since(Instant::now()).await?;

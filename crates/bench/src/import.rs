@@ -6,16 +6,17 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::local::Process;
 use dmq_xtask::bench::ImportOptions;
 use http::Method;
 use serde_json::json;
 
 use crate::disk;
-use crate::dmq::{self, NODES, PREFIX, Quorum};
+use crate::dmq::{self, PREFIX, Quorum};
 use crate::http::request_once;
 use crate::outage::create_topics;
 use crate::process::say;
-use crate::server::{Server, free_ports, wait_for};
+use crate::wait_for;
 
 const BROKERS: u32 = 100;
 const TOPIC_PARTITIONS: u32 = 1_000;
@@ -47,10 +48,8 @@ pub(crate) async fn run(options: ImportOptions) -> anyhow::Result<()> {
 /// Creates the partitions on a quorum that serves Kafka, and backs it up. Returns the memory of its
 /// smallest node.
 async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
-    let ports = free_ports::<NODES>()?;
-    let flags = ports.map(|port| format!("--kafka.port={port}"));
-    let nodes = directory.join("nodes");
-    let mut quorum = Quorum::start_with_flags(nodes, dmq::LONG_SESSION, "", flags.into())?;
+    let options = dmq::options(dmq::LONG_SESSION).with_kafka();
+    let mut quorum = Quorum::start(&directory.join("nodes"), &options).await?;
     let controller = quorum.controller().await?;
     let (port, status) = (quorum.rest_port(controller), format!("{PREFIX}/kafka"));
     wait_for("the quorum serves Kafka", async || {
@@ -62,7 +61,7 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
     create_topics(port, partitions, TOPIC_PARTITIONS).await?;
     quorum.wait_for_sync().await?;
     let sizes = quorum
-        .processes()
+        .processes()?
         .into_iter()
         .map(|id| memory(id, "VmRSS:"));
     let smallest = sizes.min().flatten();
@@ -74,16 +73,16 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
 /// Returns the duration and the peak memory of the import.
 async fn import(directory: &Path) -> anyhow::Result<(Duration, u64)> {
     let output = "--output=imported.backup";
-    let command = server(
+    let mut command = server(
         directory,
         &["kafka", "import", output, "kraft/controller-9001"],
     )?;
     let started = Instant::now();
-    let mut import = Server::start(command, directory.join("import.log"))?;
+    let mut import = Process::start(&mut command, directory.join("import.log"))?;
     let mut peak = 0;
     wait_for("the import has finished", async || {
-        peak = peak.max(memory(import.process(), "VmHWM:").unwrap_or_default());
-        Ok(import.has_exited()?.then_some(()))
+        peak = peak.max(memory(import.id(), "VmHWM:").unwrap_or_default());
+        Ok(import.exit_status()?.map(drop))
     })
     .await?;
     let took = started.elapsed();
@@ -94,7 +93,7 @@ async fn import(directory: &Path) -> anyhow::Result<(Duration, u64)> {
 }
 
 fn server(directory: &Path, arguments: &[&str]) -> anyhow::Result<Command> {
-    let mut command = dmq::server()?;
+    let mut command = Command::new(dmq::binary()?);
     command.args(arguments).current_dir(directory);
     Ok(command)
 }

@@ -5,7 +5,6 @@
 
 mod connection;
 mod controllers;
-mod jvm;
 mod observer;
 mod real;
 mod report;
@@ -15,15 +14,12 @@ mod supervised;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
+use dmq_harness::kafka::{CLUSTER_ID, Distribution};
 use dmq_xtask::bench::KafkaOptions;
 
-use self::jvm::Kafka;
 use self::report::{Measurement, Metric, Report};
 use crate::disk;
 use crate::process::say;
-
-/// The default of a DMQ quorum. KRaft is formatted with it too.
-const CLUSTER_ID: &str = "dmq";
 
 const REAL: [Metric; 3] = [Metric::Create, Metric::Stall, Metric::Shutdown];
 const SIMULATED: [Metric; 4] = [
@@ -34,7 +30,7 @@ const SIMULATED: [Metric; 4] = [
 ];
 
 pub(crate) async fn run(options: KafkaOptions) -> anyhow::Result<()> {
-    let kafka = Kafka::install()?;
+    let kafka = Distribution::new(dmq_testenv::kafka::install(dmq_testenv::kafka::NEWEST)?);
     let directory = disk::directory(options.dir.as_deref())?;
     let mut report = Report::new(&options);
     let is_selected = |metric: &Metric| options.rows.contains(&metric.row());

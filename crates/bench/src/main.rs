@@ -18,20 +18,20 @@ mod import;
 mod kafka;
 mod load;
 mod outage;
-mod postgres;
 mod processes;
 mod quorum;
 mod readers;
 mod scale;
 mod schedule;
-mod server;
 mod table;
 mod tls;
 mod workload;
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Parser;
+use dmq_harness::local::poll_until;
 use dmq_testenv::{apt, process, workspace};
 use dmq_xtask::bench::{Command, Options};
 
@@ -70,4 +70,18 @@ fn run(Options { server, command }: Options) -> anyhow::Result<()> {
         Command::Kafka(options) => tasks.block_on(&runtime, kafka::run(options)),
         Command::Import(options) => tasks.block_on(&runtime, import::run(options)),
     }
+}
+
+/// Polls `probe` often enough to time a step, and for long enough for a million partitions.
+async fn wait_for<T>(
+    what: &str,
+    probe: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    poll_until(
+        what,
+        Duration::from_millis(5),
+        Duration::from_mins(5),
+        probe,
+    )
+    .await
 }

@@ -14,10 +14,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::disk;
-use crate::dmq::{NODES, PREFIX, Quorum, post};
+use crate::dmq::{self, NODES, PREFIX, Quorum, post};
 use crate::http::request_once;
 use crate::process::say;
-use crate::server::wait_for;
+use crate::wait_for;
 
 /// The server's default broker session timeout.
 const SESSION: Duration = Duration::from_secs(9);
@@ -37,7 +37,7 @@ pub(crate) async fn run(options: OutageOptions) -> anyhow::Result<()> {
     );
     for partitions in &options.partitions {
         let directory = directory.path().join(partitions.to_string());
-        let mut quorum = Quorum::start(directory, Vec::new(), SESSION)?;
+        let mut quorum = Quorum::start(&directory, &dmq::options(SESSION)).await?;
         text += &trial(&mut quorum, *partitions, &options).await?;
     }
     say(&format!(

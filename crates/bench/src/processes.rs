@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use anyhow::ensure;
+use dmq_harness::local::Postgres;
 use dmq_xtask::bench::{PARTITIONS, Side, Workload};
 use tempfile::TempDir;
 
@@ -13,9 +14,11 @@ use crate::etcd::Etcd;
 use crate::grpc::{self, Getter, Keys, Putter};
 use crate::http::Endpoint;
 use crate::load::{Load, Sample, Turn};
-use crate::postgres::Postgres;
 use crate::workload::{Ack, Creator, Reader, TOPIC, not_projected, updaters};
 use crate::{disk, tls};
+
+/// Restores the default of PostgreSQL that the tests lower.
+const POSTGRES_SETTINGS: &[&str] = &["shared_buffers=128MB"];
 
 /// A cell that is ready to run. Field order matters: the clients are dropped first, then the nodes,
 /// the database and the files.
@@ -41,7 +44,7 @@ pub(crate) struct CellResult {
 
 enum Nodes {
     Etcd(Etcd),
-    Ours(Quorum),
+    Dmq(Quorum),
 }
 
 impl RunningCell {
@@ -50,11 +53,12 @@ impl RunningCell {
         let directory = disk::empty(parent)?;
         let mut database = None;
         if cell.side.has_postgres() {
-            database = Some(Postgres::start(directory.path()).await?);
+            let files = directory.path().join("postgres");
+            database = Some(Postgres::start_with(&files, POSTGRES_SETTINGS).await?);
         }
         let (nodes, leader, load) = match cell.side {
             Side::Etcd => start_etcd(cell, directory.path()).await?,
-            _ => start_ours(cell, database.as_ref(), directory.path()).await?,
+            _ => start_dmq(cell, database.as_ref(), directory.path()).await?,
         };
         Ok(Self {
             load,
@@ -73,14 +77,14 @@ impl RunningCell {
         // value.
         self.unprojected_responses += not_projected();
         ran?;
-        if let Nodes::Ours(quorum) = &self.nodes {
+        if let Nodes::Dmq(quorum) = &self.nodes {
             self.backlog = Some(quorum.backlog().await?);
         }
         // An election between turns causes no errors, but all later requests would be forwarded by
         // a follower and skew the result.
         let leader = match &mut self.nodes {
             Nodes::Etcd(etcd) => etcd.leader().await?,
-            Nodes::Ours(quorum) => quorum.controller().await?,
+            Nodes::Dmq(quorum) => quorum.controller().await?,
         };
         ensure!(
             leader == self.leader,
@@ -92,7 +96,7 @@ impl RunningCell {
     /// Waits for the DMQ databases to catch up, so that their backlog does not slow down the next
     /// system.
     pub(crate) async fn catch_up(&mut self) -> anyhow::Result<()> {
-        if let Nodes::Ours(quorum) = &mut self.nodes {
+        if let Nodes::Dmq(quorum) = &mut self.nodes {
             quorum.wait_for_sync().await?;
         }
         Ok(())
@@ -131,37 +135,34 @@ async fn start_etcd(cell: Cell, directory: &Path) -> anyhow::Result<(Nodes, usiz
     Ok((Nodes::Etcd(etcd), leader, load))
 }
 
-async fn start_ours(
+async fn start_dmq(
     cell: Cell,
     database: Option<&Postgres>,
     directory: &Path,
 ) -> anyhow::Result<(Nodes, usize, Load)> {
-    let mut urls = Vec::new();
+    let mut options = dmq::options(dmq::LONG_SESSION);
     if let Some(database) = database {
         for node in 1..=dmq::NODES {
-            urls.push(database.create_database(&format!("node{node}"))?);
+            let name = format!("node{node}");
+            database.create_database(&name)?;
+            options.stores.push(database.tcp_url(&name));
         }
     }
-    let tls = (cell.side == Side::Tls).then(|| tls::prepare(directory));
-    let (settings, tls) = tls.transpose()?.unzip();
-    let mut quorum = Quorum::start_with(
-        directory.join("nodes"),
-        urls,
-        dmq::LONG_SESSION,
-        &settings.unwrap_or_default(),
-    )?;
-    let mut servers = quorum.processes();
-    servers.extend(database.map(Postgres::process));
+    let tls = (cell.side == Side::Tls).then(|| tls::prepare(directory, &mut options));
+    let tls = tls.transpose()?;
+    let mut quorum = Quorum::start(&directory.join("nodes"), &options).await?;
+    let mut servers = quorum.processes()?;
+    servers.extend(database.and_then(Postgres::pid));
     let controller = quorum.controller().await?;
     let node = Endpoint {
         port: quorum.rest_port(controller),
         tls: tls.as_ref(),
     };
-    let load = our_load(cell, &mut quorum, node, servers).await?;
-    Ok((Nodes::Ours(quorum), controller, load))
+    let load = dmq_load(cell, &mut quorum, node, servers).await?;
+    Ok((Nodes::Dmq(quorum), controller, load))
 }
 
-async fn our_load(
+async fn dmq_load(
     cell: Cell,
     quorum: &mut Quorum,
     node: Endpoint<'_>,

@@ -10,10 +10,10 @@ use crate::cell::{Cell, request, system};
 use crate::dmq::Backlog;
 use crate::etcd::Etcd;
 use crate::load::{Sample, settle};
-use crate::postgres::Postgres;
 use crate::process::say;
 use crate::processes::{CellResult, RunningCell};
 use crate::table::{Rounds, markdown, microseconds, milliseconds};
+use crate::{apt, process};
 use crate::{disk, schedule};
 
 pub(crate) async fn run(options: QuorumOptions) -> anyhow::Result<()> {
@@ -79,7 +79,9 @@ async fn caption(options: &QuorumOptions, directory: &Path) -> anyhow::Result<St
         others.push(etcd.description()? + "; ");
     }
     if options.sides.iter().any(|side| side.has_postgres()) {
-        others.push(Postgres::version()? + "; ");
+        let mut postgres = std::process::Command::new(apt::postgres()?.join("postgres"));
+        postgres.arg("--version");
+        others.push(process::output(postgres)?.trim().to_owned() + "; ");
     }
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
     let turns = if options.in_turns {

@@ -41,12 +41,9 @@ pub(crate) async fn run(options: ReadersOptions) -> anyhow::Result<()> {
 
 /// Runs one measurement and returns its table row.
 async fn measure(directory: PathBuf, readers: u16, partitions: u16) -> anyhow::Result<String> {
-    let mut quorum = Quorum::start(directory, Vec::new(), dmq::LONG_SESSION)?;
+    let mut quorum = Quorum::start(&directory, &dmq::options(dmq::LONG_SESSION)).await?;
     let controller = quorum.controller().await?;
-    let (port, process) = (
-        quorum.rest_port(controller),
-        quorum.node(controller).process(),
-    );
+    let (port, process) = (quorum.rest_port(controller), quorum.node(controller).pid()?);
     let broker = dmq::register_fake_brokers(port, dmq::BROKERS).await?[0];
     quorum.wait_for_sync().await?;
     let mut reading = JoinSet::new();

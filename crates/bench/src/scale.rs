@@ -16,8 +16,8 @@ use crate::disk;
 use crate::dmq::{self, NODES, Quorum, number, post};
 use crate::load::{Sample, Turn, settle};
 use crate::process::say;
-use crate::server::wait_for;
 use crate::table::milliseconds;
+use crate::wait_for;
 use crate::workload::{Ack, TOPIC, not_projected, updaters};
 
 const BROKERS: u32 = 100;
@@ -69,18 +69,18 @@ async fn measure(
     options: &ScaleOptions,
 ) -> anyhow::Result<Column> {
     let time = |time: Duration| format!("{:.2} s", time.as_secs_f64());
-    let mut quorum = Quorum::start(directory, Vec::new(), dmq::LONG_SESSION)?;
+    let mut quorum = Quorum::start(&directory, &dmq::options(dmq::LONG_SESSION)).await?;
     let port = controller_port(&mut quorum).await?;
     let brokers = dmq::register_fake_brokers(port, BROKERS).await?;
     let partitions = u64::from(topics) * u64::from(options.partitions);
     let mut column = vec![("partitions", partitions.to_string())];
 
-    let before = memory(&quorum)?;
+    let before = memory(&mut quorum)?;
     let started = Instant::now();
     create(port, topics, options).await?;
     column.push(("topic creation", time(started.elapsed())));
     quorum.wait_for_sync().await?;
-    let each = memory(&quorum)?.saturating_sub(before) / NODES as u64 / partitions;
+    let each = memory(&mut quorum)?.saturating_sub(before) / NODES as u64 / partitions;
     column.push(("node memory per partition", format!("{each} B")));
 
     let port = controller_port(&mut quorum).await?;
@@ -118,7 +118,7 @@ async fn fail_over(quorum: &mut Quorum) -> anyhow::Result<Duration> {
     let controller = quorum.controller().await?;
     let others = [1, 2].map(|step| quorum.rest_port((controller + step) % NODES));
     let started = Instant::now();
-    quorum.node(controller).signal(Signal::KILL)?;
+    quorum.node(controller).process()?.signal(Signal::KILL)?;
     let topic = json!({"topicName": "after-failover", "numPartitions": 1, "replicationFactor": 3});
     wait_for("another node accepts a write", async || {
         for port in others {
@@ -178,8 +178,8 @@ async fn create(port: u16, topics: u32, options: &ScaleOptions) -> anyhow::Resul
 }
 
 /// Returns the total memory use of all nodes, in bytes.
-fn memory(quorum: &Quorum) -> anyhow::Result<u64> {
-    quorum.processes().into_iter().map(memory_of).sum()
+fn memory(quorum: &mut Quorum) -> anyhow::Result<u64> {
+    quorum.processes()?.into_iter().map(memory_of).sum()
 }
 
 /// Returns the anonymous resident memory of a process in bytes, which excludes mapped files.
@@ -197,8 +197,7 @@ fn memory_of(process: u32) -> anyhow::Result<u64> {
 async fn restart(quorum: &mut Quorum, nodes: &[usize]) -> anyhow::Result<Duration> {
     settle().await;
     for node in nodes {
-        quorum.node(*node).signal(Signal::KILL)?;
-        quorum.node(*node).wait()?;
+        quorum.node(*node).process()?.kill()?;
     }
     let started = Instant::now();
     quorum.restart(nodes).await?;
@@ -217,7 +216,7 @@ async fn measure_updates(
     let port = controller_port(quorum).await?;
     let partitions = dmq::create_topic(port, TOPIC, PARTITIONS, brokers).await?;
     quorum.wait_for_sync().await?;
-    let servers = quorum.processes();
+    let servers = quorum.processes()?;
     let alone = update(port, &partitions, servers.clone(), options).await?;
 
     let partitions = dmq::partitions(port, TOPIC, brokers).await?;

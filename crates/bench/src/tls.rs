@@ -3,15 +3,19 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use dmq_harness::local::QuorumOptions;
 use rcgen::{CertificateParams, KeyPair, SanType};
 use rustls::{ClientConfig, RootCertStore};
 use tokio_rustls::TlsConnector;
 
 use crate::dmq::NODES;
 
-/// Writes the certificate and key to `directory`. Returns the nodes' TLS settings and a connector
+/// Writes the certificate and key to `directory`, enables TLS in `options`, and returns a connector
 /// for the clients. The REST port is permissive because only the measured clients use TLS.
-pub(crate) fn prepare(directory: &Path) -> anyhow::Result<(String, TlsConnector)> {
+pub(crate) fn prepare(
+    directory: &Path,
+    options: &mut QuorumOptions,
+) -> anyhow::Result<TlsConnector> {
     let mut params = CertificateParams::new(["localhost".to_owned()])?;
     for id in 1..=NODES {
         params
@@ -23,16 +27,25 @@ pub(crate) fn prepare(directory: &Path) -> anyhow::Result<(String, TlsConnector)
     let (certificate_file, key_file) = (directory.join("node.pem"), directory.join("node.key"));
     std::fs::write(&certificate_file, certificate.pem())?;
     std::fs::write(&key_file, key.serialize_pem())?;
-    let port = |mode| serde_json::json!({"mode": mode, "certificate-file": certificate_file, "key-file": key_file, "ca-file": certificate_file});
-    let settings = format!(
-        "tls: {{peers: {}, server: {}}}\n",
-        port("required"),
-        port("permissive")
-    );
+    let files = [
+        ("certificate", &certificate_file),
+        ("key", &key_file),
+        ("ca", &certificate_file),
+    ];
+    for (port, mode) in [("peers", "required"), ("server", "permissive")] {
+        let settings = &mut options.settings;
+        settings.push((format!("tls.{port}.mode"), mode.to_owned()));
+        for (name, file) in files {
+            settings.push((
+                format!("tls.{port}.{name}-file"),
+                file.display().to_string(),
+            ));
+        }
+    }
     let mut trusted = RootCertStore::empty();
     trusted.add(certificate.der().clone())?;
     let client = ClientConfig::builder()
         .with_root_certificates(trusted)
         .with_no_client_auth();
-    Ok((settings, Arc::new(client).into()))
+    Ok(Arc::new(client).into())
 }

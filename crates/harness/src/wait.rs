@@ -14,6 +14,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// and an error aborts the wait.
 pub async fn wait_until<T>(
     what: &str,
+    probe: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    poll_until(what, POLL_INTERVAL, WAIT_TIMEOUT, probe).await
+}
+
+/// Like [`wait_until`], with another polling interval and timeout.
+pub async fn poll_until<T>(
+    what: &str,
+    interval: Duration,
+    timeout: Duration,
     mut probe: impl AsyncFnMut() -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<T> {
     let started = Instant::now();
@@ -21,12 +31,12 @@ pub async fn wait_until<T>(
         if let Some(found) = probe().await? {
             return Ok(found);
         }
-        if started.elapsed() > WAIT_TIMEOUT {
+        if started.elapsed() > timeout {
             bail!(
                 "timed out after {} s waiting until {what}",
-                WAIT_TIMEOUT.as_secs()
+                timeout.as_secs()
             );
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(interval).await;
     }
 }

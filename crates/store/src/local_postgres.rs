@@ -70,6 +70,8 @@ pub struct PostgresServer {
     directory: PathBuf,
     port: Port,
     running: Option<Running>,
+    /// Overrides the default settings, as `name=value`.
+    settings: &'static [&'static str],
     /// Set if the directory is temporary and must be removed with the server.
     temporary: Option<TempDir>,
 }
@@ -93,9 +95,21 @@ impl PostgresServer {
     /// # Errors
     /// See [`LocalPostgresError`].
     pub async fn start_in(directory: &Path) -> Result<Self, LocalPostgresError> {
+        Self::start_with(directory, &[]).await
+    }
+
+    /// Like [`Self::start_in`], with `settings` (`name=value`) that override the defaults.
+    ///
+    /// # Errors
+    /// See [`LocalPostgresError`].
+    pub async fn start_with(
+        directory: &Path,
+        settings: &'static [&'static str],
+    ) -> Result<Self, LocalPostgresError> {
         std::fs::create_dir_all(directory).map_err(io(directory.display()))?;
         let mut server =
             Self::prepare(&std::path::absolute(directory).map_err(io("invalid path"))?)?;
+        server.settings = settings;
         server.restart().await?;
         Ok(server)
     }
@@ -115,6 +129,11 @@ impl PostgresServer {
             "postgres://{SUPERUSER}@127.0.0.1:{}/{database}?sslmode=disable",
             self.port()
         )
+    }
+
+    /// Returns the PID of the postmaster, if it is running.
+    pub fn pid(&self) -> Option<u32> {
+        self.running.as_ref().map(|running| running.server.id())
     }
 
     pub const fn port(&self) -> u16 {
@@ -181,6 +200,7 @@ impl PostgresServer {
             directory,
             port,
             running: None,
+            settings: &[],
             temporary: None,
         })
     }
@@ -255,11 +275,12 @@ impl PostgresServer {
             .arg("-k")
             .arg(self.socket_directory());
         server.arg("-p").arg(self.port().to_string());
-        for setting in [
+        let defaults = [
             "listen_addresses=127.0.0.1,::1",
             "shared_buffers=32MB",
             "max_connections=50",
-        ] {
+        ];
+        for setting in defaults.iter().chain(self.settings) {
             server.args(["-c", setting]);
         }
         let server = server

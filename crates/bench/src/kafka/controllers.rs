@@ -1,18 +1,19 @@
 //! Runs three controllers of either kind. Once they run, only Kafka's protocol is used.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::Distribution;
+use dmq_harness::local::free_ports;
 use dmq_xtask::bench::KafkaSide;
 use kafka_protocol::messages::DescribeClusterRequest;
 
 use super::CLUSTER_ID;
 use super::connection::{Connection, check};
-use super::jvm::{Kafka, write_properties};
-use super::supervised::{Supervised, retry};
+use super::supervised::{Supervised, retry, write_properties};
 use crate::dmq::{self, NODES};
-use crate::server::free_ports;
 
 /// The IDs under which our nodes appear by default.
 const IDS: [i32; NODES] = [9001, 9002, 9003];
@@ -23,6 +24,21 @@ const FEATURES: [&str; 4] = [
     "4.0",
     "--feature",
     "eligible.leader.replicas.version=1",
+];
+
+/// KRaft controllers run with the defaults of `kafka-server-start.sh`, and log only warnings. Brokers
+/// run in the tests' light JVM, which leaves the CPU to the controllers.
+const STOCK_FLAGS: [&str; 10] = [
+    "-Xms1G",
+    "-Xmx1G",
+    "-server",
+    "-XX:+UseG1GC",
+    "-XX:MaxGCPauseMillis=20",
+    "-XX:InitiatingHeapOccupancyPercent=35",
+    "-XX:+ExplicitGCInvokesConcurrent",
+    "-Djava.awt.headless=true",
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+    "-Dorg.slf4j.simpleLogger.showDateTime=true",
 ];
 
 /// The endpoint type that makes `DescribeCluster` list the controllers.
@@ -36,7 +52,7 @@ pub(super) struct Controllers {
 impl Controllers {
     /// Starts a new quorum in `dir` and waits for a leader. `session` is the brokers' timeout.
     pub(super) async fn start(
-        kafka: &Kafka,
+        kafka: &Distribution,
         side: KafkaSide,
         dir: &Path,
         session: Duration,
@@ -45,7 +61,7 @@ impl Controllers {
         let ports = free_ports::<NODES>()?;
         let servers = match side {
             KafkaSide::Kraft => kraft(kafka, dir, ports, session).await?,
-            KafkaSide::Dmq => dmq(dir, ports, session)?,
+            KafkaSide::Dmq => dmq(dir, ports, session).await?,
         };
         let mut controllers = Self { servers, ports };
         controllers.heal().await?;
@@ -112,7 +128,7 @@ async fn leader(ports: [u16; NODES]) -> anyhow::Result<usize> {
 }
 
 async fn kraft(
-    kafka: &Kafka,
+    kafka: &Distribution,
     dir: &Path,
     ports: [u16; NODES],
     session: Duration,
@@ -132,12 +148,16 @@ async fn kraft(
              broker.session.timeout.ms={session}\n"
         );
         let properties = write_properties(&data, &properties)?;
-        let mut tool = kafka.light("kafka.tools.StorageTool");
-        tool.args(["format", "-t", CLUSTER_ID, "-c"]);
+        let mut tool = kafka.java();
+        tool.args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"]);
         tool.arg(&properties).args(FEATURES);
         formats.push(tokio::task::spawn_blocking(move || tool.output()));
-        let mut command = kafka.stock("kafka.Kafka");
-        command.arg(properties);
+        let mut command = Command::new("java");
+        command
+            .args(STOCK_FLAGS)
+            .arg("-cp")
+            .arg(kafka.home().join("libs/*"));
+        command.arg("kafka.Kafka").arg(properties);
         servers.push(Supervised::new(command, data.with_extension("log")));
     }
     for running in formats {
@@ -152,14 +172,17 @@ async fn kraft(
     Ok(servers)
 }
 
-fn dmq(dir: &Path, ports: [u16; NODES], session: Duration) -> anyhow::Result<Vec<Supervised>> {
-    let rest_ports = dmq::configure(dir, session, "")?;
+async fn dmq(
+    dir: &Path,
+    ports: [u16; NODES],
+    session: Duration,
+) -> anyhow::Result<Vec<Supervised>> {
+    let mut quorum = dmq::prepare(dir, &dmq::options(session)).await?;
     let mut servers = Vec::new();
-    for (node, (rest_port, port)) in rest_ports.into_iter().zip(ports).enumerate() {
-        let mut command = dmq::command(dir, node, rest_port)?;
-        command.arg(format!("--kafka.port={port}"));
-        let log = dir.join(format!("node-{}.log", node + 1));
-        servers.push(Supervised::new(command, log));
+    for (node, port) in quorum.nodes().iter_mut().zip(ports) {
+        node.set("kafka.port", &port.to_string());
+        let log = dir.join(format!("node-{}.log", node.id));
+        servers.push(Supervised::new(node.command()?, log));
     }
     Ok(servers)
 }

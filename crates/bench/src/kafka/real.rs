@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::Distribution;
+use dmq_harness::local::free_ports;
 use dmq_xtask::bench::{KafkaOptions, KafkaRow, KafkaSide};
 use kafka_protocol::messages::MetadataRequest;
 use kafka_protocol::messages::metadata_request::MetadataRequestTopic;
@@ -12,12 +14,11 @@ use tokio::time::{sleep, timeout};
 
 use super::connection::{Connection, create_once, create_request, small_topic, topic, topic_name};
 use super::controllers::{Controllers, quorum_properties};
-use super::jvm::{Kafka, write_properties};
 use super::report::{Measurement, Metric, Report};
-use super::supervised::{STEP_TIMEOUT, Supervised, retry};
+use super::supervised::{STEP_TIMEOUT, Supervised, retry, write_properties};
 use super::{CLUSTER_ID, trials};
 use crate::load::settle;
-use crate::server::{free_ports, wait_for};
+use crate::wait_for;
 
 const BROKERS: usize = 3;
 /// The default on both sides.
@@ -40,7 +41,7 @@ struct Cluster {
 }
 
 pub(super) async fn run(
-    kafka: &Kafka,
+    kafka: &Distribution,
     side: KafkaSide,
     dir: &Path,
     options: &KafkaOptions,
@@ -68,7 +69,7 @@ pub(super) async fn run(
 }
 
 impl Cluster {
-    fn new(kafka: &Kafka, dir: &Path, controllers: Controllers) -> anyhow::Result<Self> {
+    fn new(kafka: &Distribution, dir: &Path, controllers: Controllers) -> anyhow::Result<Self> {
         let ports = free_ports::<BROKERS>()?;
         let quorum = quorum_properties(controllers.ports);
         let (mut brokers, mut log_dirs) = (Vec::new(), Vec::new());
@@ -85,8 +86,10 @@ impl Cluster {
                  listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
                  log.cleaner.dedupe.buffer.size=2097152\n"
             );
-            let mut command = kafka.light("kafka.Kafka");
-            command.arg(write_properties(&data, &properties)?);
+            let mut command = kafka.java();
+            command
+                .arg("kafka.Kafka")
+                .arg(write_properties(&data, &properties)?);
             brokers.push(Supervised::new(command, data.with_extension("log")));
             log_dirs.push(data);
         }
@@ -167,7 +170,7 @@ impl Cluster {
         let started = Instant::now();
         broker.signal(Signal::TERM)?;
         let exit = wait_for("the broker has exited", async || {
-            Ok(broker.has_exited()?.then_some(()))
+            Ok(broker.exit_status()?.map(drop))
         });
         let exited = timeout(STEP_TIMEOUT, exit).await;
         exited.with_context(|| format!("broker {index} did not exit"))??;

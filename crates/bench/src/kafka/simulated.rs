@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::Distribution;
 use dmq_xtask::bench::{KafkaOptions, KafkaRow, KafkaSide};
 use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
 use kafka_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
@@ -16,7 +17,6 @@ use uuid::Uuid;
 
 use super::connection::{Connection, check, create_once, create_request, small_topic, topic};
 use super::controllers::Controllers;
-use super::jvm::Kafka;
 use super::observer::{Observer, Position};
 use super::report::{Measurement, Metric, Report};
 use super::supervised::{Supervised, retry};
@@ -103,7 +103,7 @@ struct Cluster {
 }
 
 pub(super) async fn run(
-    kafka: &Kafka,
+    kafka: &Distribution,
     side: KafkaSide,
     dir: &Path,
     options: &KafkaOptions,

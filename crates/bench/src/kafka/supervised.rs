@@ -1,12 +1,11 @@
 //! Servers that can be restarted, and retries that end when one of them exits.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-
-use crate::server::Server;
+use dmq_harness::local::Process;
 
 /// The longest wait for one step, so that a broken server does not hold up the other rows.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_mins(1);
@@ -18,7 +17,7 @@ const BACKOFF: Duration = Duration::from_millis(20);
 pub(super) struct Supervised {
     command: Command,
     log: PathBuf,
-    server: Option<Server>,
+    server: Option<Process>,
 }
 
 impl Supervised {
@@ -33,15 +32,13 @@ impl Supervised {
     /// Starts the server unless it is running.
     pub(super) fn start(&mut self) -> anyhow::Result<()> {
         if self.server.is_none() {
-            let mut command = Command::new(self.command.get_program());
-            command.args(self.command.get_args());
-            self.server = Some(Server::start(command, self.log.clone())?);
+            self.server = Some(Process::start(&mut self.command, self.log.clone())?);
         }
         Ok(())
     }
 
     /// Takes the process, so that its exit is no longer an error.
-    pub(super) fn take(&mut self) -> anyhow::Result<Server> {
+    pub(super) fn take(&mut self) -> anyhow::Result<Process> {
         self.server.take().context("the server is not running")
     }
 
@@ -52,11 +49,18 @@ impl Supervised {
 
     pub(super) fn resident_kibibytes(&self) -> anyhow::Result<u32> {
         let server = self.server.as_ref().context("the server is not running")?;
-        let status = std::fs::read_to_string(format!("/proc/{}/status", server.process()))?;
+        let status = std::fs::read_to_string(format!("/proc/{}/status", server.id()))?;
         let size = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
         let size = size.context("process status has no VmRSS field")?;
         Ok(size.trim_end_matches("kB").trim().parse()?)
     }
+}
+
+/// Writes the configuration of a Kafka server that stores its data in `data`, and returns its path.
+pub(super) fn write_properties(data: &Path, properties: &str) -> std::io::Result<PathBuf> {
+    let path = data.with_extension("properties");
+    std::fs::write(&path, format!("{properties}log.dirs={}\n", data.display()))?;
+    Ok(path)
 }
 
 /// Repeats `attempt` until it succeeds. Fails as soon as one of `servers` has exited.

@@ -34,6 +34,10 @@ pub struct Distribution {
 }
 
 impl Distribution {
+    pub fn new(home: PathBuf) -> Self {
+        Self { home }
+    }
+
     /// Returns the oldest supported version.
     pub fn oldest() -> anyhow::Result<Self> {
         Self::from_environment("DMQ_TEST_KAFKA_OLDEST")
@@ -48,7 +52,7 @@ impl Distribution {
         let home = std::env::var_os(variable).with_context(|| {
             format!("{variable} is not set; run the tests with `cargo xtask test kafka`")
         })?;
-        Ok(Self { home: home.into() })
+        Ok(Self::new(home.into()))
     }
 
     /// Returns the directory, which can serve as `KAFKA_HOME`.

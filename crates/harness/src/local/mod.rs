@@ -22,14 +22,14 @@ pub mod stores;
 mod workload;
 
 pub use crate::rest::{ADMIN_TOKEN, HttpResponse, Rest, retry_until};
-pub use crate::wait::{WAIT_TIMEOUT, wait_until};
+pub use crate::wait::{WAIT_TIMEOUT, poll_until, wait_until};
 pub use crash_points::{CRASH_POINTS, CrashPhase, CrashPoint, OnError, chosen_crash_points};
 pub use doc_blocks::{CodeBlock, code_blocks, page_blocks};
 pub use final_check::{check_exactly_once, check_exactly_once_before_recovery, check_rows};
 pub use links::Links;
 pub use node::{Node, Placement, server_binary};
 pub use options::QuorumOptions;
-pub use ports::{free_port, free_ports_in_a_row};
+pub use ports::{free_port, free_ports, free_ports_in_a_row};
 pub use postgres::Postgres;
 pub use process::Process;
 pub use quorum::Quorum;

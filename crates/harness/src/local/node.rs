@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::process::Signal;
 
 use super::ports::free_port;
-use super::process::{Process, read_log};
+use super::process::{Process, log_tail, read_log};
 use crate::rest::Rest;
 use crate::wait::wait_until;
 
@@ -108,12 +108,17 @@ impl Node {
             "node {} is already running",
             self.id
         );
+        self.process = Some(Process::start(&mut self.command()?, self.log.clone())?);
+        self.paused = false;
+        Ok(())
+    }
+
+    /// Returns the command that [`Self::start`] runs.
+    pub fn command(&self) -> anyhow::Result<Command> {
         let mut command = self.program()?;
         command.arg("serve").args(&self.arguments);
         command.envs(self.environment.iter().cloned());
-        self.process = Some(Process::start(&mut command, self.log.clone())?);
-        self.paused = false;
-        Ok(())
+        Ok(command)
     }
 
     /// Returns a command, without arguments, that runs the server binary in the node's environment.
@@ -130,6 +135,12 @@ impl Node {
     /// Returns the PID of the running node.
     pub fn pid(&self) -> anyhow::Result<u32> {
         Ok(self.running()?.id())
+    }
+
+    /// Returns the process, for callers that time its exit themselves.
+    pub fn process(&mut self) -> anyhow::Result<&mut Process> {
+        let process = self.process.as_mut();
+        process.with_context(|| format!("node {} is not running", self.id))
     }
 
     /// Sets the binary for subsequent starts. `None` selects the server under test.
@@ -260,9 +271,7 @@ impl Node {
 
     /// Returns the last lines of the log.
     pub fn log_tail(&self, lines: usize) -> String {
-        let text = self.log();
-        let all: Vec<&str> = text.lines().collect();
-        all[all.len().saturating_sub(lines)..].join("\n")
+        log_tail(&self.log, lines)
     }
 
     fn running(&self) -> anyhow::Result<&Process> {

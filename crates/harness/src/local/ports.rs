@@ -35,6 +35,15 @@ pub fn free_port() -> anyhow::Result<u16> {
         .context("no free port")
 }
 
+/// Returns `N` ports from [`free_port`].
+pub fn free_ports<const N: usize>() -> anyhow::Result<[u16; N]> {
+    let mut ports = [0; N];
+    for port in &mut ports {
+        *port = free_port()?;
+    }
+    Ok(ports)
+}
+
 fn reserve(port: u16) -> bool {
     let address = ("127.0.0.1", port);
     let Ok(socket) = UdpSocket::bind(address) else {

@@ -1,12 +1,12 @@
 //! A private PostgreSQL server that a test can kill, restart or empty.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use dmq_store::local_postgres::PostgresServer;
 
-/// A server with a temporary data directory. It is stopped on drop.
+/// A server that is stopped on drop.
 #[derive(Debug)]
 pub struct Postgres {
     server: PostgresServer,
@@ -19,6 +19,25 @@ impl Postgres {
         Ok(Self {
             server: PostgresServer::start().await?,
         })
+    }
+
+    /// Starts a server whose files stay in `directory`, with additional `name=value` settings.
+    pub async fn start_with(
+        directory: &Path,
+        settings: &'static [&'static str],
+    ) -> anyhow::Result<Self> {
+        let server = PostgresServer::start_with(directory, settings).await?;
+        Ok(Self { server })
+    }
+
+    /// Returns the PID of the postmaster, if it is running.
+    pub fn pid(&self) -> Option<u32> {
+        self.server.pid()
+    }
+
+    /// Returns the URL of a database that connects over TCP instead of the Unix socket.
+    pub fn tcp_url(&self, database: &str) -> String {
+        self.server.tcp_url(database)
     }
 
     /// Restarts the server with the same data and port, and waits until it is ready.

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::wait::wait_until;
@@ -44,6 +44,15 @@ impl Process {
         Ok(self.child.try_wait()?)
     }
 
+    /// Fails if the process has exited, with the end of its log in the message.
+    pub fn check(&mut self) -> anyhow::Result<()> {
+        if let Some(status) = self.exit_status()? {
+            let (log, tail) = (self.log.display(), log_tail(&self.log, 30));
+            bail!("process exited unexpectedly ({status}); {log} ends with:\n{tail}");
+        }
+        Ok(())
+    }
+
     /// Kills the process and waits for it to exit.
     pub fn kill(&mut self) -> anyhow::Result<()> {
         self.child.kill()?;
@@ -66,6 +75,13 @@ impl Process {
 pub(super) fn read_log(log: &Path) -> String {
     let bytes = std::fs::read(log).unwrap_or_default();
     String::from_utf8_lossy(&bytes).into_owned()
+}
+
+/// Returns the last lines of a log file.
+pub(super) fn log_tail(log: &Path, lines: usize) -> String {
+    let text = read_log(log);
+    let all: Vec<&str> = text.lines().collect();
+    all[all.len().saturating_sub(lines)..].join("\n")
 }
 
 impl Drop for Process {

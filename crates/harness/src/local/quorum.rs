@@ -28,7 +28,9 @@ pub struct Quorum {
     pub(super) options: QuorumOptions,
     /// gRPC port of each node ID. The address book is this list without the standby nodes.
     pub(super) ports: Vec<(u32, u16)>,
-    dir: Option<TempDir>,
+    dir: PathBuf,
+    /// Set if `dir` is deleted with the quorum.
+    temporary: Option<TempDir>,
 }
 
 impl Quorum {
@@ -64,6 +66,14 @@ impl Quorum {
     /// Creates the directories, ports and config files without starting any nodes.
     pub async fn prepare(options: &QuorumOptions) -> anyhow::Result<Self> {
         let dir = tempfile::Builder::new().prefix("dmq-test-").tempdir()?;
+        let mut quorum = Self::prepare_in(dir.path(), options).await?;
+        quorum.temporary = Some(dir);
+        Ok(quorum)
+    }
+
+    /// Like [`Self::prepare`], in a directory that outlives the quorum.
+    pub async fn prepare_in(dir: &Path, options: &QuorumOptions) -> anyhow::Result<Self> {
+        std::fs::create_dir_all(dir)?;
         let mut ports = Vec::new();
         for id in 1..=options.nodes + options.standby {
             let port = if options.places.is_empty() {
@@ -80,8 +90,8 @@ impl Quorum {
         };
         let mut nodes = Vec::new();
         for &(id, peer_port) in &ports {
-            let file = config_path(dir.path(), id);
-            nodes.push(node(id, peer_port, &file, dir.path(), options)?);
+            let file = config_path(dir, id);
+            nodes.push(node(id, peer_port, &file, dir, options)?);
         }
         let standbys = nodes.split_off(usize::try_from(options.nodes)?);
         let quorum = Self {
@@ -90,7 +100,8 @@ impl Quorum {
             links,
             options: options.clone(),
             ports,
-            dir: Some(dir),
+            dir: dir.to_owned(),
+            temporary: None,
         };
         quorum.write_address_books()?;
         Ok(quorum)
@@ -144,12 +155,9 @@ impl Quorum {
         &self.links
     }
 
-    /// Returns the quorum's temporary directory.
+    /// Returns the quorum's directory.
     pub fn dir(&self) -> PathBuf {
-        self.dir
-            .as_ref()
-            .map(|dir| dir.path().to_path_buf())
-            .unwrap_or_default()
+        self.dir.clone()
     }
 
     /// Returns a node's data directory, `<log-dir>/node-<id>`.
@@ -272,7 +280,7 @@ impl Drop for Quorum {
         self.standbys.clear();
         if std::env::var_os("DMQ_TEST_KEEP").is_some() {
             // `keep` only disables deletion. The path already appears in the test's error messages.
-            let _ = self.dir.take().map(TempDir::keep);
+            let _ = self.temporary.take().map(TempDir::keep);
         }
     }
 }
