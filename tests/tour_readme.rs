@@ -2,7 +2,7 @@
 //! block has a tag after its language, as in ` ```sh tour `.
 //!
 //! The tests make only two substitutions: free ports replace the ranges starting at 8080 and 9093,
-//! and the binary under test replaces `cargo run --profile quick --`.
+//! and the binary under test replaces `cargo run --`.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -160,7 +160,7 @@ async fn agreed(ports: Vec<u16>) -> anyhow::Result<u64> {
 #[ignore = "needs a server and curl: cargo xtask test tour"]
 async fn tour_commands_work_as_written() -> anyhow::Result<()> {
     let line = blocks_marked("tour:dev")?.concat();
-    assert_eq!(line.trim(), "cargo run --profile quick -- dev");
+    assert_eq!(line.trim(), "cargo run -- dev");
     let readme = code_blocks("README.md")?;
     assert!(readme[0].text.starts_with(&line), "{:?}", readme[0]);
     let mut dev = Dev::start(&[])?;
@@ -269,7 +269,7 @@ async fn three_servers_sharing_a_config_file_form_a_quorum() -> anyhow::Result<(
     for line in blocks_marked("tour:serve")?.concat().lines() {
         let line = ports.apply(line);
         let arguments = line
-            .strip_prefix("cargo run --profile quick -- ")
+            .strip_prefix("cargo run -- ")
             .context("unexpected command")?;
         let mut command = Command::new(server_binary()?);
         command.args(arguments.split(' ')).current_dir(dir.path());
