@@ -1,5 +1,5 @@
-# Test cases for every DmqMetadataCluster validation rule. crates/crd/tests/rules.rs evaluates them
-# in-process, and tests/kube_crd.rs runs them against a real API server.
+# Test cases for every DmqMetadataCluster validation rule. crates/crd/tests/all/rules.rs evaluates them
+# in-process, and tests/kube/crd.rs runs them against a real API server.
 #
 # - `at` is the field that the error is reported on.
 # - `says` is the expected message, or a suffix of it.

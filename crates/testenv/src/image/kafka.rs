@@ -13,7 +13,7 @@ use crate::kafka::{NEWEST, install};
 use crate::process::{output, step};
 use crate::sha256::hash;
 
-/// Must match `tests/kafka/pods.rs`.
+/// Must match `tests/e2e/kafka/pods.rs`.
 const REFERENCE: &str = "localhost/kafka:test";
 
 const SCRIPT: &str = include_str!("kafka.sh");

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use super::Options;
 use super::definition::Suite;
 use super::table::suite_of;
 use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
@@ -19,12 +18,14 @@ pub(super) struct TestBinary {
 
 /// Builds the test binaries for `suites`. `--workspace` keeps dependency features the same
 /// regardless of which suites are selected.
-pub(super) fn build(suites: &[&Suite], options: &Options) -> anyhow::Result<Vec<TestBinary>> {
+pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
     let metadata = metadata()?;
     let wanted = |package: &str, target: &str| {
         let name = suite_of(package, target);
-        let is_wanted = |suite: &&Suite| suite.name == name && suite.form(options).includes(target);
-        suites.iter().any(is_wanted).then_some(name)
+        suites
+            .iter()
+            .any(|suite| suite.name == name)
+            .then_some(name)
     };
     let mut targets = BTreeSet::new();
     for package in metadata.workspace_packages() {

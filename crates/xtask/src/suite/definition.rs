@@ -45,8 +45,8 @@ pub(super) enum Need {
     Images,
     /// `skopeo`, an OCI registry and this binary, to publish a release with `cargo xtask dist`.
     Publishing,
-    /// A three-node cluster with the images preloaded, plus `kubectl` and `helm`. Only one test
-    /// binary uses a cluster at a time.
+    /// A three-node cluster with the images preloaded, plus `kubectl` and `helm`. Only one
+    /// module of tests uses a cluster at a time.
     Kubernetes,
     /// Builds the images with the optimised production binaries.
     ReleaseBuild,
@@ -71,8 +71,6 @@ pub(super) struct Form {
     pub(super) time: Duration,
     /// Prerequisites in addition to [`Suite::needs`].
     pub(super) needs: &'static [Need],
-    /// The test targets to run. Empty means all targets in the suite.
-    pub(super) targets: &'static [&'static str],
     /// Arguments for each test binary, such as a test name filter.
     pub(super) arguments: &'static [&'static str],
 }
@@ -83,13 +81,8 @@ impl Form {
         Self {
             time: Duration::from_secs(seconds),
             needs: &[],
-            targets: &[],
             arguments: &[],
         }
-    }
-
-    pub(super) fn includes(&self, target: &str) -> bool {
-        self.targets.is_empty() || self.targets.contains(&target)
     }
 }
 
@@ -112,10 +105,8 @@ pub(super) struct Suite {
     pub(super) shows_output: bool,
     /// The number of concurrent tests per binary. `None` uses the test runner's default.
     pub(super) threads: Option<usize>,
-    /// The number of test binaries that run concurrently. Kubernetes suites run one per cluster
-    /// instead.
-    pub(super) binaries: usize,
-    /// Slow binaries, which start first so that none is left running alone at the end.
+    /// The slow modules of a Kubernetes suite, which start first so that none is left running alone
+    /// at the end.
     pub(super) longest: &'static [&'static str],
 }
 

@@ -59,8 +59,8 @@ impl<'a> Prerequisites<'a> {
         }
     }
 
-    /// Sets up a suite's prerequisites and returns one environment per concurrent test binary. The
-    /// error explains why the suite cannot run.
+    /// Sets up a suite's prerequisites and returns its environment, or one per cluster. The error
+    /// explains why the suite cannot run.
     pub(super) fn provide(&mut self, suite: &Suite) -> anyhow::Result<Vec<Environment>> {
         let mut common = Environment::new();
         for need in suite.needs(self.options) {
@@ -78,7 +78,7 @@ impl<'a> Prerequisites<'a> {
             common.extend(satisfied.flat_map(|(_, variables)| variables.clone()));
         }
         if !suite.wants(Need::Kubernetes, self.options) {
-            return Ok(vec![common; suite.binaries]);
+            return Ok(vec![common]);
         }
         let numbers = 0..self.clusters_wanted;
         let with_cluster = |number| Ok([common.clone(), self.cluster(number)?].concat());

@@ -1,11 +1,12 @@
 //! Runs the test binaries of one suite and adds up their results.
 
+use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::build::TestBinary;
 use super::counts::Counts;
-use super::definition::Suite;
+use super::definition::{Need, Suite};
 use super::prerequisites::Environment;
 use super::report::Outcome;
 use super::{Options, search_time};
@@ -21,7 +22,15 @@ const COMMANDS: [&str; 2] = ["lint", super::MUTANTS];
 /// The number of lines of an error to include in the summary.
 const CAUSE_LINES: usize = 8;
 
-/// Runs a suite, with one test binary at a time per environment. Binaries that are still running at
+/// One process of a suite.
+struct Job<'a> {
+    name: String,
+    /// `None` if the suite is a command instead of test binaries.
+    binary: Option<&'a TestBinary>,
+    arguments: Vec<String>,
+}
+
+/// Runs a suite, with one process at a time per environment. Processes that are still running at
 /// the suite's deadline are killed.
 pub(super) fn run(
     suite: &Suite,
@@ -30,7 +39,7 @@ pub(super) fn run(
     options: &Options,
     shown: OutputMode,
 ) -> anyhow::Result<Outcome> {
-    let jobs = jobs(suite, binaries);
+    let jobs = jobs(suite, binaries, options)?;
     if jobs.is_empty() {
         return Ok(Outcome::not_run(suite.name, "it has no tests".to_owned()));
     }
@@ -38,14 +47,14 @@ pub(super) fn run(
     let share = search / u32::try_from(jobs.len())?;
     let deadline = Instant::now() + suite.hung_after(search);
     let results = workers::share(environments, &jobs, |environment, job| {
-        let (name, mut command) = match job {
-            Some(binary) => (name(binary), command(suite, binary, share, options)),
-            None if suite.name == DOC => ("doc tests".to_owned(), doc_tests()),
-            None => (suite.name.to_owned(), xtask_command(suite.name)?),
+        let mut command = match job.binary {
+            Some(binary) => command(suite, binary, share, options),
+            None if suite.name == DOC => doc_tests(),
+            None => xtask_command(suite.name)?,
         };
-        command.args(suite.form(options).arguments);
+        command.args(&job.arguments);
         command.envs(environment.iter().map(|(key, value)| (key, value)));
-        execute(&name, command, deadline, shown)
+        execute(&job.name, command, deadline, shown)
     })?;
     let (mut total, mut problems) = (Counts::default(), Vec::new());
     for (counts, problem) in results {
@@ -58,17 +67,50 @@ pub(super) fn run(
     Ok(Outcome::ran(suite.name, total, problems))
 }
 
-/// Returns the suite's test binaries, slowest first. A suite that is a single command yields one
-/// `None`.
-fn jobs<'a>(suite: &Suite, binaries: &'a [TestBinary]) -> Vec<Option<&'a TestBinary>> {
+/// Returns one job per test binary. A Kubernetes suite has one per module instead, so that its
+/// tests can be spread across the clusters.
+fn jobs<'a>(
+    suite: &Suite,
+    binaries: &'a [TestBinary],
+    options: &Options,
+) -> anyhow::Result<Vec<Job<'a>>> {
+    let form = suite.form(options).arguments;
+    let job = |name, binary, arguments: &[&str]| Job {
+        name,
+        binary,
+        arguments: arguments.iter().map(|&word| word.to_owned()).collect(),
+    };
     if suite.name == DOC || COMMANDS.contains(&suite.name) {
-        return vec![None];
+        return Ok(vec![job(suite.name.to_owned(), None, form)]);
     }
-    let mine = binaries.iter().filter(|one| one.suite == suite.name);
-    let mut mine: Vec<&TestBinary> = mine.collect();
-    let place = |one: &&TestBinary| suite.longest.iter().position(|name| *name == one.target);
-    mine.sort_by_key(|one| place(one).unwrap_or(usize::MAX));
-    mine.into_iter().map(Some).collect()
+    let mut jobs = Vec::new();
+    for binary in binaries.iter().filter(|one| one.suite == suite.name) {
+        let name = format!("{}/{}", binary.package, binary.target);
+        if !suite.wants(Need::Kubernetes, options) {
+            jobs.push(job(name, Some(binary), form));
+            continue;
+        }
+        let mut list = Command::new(&binary.path);
+        list.args(["--list", "--include-ignored"]).args(form);
+        for (module, mut tests) in modules(&process::output(list)?, suite.longest) {
+            tests.push("--exact");
+            jobs.push(job(format!("{name}::{module}"), Some(binary), &tests));
+        }
+    }
+    Ok(jobs)
+}
+
+/// Groups the tests that `--list` printed by top-level module, starting with the `longest` ones.
+fn modules<'a>(list: &'a str, longest: &[&str]) -> Vec<(&'a str, Vec<&'a str>)> {
+    let mut modules = BTreeMap::<_, Vec<_>>::new();
+    for test in list.lines().filter_map(|line| line.strip_suffix(": test")) {
+        let module = test.split_once("::").map_or("", |(module, _)| module);
+        modules.entry(module).or_default().push(test);
+    }
+    let mut modules = Vec::from_iter(modules);
+    let rank = |module: &str| longest.iter().position(|name| *name == module);
+    modules.sort_by_key(|(module, _)| rank(module).unwrap_or(usize::MAX));
+    modules
 }
 
 /// Runs one test binary. Returns its counts and, if it failed, the reason.
@@ -108,10 +150,6 @@ fn problem(name: &str, end: &End, counts: Option<Counts>) -> Option<String> {
     }
 }
 
-fn name(binary: &TestBinary) -> String {
-    format!("{}/{}", binary.package, binary.target)
-}
-
 fn command(suite: &Suite, binary: &TestBinary, share: Duration, options: &Options) -> Command {
     let mut command = Command::new(&binary.path);
     command
@@ -144,4 +182,21 @@ fn xtask_command(name: &str) -> anyhow::Result<Command> {
 
 fn doc_tests() -> Command {
     cargo(&["test", "--doc", "--workspace", "--profile", TEST_PROFILE])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tests_are_grouped_by_module_with_the_longest_first() {
+        let list =
+            "a::one: test\na::b::two: test\nb::one: test\nc::one: test\n\n4 tests, 0 benchmarks";
+        let expected = [
+            ("c", vec!["c::one"]),
+            ("a", vec!["a::one", "a::b::two"]),
+            ("b", vec!["b::one"]),
+        ];
+        assert_eq!(modules(list, &["c"]), expected);
+    }
 }

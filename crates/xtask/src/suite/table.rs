@@ -17,7 +17,6 @@ const PLAIN: Suite = Suite {
     is_randomised: false,
     shows_output: false,
     threads: None,
-    binaries: 1,
     longest: &[],
 };
 
@@ -127,9 +126,7 @@ pub(super) const SUITES: [Suite; 24] = [
         quick: true,
         long: Form::whole(300),
         // These tests mostly wait for elections and timeouts.
-        threads: Some(2),
-        binaries: 2,
-        longest: &["process_postgres", "process_minority"],
+        threads: Some(4),
         ..PLAIN
     },
     Suite {
@@ -194,7 +191,6 @@ pub(super) const SUITES: [Suite; 24] = [
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form::whole(1200),
         short: Some(Form {
-            targets: &["kafka_brokers", "kafka_limits"],
             arguments: &[
                 "mixed_cluster",
                 "drain_and_rebalance",
@@ -210,7 +206,7 @@ pub(super) const SUITES: [Suite; 24] = [
         ..PLAIN
     },
     Suite {
-        name: "page",
+        name: "ui",
         about: "the web UI in a real browser, compared with the REST API",
         needs: &[Need::Server, Need::Memory, Need::Browser, Need::Openssl],
         long: Form::whole(120),
@@ -250,7 +246,7 @@ pub(super) const SUITES: [Suite; 24] = [
             ..Form::whole(240)
         },
         short: Some(Form {
-            arguments: &["release_3::", "rust_api_"],
+            arguments: &["release_3::", "rust_api::"],
             ..Form::whole(120)
         }),
         threads: Some(1),
@@ -297,20 +293,20 @@ pub(super) const SUITES: [Suite; 24] = [
             ..Form::whole(1500)
         },
         short: Some(Form {
-            targets: &["e2e_story", "e2e_tour", "e2e_replace"],
+            arguments: &["lifecycle::", "tour::", "replace::"],
             ..Form::whole(300)
         }),
         shows_output: true,
         threads: Some(1),
         longest: &[
-            "e2e_kafka",
-            "e2e_operator",
-            "e2e_guides",
-            "e2e_secure",
-            "e2e_story",
-            "e2e_bad_input",
-            "e2e_scale",
-            "e2e_backup",
+            "kafka",
+            "operator",
+            "guides",
+            "secure",
+            "lifecycle",
+            "bad_input",
+            "scale",
+            "backup",
         ],
         ..PLAIN
     },
@@ -358,13 +354,13 @@ mod tests {
 
     #[test]
     fn target_is_assigned_to_a_suite_by_prefix() {
-        assert_eq!(suite_of("dmq-tests", "process_failover"), "process");
+        assert_eq!(suite_of("dmq-tests", "process"), "process");
         assert_eq!(suite_of("dmq-testkit", "sim"), "sim");
         assert_eq!(suite_of("dmq-fuzz", "fuzz_decoders"), "fuzz");
         assert_eq!(suite_of("dmq-node", "dmq_node"), "unit");
         assert_eq!(suite_of("dmq-raft", "scenarios"), "unit");
         assert_eq!(suite_of("dmq-log", "crash"), "unit");
-        assert_eq!(suite_of("dmq-tests", "crash_points"), "crash");
+        assert_eq!(suite_of("dmq-tests", "crash"), "crash");
         assert_eq!(suite_of("dmq-raft", "dmq_raft"), "unit");
         assert_eq!(suite_of("dmq-store", "conformance"), "store");
         assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
@@ -418,11 +414,7 @@ mod tests {
     fn long_suite_variants_run_every_test() {
         for suite in &SUITES {
             let long = suite.form(&options(suite.name, ""));
-            assert!(
-                long.targets.is_empty() && long.arguments.is_empty(),
-                "{}",
-                suite.name
-            );
+            assert!(long.arguments.is_empty(), "{}", suite.name);
         }
     }
 
@@ -439,11 +431,12 @@ mod tests {
     }
 
     #[test]
-    fn short_suite_variants_name_existing_targets() {
-        let short_forms = SUITES.iter().filter_map(|suite| suite.short.as_ref());
-        for target in short_forms.flat_map(|form| form.targets) {
-            let file = crate::workspace::root().join(format!("tests/{target}.rs"));
-            assert!(file.is_file(), "{target}");
+    fn e2e_suite_names_existing_modules() {
+        let suite = chosen(&options("e2e", "")).unwrap()[0];
+        let filters = suite.short.as_ref().unwrap().arguments;
+        for module in filters.iter().chain(suite.longest) {
+            let file = format!("tests/e2e/{}.rs", module.trim_end_matches("::"));
+            assert!(crate::workspace::root().join(file).is_file(), "{module}");
         }
     }
 
@@ -485,22 +478,10 @@ mod tests {
     /// ignored with a reason that names their suite.
     #[test]
     fn tests_with_prerequisites_have_an_ignore_reason() {
-        let root = crate::workspace::root();
-        let ours = [
-            ("dmq-tests", "tests"),
-            ("dmq-testkit", "crates/testkit/tests"),
-        ];
-        for (package, directory) in ours {
-            for entry in std::fs::read_dir(root.join(directory)).unwrap() {
-                let path = entry.unwrap().path();
-                let target = path.file_stem().unwrap().to_str().unwrap();
-                let name = suite_of(package, target);
-                let suite = SUITES.iter().find(|suite| suite.name == name).unwrap();
-                if path.is_file() && !suite.needs.is_empty() {
-                    let text = std::fs::read_to_string(&path).unwrap();
-                    assert_eq!(unmarked(&text, name), None, "{}", path.display());
-                }
-            }
+        for (path, text) in crate::workspace::texts(&["tests/*.rs"]).unwrap() {
+            let suite = path.split('/').nth(1).unwrap();
+            assert!(SUITES.iter().any(|known| known.name == suite), "{path}");
+            assert_eq!(unmarked(&text, suite), None, "{path}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Copies from a fake node to a fake store. `tests/s3_backup.rs` uses a real node and store.
+//! Copies from a fake node to a fake store. `tests/s3` uses a real node and store.
 
 use axum::Router;
 use axum::http::HeaderMap;

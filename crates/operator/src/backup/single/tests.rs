@@ -1,4 +1,4 @@
-//! Tests the backup controller against a fake API server. `tests/s3_backup.rs` covers the upload.
+//! Tests the backup controller against a fake API server. `tests/s3` covers the upload.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Tests web identities against a fake API server, STS and store. `tests/s3_backup.rs` uses a real
+//! Tests web identities against a fake API server, STS and store. `tests/s3` uses a real
 //! STS.
 
 use std::future::pending;

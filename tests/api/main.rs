@@ -1,0 +1,7 @@
+//! The REST API, invalid input and invalid configuration.
+
+mod bad_configuration;
+mod bad_input;
+mod kafka_export;
+mod offline_commands;
+mod operator_configuration;

@@ -1,0 +1,247 @@
+//! Runs `manifests/examples/kafka.yaml` with real brokers and a verifying client, while the quorum
+//! fails over, scales, replaces a member, restarts and rotates its certificates. No record may be
+//! lost, and no broker may restart or log a metadata fault.
+
+#[path = "../kafka/driver.rs"]
+#[allow(dead_code, reason = "this test runs the driver only in a pod")]
+mod driver;
+mod pods;
+
+use anyhow::{Context as _, ensure};
+use dmq_harness::kube::{Namespace, Operator, Quorum, get, kubectl, until};
+use dmq_operator::certificates::value;
+use k8s_openapi::api::core::v1::Secret;
+use pods::Cluster;
+use serde_json::{Value, json};
+
+type Step = fn(&mut Cluster) -> anyhow::Result<()>;
+
+const STEPS: [(&str, Step); 9] = [
+    ("following the guide", follow_guide),
+    ("clients without a certificate", listener_is_protected),
+    ("deleting the controller's pod", delete_controller),
+    ("scaling from 3 to 5", scale_out),
+    ("replacing a member", replace_member),
+    ("a rolling update", update),
+    ("renewing the certificate", renew_certificate),
+    ("rotating the CA", rotate_ca),
+    ("scaling from 5 to 3", scale_in),
+];
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
+fn example_brokers_lose_no_record_while_the_quorum_changes() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-kafka")?;
+    if let Err(error) = run_steps(namespace.name()) {
+        pods::print_logs(namespace.name());
+        return Err(error);
+    }
+    namespace.passed();
+    Ok(())
+}
+
+fn run_steps(namespace: &str) -> anyhow::Result<()> {
+    let mut cluster = Cluster::start(namespace)?;
+    for (what, step) in STEPS {
+        cluster.announce(what);
+        let done = step(&mut cluster).and_then(|()| cluster.verify());
+        done.with_context(|| format!("step failed: {what}"))?;
+    }
+    cluster.finish()
+}
+
+fn follow_guide(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.run_guide("wait")?;
+    let printed = cluster.run_guide("verify")?;
+    ensure!(printed.lines().any(|line| line == "hello"), "{printed}");
+    ensure!(printed.contains("ReplicationFactor: 3"), "{printed}");
+    Ok(())
+}
+
+fn listener_is_protected(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let ns = cluster.quorum.namespace();
+    let ports = "--output=jsonpath={.items[*].spec.ingress[*].ports[*].port}";
+    let allowed = kubectl(&["get", "networkpolicies", "-n", ns, ports])?;
+    ensure!(
+        allowed.split(' ').any(|it| it == "kafka"),
+        "the NetworkPolicies allow the ports {allowed}, but not kafka"
+    );
+
+    certificate_is_accepted(cluster)?;
+    let line = describe_features(&cluster.quorum, "anonymous.properties")?;
+    let result = cluster.try_run(&["tool", &line])?;
+    ensure!(result.is_err(), "no certificate was required: {result:?}");
+    // The client may only see a closed connection, so take the reason from the nodes.
+    until("a node reports the missing certificate", || {
+        let mut logs = String::new();
+        for pod in cluster.quorum.pods()?.keys() {
+            logs += &kubectl(&["logs", pod, "-n", cluster.quorum.namespace()])?;
+        }
+        Ok(logs.contains("peer sent no certificates").then_some(()))
+    })
+}
+
+fn certificate_is_accepted(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let line = describe_features(&cluster.quorum, "certificate.properties")?;
+    let printed = cluster.run(&["tool", &line])?;
+    ensure!(printed.contains("metadata.version"), "{printed}");
+    Ok(())
+}
+
+/// Returns a command line that connects to the listener with the properties in this file.
+fn describe_features(quorum: &Quorum, file: &str) -> anyhow::Result<String> {
+    let servers = controllers(quorum)?;
+    Ok(format!(
+        "FeatureCommand --bootstrap-controller {servers} --command-config /driver/{file} describe"
+    ))
+}
+
+fn controllers(quorum: &Quorum) -> anyhow::Result<String> {
+    let published = get(&["configmap", "meta-kafka", "-n", quorum.namespace()])?;
+    let servers = published["data"]["controller.quorum.bootstrap.servers"].as_str();
+    Ok(servers.context("no address is published")?.to_owned())
+}
+
+/// The recreated pod leads again, so brokers must find its new IP address and accept the
+/// certificate that it now has.
+fn delete_controller(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let quorum = cluster.quorum.clone();
+    let (pod, term) = quorum.leader()?;
+    kubectl(&["delete", "pod", &pod, "-n", quorum.namespace()])?;
+    quorum.wait_status("a new term begins", |it| it["term"].as_i64() > Some(term))?;
+    cluster.verify()?;
+    promote(cluster, &pod)
+}
+
+/// The brokers started before the new controller's pod existed.
+fn scale_out(cluster: &mut Cluster) -> anyhow::Result<()> {
+    scale(&cluster.quorum, 5)?;
+    promote(cluster, "meta-4")
+}
+
+fn replace_member(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let quorum = &cluster.quorum;
+    let old = voter_directory(&settle(quorum)?, "meta-0").context("meta-0 is not a voter")?;
+    quorum.annotate("dmq.io/replace=0")?;
+    quorum.wait_status("the member has a new directory ID", |status| {
+        voter_directory(status, "meta-0").is_some_and(|new| new != old)
+    })?;
+    promote(cluster, "meta-0")
+}
+
+fn update(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let quorum = &cluster.quorum;
+    let before = quorum.pod_uids()?;
+    let spec = json!({
+        "pod": {"env": [{"name": "REVISION", "value": "2"}]},
+        "updateStrategy": {"minReadySeconds": 1},
+    });
+    patch(quorum, &spec)?;
+    for (pod, old) in &before {
+        until(&format!("{pod} is recreated"), || {
+            let is_new = quorum.pod_uids()?.get(pod).is_some_and(|new| new != old);
+            Ok(is_new.then_some(()))
+        })?;
+    }
+    settle(quorum).map(drop)
+}
+
+/// Shortening the lifetime makes the certificate due for renewal immediately.
+fn renew_certificate(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let quorum = &cluster.quorum;
+    let certificate = || secret(quorum, "meta-mounted-kafka", "tls.crt");
+    let old = certificate()?;
+    patch(quorum, &json!({"kafka": {"tls": {"certificateDays": 45}}}))?;
+    until("the certificate is renewed", || {
+        Ok((certificate()? != old).then_some(()))
+    })?;
+    settle(quorum)?;
+    // Open connections would hide a certificate that brokers reject.
+    delete_controller(cluster)
+}
+
+/// Running brokers keep the files that they started with, and a new client gets the new ones. The
+/// nodes must serve both.
+fn rotate_ca(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let quorum = cluster.quorum.clone();
+    let old = secret(&quorum, "meta-kafka", "keystore.pem")?;
+    cluster.run_guide("rotate-ca")?;
+    let new = until("the brokers' certificate is replaced", || {
+        let new = secret(&quorum, "meta-kafka", "keystore.pem")?;
+        Ok((new != old).then_some(new))
+    })?;
+    delete_controller(cluster)?;
+    until("the client's pod has the new certificate", || {
+        Ok((cluster.client_keystore()? == new.trim_end()).then_some(()))
+    })?;
+    // The kubelet may update the client's pod before those of the nodes.
+    until("the nodes accept the new certificate", || {
+        certificate_is_accepted(cluster).map(Some)
+    })
+}
+
+/// The controller is one of the members that leave.
+fn scale_in(cluster: &mut Cluster) -> anyhow::Result<()> {
+    promote(cluster, "meta-3")?;
+    cluster.verify()?;
+    scale(&cluster.quorum, 3)
+}
+
+fn scale(quorum: &Quorum, replicas: usize) -> anyhow::Result<()> {
+    patch(quorum, &json!({"replicas": replicas}))?;
+    quorum.wait_status("the voters and pods match the spec", |status| {
+        status["voters"] == replicas && status["replicas"] == replicas
+    })?;
+    settle(quorum).map(drop)
+}
+
+fn promote(cluster: &Cluster, pod: &str) -> anyhow::Result<()> {
+    let quorum = &cluster.quorum;
+    let (ordinal, ns) = (pod.trim_start_matches("meta-"), quorum.namespace());
+    let line = format!("kubectl dmq promote {ordinal} -q meta -n {ns}");
+    settle(quorum)?;
+    until(&format!("{pod} is the controller"), || {
+        if quorum.leader()?.0 == pod {
+            return Ok(Some(()));
+        }
+        cluster.shell.out(&line).map(|_| None)
+    })
+}
+
+/// Waits until the quorum is Ready and no operation is in progress, and returns its status.
+fn settle(quorum: &Quorum) -> anyhow::Result<Value> {
+    quorum.wait_settled()?;
+    quorum.wait_status("the quorum is idle", |status| {
+        let is_ready = Quorum::condition(status, "Ready").is_some_and(|it| it.0 == "True");
+        is_ready && status["operation"].is_null()
+    })
+}
+
+fn patch(quorum: &Quorum, spec: &Value) -> anyhow::Result<()> {
+    let (patch, ns) = (json!({"spec": spec}).to_string(), quorum.namespace());
+    kubectl(&[
+        "patch",
+        "dmqmc/meta",
+        "-n",
+        ns,
+        "--type=merge",
+        "-p",
+        &patch,
+    ])
+    .map(drop)
+}
+
+fn secret(quorum: &Quorum, name: &str, key: &str) -> anyhow::Result<String> {
+    let secret: Secret = serde_json::from_value(get(&["secret", name, "-n", quorum.namespace()])?)?;
+    let bytes = value(&secret, key).map_err(anyhow::Error::msg)?;
+    Ok(String::from_utf8(bytes.to_vec())?)
+}
+
+/// Returns the directory ID of the pod's member if it is a voter.
+fn voter_directory(status: &Value, pod: &str) -> Option<String> {
+    let mut members = status["members"].as_array()?.iter();
+    let is_voter = |member: &Value| member["role"] == "Leader" || member["role"] == "Follower";
+    let member = members.find(|member| member["podName"] == pod && is_voter(member))?;
+    Some(member["directoryId"].as_str()?.to_owned())
+}

@@ -1,0 +1,28 @@
+//! The operator and its quorums on Kubernetes. Each module has a cluster to itself while it runs.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "tests may panic and print"
+)]
+
+mod backup;
+mod bad_input;
+mod drains;
+mod guides;
+mod hibernate;
+mod kafka;
+mod lifecycle;
+mod operator;
+mod operator_crash;
+mod plugin;
+mod policies;
+mod postgres;
+mod recover;
+mod recreate;
+mod replace;
+mod restore;
+mod scale;
+mod secure;
+mod tour;
+mod upgrade;
+mod volumes;

@@ -1,0 +1,93 @@
+//! Executes the Kubernetes tour line by line. It starts in the README and continues in the install
+//! guide. Its code blocks are tagged after the language, as in ` ```sh tour:install `.
+
+use std::process::Command;
+
+use anyhow::{Context as _, bail};
+use dmq_harness::kube::{Operator, kubectl, until};
+use dmq_testkit::checkout;
+
+/// Returns the lines of the code block with this tag.
+fn lines(mark: &str) -> anyhow::Result<Vec<String>> {
+    let page = match mark {
+        "tour:install" => "README.md",
+        _ => "docs/guides/install-kubernetes.md",
+    };
+    let text = std::fs::read_to_string(checkout().join(page))?;
+    let block = text.split(&format!("\n```sh {mark}\n")).nth(1);
+    let block = block.with_context(|| format!("{page} has no block `{mark}`"))?;
+    let (body, _) = block
+        .split_once("\n```")
+        .context("unterminated code block")?;
+    Ok(body.lines().map(str::to_owned).collect())
+}
+
+/// Runs each line of a block in the repository root and returns the outputs. Every line must
+/// succeed.
+fn run_block(mark: &str) -> anyhow::Result<Vec<String>> {
+    lines(mark)?.iter().map(|line| run_line(line)).collect()
+}
+
+fn run_line(line: &str) -> anyhow::Result<String> {
+    let output = Command::new("bash")
+        .args(["-c", line])
+        .current_dir(checkout())
+        .output()?;
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    println!("$ {line}\n{text}");
+    if !output.status.success() {
+        bail!(
+            "`{line}`: {text}{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+    }
+    Ok(text)
+}
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
+fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
+    // The tour starts with an install, so remove anything that other tests left behind.
+    Operator::install()?.uninstall()?;
+    let output = run_block("tour:install")?;
+    assert!(
+        output[3].contains("meta-sqlite") && output[3].contains("Running"),
+        "{}",
+        output[3]
+    );
+    let term = |table: &str| -> Option<i64> {
+        table
+            .lines()
+            .nth(1)?
+            .split_whitespace()
+            .nth(4)?
+            .parse()
+            .ok()
+    };
+    let before = term(&output[3]).context("no term")?;
+    let output = run_block("tour:move")?;
+    assert!(
+        term(&output[2]).context("no term")? > before,
+        "{}",
+        output[2]
+    );
+    assert!(output[3].contains("meta-sqlite-"), "{}", output[3]);
+    run_block("tour:roll")?;
+    // The Event is emitted after the status update.
+    let describe = &lines("tour:roll")?[2];
+    until("the rolling update is reported as complete", || {
+        Ok(run_line(describe)?
+            .contains("RollingUpdateCompleted")
+            .then_some(()))
+    })?;
+    run_block("tour:remove")?;
+    until("all resources are deleted", || {
+        let kinds = "sts,pods,svc,cm,secret,pvc";
+        let mut left = String::new();
+        for label in ["app.kubernetes.io/instance", "dmq.io/cluster"] {
+            let selector = format!("{label}=meta-sqlite");
+            left += &kubectl(&["get", kinds, "-l", &selector, "-o", "name"])?;
+        }
+        Ok(left.is_empty().then_some(()))
+    })
+}

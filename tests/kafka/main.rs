@@ -1,0 +1,19 @@
+//! Apache Kafka's brokers, clients and tools on a real quorum.
+
+mod access;
+mod brokers;
+mod clients;
+mod cluster;
+mod defaults;
+mod denied;
+mod dev;
+mod differential;
+mod driver;
+mod faults;
+mod forwarded;
+mod limits;
+mod migration;
+mod moves;
+mod restore;
+mod secure;
+mod soak;

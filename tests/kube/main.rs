@@ -1,0 +1,4 @@
+//! The CRDs on a real API server.
+
+mod crd;
+mod examples;

@@ -1,0 +1,20 @@
+//! Real nodes that are killed, paused, partitioned and restarted.
+
+mod backup;
+mod catch_up;
+mod certificates;
+mod controller;
+mod failover;
+mod import;
+mod java;
+mod listeners;
+mod load;
+mod membership;
+mod minority;
+mod pause;
+mod postgres;
+mod recover;
+mod release;
+mod restart;
+mod secure;
+mod start;

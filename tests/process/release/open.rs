@@ -1,0 +1,170 @@
+//! This build opens the logs, snapshots, databases and backups of every release, returns the same
+//! responses, and accepts writes. `tests/golden/README.md` describes the data.
+
+use std::fs;
+use std::process::Command;
+
+use anyhow::ensure;
+use dmq_harness::local::{Postgres, Quorum, QuorumOptions, check_rows, server_binary};
+use serde_json::{Value, json};
+
+use super::kafka::Served;
+use super::{BROKERS, NODES, Release, SNAPSHOT, keyed, options, projected, record, run};
+
+#[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_1_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(1)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_2_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(2)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_3_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(3)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_2_backup_restores() -> anyhow::Result<()> {
+    restore(Release(2)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_3_backup_restores() -> anyhow::Result<()> {
+    restore(Release(3)).await
+}
+
+async fn restore(release: Release) -> anyhow::Result<()> {
+    let single = QuorumOptions {
+        nodes: 1,
+        ..QuorumOptions::default()
+    };
+    let mut quorum = Quorum::prepare(&release.configure(single)).await?;
+    let mut restore = Command::new(server_binary()?);
+    restore.env("DMQ_KRAFT_RAFT_LOG_DIR", quorum.dir().join("data"));
+    restore.args(["restore", "--node-id=1", "--config"]);
+    restore.arg(quorum.configuration_file(1));
+    if release.serves_kafka() {
+        restore.arg("--last-incarnation=1");
+    }
+    run(restore.arg(release.golden("quorum.backup")))?;
+    quorum.start_all()?;
+    quorum.controller().await?;
+    let rest = quorum.rest(1)?;
+
+    let (before, now) = (
+        release.recorded_responses()?,
+        release.responses(&rest).await?,
+    );
+    let (rows, restored) = (without_epochs(&before[SNAPSHOT]), &now[SNAPSHOT]);
+    ensure!(
+        is_subset(&rows, restored),
+        "before: {rows}\nnow: {restored}"
+    );
+    if release.serves_kafka() {
+        quorum.serves_kafka(&[1]).await?;
+        Served::by(release)?.check_restored(&mut quorum).await?;
+    }
+    assert_eq!(
+        keyed(&rest).await?.json["topicId"],
+        before["repeated"]["topicId"]
+    );
+    let topic = json!({ "topicName": "new", "numPartitions": 1, "replicationFactor": 1 });
+    rest.post("/topics", &topic).await?.success().map(drop)
+}
+
+async fn open_and_write(release: Release) -> anyhow::Result<()> {
+    let server = Postgres::start().await?;
+    if std::env::var("DMQ_RECORD_RELEASE") == Ok(release.0.to_string()) {
+        record::record(release, &server).await?;
+    }
+    let options = options(release, 3, server.create_database("node3")?);
+    let mut quorum = Quorum::prepare(&options).await?;
+    server.query(
+        "node3",
+        &fs::read_to_string(release.golden("postgres.sql"))?,
+    )?;
+    release.tar("-xzf", &quorum.dir())?;
+    for id in NODES {
+        check_rows(&quorum, id).await?;
+    }
+
+    quorum.start_all()?;
+    let controller = quorum.controller().await?;
+    let rest = quorum.rest(controller)?;
+    let before = release.recorded_responses()?;
+    let now = release.responses(&rest).await?;
+    ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
+    if release.serves_kafka() {
+        Served::by(release)?.check(&mut quorum).await?;
+    }
+
+    let heartbeat = json!({ "brokerEpoch": now[BROKERS][0]["brokerEpoch"] });
+    let heartbeat = rest
+        .post("/brokers/101/heartbeat", &heartbeat)
+        .await?
+        .success()?;
+    assert_eq!(
+        heartbeat.json["isFenced"],
+        json!(false),
+        "{}",
+        heartbeat.text
+    );
+    let level = rest.get("/features").await?.number("supportedMax")?;
+    let level = json!({ "featureLevel": level });
+    rest.put("/features", &level).await?.success()?;
+    let topic = json!({ "topicName": "new", "numPartitions": 2, "replicationFactor": 2 });
+    let index = rest.post("/topics", &topic).await?.success()?.index()?;
+    projected(&mut quorum, index).await?;
+    for id in NODES {
+        let log = quorum.node(id)?.log();
+        let resumed = log.contains("resuming the projection") && !log.contains("rebuilt");
+        ensure!(resumed, "node {id} rebuilt its database: {log}");
+        quorum.node(id)?.stop().await?;
+        ensure!(check_rows(&quorum, id).await? >= index, "node {id}");
+    }
+
+    quorum.start_all()?;
+    let controller = quorum.controller().await?;
+    quorum.same_state_everywhere().await?;
+    let rest = quorum.rest(controller)?;
+    rest.get("/topics/new?consistency=linearizable")
+        .await?
+        .success()?;
+    let now = release.responses(&rest).await?;
+    ensure!(is_subset(&before["repeated"], &now["repeated"]), "{now}");
+    Ok(())
+}
+
+/// Whether `now` contains everything in `before`. Later versions may add fields.
+fn is_subset(before: &Value, now: &Value) -> bool {
+    match (before, now) {
+        (Value::Object(before), Value::Object(now)) => before
+            .iter()
+            .all(|(field, value)| now.get(field).is_some_and(|now| is_subset(value, now))),
+        (Value::Array(before), Value::Array(now)) => {
+            before.len() == now.len() && before.iter().zip(now).all(|(a, b)| is_subset(a, b))
+        }
+        _ => before == now,
+    }
+}
+
+/// Strips partition and leader epochs, which a restore raises so that none is ever reused.
+fn without_epochs(value: &Value) -> Value {
+    match value {
+        Value::Object(fields) => fields
+            .iter()
+            .filter(|(field, _)| !["leaderEpoch", "partitionEpoch"].contains(&field.as_str()))
+            .map(|(field, value)| (field.clone(), without_epochs(value)))
+            .collect(),
+        Value::Array(items) => items.iter().map(without_epochs).collect(),
+        other => other.clone(),
+    }
+}

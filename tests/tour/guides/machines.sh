@@ -1,0 +1,80 @@
+# Simulates the machines of the guides. Each one is a directory under $SANDBOX, named after its
+# loopback address. `tour/guides.rs` makes the guides' absolute paths relative to that directory.
+# Every shell loads this file through BASH_ENV, so these functions shadow the real commands.
+
+ssh() (
+  cd "$SANDBOX/machines/$1" || exit
+  bash -ec "${*:2}"
+)
+
+sudo() {
+  if [[ $1 == -u ]]; then shift 2; fi
+  "$@"
+}
+
+systemctl() {
+  local unit=${!#}
+  case "${*:1:$#-1}" in
+    start | 'enable --now') start_unit "$unit" ;;
+    stop | 'disable --now') stop_service "$unit" ;;
+    restart) stop_service "$unit" && start_unit "$unit" ;;
+    *) echo "not simulated: systemctl $*" >&2 && return 1 ;;
+  esac
+}
+
+# Runs the `ExecStart` of the installed unit file, with the binary under test.
+start_unit() (
+  file=etc/systemd/system/${1%@*}@.service
+  environment=$(sed -n 's/^EnvironmentFile=-//p' "$file")
+  if [[ -f $environment ]]; then source "$environment"; fi
+  command=$(sed -n "s/%i/${1#*@}/g; s|^ExecStart=[^ ]*/||p" "$file")
+  eval "start_service $1 $command"
+)
+
+# start_service NAME COMMAND...: the subshell reaps the process and then removes its PID file.
+start_service() {
+  local pid_file=$SANDBOX/services/$1.pid
+  if [[ -e $pid_file ]]; then return; fi
+  (
+    "${@:2}" &
+    echo $! > "$pid_file.new" && mv "$pid_file.new" "$pid_file"
+    wait $! || echo "exit code $?"
+    rm "$pid_file"
+  ) < /dev/null >> "$SANDBOX/services/$1.log" 2>&1 &
+  until [[ -e $pid_file ]] || ! kill -0 $! 2> /dev/null; do command sleep 0.01; done
+}
+
+# stop_service NAME [SIGNAL]
+stop_service() {
+  local pid_file=$SANDBOX/services/$1.pid
+  if [[ -e $pid_file ]]; then kill "-${2:-TERM}" "$(< "$pid_file")"; fi
+  while [[ -e $pid_file ]]; do sleep; done
+}
+
+kill_services() {
+  local pid_file
+  for pid_file in "$SANDBOX"/services/*.pid; do
+    if [[ -e $pid_file ]]; then kill -KILL "$(< "$pid_file")" || true; fi
+  done
+}
+
+# The guides sleep only while they poll. Poll faster, and fail instead of hanging.
+sleep() {
+  if ((EPOCHSECONDS > DEADLINE)); then
+    echo "timed out" >&2
+    exit 1
+  fi
+  command sleep 0.2
+}
+
+# A script reaches `dmqctl check` sooner than a reader would, so let the quorum settle. A wait
+# gets a limit, so that it fails instead of hanging.
+dmqctl() {
+  if [[ $1 == check ]]; then
+    until command dmqctl "$@"; do sleep; done
+  elif [[ $1 == quorum && $2 == wait ]]; then
+    command dmqctl "$@" --max-wait $((DEADLINE > EPOCHSECONDS ? DEADLINE - EPOCHSECONDS : 0))
+  else
+    command dmqctl "$@"
+  fi
+}

@@ -1,0 +1,5 @@
+//! The commands in the README and the manual.
+
+mod dev;
+mod guides;
+mod readme;

@@ -1,0 +1,3 @@
+//! The web UI.
+
+mod browser;

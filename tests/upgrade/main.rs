@@ -1,0 +1,4 @@
+//! Compatibility with earlier releases.
+
+mod rolling;
+mod rust_api;
