@@ -44,7 +44,7 @@ struct Cluster {
 impl Cluster {
     /// Starts brokers 0 to 2, and leaves the heartbeats of the last one to the caller.
     async fn start(options: QuorumOptions) -> anyhow::Result<(Self, FakeBroker)> {
-        dmq_node::net::limits::raise_open_files();
+        dmq_harness::local::raise_open_files();
         let options = QuorumOptions {
             nodes: 1,
             ..options

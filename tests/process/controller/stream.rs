@@ -206,7 +206,7 @@ async fn stalled_reader_is_disconnected_without_blocking_others() -> anyhow::Res
 
 #[cfg(target_os = "linux")]
 mod crowd {
-    use rustix::process::{Resource, getrlimit, setrlimit};
+    use dmq_harness::local::{raise_open_files, start_fake_brokers};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpStream;
 
@@ -237,16 +237,17 @@ mod crowd {
     #[tokio::test]
     #[ignore = "needs real nodes: cargo xtask test process"]
     async fn ten_thousand_idle_readers_fit_in_512_mib() -> anyhow::Result<()> {
-        // The node inherits a typical soft limit on open files and must raise it itself.
-        let mut usual = getrlimit(Resource::Nofile);
-        usual.current = Some(1024);
-        setrlimit(Resource::Nofile, usual)?;
-        let started = Quorum::with_sample_data(one_node()).await;
-        dmq_node::net::limits::raise_open_files();
-        let files = dmq_node::net::limits::open_files();
+        let files = raise_open_files();
         ensure!(files >= 14_000, "the system allows only {files} open files");
         // The node is dropped before the readers, so their ports are released immediately.
-        let (mut readers, mut quorum) = (Vec::new(), started?);
+        let mut readers = Vec::new();
+        let options = one_node().with("broker.session-timeout-ms", "3600000");
+        let mut quorum = Quorum::prepare(&options).await?;
+        // The node starts with a typical soft limit on open files and must raise it itself.
+        quorum.node(1)?.limit_open_files(1024);
+        quorum.start_all()?;
+        quorum.registered().await?;
+        start_fake_brokers(&quorum.rest(1)?).await?;
         let (pid, port) = (quorum.node(1)?.pid()?, quorum.node(1)?.rest_port);
         let alone = memory(pid, "VmRSS")?;
 

@@ -150,7 +150,16 @@ impl Node {
 
     /// Limits heap and stack memory (`RLIMIT_DATA`) for subsequent starts.
     pub fn limit_memory(&mut self, mib: u64) {
-        let script = format!("ulimit -d {} && exec \"$@\"", mib << 10);
+        self.ulimit("-d", mib << 10);
+    }
+
+    /// Sets the soft limit on open files for subsequent starts.
+    pub fn limit_open_files(&mut self, files: u64) {
+        self.ulimit("-S -n", files);
+    }
+
+    fn ulimit(&mut self, flags: &str, limit: u64) {
+        let script = format!("ulimit {flags} {limit} && exec \"$@\"");
         self.entry
             .extend(["sh", "-c", script.as_str(), "sh"].map(str::to_owned));
     }
