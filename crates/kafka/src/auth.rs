@@ -92,7 +92,7 @@ impl Policy {
     /// Returns what [`Self::is_enabled`] will once these ACLs are deleted.
     pub fn is_enabled_without(&self, deleted: &[Acl], image: &Image) -> bool {
         let deleted: BTreeSet<&Acl> = deleted.iter().collect();
-        self.is_always_enabled() || image.acls().any(|acl| !deleted.contains(&acl))
+        self.is_always_enabled() || image.acls().any(|acl| !deleted.contains(acl))
     }
 
     /// Whether the authorizer is off, and no administrator has accepted that.

@@ -11,7 +11,7 @@ use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
-use crate::kafka::{Span, lost_offsets};
+use crate::kafka::{MalformedRow, Span, lost_offsets};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
@@ -47,6 +47,9 @@ pub enum ApplyError {
         /// The last applied index.
         image: LogIndex,
     },
+    /// A new history would start with a row that cannot be loaded.
+    #[error(transparent)]
+    MalformedRow(#[from] MalformedRow),
 }
 
 /// Applies the entry at `index`, which must directly follow the last applied entry.
@@ -129,6 +132,11 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
             image: image.index(),
         });
     }
+    if image.serves_kafka() {
+        let (offset, lost) = lost_offsets::start_at(image, index);
+        image.update(lost.as_slice())?;
+        image.set_kafka_offset(offset);
+    }
     image.set_index(index);
     let raised = |row: &Arc<Partition>| Partition {
         leader_epoch: LeaderEpoch(row.leader_epoch.0.saturating_add(PARTITION_EPOCH_GAP)),
@@ -137,14 +145,7 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
     };
     let rows: Vec<Partition> = image.partitions().map(raised).collect();
     for row in rows {
-        image.update(&Change::PutPartition(Arc::new(row)));
-    }
-    if image.serves_kafka() {
-        let (offset, lost) = lost_offsets::start_at(image, index);
-        if let Some(lost) = &lost {
-            image.update(lost);
-        }
-        image.set_kafka_offset(offset);
+        image.put_partition(&Arc::new(row));
     }
     Ok(())
 }
@@ -169,9 +170,9 @@ fn check_known(index: LogIndex, envelope: &Envelope) -> Result<(), ApplyError> {
 /// Evaluates the command, writes its changes to the image and appends them to `rows`.
 fn execute(image: &mut Image, envelope: &Envelope, rows: &mut Vec<Change>) -> Outcome {
     let decision = decide(image, image.index(), envelope)?;
-    for change in &decision.changes {
-        image.update(change);
-    }
+    // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots
+    // loadable, whereas stopping here would stop every node at the same entry.
+    image.update(&decision.changes)?;
     rows.extend(decision.changes);
     if let Some(level) = decision.feature_level {
         image.set_feature_level(level);

@@ -14,8 +14,8 @@ use crate::command::{Command, Operation};
 use crate::ids::{BrokerId, LogIndex};
 use crate::image::Image;
 use crate::kafka::lost_offsets::LOST_OFFSETS;
-use crate::kafka::voters::ID_BASE;
-use crate::kafka::{Acl, Quota, QuotaKey, ScramUser, Voter, voters_of};
+use crate::kafka::voters::{self, ID_BASE, VOTERS};
+use crate::kafka::{Acl, Quota, QuotaKey, ScramUser, Voter};
 use crate::names::Principal;
 use crate::partition::Partition;
 use crate::scope::Scope;
@@ -191,8 +191,8 @@ fn kafka_subjects(before: &Image, change: &Change) -> Option<(Action, Vec<String
         Change::PutProperty(row) if row.scope == Scope::Kafka && row.name == ID_BASE => {
             (Action::KafkaEnabled, vec![row.value.clone()])
         }
-        Change::PutProperty(row) => {
-            let names = voters_of(row)?.iter().map(voter).collect();
+        Change::PutProperty(row) if row.scope == Scope::Kafka && row.name == VOTERS => {
+            let names = voters::parse(&row.value)?.iter().map(voter).collect();
             (Action::KafkaVotersSet, names)
         }
         Change::DeleteProperty(key) if key.scope == Scope::Kafka && key.name == LOST_OFFSETS => {

@@ -14,6 +14,7 @@ use imbl::{OrdMap, OrdSet};
 
 pub use self::configs::{ConfigSource, DescribedConfig};
 pub use self::counts::Counts;
+use self::kafka::KafkaState;
 use self::usage::Usage;
 use crate::broker::Broker;
 use crate::changes::Change;
@@ -48,7 +49,9 @@ pub struct Image {
     partitions: OrdMap<PartitionKey, Arc<Partition>>,
     brokers: Brokers,
     dedup: OrdMap<DedupKey, Arc<DedupEntry>>,
+    /// Excludes ACLs, quotas and credentials, whose rows are in `kafka`.
     properties: OrdMap<PropertyKey, Arc<Property>>,
+    kafka: KafkaState,
     groups: OrdMap<String, Arc<Group>>,
     indexes: Indexes,
     counts: Counts,
@@ -85,6 +88,7 @@ impl Image {
             brokers: OrdMap::new(),
             dedup: OrdMap::new(),
             properties: OrdMap::new(),
+            kafka: KafkaState::default(),
             groups: OrdMap::new(),
             unclean_elections: 0,
             indexes: Indexes::default(),
@@ -399,7 +403,7 @@ impl PartialEq for Image {
             && self.partitions == other.partitions
             && self.brokers == other.brokers
             && self.dedup == other.dedup
-            && self.properties == other.properties
+            && self.properties().eq(other.properties())
             && self.groups == other.groups
     }
 }

@@ -1,9 +1,9 @@
 //! The state and rules of a cluster that serves Apache Kafka brokers. The design is described in
 //! `docs/development/kafka-listener.md`.
 //!
-//! Apart from the end offset, this state is stored in properties and broker registrations. Feature
-//! level 6 freezes everything here, because all nodes must serve the same records at the same
-//! offsets.
+//! Apart from the end offset, this state is stored in properties and broker registrations. The
+//! image parses each property once, when it is written or loaded (see [`KafkaValue`]). Feature level
+//! 6 freezes everything here, because all nodes must serve the same records at the same offsets.
 
 mod acls;
 pub(crate) mod configs;
@@ -17,6 +17,7 @@ mod registration;
 mod scram;
 #[cfg(test)]
 pub(crate) mod tests;
+mod value;
 pub(crate) mod voters;
 
 pub use self::acls::{
@@ -29,7 +30,8 @@ pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
 pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit};
 pub use self::registration::{BrokerFeature, Registration};
 pub use self::scram::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, ScramUser};
-pub use self::voters::{Voter, voters_of};
+pub use self::value::{KafkaValue, MalformedRow};
+pub use self::voters::Voter;
 
 /// The topic that brokers fetch the metadata log from. No other topic may have this name.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";

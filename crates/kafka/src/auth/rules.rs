@@ -21,7 +21,7 @@ pub(super) fn decide(
     let mut verdict = None;
     let patterns = patterns(image, kind, name);
     for acl in patterns.flat_map(|(pattern, name)| image.acls_on(kind, pattern, name)) {
-        let applies = covers(&acl, operation)
+        let applies = covers(acl, operation)
             && (acl.principal == client.principal || acl.principal == ANY_PRINCIPAL)
             && host::matches(&acl.host, client.address);
         if applies && acl.permission == Permission::Deny {

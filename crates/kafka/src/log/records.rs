@@ -7,9 +7,9 @@ mod security;
 use std::borrow::Cow;
 
 use bytes::BufMut;
-use dmq_metadata::kafka::{self, BATCH_RECORDS, TopicEdit, Voter};
+use dmq_metadata::kafka::{self, BATCH_RECORDS, KafkaValue, TopicEdit, Voter};
 use dmq_metadata::{
-    Broker, BrokerId, Change, Image, LeaderRecovery, Partition, Scope, Topic, TopicId,
+    Broker, BrokerId, Change, Image, LeaderRecovery, Partition, Property, Scope, Topic, TopicId,
 };
 use uuid::Uuid;
 
@@ -74,17 +74,7 @@ pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Vec<R
             Change::PutPartition(partition) => records.push(Record::Partition(partition)),
             Change::PutBroker(broker) => records.push(Record::RegisterBroker(broker)),
             Change::DeleteBroker(id) => records.push(Record::UnregisterBroker(*id)),
-            Change::PutProperty(property) => records.extend(match &property.scope {
-                Scope::Kafka => kafka::voters_of(property).map(Record::Voters),
-                Scope::KafkaFeatures => {
-                    let level = property.value.parse().ok();
-                    level.map(|level| Record::FeatureLevel(&property.name, level))
-                }
-                Scope::Acls | Scope::ClientQuotas | Scope::ScramCredentials => {
-                    Security::of_put(property).map(Record::from)
-                }
-                scope => config(scope, &property.name, kafka::property_value(property)),
-            }),
+            Change::PutProperty(property) => records.extend(of_property(property)),
             Change::DeleteProperty(key) => records.extend(match &key.scope {
                 Scope::KafkaFeatures => Some(Record::FeatureLevel(&key.name, 0)),
                 Scope::Acls | Scope::ClientQuotas | Scope::ScramCredentials => {
@@ -106,6 +96,20 @@ pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Vec<R
         records.push(Record::EndTransaction);
     }
     records
+}
+
+fn of_property(row: &Property) -> Option<Record<'_>> {
+    let Some(value) = KafkaValue::parse(row).ok()? else {
+        return config(&row.scope, &row.name, kafka::property_value(row));
+    };
+    Some(match value {
+        KafkaValue::Acl(acl) => Security::Acl(kafka::acl_id(&row.name), acl).into(),
+        KafkaValue::Quota(quota) => Security::of_quota(quota).into(),
+        KafkaValue::Credential(credential) => Security::Credential(credential).into(),
+        KafkaValue::Feature(name, level) => Record::FeatureLevel(name, level),
+        KafkaValue::Voters(voters) => Record::Voters(voters.to_vec()),
+        KafkaValue::IdBase(_) | KafkaValue::LostOffsets(_) => return None,
+    })
 }
 
 /// Passes the records of a snapshot to `emit`, in order.

@@ -60,9 +60,9 @@ pub(super) fn execute_once(
         log_time: image.log_time(),
         outcome: outcome.clone(),
     };
-    let change = Change::PutDedup(Arc::new(entry));
-    image.update(&change);
-    rows.push(change);
+    let entry = Arc::new(entry);
+    image.put_dedup(&entry);
+    rows.push(Change::PutDedup(entry));
     (outcome, None)
 }
 
@@ -72,12 +72,12 @@ pub(super) fn remove_expired(image: &mut Image) -> Vec<Change> {
     let expired = image
         .dedup_by_age()
         .take_while(|entry| entry.is_expired(now));
-    let delete = |entry: &Arc<DedupEntry>| Change::DeleteDedup(entry.key.clone());
-    let changes: Vec<Change> = expired.take(EXPIRED_PER_ENTRY_MAX).map(delete).collect();
-    for change in &changes {
-        image.update(change);
+    let keys = expired.map(|entry| entry.key.clone());
+    let keys: Vec<DedupKey> = keys.take(EXPIRED_PER_ENTRY_MAX).collect();
+    for key in &keys {
+        image.delete_dedup(key);
     }
-    changes
+    keys.into_iter().map(Change::DeleteDedup).collect()
 }
 
 /// Checks that the table has room for another record from this sender, and describes the exceeded

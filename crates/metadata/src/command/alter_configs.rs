@@ -194,7 +194,8 @@ impl AlterConfigs {
         };
         if changed.contains(&MIN_INSYNC_REPLICAS) {
             let affected = self.affected_partitions(context.image);
-            changes.extend(under_new_min_isr(context.image, &affected, &changes));
+            let after = with_changes(context.image, &changes)?;
+            changes.extend(under_new_min_isr(&after, &affected));
         }
         Ok(Decision::new(
             Reply::ConfigsAltered(count(changed.len())),
@@ -305,7 +306,7 @@ impl AlterConfigs {
             });
         }
         if image.feature_level() >= FeatureLevel::DATA_PROTECTION {
-            let after = with_changes(image, &changes);
+            let after = with_changes(image, &changes)?;
             conflicts::check_broker(&changed, |name| after.setting(scope, name))?;
             if image.serves_kafka() {
                 check_kafka_scope(&after, scope)?;
@@ -339,23 +340,16 @@ fn check_kafka_scope(image: &Image, scope: &Scope) -> Result<(), Rejection> {
 /// Updates partitions after a change to `min.insync.replicas`. A lower value may complete a
 /// reassignment. It may also let a leader advance the high watermark again, after which the
 /// eligible replicas no longer hold every committed record.
-fn under_new_min_isr(
-    image: &Image,
-    partitions: &[&Arc<Partition>],
-    changes: &[Change],
-) -> Vec<Change> {
-    let after = with_changes(image, changes);
-    let revised = |old: &&Arc<Partition>| successor(&after, old, Partition::clone(old));
+fn under_new_min_isr(after: &Image, partitions: &[&Arc<Partition>]) -> Vec<Change> {
+    let revised = |old: &&Arc<Partition>| successor(after, old, Partition::clone(old));
     let revised = partitions.iter().filter_map(revised);
     revised.map(Change::PutPartition).collect()
 }
 
-fn with_changes(image: &Image, changes: &[Change]) -> Image {
+fn with_changes(image: &Image, changes: &[Change]) -> Result<Image, Rejection> {
     let mut after = image.clone();
-    for change in changes {
-        after.update(change);
-    }
-    after
+    after.update(changes)?;
+    Ok(after)
 }
 
 impl ConfigResource {

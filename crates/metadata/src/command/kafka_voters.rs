@@ -94,7 +94,6 @@ wire_struct! { SetKafkaVoters = SetKafkaVoters { voters } }
 mod tests {
     use crate::RejectionCode::{InvalidRegistration, InvalidRequest};
     use crate::kafka::tests::{records, serving, set_voters, voters};
-    use crate::kafka::voters_of;
     use crate::tests::fixtures::{Cluster, register, registration};
     use crate::{BrokerId, Command, NodeId, RegisterBroker, SetKafkaVoters};
 
@@ -110,9 +109,8 @@ mod tests {
         assert_eq!(records(&mut cluster, command), 0);
         list.reverse();
         assert_eq!(cluster.image.kafka_voters(), list);
-        let rows = cluster.image.properties();
-        let found: Vec<_> = rows.filter_map(|row| voters_of(row)).collect();
-        assert_eq!(found, [[(9002, list[0].clone()), (9010, list[1].clone())]]);
+        let stored = cluster.image.kafka().voters.to_vec();
+        assert_eq!(stored, [(9002, list[0].clone()), (9010, list[1].clone())]);
         assert_eq!(cluster.image.kafka_id(NodeId(7)), 9007);
         assert_eq!(cluster.image.kafka_id(NodeId(u32::MAX)), i32::MAX);
     }

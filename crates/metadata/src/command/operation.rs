@@ -140,9 +140,7 @@ impl<'a> Sequence<'a> {
         if let Err(rejection) = budget::check(&self.image, &decision.changes, state_budget) {
             return Ok(Err(rejection));
         }
-        for change in &decision.changes {
-            self.image.update(change);
-        }
+        self.image.update(&decision.changes)?;
         for change in decision.changes {
             self.keep(change);
         }

@@ -42,31 +42,29 @@ type Layer<'a> = (ConfigSource, &'a str);
 impl Image {
     /// Iterates over all properties, ordered by scope and name.
     pub fn properties(&self) -> impl Iterator<Item = &Arc<Property>> {
-        self.properties.values()
+        let (kafka, split) = (&self.kafka, Scope::Acls.key(""));
+        let before = self.properties.range(..split.clone()).map(|(_, row)| row);
+        before
+            .chain(kafka.acls.rows())
+            .chain(kafka.quotas.rows())
+            .chain(kafka.credentials.rows())
+            .chain(self.properties.range(split..).map(|(_, row)| row))
     }
 
     /// Returns the value set directly in `scope`, ignoring defaults.
     pub(crate) fn property(&self, scope: &Scope, name: &str) -> Option<&str> {
+        // Kafka's tables are empty too, because enabling Kafka writes other properties.
         if self.properties.is_empty() {
             return None;
         }
-        Some(&self.properties.get(&scope.key(name))?.value)
+        Some(&self.property_row(&scope.key(name))?.value)
     }
 
-    /// Iterates over the values set directly in `scope`, in name order.
+    /// Iterates over the values set directly in `scope`, in name order. ACLs, quotas and
+    /// credentials are not configs, and have their own accessors.
     pub fn configs_in<'a>(&'a self, scope: &Scope) -> impl Iterator<Item = &'a Property> + use<'a> {
-        self.properties_from(scope, "")
-    }
-
-    /// Iterates over the properties in `scope` in name order, skipping names that sort before
-    /// `first`.
-    pub fn properties_from<'a>(
-        &'a self,
-        scope: &Scope,
-        first: &str,
-    ) -> impl Iterator<Item = &'a Property> + use<'a> {
         let scope = scope.clone();
-        let rows = self.properties.range(scope.key(first)..);
+        let rows = self.properties.range(scope.key("")..);
         rows.map(|(_, row)| &**row)
             .take_while(move |row| row.scope == scope)
     }

@@ -1,12 +1,44 @@
-//! The image's position in the log that Kafka brokers fetch.
+//! Kafka's state in its parsed form, and the image's position in the log that brokers fetch.
 
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::ops::Bound::{self, Unbounded};
+use std::ops::Range;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
 use super::Image;
 use crate::ids::TopicId;
+use crate::kafka::lost_offsets::LOST_OFFSETS;
+use crate::kafka::voters::{ID_BASE, VOTERS};
+use crate::kafka::{Acl, KafkaValue, Quota, ScramCredential, Voter};
+use crate::property::Property;
+use crate::scope::{PropertyKey, Scope};
 use crate::topic::Topic;
+
+/// The parsed properties. The three tables can be large, so they own their rows. The rows of the
+/// other fields stay with the image's other properties.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct KafkaState {
+    pub(crate) acls: Table<Acl>,
+    pub(crate) quotas: Table<Quota>,
+    pub(crate) credentials: Table<ScramCredential>,
+    pub(crate) features: OrdMap<&'static str, i16>,
+    pub(crate) id_base: u32,
+    pub(crate) voters: Arc<[(i32, Voter)]>,
+    pub(crate) lost_offsets: Arc<[Range<u64>]>,
+}
+
+/// The rows of one scope with their parsed values. They are ordered by the stored name, like the
+/// rows of a snapshot.
+#[derive(Clone, Debug)]
+pub(crate) struct Table<T>(OrdMap<ByName, Arc<T>>);
+
+/// A row that is its own key. This saves the copy of the name that the state budget allows for,
+/// and leaves that room for the parsed value.
+#[derive(Clone, Debug)]
+struct ByName(Arc<Property>);
 
 impl Image {
     /// Whether `ENABLE_KAFKA` has been applied. It cannot be undone.
@@ -24,8 +56,121 @@ impl Image {
         self.kafka_offset = offset;
     }
 
+    pub(crate) fn kafka(&self) -> &KafkaState {
+        &self.kafka
+    }
+
     /// Returns the topic map, which is cheap to clone.
     pub(crate) fn topic_rows(&self) -> &OrdMap<TopicId, Arc<Topic>> {
         &self.topics
     }
+
+    /// Looks up a property, wherever it is kept.
+    pub(super) fn property_row(&self, key: &PropertyKey) -> Option<&Arc<Property>> {
+        match key.scope {
+            Scope::Acls => self.kafka.acls.row(&key.name),
+            Scope::ClientQuotas => self.kafka.quotas.row(&key.name),
+            Scope::ScramCredentials => self.kafka.credentials.row(&key.name),
+            _ => self.properties.get(key),
+        }
+    }
+
+    /// Stores a property whose key is vacant, together with the result of parsing it.
+    pub(super) fn insert_property(&mut self, row: Arc<Property>, value: Option<KafkaValue>) {
+        let kafka = &mut self.kafka;
+        match value {
+            Some(KafkaValue::Acl(acl)) => return kafka.acls.insert(row, acl),
+            Some(KafkaValue::Quota(quota)) => return kafka.quotas.insert(row, quota),
+            Some(KafkaValue::Credential(it)) => return kafka.credentials.insert(row, it),
+            Some(KafkaValue::Feature(name, level)) => _ = kafka.features.insert(name, level),
+            Some(KafkaValue::IdBase(base)) => kafka.id_base = base,
+            Some(KafkaValue::Voters(voters)) => kafka.voters = voters,
+            Some(KafkaValue::LostOffsets(ranges)) => kafka.lost_offsets = ranges,
+            None => {}
+        }
+        self.properties.insert(row.key(), row);
+    }
+
+    /// Removes a property and its parsed value, and returns the row.
+    pub(super) fn remove_property(&mut self, key: &PropertyKey) -> Option<Arc<Property>> {
+        let kafka = &mut self.kafka;
+        match (&key.scope, key.name.as_str()) {
+            (Scope::Acls, name) => return kafka.acls.remove(name),
+            (Scope::ClientQuotas, name) => return kafka.quotas.remove(name),
+            (Scope::ScramCredentials, name) => return kafka.credentials.remove(name),
+            (Scope::KafkaFeatures, name) => _ = kafka.features.remove(name),
+            (Scope::Kafka, ID_BASE) => kafka.id_base = 0,
+            (Scope::Kafka, VOTERS) => kafka.voters = Arc::default(),
+            (Scope::Kafka, LOST_OFFSETS) => kafka.lost_offsets = Arc::default(),
+            _ => {}
+        }
+        self.properties.remove(key)
+    }
 }
+
+impl<T> Table<T> {
+    pub(crate) fn get(&self, name: &str) -> Option<&T> {
+        self.0.get(name).map(|value| &**value)
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = &T> {
+        self.0.values().map(|value| &**value)
+    }
+
+    /// Iterates over the rows and their values from the name `start` onwards.
+    pub(crate) fn range<'a>(
+        &'a self,
+        start: Bound<&str>,
+    ) -> impl Iterator<Item = (&'a Property, &'a T)> + use<'a, T> {
+        let rows = self.0.range::<_, str>((start, Unbounded));
+        rows.map(|(row, value)| (&*row.0, &**value))
+    }
+
+    pub(super) fn rows(&self) -> impl Iterator<Item = &Arc<Property>> {
+        self.0.keys().map(|row| &row.0)
+    }
+
+    fn row(&self, name: &str) -> Option<&Arc<Property>> {
+        self.0.get_key_value(name).map(|(row, _)| &row.0)
+    }
+
+    fn insert(&mut self, row: Arc<Property>, value: T) {
+        self.0.insert(ByName(row), Arc::new(value));
+    }
+
+    fn remove(&mut self, name: &str) -> Option<Arc<Property>> {
+        self.0.remove_with_key(name).map(|(row, _)| row.0)
+    }
+}
+
+impl<T> Default for Table<T> {
+    fn default() -> Self {
+        Self(OrdMap::new())
+    }
+}
+
+impl Borrow<str> for ByName {
+    fn borrow(&self) -> &str {
+        &self.0.name
+    }
+}
+
+impl Ord for ByName {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.name.cmp(&other.0.name)
+    }
+}
+
+impl PartialOrd for ByName {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for ByName {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.name == other.0.name
+    }
+}
+
+impl Eq for ByName {}

@@ -11,6 +11,7 @@ use crate::dedup::{DedupEntry, DedupKey};
 use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, TopicId};
+use crate::kafka::{KafkaValue, MalformedRow};
 use crate::partition::{Partition, PartitionKey};
 use crate::property::Property;
 use crate::row::{Row, Settings};
@@ -39,22 +40,35 @@ impl Image {
         self.hash = self.rehash();
     }
 
-    /// Applies one change to the image.
-    pub(crate) fn update(&mut self, change: &Change) {
-        match change {
-            Change::PutTopic(topic) => self.put_topic(topic),
-            Change::DeleteTopic(id) => self.delete_topic(*id),
-            Change::PutPartition(partition) => self.put_partition(partition),
-            Change::DeletePartitions(topic) => self.delete_partitions(*topic),
-            Change::PutBroker(broker) => self.put_broker(broker),
-            Change::DeleteBroker(id) => self.delete_broker(*id),
-            Change::PutDedup(entry) => self.put_dedup(entry),
-            Change::DeleteDedup(key) => self.delete_dedup(key),
-            Change::PutProperty(property) => self.set_property(property.key(), Some(property)),
-            Change::DeleteProperty(key) => self.set_property(key.clone(), None),
-            Change::PutGroup(group) => self.set_group(group.id(), Some(group)),
-            Change::DeleteGroup(id) => self.set_group(id.clone(), None),
+    /// Applies changes in order.
+    ///
+    /// # Errors
+    /// Fails if a property does not parse. The image is then unchanged.
+    pub(crate) fn update(&mut self, changes: &[Change]) -> Result<(), MalformedRow> {
+        let mut values = Vec::new();
+        for change in changes {
+            if let Change::PutProperty(row) = change {
+                values.push(KafkaValue::parse(row)?);
+            }
         }
+        let mut values = values.into_iter();
+        for change in changes {
+            match change {
+                Change::PutTopic(topic) => self.put_topic(topic),
+                Change::DeleteTopic(id) => self.delete_topic(*id),
+                Change::PutPartition(partition) => self.put_partition(partition),
+                Change::DeletePartitions(topic) => self.delete_partitions(*topic),
+                Change::PutBroker(broker) => self.put_broker(broker),
+                Change::DeleteBroker(id) => self.delete_broker(*id),
+                Change::PutDedup(entry) => self.put_dedup(entry),
+                Change::DeleteDedup(key) => self.delete_dedup(key),
+                Change::PutProperty(row) => self.put_property(row, values.next().flatten()),
+                Change::DeleteProperty(key) => self.delete_property(key),
+                Change::PutGroup(group) => self.set_group(group.id(), Some(group)),
+                Change::DeleteGroup(id) => self.set_group(id.clone(), None),
+            }
+        }
+        Ok(())
     }
 
     fn put_settings(&mut self, settings: Settings) {
@@ -96,7 +110,7 @@ impl Image {
         }
     }
 
-    fn put_partition(&mut self, partition: &Arc<Partition>) {
+    pub(crate) fn put_partition(&mut self, partition: &Arc<Partition>) {
         self.hash_in(Row::Partition(partition));
         let old = self
             .partitions
@@ -196,7 +210,7 @@ impl Image {
         }
     }
 
-    fn put_dedup(&mut self, entry: &Arc<DedupEntry>) {
+    pub(crate) fn put_dedup(&mut self, entry: &Arc<DedupEntry>) {
         self.hash_in(Row::Dedup(entry));
         self.counts.dedup_operations += entry.operations();
         self.usage.add_record(entry);
@@ -209,7 +223,7 @@ impl Image {
         self.counts.dedup_entries = self.dedup.len();
     }
 
-    fn delete_dedup(&mut self, key: &DedupKey) {
+    pub(crate) fn delete_dedup(&mut self, key: &DedupKey) {
         if let Some(old) = self.dedup.remove(key) {
             self.forget_dedup(&old);
         }
@@ -223,13 +237,15 @@ impl Image {
         self.indexes.dedup_by_index.remove(&old.index);
     }
 
-    fn set_property(&mut self, key: PropertyKey, new: Option<&Arc<Property>>) {
-        if let Some(old) = self.properties.remove(&key) {
+    fn put_property(&mut self, row: &Arc<Property>, value: Option<KafkaValue>) {
+        self.delete_property(&row.key());
+        self.hash_in(Row::Property(row));
+        self.insert_property(Arc::clone(row), value);
+    }
+
+    fn delete_property(&mut self, key: &PropertyKey) {
+        if let Some(old) = self.remove_property(key) {
             self.unhash(Row::Property(&old));
-        }
-        if let Some(new) = new {
-            self.hash_in(Row::Property(new));
-            self.properties.insert(key, Arc::clone(new));
         }
     }
 

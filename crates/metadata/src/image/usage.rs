@@ -124,11 +124,11 @@ impl Image {
                     (size::broker(row), old.map(|old| size::broker(old)))
                 }
                 Change::PutProperty(row) => {
-                    let old = self.properties.get(&row.key());
+                    let old = self.property_row(&row.key());
                     (size::property(row), old.map(|old| size::property(old)))
                 }
                 Change::DeleteProperty(key) => {
-                    (0, self.properties.get(key).map(|old| size::property(old)))
+                    (0, self.property_row(key).map(|old| size::property(old)))
                 }
                 Change::PutGroup(row) => {
                     let old = self.groups.get(&row.id());

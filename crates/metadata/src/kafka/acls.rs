@@ -2,6 +2,7 @@
 //! ACL's fields, starting with the resource, and then the index of the entry that created it.
 
 use std::fmt;
+use std::ops::Bound::{Excluded, Included};
 
 use uuid::Uuid;
 use xxhash_rust::xxh3::xxh3_128;
@@ -136,7 +137,14 @@ impl Acl {
         }
     }
 
-    /// Returns the ACL that a property stores, or `None` if it is not an ACL.
+    /// Reverses [`Self::created_at`]. Any other spelling is rejected, because lookups would miss it.
+    pub(super) fn from_property(row: &Property) -> Option<Self> {
+        let (_, index) = row.name.rsplit_once('|')?;
+        let index = LogIndex(index.parse().ok()?);
+        Self::from_key(&row.scope, &row.name).filter(|acl| acl.created_at(index) == *row)
+    }
+
+    /// Returns the ACL that a property's key names, or `None` if it is not an ACL.
     pub fn from_key(scope: &Scope, name: &str) -> Option<Self> {
         if *scope != Scope::Acls {
             return None;
@@ -194,18 +202,22 @@ impl fmt::Display for Acl {
     }
 }
 
-fn acl_of(row: &Property) -> Option<Acl> {
-    Acl::from_key(&row.scope, &row.name)
-}
-
 impl Image {
     pub fn has_acls(&self) -> bool {
-        self.configs_in(&Scope::Acls).next().is_some()
+        self.acls().next().is_some()
     }
 
     /// Iterates over all ACLs. Those of one resource are adjacent.
-    pub fn acls(&self) -> impl Iterator<Item = Acl> + use<'_> {
-        self.configs_in(&Scope::Acls).filter_map(acl_of)
+    pub fn acls(&self) -> impl Iterator<Item = &Acl> {
+        self.kafka().acls.values()
+    }
+
+    /// Iterates over the ACLs and their rows, starting after the row named `after`.
+    pub fn acls_after<'a>(
+        &'a self,
+        after: &str,
+    ) -> impl Iterator<Item = (&'a Property, &'a Acl)> + use<'a> {
+        self.kafka().acls.range(Excluded(after))
     }
 
     /// Iterates over the ACLs with exactly this resource name. Other ACLs are not scanned.
@@ -214,11 +226,9 @@ impl Image {
         resource_type: ResourceType,
         pattern: PatternType,
         name: &str,
-    ) -> impl Iterator<Item = Acl> + use<'a> {
+    ) -> impl Iterator<Item = &'a Acl> + use<'a> {
         let prefix = property_codec::join(&[resource_type.as_str(), pattern.as_str(), name, ""]);
-        self.properties_from(&Scope::Acls, &prefix)
-            .take_while(move |row| row.name.starts_with(&prefix))
-            .filter_map(acl_of)
+        self.acls_starting_with(prefix).map(|(_, acl)| acl)
     }
 
     /// Whether the resource name of any prefixed ACL starts with `start`.
@@ -228,14 +238,17 @@ impl Image {
             PatternType::Prefixed.as_str(),
             start,
         ]);
-        let first = self.properties_from(&Scope::Acls, &key).next();
-        first.is_some_and(|row| row.name.starts_with(&key))
+        self.acls_starting_with(key).next().is_some()
     }
 
     /// Returns the row that stores `acl`, if it exists.
     pub fn acl_row(&self, acl: &Acl) -> Option<&Property> {
-        let prefix = acl.prefix();
-        let first = self.properties_from(&Scope::Acls, &prefix).next();
-        first.filter(|row| row.name.starts_with(&prefix))
+        let first = self.acls_starting_with(acl.prefix()).next();
+        first.map(|(row, _)| row)
+    }
+
+    fn acls_starting_with(&self, prefix: String) -> impl Iterator<Item = (&Property, &Acl)> {
+        let rows = self.kafka().acls.range(Included(&prefix));
+        rows.take_while(move |(row, _)| row.name.starts_with(&prefix))
     }
 }

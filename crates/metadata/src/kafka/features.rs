@@ -68,15 +68,22 @@ pub(crate) fn put(name: &str, level: i16) -> Change {
     }
 }
 
+/// Parses the row that [`put`] writes.
+pub(super) fn parse(name: &str, value: &str) -> Option<(&'static str, i16)> {
+    let mut stored = FEATURES.iter().filter(|it| it.name != KRAFT_VERSION);
+    let feature = stored.find(|it| it.name == name)?;
+    let level = value.parse().ok().filter(|level| *level > 0)?;
+    Some((feature.name, level))
+}
+
 impl Image {
     /// Iterates over the enabled Kafka features and their levels, starting with
     /// `metadata.version`. `kraft.version` is not included.
     pub fn kafka_features(&self) -> impl Iterator<Item = (&str, i16)> {
+        let levels = &self.kafka().features;
         FEATURES
             .iter()
-            .filter(|feature| feature.name != KRAFT_VERSION)
-            .map(|feature| (feature.name, self.kafka_feature(feature.name)))
-            .filter(|(_, level)| *level > 0)
+            .filter_map(|feature| Some((feature.name, *levels.get(feature.name)?)))
     }
 
     /// Returns the level of a Kafka feature, or 0 if it is disabled or unknown.
@@ -84,7 +91,6 @@ impl Image {
         if name == KRAFT_VERSION {
             return i16::from(self.serves_kafka());
         }
-        let level = self.property(&Scope::KafkaFeatures, name);
-        level.and_then(|level| level.parse().ok()).unwrap_or(0)
+        self.kafka().features.get(name).copied().unwrap_or(0)
     }
 }

@@ -93,9 +93,8 @@ impl Builder {
             known.any(|feature| feature.name == *name && feature.min > 0)
         });
         let levels = required.map(|(name, level)| features::put(name, level));
-        for change in levels.chain([base]).chain(voters) {
-            image.update(&change);
-        }
+        let changes: Vec<Change> = levels.chain([base]).chain(voters).collect();
+        image.update(&changes)?;
         Ok(Self {
             image,
             index,
@@ -117,10 +116,7 @@ impl Builder {
                 format!("levels {} to {} are supported", known.min, known.max)
             }
             Some(_) if name == KRAFT_VERSION => return Ok(()),
-            Some(_) => {
-                self.image.update(&features::put(name, level));
-                return Ok(());
-            }
+            Some(_) => return Ok(self.image.update(&[features::put(name, level)])?),
         };
         let (code, value) = (RejectionCode::UnsupportedVersion, format!("{name}={level}"));
         Err(Rejection::new(code, "feature", value, &rule))
@@ -169,24 +165,25 @@ impl Builder {
                 shutdown_index: is_stopping.then_some(self.index),
                 ..Broker::clone(&row)
             };
-            self.image.update(&Change::PutBroker(row.into()));
+            self.image.update(&[Change::PutBroker(row.into())])?;
         }
         Ok(())
     }
 
     /// KRaft can have the same ACL under several IDs. It is stored once.
     pub fn add_acl(&mut self, acl: &Acl) -> Result<(), Rejection> {
-        acl.check().map(|()| self.put(acl.to_property()))
+        acl.check()?;
+        self.put(acl.to_property())
     }
 
     pub fn add_credential(&mut self, credential: &ScramCredential) -> Result<(), Rejection> {
         credential.check()?;
-        self.put(credential.to_property());
-        Ok(())
+        self.put(credential.to_property())
     }
 
     pub fn add_quota(&mut self, quota: &Quota) -> Result<(), Rejection> {
-        quota.check().map(|()| self.put(quota.to_property()))
+        quota.check()?;
+        self.put(quota.to_property())
     }
 
     /// Returns the image, and the term to store with it. It must be restored before it is served.
@@ -205,8 +202,8 @@ impl Builder {
         Ok((self.image, Term(self.index.0)))
     }
 
-    fn put(&mut self, property: Property) {
-        self.image.update(&Change::PutProperty(property.into()));
+    fn put(&mut self, property: Property) -> Result<(), Rejection> {
+        Ok(self.image.update(&[Change::PutProperty(property.into())])?)
     }
 
     fn run(&mut self, command: Command) -> Outcome {

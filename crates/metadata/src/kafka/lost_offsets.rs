@@ -1,6 +1,7 @@
 //! The offsets at which each incarnation starts, and those that a recovery or restore has lost.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use crate::changes::Change;
 use crate::ids::LogIndex;
@@ -17,22 +18,23 @@ const GENERATION_MAX: u64 = 1 << 22;
 impl Image {
     /// Whether a broker that fetches from `offset` has read records that this history lacks.
     pub fn is_lost_offset(&self, offset: u64) -> bool {
-        self.lost_ranges().any(|range| range.contains(&offset))
+        let mut ranges = self.kafka().lost_offsets.iter();
+        ranges.any(|range| range.contains(&offset))
     }
 
     /// Returns the offsets that were lost since the last `CONFIRM_KAFKA_RECOVERY`, in order.
     pub fn lost_offsets(&self) -> Vec<Range<u64>> {
-        self.lost_ranges().collect()
+        self.kafka().lost_offsets.to_vec()
     }
+}
 
-    fn lost_ranges(&self) -> impl Iterator<Item = Range<u64>> {
-        let text = self.property(&Scope::Kafka, LOST_OFFSETS);
-        text.unwrap_or_default().split(',').filter_map(|range| {
-            let (start, end) = range.split_once("..")?;
-            let (start, end): (u64, u64) = (start.parse().ok()?, end.parse().ok()?);
-            Some(start..end)
-        })
-    }
+/// Parses the value of [`LOST_OFFSETS`].
+pub(super) fn parse(value: &str) -> Option<Arc<[Range<u64>]>> {
+    let range = |text: &str| {
+        let (start, end) = text.split_once("..")?;
+        Some(start.parse().ok()?..end.parse().ok()?)
+    };
+    value.split(',').map(range).collect()
 }
 
 /// Returns the end offset with which the image starts to serve Kafka, or starts a new incarnation,

@@ -6,6 +6,7 @@
 
 use core::net::IpAddr;
 use std::fmt;
+use std::ops::Bound::Excluded;
 
 use super::property_codec::{self, invalid};
 use crate::image::Image;
@@ -200,12 +201,12 @@ impl Quota {
         Property { scope, name, value }
     }
 
-    /// Returns the quota that a property stores, or `None` if it is not a quota.
-    pub fn from_property(property: &Property) -> Option<Self> {
-        Some(Self {
-            key: QuotaKey::from_key(&property.scope, &property.name)?,
-            value: property.value.clone(),
-        })
+    /// Reverses [`Self::to_property`]. Any other spelling is rejected, because lookups would miss it.
+    pub(crate) fn from_property(row: &Property) -> Option<Self> {
+        let key = QuotaKey::from_key(&row.scope, &row.name)?;
+        let value = row.value.clone();
+        let is_valid = key.key().name == row.name && positive_decimal(&value).is_some();
+        is_valid.then_some(Self { key, value })
     }
 }
 
@@ -234,15 +235,21 @@ fn is_whole_up_to(whole: &str, fraction: &str, max: u64) -> bool {
 
 impl Image {
     /// Iterates over all quotas. Those of one entity are adjacent.
-    pub fn quotas(&self) -> impl Iterator<Item = Quota> + use<'_> {
-        self.configs_in(&Scope::ClientQuotas)
-            .filter_map(Quota::from_property)
+    pub fn quotas(&self) -> impl Iterator<Item = &Quota> {
+        self.kafka().quotas.values()
+    }
+
+    /// Iterates over the quotas and their rows, starting after the row named `after`.
+    pub fn quotas_after<'a>(
+        &'a self,
+        after: &str,
+    ) -> impl Iterator<Item = (&'a Property, &'a Quota)> + use<'a> {
+        self.kafka().quotas.range(Excluded(after))
     }
 
     /// Returns the value that is set for exactly this entity, ignoring defaults.
     pub fn quota(&self, key: &QuotaKey) -> Option<&str> {
-        let key = key.key();
-        self.property(&key.scope, &key.name)
+        Some(&self.kafka().quotas.get(&key.key().name)?.value)
     }
 }
 

@@ -112,21 +112,17 @@ impl ScramCredential {
         Property { scope, name, value }
     }
 
-    /// Returns the credential that a property stores, or `None` if it is not a credential.
-    pub fn from_property(property: &Property) -> Option<Self> {
-        let user = ScramUser::from_key(&property.scope, &property.name)?;
-        Self::from_value(user, &property.value)
-    }
-
-    fn from_value(user: ScramUser, value: &str) -> Option<Self> {
-        let [iterations, salt, stored_key, server_key] = property_codec::split(value)?;
-        Some(Self {
-            user,
+    /// Reverses [`Self::to_property`]. Any other spelling is rejected, because lookups would miss it.
+    pub(crate) fn from_property(row: &Property) -> Option<Self> {
+        let [iterations, salt, stored_key, server_key] = property_codec::split(&row.value)?;
+        let credential = Self {
+            user: ScramUser::from_key(&row.scope, &row.name)?,
             salt: from_hex(&salt)?,
             stored_key: from_hex(&stored_key)?,
             server_key: from_hex(&server_key)?,
             iterations: iterations.parse().ok()?,
-        })
+        };
+        (credential.to_property() == *row).then_some(credential)
     }
 }
 
@@ -158,15 +154,13 @@ impl Image {
         mechanism: ScramMechanism,
     ) -> Option<ScramCredential> {
         let name = name.to_owned();
-        let user = ScramUser { name, mechanism };
-        let key = user.key();
-        ScramCredential::from_value(user, self.property(&key.scope, &key.name)?)
+        let key = ScramUser { name, mechanism }.key();
+        self.kafka().credentials.get(&key.name).cloned()
     }
 
     /// Iterates over all credentials. Those of one user are adjacent.
     pub fn scram_credentials(&self) -> impl Iterator<Item = ScramCredential> + use<'_> {
-        self.configs_in(&Scope::ScramCredentials)
-            .filter_map(ScramCredential::from_property)
+        self.kafka().credentials.values().cloned()
     }
 }
 

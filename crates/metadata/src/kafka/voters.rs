@@ -1,10 +1,11 @@
 //! The nodes that Kafka brokers are told about, and the IDs under which they know them.
 
+use std::sync::Arc;
+
 use crate::changes::Change;
 use crate::ids::{BrokerId, DirectoryId, NodeId};
 use crate::image::Image;
 use crate::names::{Host, ListenerName};
-use crate::property::Property;
 use crate::scope::Scope;
 use crate::wire::{wire_list, wire_struct};
 
@@ -30,15 +31,12 @@ pub struct Voter {
 wire_struct! { Voter = KafkaVoter { node, directory, listener, host, port } }
 wire_list!(Voter);
 
-/// Returns the voters with their Kafka IDs, in ID order, or `None` if this is another property.
-pub fn voters_of(property: &Property) -> Option<Vec<(i32, Voter)>> {
-    if property.scope != Scope::Kafka || property.name != VOTERS {
-        return None;
-    }
-    property.value.split(',').map(parse).collect()
+/// Parses the value of [`VOTERS`].
+pub(crate) fn parse(value: &str) -> Option<Arc<[(i32, Voter)]>> {
+    value.split(',').map(parse_voter).collect()
 }
 
-fn parse(text: &str) -> Option<(i32, Voter)> {
+fn parse_voter(text: &str) -> Option<(i32, Voter)> {
     let mut words = text.split(' ');
     let id = words.next()?.parse().ok()?;
     let voter = Voter {
@@ -48,7 +46,7 @@ fn parse(text: &str) -> Option<(i32, Voter)> {
         host: words.next()?.parse().ok()?,
         port: words.next()?.parse().ok()?,
     };
-    Some((id, voter))
+    words.next().is_none().then_some((id, voter))
 }
 
 /// Returns the change that stores `voters`, or `None` if the image already has them.
@@ -76,7 +74,8 @@ pub(crate) fn id_of(id_base: u32, node: NodeId) -> Option<i32> {
 impl Image {
     /// Returns the voters that brokers are told about, in ID order.
     pub fn kafka_voters(&self) -> Vec<Voter> {
-        self.numbered_voters().map(|(_, voter)| voter).collect()
+        let voters = self.kafka().voters.iter();
+        voters.map(|(_, voter)| voter.clone()).collect()
     }
 
     /// Returns the ID under which brokers know a node. It saturates for a node whose ID is too
@@ -87,19 +86,13 @@ impl Image {
 
     /// Returns the number that is added to node IDs, or 0 if the cluster does not serve Kafka.
     pub fn kafka_id_base(&self) -> u32 {
-        let base = self.property(&Scope::Kafka, ID_BASE);
-        base.and_then(|base| base.parse().ok()).unwrap_or(0)
+        self.kafka().id_base
     }
 
     /// Returns the voter whose Kafka ID equals this broker ID.
     pub(crate) fn kafka_voter_with_id(&self, broker: BrokerId) -> Option<NodeId> {
-        self.numbered_voters()
-            .find(|(id, _)| i64::from(*id) == i64::from(broker.0))
-            .map(|(_, voter)| voter.node)
-    }
-
-    fn numbered_voters(&self) -> impl Iterator<Item = (i32, Voter)> {
-        let text = self.property(&Scope::Kafka, VOTERS);
-        text.unwrap_or_default().split(',').filter_map(parse)
+        let mut voters = self.kafka().voters.iter();
+        let (_, voter) = voters.find(|(id, _)| i64::from(*id) == i64::from(broker.0))?;
+        Some(voter.node)
     }
 }

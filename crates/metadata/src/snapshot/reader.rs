@@ -16,7 +16,7 @@ use crate::row::{Settings, StateHash};
 use crate::scope::PropertyKey;
 use crate::topic::Topic;
 use crate::wire::message::{self, record::Kind};
-use crate::wire::{DecodeError, Wire, check_format, decode, known};
+use crate::wire::{DecodeError, Wire, check_format, decode, known, malformed};
 
 /// The maximum length of a 64-bit varint.
 const VARINT_SIZE_MAX: usize = 10;
@@ -235,8 +235,8 @@ impl PartialImage {
             }
         };
         self.check_order(position)?;
-        self.image.update(&change);
-        Ok(())
+        let result = self.image.update(&[change]);
+        result.map_err(|error| malformed("property", error.to_string()).into())
     }
 
     /// Checks that rows are in ascending order, and counts this one.

@@ -3,9 +3,18 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
-use super::{Reader, SnapshotError, write};
+use dmq_ids::Rng;
+
+use super::{Reader, SnapshotError, append_row, write};
+use crate::kafka::tests::{confirm, serving, set_voters};
+use crate::kafka::{FeatureUpdate, MalformedRow};
 use crate::tests::fixtures::{Cluster, create, register};
-use crate::{Change, DecodeError, Image, Partition, PartitionId, Topic, TopicId};
+use crate::tests::generators::one_of;
+use crate::tests::security::{alter_acls, alter_scram, credential, drawn_acl, set_quota, user};
+use crate::{
+    Change, Command, DecodeError, Image, LogIndex, Partition, PartitionId, Property, Row, Scope,
+    Topic, TopicId, UpdateKafkaFeatures, start_new_history_at,
+};
 
 fn cluster() -> Cluster {
     let mut cluster = Cluster::with_brokers(3);
@@ -177,7 +186,7 @@ fn partitions_must_match_their_topics() {
     let cluster = cluster();
     let assert_rejected = |change: Change| {
         let mut image = cluster.image.clone();
-        image.update(&change);
+        image.update(&[change]).unwrap();
         let error = read(&[&content(&image)]).unwrap_err();
         assert!(matches!(error, SnapshotError::Order { .. }), "{error}");
     };
@@ -207,13 +216,126 @@ fn extra_partition_does_not_mask_a_missing_one() {
         partition_id: PartitionId(3),
         ..Partition::clone(&cluster.partition("a.b", 2))
     };
-    image.update(&Change::DeletePartitions(topic.id));
+    image.update(&[Change::DeletePartitions(topic.id)]).unwrap();
     for id in [0, 1] {
-        image.update(&Change::PutPartition(cluster.partition("a.b", id)));
+        image.put_partition(&cluster.partition("a.b", id));
     }
-    image.update(&Change::PutPartition(Arc::new(row)));
+    image.put_partition(&Arc::new(row));
     let error = read(&[&content(&image)]).unwrap_err();
     assert!(error.to_string().contains("is out of range"), "{error}");
+}
+
+/// One or more rows of each kind that do not parse. Every value that could be secret has `c0ffee`.
+fn malformed_rows() -> Vec<Property> {
+    let voter = "9001 1 00000000-0000-0000-0000-000000000001 CONTROLLER host 9093";
+    let rows = [
+        (Scope::Acls, "TOPIC|LITERAL|a|User:b|*|READ|DENY", ""),
+        (Scope::Acls, "TOPIC|LITERAL|a|User:b|*|READ|DENIED|7", ""),
+        (Scope::Acls, "TOPIC|LITERAL|a|User:b|*|READ|DENY|x", ""),
+        (Scope::Acls, "TOPIC|LITERAL|%41|User:b|*|READ|DENY|7", ""),
+        (Scope::ClientQuotas, "=ann|producer_byte_rate", "5"),
+        (Scope::ClientQuotas, "ann|*||producer_byte_rate", "5"),
+        (Scope::ClientQuotas, "=ann|||producer_byte_rate", "fast"),
+        (Scope::ScramCredentials, "ann|MD5", "4096|c0ffee|01|02"),
+        (Scope::ScramCredentials, "ann|SCRAM-SHA-256", "4096|c0ffee"),
+        (Scope::ScramCredentials, "ann|SCRAM-SHA-256", "1|c0ffee|0|"),
+        (Scope::KafkaFeatures, "group.version", "one"),
+        (Scope::KafkaFeatures, "group.version", "0"),
+        (Scope::KafkaFeatures, "unknown.version", "1"),
+        (Scope::Kafka, "node.id.base", "-1"),
+        (Scope::Kafka, "voters", ""),
+        (Scope::Kafka, "voters", &format!("{voter},9002 2")),
+        (Scope::Kafka, "voters", &format!("{voter} 9094")),
+        (Scope::Kafka, "lost.offsets", "5..9,12"),
+        (Scope::Kafka, "unknown", "1"),
+    ];
+    rows.map(|(scope, name, value)| property(scope, name, value))
+        .into()
+}
+
+fn property(scope: Scope, name: &str, value: &str) -> Property {
+    let (name, value) = (name.to_owned(), value.to_owned());
+    Property { scope, name, value }
+}
+
+#[test]
+fn malformed_kafka_row_fails_the_load_without_showing_its_value() {
+    let empty = content(&Cluster::new().image);
+    let header_and_settings = &empty[..boundaries(&empty)[2]];
+    for row in malformed_rows() {
+        let mut record = Vec::new();
+        append_row(&mut record, Row::Property(&row));
+        let error = read(&[header_and_settings, &record]).unwrap_err();
+        let (name, scope) = (&row.name, &row.scope);
+        let expected = format!("malformed property: the row {name:?} in {scope} has an invalid");
+        assert!(error.to_string().contains(&expected), "{error}");
+        assert!(!format!("{error} {error:?}").contains("c0ffee"), "{error}");
+    }
+}
+
+#[test]
+fn malformed_kafka_row_leaves_the_image_unchanged() {
+    let before = serving(0).image;
+    for row in malformed_rows() {
+        let (mut image, expected) = (before.clone(), MalformedRow(row.key()));
+        let valid = Change::put(Scope::Kafka, "lost.offsets", "5..9".to_owned());
+        let result = image.update(&[valid, Change::PutProperty(row.into())]);
+        assert_eq!(result, Err(expected));
+        assert!(image == before && image.lost_offsets().is_empty());
+    }
+}
+
+#[test]
+fn configs_with_the_names_of_kafka_rows_are_not_parsed() {
+    let mut image = Cluster::new().image;
+    for scope in ["brokers/default", "users/acls", "groups/kafka", "flags"] {
+        for row in malformed_rows() {
+            let change = Change::put(Scope::parse(scope).unwrap(), &row.name, row.value);
+            image.update(&[change]).unwrap();
+        }
+    }
+    let back = read(&[&content(&image)]).unwrap();
+    assert_eq!(back, image);
+    assert!(!back.has_acls() && back.kafka_voters().is_empty());
+}
+
+#[test]
+fn parsed_kafka_state_matches_its_rows_in_random_histories() {
+    let (rng, mut cluster) = (&mut Rng::new(3), serving(0));
+    for _ in 0..300 {
+        let name = one_of(rng, &["a", "ab", "a|", "a%7C"]);
+        let quota = one_of(rng, &[None, Some("5"), Some("0.5")]);
+        let level = one_of(rng, &[0, 1]);
+        let updates = vec![FeatureUpdate {
+            name: "group.version".to_owned(),
+            level,
+            allow_downgrade: level == 0,
+        }];
+        let commands = [
+            alter_acls(&[drawn_acl(rng)], &[]),
+            alter_acls(&[], &[drawn_acl(rng)]),
+            alter_scram(&[credential(name)], &[]),
+            alter_scram(&[], &[name]),
+            set_quota(user(name), "request_percentage", quota),
+            set_voters(&[1, 2 + rng.scaled(3)]),
+            Command::UpdateKafkaFeatures(UpdateKafkaFeatures { updates }),
+            confirm(),
+        ];
+        cluster.expect(one_of(rng, &commands));
+        let image = &mut cluster.image;
+        if rng.once_in(10) {
+            start_new_history_at(image, LogIndex(image.index().0 + (1 << 32))).unwrap();
+        }
+        // The reader checks the order of the rows and the state hash.
+        let back = read(&[&content(image)]).unwrap();
+        assert_eq!(back, *image);
+        assert_eq!(back.state_bytes(), image.state_bytes());
+        assert!(back.acls().eq(image.acls()) && back.quotas().eq(image.quotas()));
+        assert!(back.scram_credentials().eq(image.scram_credentials()));
+        assert!(back.kafka_features().eq(image.kafka_features()));
+        assert_eq!(back.kafka_voters(), image.kafka_voters());
+        assert_eq!(back.lost_offsets(), image.lost_offsets());
+    }
 }
 
 #[test]

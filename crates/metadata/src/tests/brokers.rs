@@ -127,7 +127,8 @@ fn feature_level_is_rejected_if_a_broker_does_not_support_it() {
         features: supporting(1, 3, &[]).features,
         ..crate::Broker::clone(&cluster.broker(1))
     };
-    cluster.image.update(&crate::Change::PutBroker(old.into()));
+    let change = crate::Change::PutBroker(old.into());
+    cluster.image.update(&[change]).unwrap();
     let raise = Command::SetFeatureLevel(FeatureLevel(4));
     cluster.expect_rejection(raise, FeatureUpdateFailed, "featureLevel");
 }

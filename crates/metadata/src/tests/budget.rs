@@ -37,7 +37,7 @@ fn deletion(name: &str) -> Operation {
 fn reloaded(image: &Image) -> Image {
     let mut loaded = Image::new(ClusterId::parse("dmq").unwrap());
     for change in image.as_changes() {
-        loaded.update(&change);
+        loaded.update(&[change]).unwrap();
     }
     loaded
 }

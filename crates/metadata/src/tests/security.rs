@@ -9,12 +9,12 @@ use super::generators::one_of;
 use crate::RejectionCode::{InvalidConfig, InvalidRequest};
 use crate::kafka::tests::{records, serving};
 use crate::kafka::{
-    Acl, AclOperation, EntityName, NAME_LENGTH_MAX, PatternType, Permission, Quota, QuotaEntity,
-    QuotaKey, ResourceType, ScramCredential, ScramMechanism, ScramUser, acl_id,
+    Acl, AclOperation, EntityName, KafkaValue, NAME_LENGTH_MAX, PatternType, Permission, Quota,
+    QuotaEntity, QuotaKey, ResourceType, ScramCredential, ScramMechanism, ScramUser, acl_id,
 };
 use crate::{
     ACL_CHANGES_MAX, AlterAcls, AlterScramCredentials, Command, ConfigAction, Envelope, LogIndex,
-    QuotaEdit, QuotaUpdate, Scope,
+    Property, QuotaEdit, QuotaUpdate, Scope,
 };
 
 const RATE: &str = "producer_byte_rate";
@@ -143,13 +143,8 @@ fn config_commands_can_neither_read_nor_write_these_rows() {
         cluster.expect(command);
     }
     for scope in [Scope::Acls, Scope::ClientQuotas, Scope::ScramCredentials] {
-        let name = cluster
-            .image
-            .configs_in(&scope)
-            .next()
-            .unwrap()
-            .name
-            .clone();
+        let row = cluster.image.properties().find(|row| row.scope == scope);
+        let name = row.unwrap().name.clone();
         assert!(cluster.image.describe(&scope).is_empty());
         assert_eq!(cluster.image.setting(&scope, &name), None);
         for action in [ConfigAction::Set, ConfigAction::Delete] {
@@ -189,6 +184,7 @@ fn rows_and_commands_round_trip_for_any_text() {
         let named = Some(EntityName::Named(hostile(rng)));
         one_of(rng, &[None, Some(EntityName::Default), named])
     };
+    let parse = |row: &Property| KafkaValue::parse(row).unwrap().unwrap();
     for _ in 0..2_000 {
         let rule = Acl {
             resource_type: one_of(rng, ResourceType::ALL),
@@ -200,13 +196,15 @@ fn rows_and_commands_round_trip_for_any_text() {
             permission: one_of(rng, Permission::ALL),
         };
         let row = rule.to_property();
-        assert_eq!(Acl::from_key(&row.scope, &row.name).as_ref(), Some(&rule));
+        assert_eq!(parse(&row), KafkaValue::Acl(rule.clone()));
         assert_eq!(Acl::from_key(&Scope::Flags, &row.name), None);
         let mut secret = credential(&hostile(rng));
         secret.user.mechanism = one_of(rng, ScramMechanism::ALL);
         secret.salt = rng.next_u64().to_be_bytes().to_vec();
-        let decoded = ScramCredential::from_property(&secret.to_property());
-        assert_eq!(decoded.as_ref(), Some(&secret));
+        assert_eq!(
+            parse(&secret.to_property()),
+            KafkaValue::Credential(secret.clone())
+        );
         let entity = QuotaEntity {
             user: part(rng),
             client_id: part(rng),
@@ -216,8 +214,8 @@ fn rows_and_commands_round_trip_for_any_text() {
         let key = QuotaKey { entity, name };
         let quota = Quota { key, value };
         assert_eq!(
-            Quota::from_property(&quota.to_property()).as_ref(),
-            Some(&quota)
+            parse(&quota.to_property()),
+            KafkaValue::Quota(quota.clone())
         );
         for command in [
             alter_acls(&[rule], &[]),
@@ -242,13 +240,16 @@ fn acls_behave_like_a_set_in_random_histories() {
         }
         let changed = u64::from(model.remove(&old)) + u64::from(model.insert(new));
         assert_eq!(records(&mut cluster, command), changed);
-        assert_eq!(cluster.image.acls().collect::<BTreeSet<_>>(), model);
+        assert_eq!(
+            cluster.image.acls().cloned().collect::<BTreeSet<_>>(),
+            model
+        );
         assert_eq!(cluster.image.acls().count(), model.len());
         let is_on = |it: &&Acl| it.pattern == old.pattern && it.resource_name == old.resource_name;
         let found = cluster
             .image
             .acls_on(old.resource_type, old.pattern, &old.resource_name);
-        let found: BTreeSet<Acl> = found.collect();
+        let found: BTreeSet<Acl> = found.cloned().collect();
         assert!(found.iter().eq(model.iter().filter(is_on)));
     }
     assert!(cluster.image.has_acls() && !serving(0).image.has_acls());

@@ -70,7 +70,7 @@ impl<'a> Filter<'a> {
 
 impl Search {
     pub(super) fn new(image: &Image) -> Self {
-        let mut acls: Vec<Acl> = image.acls().collect();
+        let mut acls: Vec<Acl> = image.acls().cloned().collect();
         acls.sort_by(|a, b| a.resource_name.cmp(&b.resource_name));
         Self {
             acls,

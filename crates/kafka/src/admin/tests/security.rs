@@ -289,7 +289,7 @@ fn delete_acls_lists_an_acl_under_every_filter_that_selects_it() {
     ];
     let expected = [(None, 2), (INVALID, 0), (None, 1), (None, 0)];
     assert_eq!(cluster.delete_acls(filters), expected);
-    assert!(cluster.image.acls().map(|acl| acl.resource_name).eq(["b"]));
+    assert!(cluster.image.acls().map(|acl| &acl.resource_name).eq(["b"]));
 }
 
 #[test]
@@ -408,7 +408,7 @@ fn quotas_are_validated_set_and_removed_per_entity() {
 
     let removal = vec![quota(&pair, &[("request_percentage", None)])];
     assert_eq!(cluster.alter_quotas(removal, false), [None]);
-    assert!(cluster.image.quotas().map(|it| it.value).eq(["5"]));
+    assert!(cluster.image.quotas().map(|it| &it.value).eq(["5"]));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use bytes::BufMut;
 use dmq_metadata::kafka::{Acl, Quota, QuotaKey, ScramCredential, ScramUser, acl_id};
-use dmq_metadata::{Image, Property, PropertyKey, Scope};
+use dmq_metadata::{Image, PropertyKey, Scope};
 use uuid::Uuid;
 
 use super::Record;
@@ -25,19 +25,9 @@ impl From<Security> for Record<'_> {
 }
 
 impl Security {
-    /// Returns `None` for any other property.
-    pub(super) fn of_put(row: &Property) -> Option<Self> {
-        match row.scope {
-            Scope::Acls => {
-                let acl = Acl::from_key(&row.scope, &row.name)?;
-                Some(Self::Acl(acl_id(&row.name), acl))
-            }
-            Scope::ScramCredentials => ScramCredential::from_property(row).map(Self::Credential),
-            _ => {
-                let Quota { key, value } = Quota::from_property(row)?;
-                Some(Self::Quota(key, Some(value.parse().ok()?)))
-            }
-        }
+    pub(super) fn of_quota(Quota { key, value }: Quota) -> Self {
+        // The image only accepts decimal numbers.
+        Self::Quota(key, Some(value.parse().unwrap_or_default()))
     }
 
     /// Returns `None` for any other property.
@@ -52,10 +42,11 @@ impl Security {
 
     /// Iterates in the order of Kafka's own snapshots.
     pub(super) fn of_image(image: &Image) -> impl Iterator<Item = Self> {
-        [Scope::ClientQuotas, Scope::Acls, Scope::ScramCredentials]
-            .into_iter()
-            .flat_map(move |scope| image.configs_in(&scope))
-            .filter_map(Self::of_put)
+        let acls = image.acls_after("");
+        let acls = acls.map(|(row, acl)| Self::Acl(acl_id(&row.name), acl.clone()));
+        let credentials = image.scram_credentials().map(Self::Credential);
+        let quotas = image.quotas().cloned().map(Self::of_quota);
+        quotas.chain(acls).chain(credentials)
     }
 
     /// Writes the record's value, without its tagged fields.

@@ -41,7 +41,7 @@ impl Builder {
             configs: TopicConfigs::parse(pairs)?,
         };
         check_topic(&self.image, &topic)?;
-        self.image.update(&Change::PutTopic(Arc::new(topic)));
+        self.image.update(&[Change::PutTopic(Arc::new(topic))])?;
         for (number, row) in (0..).zip(partitions) {
             let broken = if row.topic_id == id && row.partition_id.0 == number {
                 broken_rule(&row)
@@ -49,12 +49,12 @@ impl Builder {
                 Some("it is missing")
             };
             if let Some(rule) = broken {
-                self.image.update(&Change::DeletePartitions(id));
-                self.image.update(&Change::DeleteTopic(id));
+                let undo = [Change::DeletePartitions(id), Change::DeleteTopic(id)];
+                self.image.update(&undo)?;
                 return Err(invalid("partition", number, rule));
             }
             let row = Arc::new(normalised(&self.image, row));
-            self.image.update(&Change::PutPartition(row));
+            self.image.put_partition(&row);
         }
         Ok(())
     }

@@ -148,9 +148,7 @@ fn check_creations(acls: &[Acl], policy: &Policy, image: &Image) -> Result<(), A
 fn could_lock_out_brokers(acls: &[Acl], policy: &Policy, image: &Image) -> bool {
     let is_on_cluster = |acl: &Acl| acl.resource_type == ResourceType::Cluster;
     let closes_cluster = || {
-        policy.allow_if_no_acl
-            && acls.iter().any(is_on_cluster)
-            && !image.acls().any(|acl| is_on_cluster(&acl))
+        policy.allow_if_no_acl && acls.iter().any(is_on_cluster) && !image.acls().any(is_on_cluster)
     };
     policy.super_users.is_empty() && (!image.has_acls() || closes_cluster())
 }

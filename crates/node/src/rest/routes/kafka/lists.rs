@@ -5,8 +5,8 @@ use axum::response::Response;
 use dmq_api::rest::kafka::{
     KafkaAcl, KafkaAclList, KafkaQuota, KafkaQuotaList, ListAclsQuery, ListQuotasQuery,
 };
+use dmq_metadata::Property;
 use dmq_metadata::kafka::{Acl, Quota, ResourceType};
-use dmq_metadata::{Image, Property, Scope};
 use utoipa_axum::routes;
 
 use super::alter;
@@ -51,13 +51,12 @@ async fn list_acls(
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
     let (name, principal) = (query.resource_name.as_ref(), query.principal.as_ref());
-    let (acls, next) = page.read(&view.image, &Scope::Acls, |row| {
-        let acl = Acl::from_key(&row.scope, &row.name)?;
-        let is_wanted = kind.is_none_or(|kind| kind == acl.resource_type)
+    let matching = view.image.acls_after(&page.after).filter(|(_, acl)| {
+        kind.is_none_or(|kind| kind == acl.resource_type)
             && name.is_none_or(|name| *name == acl.resource_name)
-            && principal.is_none_or(|principal| *principal == acl.principal);
-        is_wanted.then(|| to_acl(acl))
+            && principal.is_none_or(|principal| *principal == acl.principal)
     });
+    let (acls, next) = page.read(matching, to_acl);
     respond::viewed(&view, &KafkaAclList { acls, next })
 }
 
@@ -82,7 +81,7 @@ async fn list_quotas(
         .retained_views
         .view(&app.handle, freshness, query.pin, query.at_index)
         .await?;
-    let (quotas, next) = page.read(&view.image, &Scope::ClientQuotas, to_quota);
+    let (quotas, next) = page.read(view.image.quotas_after(&page.after), to_quota);
     respond::viewed(&view, &KafkaQuotaList { quotas, next })
 }
 
@@ -105,17 +104,13 @@ impl Page {
         Ok(Self { limit, after })
     }
 
-    /// Returns the items that `show` selects, and the cursor of the next page if there is one.
-    fn read<T>(
+    /// Returns the page's items, and the cursor of the next page if there is one.
+    fn read<'a, V: 'a, T>(
         &self,
-        image: &Image,
-        scope: &Scope,
-        show: impl Fn(&Property) -> Option<T>,
+        matching: impl Iterator<Item = (&'a Property, &'a V)>,
+        show: fn(&V) -> T,
     ) -> (Vec<T>, Option<String>) {
-        let mut matching = image
-            .properties_from(scope, &self.after)
-            .filter(|row| row.name != self.after)
-            .filter_map(|row| Some((row, show(row)?)));
+        let mut matching = matching.map(|(row, value)| (row, show(value)));
         let (rows, items): (Vec<&Property>, Vec<T>) = matching.by_ref().take(self.limit).unzip();
         let last = matching.next().and(rows.last());
         (items, last.map(|row| hex::encode(&row.name)))
@@ -126,27 +121,27 @@ fn resource_type(text: &str) -> Result<ResourceType, ApiError> {
     alter::one_of("resourceType", text, ResourceType::ALL)
 }
 
-fn to_acl(acl: Acl) -> KafkaAcl {
+fn to_acl(acl: &Acl) -> KafkaAcl {
     KafkaAcl {
         resource_type: acl.resource_type.to_string(),
         pattern_type: acl.pattern.to_string(),
-        resource_name: acl.resource_name,
-        principal: acl.principal,
-        host: acl.host,
+        resource_name: acl.resource_name.clone(),
+        principal: acl.principal.clone(),
+        host: acl.host.clone(),
         operation: acl.operation.to_string(),
         permission: acl.permission.to_string(),
     }
 }
 
-fn to_quota(row: &Property) -> Option<KafkaQuota> {
-    let Quota { key, value } = Quota::from_property(row)?;
+fn to_quota(Quota { key, value }: &Quota) -> KafkaQuota {
     let parts = key.entity.parts();
     let entity = parts
         .map(|(kind, name)| (kind.to_owned(), name.name().map(str::to_owned)))
         .collect();
-    Some(KafkaQuota {
+    KafkaQuota {
         entity,
-        name: key.name,
-        value: value.parse().ok()?,
-    })
+        name: key.name.clone(),
+        // The image only accepts decimal numbers.
+        value: value.parse().unwrap_or_default(),
+    }
 }

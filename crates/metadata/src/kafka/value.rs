@@ -1,0 +1,65 @@
+//! Parses the properties that store Kafka's state. The image accepts a row only if it parses.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::lost_offsets::{self, LOST_OFFSETS};
+use super::voters::{self, ID_BASE, VOTERS};
+use super::{Acl, Quota, ScramCredential, Voter, features};
+use crate::property::Property;
+use crate::rejection::{Rejection, RejectionCode};
+use crate::scope::{PropertyKey, Scope};
+
+/// The content of a property that stores Kafka's state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum KafkaValue {
+    Acl(Acl),
+    Quota(Quota),
+    Credential(ScramCredential),
+    /// A feature's name, and its level, which is above 0.
+    Feature(&'static str, i16),
+    /// The number that is added to a node ID to get its Kafka ID.
+    IdBase(u32),
+    /// The voters with their Kafka IDs, in ID order.
+    Voters(Arc<[(i32, Voter)]>),
+    LostOffsets(Arc<[Range<u64>]>),
+}
+
+/// A property that does not have the format of its scope. The value is omitted, because it may be
+/// sensitive.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the row {:?} in {} has an invalid name or value", .0.name, .0.scope)]
+pub struct MalformedRow(pub PropertyKey);
+
+impl From<MalformedRow> for Rejection {
+    fn from(MalformedRow(key): MalformedRow) -> Self {
+        let rule = format!("it cannot be stored in {}", key.scope);
+        Self::new(RejectionCode::InvalidRequest, "name", key.name, &rule)
+    }
+}
+
+impl KafkaValue {
+    /// Parses a property, or returns `None` if its scope does not store Kafka's state.
+    ///
+    /// # Errors
+    /// Fails if no command could have written the row in this format.
+    pub fn parse(row: &Property) -> Result<Option<Self>, MalformedRow> {
+        let Property { scope, name, value } = row;
+        let parsed = match (scope, name.as_str()) {
+            (Scope::Acls, _) => Acl::from_property(row).map(Self::Acl),
+            (Scope::ClientQuotas, _) => Quota::from_property(row).map(Self::Quota),
+            (Scope::ScramCredentials, _) => {
+                ScramCredential::from_property(row).map(Self::Credential)
+            }
+            (Scope::KafkaFeatures, _) => {
+                features::parse(name, value).map(|(name, level)| Self::Feature(name, level))
+            }
+            (Scope::Kafka, ID_BASE) => value.parse().ok().map(Self::IdBase),
+            (Scope::Kafka, VOTERS) => voters::parse(value).map(Self::Voters),
+            (Scope::Kafka, LOST_OFFSETS) => lost_offsets::parse(value).map(Self::LostOffsets),
+            (Scope::Kafka, _) => None,
+            _ => return Ok(None),
+        };
+        parsed.map(Some).ok_or_else(|| MalformedRow(row.key()))
+    }
+}
