@@ -27,7 +27,7 @@ pub use self::configs::{config_problems, property_value, topic_configs};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};
 pub use self::property_codec::NAME_LENGTH_MAX;
 pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
-pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit};
+pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit, has_records};
 pub use self::registration::{BrokerFeature, Registration};
 pub use self::scram::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, ScramUser};
 pub use self::value::{KafkaValue, MalformedRow};

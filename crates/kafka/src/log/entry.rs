@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 
 use bytes::Bytes;
 use dmq_ids::{LogIndex, Term};
-use dmq_metadata::kafka::{BATCH_RECORDS, Span};
+use dmq_metadata::kafka::{BATCH_RECORDS, Span, has_records};
 use dmq_metadata::{Change, Changes};
 
 use super::batch::Writer;
@@ -17,6 +17,7 @@ pub(crate) struct Entry {
     index: LogIndex,
     epoch: i32,
     span: Span,
+    /// Only those that have records, because the buffer's bound does not count the others.
     rows: Vec<Change>,
     batches: OnceLock<Option<Vec<Bytes>>>,
 }
@@ -25,14 +26,12 @@ impl Entry {
     /// Returns `None` if the changes have no records.
     pub(super) fn new(index: LogIndex, term: Term, changes: &Changes) -> Option<Self> {
         let span = changes.kafka.as_deref()?.clone();
-        // An idempotency record holds a whole reply, which the buffer's bound does not count.
-        let is_needed =
-            |row: &&Change| !matches!(row, Change::PutDedup(_) | Change::DeleteDedup(_));
+        let rows = changes.rows.iter().filter(|row| has_records(row));
         Some(Self {
             index,
             epoch: epoch::batch(term),
             span,
-            rows: changes.rows.iter().filter(is_needed).cloned().collect(),
+            rows: rows.cloned().collect(),
             batches: OnceLock::new(),
         })
     }
@@ -69,7 +68,7 @@ impl Entry {
     }
 
     fn encode(&self) -> Option<Vec<Bytes>> {
-        let records = records::of_entry(&self.rows, &self.span.topics);
+        let records = records::of_entry(&self.rows, &self.span.topics)?;
         if records.len() != self.record_count() {
             return None;
         }

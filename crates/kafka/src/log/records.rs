@@ -56,37 +56,21 @@ pub(crate) enum Record<'a> {
     Voters(Vec<(i32, Voter)>),
 }
 
-/// Returns the records of an entry to which `apply` assigned offsets.
-pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Vec<Record<'a>> {
+/// Returns the records of an entry, given its rows that [have any](kafka::has_records). No row is
+/// ever skipped: if one cannot be translated, the result is `None`.
+pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Option<Vec<Record<'a>>> {
     let mut records = Vec::with_capacity(rows.len() + 2);
     let mut edits = topics.iter();
     for row in rows {
-        match row {
-            Change::PutTopic(topic) => {
-                let Some(edit) = edits.next() else { continue };
-                // Repeating this record would make brokers drop the topic's partitions.
-                records.extend(edit.is_new.then_some(Record::Topic(topic)));
-                records.extend(edit.configs.iter().map(|(name, value)| {
-                    topic_config(topic, name, value.as_deref().map(Cow::Borrowed))
-                }));
-            }
-            Change::DeleteTopic(id) => records.push(Record::RemoveTopic(*id)),
-            Change::PutPartition(partition) => records.push(Record::Partition(partition)),
-            Change::PutBroker(broker) => records.push(Record::RegisterBroker(broker)),
-            Change::DeleteBroker(id) => records.push(Record::UnregisterBroker(*id)),
-            Change::PutProperty(property) => records.extend(of_property(property)),
-            Change::DeleteProperty(key) => records.extend(match &key.scope {
-                Scope::KafkaFeatures => Some(Record::FeatureLevel(&key.name, 0)),
-                Scope::Acls | Scope::ClientQuotas | Scope::ScramCredentials => {
-                    Security::of_delete(key).map(Record::from)
-                }
-                scope => config(scope, &key.name, None),
-            }),
-            Change::DeletePartitions(_)
-            | Change::PutDedup(_)
-            | Change::DeleteDedup(_)
-            | Change::PutGroup(_)
-            | Change::DeleteGroup(_) => {}
+        let Change::PutTopic(topic) = row else {
+            records.push(of_row(row)?);
+            continue;
+        };
+        let edit = edits.next()?;
+        // Repeating this record would make brokers drop the topic's partitions.
+        records.extend(edit.is_new.then_some(Record::Topic(topic)));
+        for (name, value) in &edit.configs {
+            records.push(topic_config(topic, name, value.as_deref().map(Cow::from)));
         }
     }
     if records.is_empty() {
@@ -95,7 +79,23 @@ pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Vec<R
         records.insert(0, Record::BeginTransaction);
         records.push(Record::EndTransaction);
     }
-    records
+    Some(records)
+}
+
+fn of_row(row: &Change) -> Option<Record<'_>> {
+    match row {
+        Change::DeleteTopic(id) => Some(Record::RemoveTopic(*id)),
+        Change::PutPartition(partition) => Some(Record::Partition(partition)),
+        Change::PutBroker(broker) => Some(Record::RegisterBroker(broker)),
+        Change::DeleteBroker(id) => Some(Record::UnregisterBroker(*id)),
+        Change::PutProperty(row) => of_property(row),
+        Change::DeleteProperty(key) if key.scope == Scope::KafkaFeatures => {
+            Some(Record::FeatureLevel(&key.name, 0))
+        }
+        Change::DeleteProperty(key) => config(&key.scope, &key.name, None)
+            .or_else(|| Security::of_delete(key).map(Record::from)),
+        _ => None,
+    }
 }
 
 fn of_property(row: &Property) -> Option<Record<'_>> {

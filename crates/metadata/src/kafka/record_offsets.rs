@@ -63,14 +63,7 @@ impl Span {
                     topics.remove(id);
                     1
                 }
-                Change::PutPartition(_) | Change::PutBroker(_) | Change::DeleteBroker(_) => 1,
-                Change::PutProperty(row) => usize::from(has_record(&row.scope, &row.name)),
-                Change::DeleteProperty(key) => usize::from(has_record(&key.scope, &key.name)),
-                Change::DeletePartitions(_)
-                | Change::PutDedup(_)
-                | Change::DeleteDedup(_)
-                | Change::PutGroup(_)
-                | Change::DeleteGroup(_) => 0,
+                other => usize::from(has_records(other)),
             };
         }
         if records > BATCH_RECORDS {
@@ -105,8 +98,28 @@ impl TopicEdit {
     }
 }
 
-/// Whether brokers are told about changes to this property.
-fn has_record(scope: &Scope, name: &str) -> bool {
+/// Whether brokers are told about a change. If so, it has exactly one record, except that the
+/// records of a [`Change::PutTopic`] are those of its [`TopicEdit`].
+///
+/// This decides both the offsets that `apply` assigns and the rows that the listener encodes.
+pub fn has_records(change: &Change) -> bool {
+    match change {
+        Change::PutTopic(_)
+        | Change::DeleteTopic(_)
+        | Change::PutPartition(_)
+        | Change::PutBroker(_)
+        | Change::DeleteBroker(_) => true,
+        Change::PutProperty(row) => is_published(&row.scope, &row.name),
+        Change::DeleteProperty(key) => is_published(&key.scope, &key.name),
+        Change::DeletePartitions(_)
+        | Change::PutDedup(_)
+        | Change::DeleteDedup(_)
+        | Change::PutGroup(_)
+        | Change::DeleteGroup(_) => false,
+    }
+}
+
+fn is_published(scope: &Scope, name: &str) -> bool {
     match scope {
         Scope::Broker(_)
         | Scope::Group(_)
