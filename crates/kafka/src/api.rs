@@ -1,17 +1,23 @@
 //! The supported requests, with their versions, layouts and handlers.
 
+mod call;
+mod footprint;
+pub(crate) mod request;
+mod versions;
+
 use bytes::Bytes;
 use dmq_metadata::kafka::AclOperation;
 use kafka_protocol::messages;
 use kafka_protocol::protocol::{self, VersionRange};
 
+pub use self::call::{Call, Requires};
+use self::footprint::Extra;
+pub use self::footprint::Footprint;
+pub use self::request::{Body, HEADER_BYTES, Header, Request, Responder, SaslMessage};
 use crate::auth::Rights;
-use crate::call::{Call, Requires};
-use crate::footprint::{self, Extra};
-use crate::frame::{Body, FrameError, Request, Responder};
+use crate::frame::FrameError;
 use crate::length_check::{Field, layouts};
-use crate::sasl::Message;
-use crate::{admin, brokers, versions};
+use crate::{admin, brokers};
 
 pub(crate) const API_VERSIONS: i16 = <messages::ApiVersionsRequest as protocol::Request>::KEY;
 pub(crate) const ENVELOPE: i16 = <messages::EnvelopeRequest as protocol::Request>::KEY;
@@ -130,7 +136,7 @@ pub(crate) static APIS: [Api; 29] = [
         Rights::Anyone,
         |responder, bytes| {
             let request: messages::SaslHandshakeRequest = responder.body(bytes)?;
-            Ok(responder.with_body(Body::Sasl(Message::Handshake(request.mechanism))))
+            Ok(responder.with_body(Body::Sasl(SaslMessage::Handshake(request.mechanism))))
         },
     )
     .since(1)
@@ -142,7 +148,7 @@ pub(crate) static APIS: [Api; 29] = [
         Rights::Anyone,
         |responder, bytes| {
             let request: messages::SaslAuthenticateRequest = responder.body(bytes)?;
-            Ok(responder.with_body(Body::Sasl(Message::Token(request.auth_bytes))))
+            Ok(responder.with_body(Body::Sasl(SaslMessage::Token(request.auth_bytes))))
         },
     )
     .since(2)

@@ -10,9 +10,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
-use dmq_metadata::kafka::{Acl, AclOperation, CLUSTER_RESOURCE, ResourceType};
+use dmq_metadata::kafka::{Acl, AclOperation, CLUSTER_RESOURCE, ResourceType, ScramMechanism};
 use dmq_metadata::{Image, Principal};
 use kafka_protocol::ResponseError;
+use ring::hmac;
 
 pub(crate) use self::envelope::forwarded_client;
 pub(crate) use self::host::is_subnet;
@@ -246,4 +247,12 @@ impl Rights {
 fn abbreviated(name: &str) -> &str {
     let mut ends = (0..=NAME_BYTES_MAX.min(name.len())).rev();
     ends.find_map(|end| name.get(..end)).unwrap_or_default()
+}
+
+/// Returns the hash function of a SCRAM mechanism.
+pub(crate) fn hmac_algorithm(mechanism: ScramMechanism) -> hmac::Algorithm {
+    match mechanism {
+        ScramMechanism::Sha256 => hmac::HMAC_SHA256,
+        ScramMechanism::Sha512 => hmac::HMAC_SHA512,
+    }
 }

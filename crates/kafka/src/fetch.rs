@@ -24,10 +24,13 @@ use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse, TopicName}
 use kafka_protocol::protocol::StrBytes;
 use uuid::Uuid;
 
+use crate::api::Responder;
+use crate::context::Context;
+use crate::epoch;
 use crate::log::leader::{Leader, size_limit};
 use crate::log::{Entry, MetadataLog, int64};
+use crate::response::Encoded;
 use crate::snapshot::Snapshot;
-use crate::{Context, Encoded, Responder, epoch};
 
 /// The ID of `__cluster_metadata`.
 pub(crate) const TOPIC_ID: Uuid = Uuid::from_u128(1);

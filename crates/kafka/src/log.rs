@@ -2,8 +2,6 @@
 
 pub(crate) mod batch;
 mod entry;
-#[cfg(any(test, feature = "fake-broker"))]
-pub mod fake;
 pub(crate) mod leader;
 pub(crate) mod records;
 #[cfg(test)]

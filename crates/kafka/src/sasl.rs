@@ -4,19 +4,15 @@ mod scram;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::{self, Debug};
-
-use bytes::Bytes;
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
 use kafka_protocol::protocol::StrBytes;
 
-pub(crate) use self::scram::hmac_algorithm;
-use crate::api::API_VERSIONS;
+use crate::api::{API_VERSIONS, Body, Request, Responder, SaslMessage};
 use crate::auth::ANONYMOUS;
 use crate::failure::Failure;
-use crate::frame::{Body, FrameError, Request, Responder};
+use crate::frame::FrameError;
 use crate::response::{Encoded, Response};
 
 /// A SASL mechanism that the listener can offer.
@@ -24,14 +20,6 @@ use crate::response::{Encoded, Response};
 pub enum Mechanism {
     Plain,
     Scram(ScramMechanism),
-}
-
-/// A SASL request.
-pub enum Message {
-    /// `SaslHandshake`, with the name of a mechanism.
-    Handshake(StrBytes),
-    /// `SaslAuthenticate`, with the next token of the exchange.
-    Token(Bytes),
 }
 
 /// What an exchange needs from the node.
@@ -93,7 +81,7 @@ impl Mechanism {
     }
 }
 
-impl Message {
+impl SaslMessage {
     /// Returns the response for a connection that expects no SASL request.
     pub fn refuse(&self, responder: Responder) -> Encoded {
         self.fail(responder, &unexpected(), &[])
@@ -110,16 +98,6 @@ impl Message {
                     .with_error_message(Some(failure.text())),
             ),
         }
-    }
-}
-
-impl Debug for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // A token may contain a password.
-        f.write_str(match self {
-            Self::Handshake(_) => "Handshake",
-            Self::Token(_) => "Token",
-        })
     }
 }
 
@@ -169,16 +147,16 @@ impl<'a> Session<'a> {
         };
         self.principal = None;
         let response = match (state, message) {
-            (State::New, Message::Handshake(name)) => self
+            (State::New, SaslMessage::Handshake(name)) => self
                 .choose(name)
                 .map(|response| responder.encode(&response)),
-            (state, Message::Token(token)) => {
+            (state, SaslMessage::Token(token)) => {
                 self.exchange(state, token, environment).map(|text| {
                     responder
                         .encode(&SaslAuthenticateResponse::default().with_auth_bytes(text.into()))
                 })
             }
-            (_, Message::Handshake(_)) => Err(unexpected()),
+            (_, SaslMessage::Handshake(_)) => Err(unexpected()),
         };
         Ok(match response {
             Ok(frame) => Step::Respond(frame?),

@@ -14,10 +14,13 @@ use kafka_protocol::messages::{
     BrokerId, FetchSnapshotRequest, FetchSnapshotResponse, fetch_snapshot_request as request,
 };
 
+use crate::api::Responder;
+use crate::context::Context;
+use crate::epoch;
 use crate::log::batch::Writer;
 use crate::log::leader::{Leader, size_limit};
 use crate::log::{int64, records};
-use crate::{Context, Encoded, Responder, epoch};
+use crate::response::Encoded;
 
 /// Identifies a snapshot. Every node encodes the same bytes for the same ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -17,11 +17,11 @@ use ring::{digest, hmac};
 
 use super::security_batch::{self, Packing, RECORDS_MAX, too_many};
 use super::status;
+use crate::auth::hmac_algorithm;
 use crate::context::Context;
 use crate::error_response::ErrorResponse as _;
 use crate::failure::Failure;
 use crate::plan::Plan;
-use crate::sasl::hmac_algorithm;
 
 const PACKING: Packing<Edit> = Packing {
     changes_max: SCRAM_CHANGES_MAX,

@@ -11,7 +11,7 @@ use dmq_metadata::kafka::{
 use dmq_metadata::{AlterAcls, Command};
 
 use super::{Access, Client, Policy};
-use crate::frame::tests::Controller;
+use crate::api::request::tests::Controller;
 
 /// Some are prefixes of others, and some have characters that the stored form escapes.
 const NAMES: [&str; 10] = ["a", "ab", "abc", "b", "*", "*a", "a|", "a%7C", "aé", "aéb"];

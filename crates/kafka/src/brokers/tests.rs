@@ -17,7 +17,7 @@ use uuid::Uuid;
 use super::heartbeat::{self, Step};
 use super::int32;
 use crate::Failure;
-use crate::frame::tests::Controller;
+use crate::api::request::tests::Controller;
 
 const TOPIC: TopicId = TopicId(Uuid::from_u128(500));
 

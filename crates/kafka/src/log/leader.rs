@@ -5,7 +5,8 @@ use std::cmp::Ordering;
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
 
-use crate::{Context, epoch};
+use crate::context::Context;
+use crate::epoch;
 
 /// The most record bytes in a response, unless a single batch is larger.
 const RESPONSE_BYTES_MAX: usize = 8 << 20;

@@ -14,8 +14,8 @@ use dmq_metadata::{
 };
 use uuid::Uuid;
 
-use super::fake::{FakeBroker, FakeListener};
 use crate::Quorum;
+use crate::fake::{FakeBroker, FakeListener};
 
 /// A quorum of which node 1 is the leader, with three active brokers.
 struct Cluster {

@@ -8,6 +8,7 @@ use ring::{digest, hmac};
 use subtle::ConstantTimeEq as _;
 
 use super::{Environment, check_authorization_id, failed, malformed};
+use crate::auth::hmac_algorithm;
 use crate::failure::Failure;
 
 /// The default of Kafka's tools.
@@ -167,13 +168,6 @@ fn salt_like_kafka(random: &[u8]) -> Vec<u8> {
     }
     salt.reverse();
     salt
-}
-
-pub(crate) fn hmac_algorithm(mechanism: ScramMechanism) -> hmac::Algorithm {
-    match mechanism {
-        ScramMechanism::Sha256 => hmac::HMAC_SHA256,
-        ScramMechanism::Sha512 => hmac::HMAC_SHA512,
-    }
 }
 
 fn sign(algorithm: hmac::Algorithm, key: &[u8], text: &str) -> Vec<u8> {

@@ -19,8 +19,7 @@ use kafka_protocol::protocol::{self, Decodable, Encodable as _, HeaderVersion};
 use ring::{digest, hmac, pbkdf2};
 
 use super::{Environment, Mechanism, Session, Step};
-use crate::api::API_VERSIONS;
-use crate::frame::{Body, Request};
+use crate::api::{API_VERSIONS, Body, Request};
 use crate::length_check::tests::{every_version, random_body};
 
 /// The values of the example in RFC 7677.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use dmq_ids::Rng;
 use dmq_kafka::Quorum;
-use dmq_kafka::log::fake::{FakeBroker, FakeListener};
+use dmq_kafka::fake::{FakeBroker, FakeListener};
 use dmq_metadata::kafka::{
     Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
     ScramCredential, ScramMechanism, ScramUser, Voter,

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use dmq_ids::Rng;
-use dmq_kafka::log::fake::FakeListener;
+use dmq_kafka::fake::FakeListener;
 use dmq_log::sim::SimDisk;
 use dmq_log::{
     CommitNote, DataDir, FormatOptions, Identity, Incarnation, LogOptions, LogReader, SnapshotStore,

@@ -9,9 +9,9 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::{EnvelopeRequest, EnvelopeResponse};
 
 use super::{acl, client, with_acls};
+use crate::api::request::tests::{Controller, create_topics, decode, encode, header, unframed};
 use crate::api::{APIS, Api};
 use crate::auth::{ANONYMOUS, Access, Audit, Client, Notice, Policy};
-use crate::frame::tests::{Controller, create_topics, decode, encode, header, unframed};
 use crate::length_check::tests::random_body;
 use crate::{Body, Context, Failure, Request};
 

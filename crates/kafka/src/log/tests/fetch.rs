@@ -11,7 +11,7 @@ use kafka_protocol::protocol::StrBytes;
 
 use super::{Cluster, create};
 use crate::Quorum;
-use crate::log::fake::{FakeBroker, FakeListener};
+use crate::fake::{FakeBroker, FakeListener};
 
 const WAIT: Option<Duration> = Some(Duration::from_millis(500));
 

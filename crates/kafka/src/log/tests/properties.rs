@@ -15,7 +15,7 @@ use dmq_metadata::{
 use uuid::Uuid;
 
 use super::{Cluster, enable, registration, topic, voter};
-use crate::log::fake::FakeBroker;
+use crate::fake::FakeBroker;
 use crate::log::records::{self, Record, Security};
 
 /// Scopes, each with a valid config.

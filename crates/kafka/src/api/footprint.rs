@@ -5,9 +5,9 @@ use bytes::Bytes;
 use dmq_metadata::Image;
 use kafka_protocol::ResponseError;
 
-use crate::api;
+use crate::api::{self, Body, HEADER_BYTES, Header, Request};
 use crate::failure::Failure;
-use crate::frame::{Body, FrameError, HEADER_BYTES, Header, Request};
+use crate::frame::FrameError;
 use crate::length_check::Reader;
 
 /// What any request needs.

@@ -17,9 +17,10 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::{self, Decodable, Encodable as _, HeaderVersion};
 use uuid::Uuid;
 
-use super::{Body, FrameError, Header, REQUEST_BYTES_MAX, Request, request_length};
+use super::{Body, Header, Request};
 use crate::api::APIS;
 use crate::auth::Access;
+use crate::frame::{FrameError, REQUEST_BYTES_MAX, request_length};
 use crate::length_check::tests::{every_version, random_body};
 use crate::{Call, Context, Encoded, Failure, Footprint, Outcome, Quorum, Requires, Response};
 

@@ -18,8 +18,8 @@ use kafka_protocol::messages::{
 use kafka_protocol::protocol::StrBytes;
 
 use self::replay::{State, decode};
-use super::{MetadataLog, int64};
 use crate::auth::Access;
+use crate::log::{MetadataLog, int64};
 use crate::snapshot::{self, Snapshot};
 use crate::{Context, Quorum, fetch};
 

@@ -6,12 +6,11 @@ use kafka_protocol::ResponseError;
 use kafka_protocol::messages::DescribeQuorumRequest;
 use kafka_protocol::protocol::Request;
 
-use crate::api::FORWARDING;
+use super::{FORWARDING, Responder};
 use crate::auth::{Access, Client, Notice};
 use crate::context::Context;
 use crate::error_response::ErrorResponse;
 use crate::failure::{Failure, Outcome};
-use crate::frame::Responder;
 use crate::plan::Plan;
 use crate::response::Encoded;
 
