@@ -9,7 +9,7 @@ mod convert;
 mod fields;
 mod files;
 mod problems;
-mod records;
+pub(crate) mod records;
 mod replay;
 mod rows;
 mod state;

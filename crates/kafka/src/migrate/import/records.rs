@@ -13,10 +13,10 @@ use super::fields::{DecodeResult, Fields};
 use super::rows::{self, BrokerChange, BrokerRow, PartitionChange, PartitionRow};
 
 /// The entity types and names of a quota, sorted, and the name of the quota.
-pub(super) type QuotaId = (Box<[(String, Option<String>)]>, String);
+pub(crate) type QuotaId = (Box<[(String, Option<String>)]>, String);
 
 /// A metadata record. `None` or `false` in a variant's last field removes what the others name.
-pub(super) enum Record {
+pub(crate) enum Record {
     Broker(BrokerId, Option<Box<BrokerRow>>),
     ChangeBroker(BrokerId, Box<BrokerChange>),
     Topic(TopicId, Option<String>),
@@ -66,7 +66,7 @@ fn version_max(kind: u64) -> Option<u64> {
 }
 
 impl Record {
-    pub(super) fn decode(value: &[u8]) -> DecodeResult<Self> {
+    pub(crate) fn decode(value: &[u8]) -> DecodeResult<Self> {
         let fields = &mut Fields::new(value);
         let (frame, kind, version) = (fields.varint()?, fields.varint()?, fields.varint()?);
         if frame != 1 {

@@ -13,7 +13,7 @@ const NO_LEADER_CHANGE: i32 = -2;
 type Brokers = Box<[BrokerId]>;
 
 #[derive(Debug, Default)]
-pub(super) struct PartitionRow {
+pub(crate) struct PartitionRow {
     pub(super) replicas: Brokers,
     pub(super) isr: Brokers,
     pub(super) removing: Brokers,
@@ -31,7 +31,7 @@ pub(super) struct PartitionRow {
 
 /// A field that is `None` stays as it is.
 #[derive(Debug)]
-pub(super) struct PartitionChange {
+pub(crate) struct PartitionChange {
     isr: Option<Brokers>,
     leader: i32,
     replicas: Option<Brokers>,
@@ -169,7 +169,7 @@ pub(super) struct Endpoint {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct BrokerRow {
+pub(crate) struct BrokerRow {
     pub(super) uses_zookeeper: bool,
     pub(super) incarnation: Uuid,
     pub(super) epoch: u64,
@@ -184,7 +184,7 @@ pub(super) struct BrokerRow {
 
 /// A field that is `None`, `false` or empty stays as it is.
 #[derive(Debug, Default)]
-pub(super) struct BrokerChange {
+pub(crate) struct BrokerChange {
     epoch: u64,
     is_fenced: Option<bool>,
     starts_shutdown: bool,
