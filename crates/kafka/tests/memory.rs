@@ -1,6 +1,9 @@
 //! Checks that [`Footprint`] covers what large requests really allocate.
 #![allow(clippy::unwrap_used, reason = "test code")]
 
+#[path = "../src/fixtures.rs"]
+mod fixtures;
+
 use std::cell::Cell;
 
 use bytes::Bytes;
@@ -8,10 +11,9 @@ use dmq_kafka::auth::Access;
 use dmq_kafka::messages::{self, RequestHeader, TopicName};
 use dmq_kafka::protocol::{self, Encodable as _, StrBytes};
 use dmq_kafka::{Body, Context, Failure, Footprint, Quorum};
-use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
-    BrokerId, BrokerSession, Command, DirectoryId, EnableKafka, Envelope, FeatureLevel, Image,
-    LogTime, NodeId, Principal, RegisterBroker, RequestId, Term, TopicId, WallTime, apply,
+    BrokerId, BrokerSession, Command, EnableKafka, FeatureLevel, Image, NodeId, Term, TopicId,
+    apply,
 };
 use peak_alloc::PeakAlloc;
 use uuid::Uuid;
@@ -32,31 +34,12 @@ impl Controller {
             image: Image::new("dmq".parse().unwrap()),
             topics: Cell::new(1_000),
         };
-        let voters = vec![Voter {
-            node: NodeId(1),
-            directory: DirectoryId::from_u128(1_001),
-            listener: "CONTROLLER".parse().unwrap(),
-            host: "n".parse().unwrap(),
-            port: 9_093,
-        }];
+        let voters = vec![fixtures::voter(1, 9_093)];
         let (id_base, broker_id) = (9_000, BrokerId(0));
-        let register = RegisterBroker {
-            broker_id,
-            cluster_id: None,
-            incarnation: None,
-            host: "broker".parse().unwrap(),
-            port: 9092,
-            rack: None,
-            listeners: Vec::new(),
-            features: None,
-            previous_epoch: None,
-            live_from_epoch: None,
-            kafka: None,
-        };
         for command in [
             Command::SetFeatureLevel(FeatureLevel::MAX),
             Command::EnableKafka(EnableKafka { id_base, voters }),
-            Command::RegisterBroker(register),
+            Command::RegisterBroker(fixtures::registration(0)),
         ] {
             controller.run(command).unwrap();
         }
@@ -67,17 +50,7 @@ impl Controller {
     }
 
     fn run(&mut self, command: Command) -> dmq_kafka::Outcome {
-        let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(0),
-            seed: 0,
-            is_admin: false,
-            state_budget: None,
-            command,
-        };
+        let envelope = fixtures::envelope(command, 0);
         let index = self.image.index().next();
         let applied = apply(&mut self.image, index, &envelope).unwrap();
         applied.outcome.map_err(Failure::from)

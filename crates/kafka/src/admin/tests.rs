@@ -11,9 +11,8 @@ use std::cell::Cell;
 
 use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
-    BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, Envelope,
-    FeatureLevel, Image, LogTime, NodeId, Partition, Principal, RegisterBroker, RequestId, Term,
-    TopicId, WallTime, apply, preview,
+    BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, FeatureLevel,
+    Image, NodeId, Partition, RegisterBroker, Term, TopicId, apply, preview,
 };
 use kafka_protocol::ResponseError as Error;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
@@ -46,6 +45,7 @@ use crate::admin;
 use crate::auth::{ANONYMOUS, Access, Client, Policy};
 use crate::context::{Context, Quorum, ReplicaState};
 use crate::failure::Failure;
+use crate::fixtures;
 use crate::plan::Plan;
 
 /// A quorum of nodes 1 and 2, as node 1 sees it, with the active brokers 0, 1 and 2.
@@ -112,17 +112,7 @@ impl Cluster {
     }
 
     fn execute(&mut self, command: Command, validate_only: bool) -> dmq_metadata::Outcome {
-        let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(0),
-            seed: 1,
-            is_admin: true,
-            state_budget: None,
-            command,
-        };
+        let envelope = fixtures::envelope(command, 1);
         assert!(envelope.encode().len() <= 1 << 20, "the entry is too large");
         if validate_only {
             return preview(&self.image, &envelope);

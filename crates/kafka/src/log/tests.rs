@@ -5,17 +5,16 @@ mod golden;
 mod import;
 mod properties;
 
-use dmq_ids::{DirectoryId, LogIndex, NodeId, Term};
-use dmq_metadata::kafka::Voter;
+use dmq_ids::{LogIndex, NodeId, Term};
 use dmq_metadata::{
-    Applied, BrokerId, BrokerSession, Command, CreateTopic, EnableKafka, Envelope, FeatureLevel,
-    Image, LogTime, Noop, Principal, RegisterBroker, RequestId, TopicConfigs, TopicId, TopicLayout,
-    WallTime, apply, start_new_history_at,
+    Applied, BrokerId, BrokerSession, Command, CreateTopic, EnableKafka, FeatureLevel, Image, Noop,
+    TopicConfigs, TopicId, TopicLayout, apply, start_new_history_at,
 };
 use uuid::Uuid;
 
 use crate::Quorum;
 use crate::fake::{FakeBroker, FakeListener};
+use crate::fixtures::{self, registration, voter};
 
 /// A quorum of which node 1 is the leader, with three active brokers.
 struct Cluster {
@@ -45,17 +44,7 @@ impl Cluster {
 
     fn run(&mut self, command: Command) -> Applied {
         let index = self.image.index().next();
-        let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(1_000),
-            seed: index.0,
-            is_admin: true,
-            state_budget: None,
-            command,
-        };
+        let envelope = fixtures::envelope(command, index.0);
         let applied = apply(&mut self.image, index, &envelope).unwrap();
         let entry = (index, self.term, &applied.changes);
         self.node.log.append(std::iter::once(entry), &self.image);
@@ -121,38 +110,11 @@ impl Cluster {
     }
 }
 
-fn voter(node: u32, port: u16) -> Voter {
-    Voter {
-        node: NodeId(node),
-        directory: DirectoryId::from_u128(1_000 + u128::from(node)),
-        listener: "CONTROLLER".parse().unwrap(),
-        host: "n".parse().unwrap(),
-        port,
-    }
-}
-
 fn enable() -> Command {
     Command::EnableKafka(EnableKafka {
         id_base: 9_000,
         voters: vec![voter(1, 9_093), voter(2, 9_094)],
     })
-}
-
-/// Returns a registration over REST, which has no Kafka fields.
-fn registration(id: u32) -> RegisterBroker {
-    RegisterBroker {
-        broker_id: BrokerId(id),
-        cluster_id: None,
-        incarnation: None,
-        host: "b".parse().unwrap(),
-        port: 9_092,
-        rack: None,
-        listeners: Vec::new(),
-        features: None,
-        previous_epoch: None,
-        live_from_epoch: None,
-        kafka: None,
-    }
 }
 
 fn topic(name: &str, id: u128, partitions: u32) -> CreateTopic {

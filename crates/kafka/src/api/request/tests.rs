@@ -4,8 +4,7 @@ use bytes::{Buf as _, Bytes};
 use dmq_ids::Rng;
 use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
-    Command, DirectoryId, EnableKafka, Envelope, FeatureLevel, Image, LogTime, NodeId, Principal,
-    RequestId, Term, TopicId, WallTime, apply,
+    Command, DirectoryId, EnableKafka, FeatureLevel, Image, NodeId, Term, TopicId, apply,
 };
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::create_topics_request::CreatableTopic;
@@ -20,6 +19,7 @@ use uuid::Uuid;
 use super::{Body, Header, Request};
 use crate::api::APIS;
 use crate::auth::Access;
+use crate::fixtures;
 use crate::frame::{FrameError, REQUEST_BYTES_MAX, request_length};
 use crate::length_check::tests::{every_version, random_body};
 use crate::{Call, Context, Encoded, Failure, Footprint, Outcome, Quorum, Requires, Response};
@@ -60,17 +60,7 @@ impl Controller {
         if let Some(failure) = &self.failure {
             return Err(failure.clone());
         }
-        let envelope = Envelope {
-            request_id: RequestId::default(),
-            principal: Principal::anonymous(),
-            idempotency: None,
-            log_time: LogTime(0),
-            wall_clock: WallTime(0),
-            seed: 0,
-            is_admin: false,
-            state_budget: None,
-            command,
-        };
+        let envelope = fixtures::envelope(command, 0);
         let index = self.image.index().next();
         let applied = apply(&mut self.image, index, &envelope).unwrap();
         applied.outcome.map_err(Failure::from)

@@ -3,8 +3,7 @@
 use dmq_ids::{LogIndex, Rng};
 use dmq_metadata::{
     AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, CreateTopic, EnableKafka,
-    Envelope, FeatureLevel, LogTime, Principal, RegisterBroker, RequestId, Scope, TopicConfigs,
-    TopicId, TopicLayout, WallTime, apply, start_new_history_at,
+    FeatureLevel, Scope, TopicConfigs, TopicId, TopicLayout, apply, start_new_history_at,
 };
 use kafka_protocol::messages::VotersRecord;
 use kafka_protocol::protocol::Decodable as _;
@@ -12,20 +11,10 @@ use kafka_protocol::records::RecordBatchDecoder;
 use uuid::Uuid;
 
 use super::*;
-use crate::Snapshot;
+use crate::{Snapshot, fixtures};
 
 fn run(image: &mut Image, command: Command) {
-    let envelope = Envelope {
-        request_id: RequestId::default(),
-        principal: Principal::anonymous(),
-        idempotency: None,
-        log_time: LogTime(0),
-        wall_clock: WallTime(1_000),
-        seed: 0,
-        is_admin: true,
-        state_budget: None,
-        command,
-    };
+    let envelope = fixtures::envelope(command, 0);
     let index = image.index().next();
     apply(image, index, &envelope).unwrap().outcome.unwrap();
 }
@@ -46,19 +35,7 @@ fn set(image: &mut Image, scope: Scope, name: &str, value: &str) {
 fn without_kafka() -> Image {
     let mut image = Image::new("dmq".parse().unwrap());
     run(&mut image, Command::SetFeatureLevel(FeatureLevel::MAX));
-    let register = RegisterBroker {
-        broker_id: BrokerId(7),
-        cluster_id: None,
-        incarnation: None,
-        host: "b".parse().unwrap(),
-        port: 9_092,
-        rack: None,
-        listeners: Vec::new(),
-        features: None,
-        previous_epoch: None,
-        live_from_epoch: None,
-        kafka: None,
-    };
+    let register = fixtures::registration(7);
     run(&mut image, Command::RegisterBroker(register));
     let session = dmq_metadata::BrokerSession {
         broker_id: BrokerId(7),
