@@ -157,7 +157,7 @@ fn operation(
     match (*kind, others) {
         // Loggers are rejected below. Kafka checks this right first, in incremental requests only.
         (BROKER_LOGGER, OtherConfigs::Keep) => {
-            access.require_cluster(AclOperation::ClusterAction)?
+            access.require_cluster(AclOperation::ClusterAction)?;
         }
         (BROKER_LOGGER, OtherConfigs::Delete) => {}
         _ => resource::authorize(access, AclOperation::AlterConfigs, *kind, name)?,
