@@ -41,11 +41,11 @@ async fn with_topics() -> anyhow::Result<Quorum> {
     Ok(quorum)
 }
 
-/// Waits until the node has persisted both the entry at `last` and the commit note for it. The
+/// Waits until the node has persisted both the entry at `last` and the commit hint for it. The
 /// others may commit the entry first, and on a busy host responses do not wait for the note.
 async fn stored(quorum: &mut Quorum, id: u32, last: u64) -> anyhow::Result<()> {
     let note = quorum.data_directory(id).join("committed");
-    wait_until("the entry and commit note are on disk", async || {
+    wait_until("the entry and commit hint are on disk", async || {
         let seen = quorum.seen_by(id).await.context("no response")?;
         // The index follows the 8-byte format tag, the directory id and the term.
         let noted = std::fs::read(&note)?.get(32..40).map(<[u8; 8]>::try_from);

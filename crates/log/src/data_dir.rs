@@ -6,7 +6,7 @@
 //!   identity      the directory's owner; written once by `format`
 //!   formatting    marks an incomplete `format`; the contents were never used
 //!   pin           digest of the `quorum:initialize` body that this node accepted
-//!   committed     commit note; lets a restarted node serve reads without a leader
+//!   committed     commit hint; lets a restarted node serve reads without a leader
 //!   recovered     the origin of a directory created by a forced recovery
 //!   restored      the backup that the directory was restored from
 //!   superseded    why the node yielded to another quorum of the same cluster
@@ -21,6 +21,7 @@ use std::sync::{Arc, Mutex};
 
 use dmq_raft::{DirectoryId, NodeId};
 
+use crate::bootstrap_digest;
 use crate::disk::Disk;
 use crate::error::{DataDirError, IoFailure};
 use crate::format;
@@ -28,7 +29,6 @@ use crate::identity::{Identity, IdentityFile};
 use crate::layout::{
     LOG, PIN, SNAPSHOTS, is_formatted, read_identity, reject_unfinished, sync_parent, take_lock,
 };
-use crate::pin;
 
 /// A formatted data directory. It stays locked until the last clone is dropped.
 #[derive(Clone)]
@@ -53,7 +53,7 @@ impl<D: Disk> DataDir<D> {
         root: &Path,
         identity: &Identity,
         options: &format::FormatOptions,
-    ) -> Result<format::Formatted, DataDirError> {
+    ) -> Result<format::FormatOutcome, DataDirError> {
         format::format(disk, root, identity, options)
     }
 
@@ -124,13 +124,13 @@ impl<D: Disk> DataDir<D> {
         match self.pinned()? {
             Some(pinned) if pinned == digest => sync_names(self.disk(), self.path()),
             Some(pinned) => Err(DataDirError::Pinned { pinned, digest }),
-            None => pin::write(self.disk(), &self.inner.root.join(PIN), digest),
+            None => bootstrap_digest::write(self.disk(), &self.inner.root.join(PIN), digest),
         }
     }
 
     /// Returns the pinned digest, if any.
     pub fn pinned(&self) -> Result<Option<[u8; 32]>, DataDirError> {
-        pin::read(self.disk(), &self.inner.root.join(PIN))
+        bootstrap_digest::read(self.disk(), &self.inner.root.join(PIN))
     }
 
     /// Returns the free space on the directory's file system.

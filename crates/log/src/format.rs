@@ -56,7 +56,7 @@ fn segment_bytes_default() -> u64 {
 
 /// The outcome of `format`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Formatted {
+pub enum FormatOutcome {
     Created(Identity),
     /// The directory was already formatted, possibly with a different directory ID. Only returned
     /// with `if_empty`.
@@ -69,7 +69,7 @@ pub(crate) fn format<D: Disk>(
     root: &Path,
     identity: &Identity,
     options: &FormatOptions,
-) -> Result<Formatted, DataDirError> {
+) -> Result<FormatOutcome, DataDirError> {
     validate(identity, options)?;
     reject_unfinished(disk, root)?;
     create_dirs(disk, root).map_err(|error| DataDirError::io("create", root, &error))?;
@@ -83,7 +83,7 @@ pub(crate) fn format<D: Disk>(
     check_empty(disk, root)?;
     write(disk, root, identity, options)
         .map_err(|error| DataDirError::io("write", root, &error))?;
-    Ok(Formatted::Created(identity.clone()))
+    Ok(FormatOutcome::Created(identity.clone()))
 }
 
 /// Formats a staging directory, overwriting the contents. No member is using it yet.
@@ -130,10 +130,10 @@ fn already_formatted<D: Disk>(
     root: &Path,
     wanted: &Identity,
     options: &FormatOptions,
-) -> Result<Formatted, DataDirError> {
+) -> Result<FormatOutcome, DataDirError> {
     let found = read_identity(disk, root)?.identity;
     if options.if_empty && found.is_same_node(wanted) {
-        return Ok(Formatted::Already(found));
+        return Ok(FormatOutcome::Already(found));
     }
     Err(DataDirError::AlreadyFormatted {
         path: root.into(),

@@ -4,12 +4,13 @@
 //!
 //! 1. `disk`: the guarantees that the log expects from the file system.
 //! 2. `record`, `frame` and `segment`: the on-disk format, with diagrams.
-//! 3. `contents`: the in-memory state built from records.
+//! 3. `state`: the in-memory state built from records.
 //! 4. `plan` and `writer`: laying out a group commit and writing it.
 //! 5. `view` and `log`: the API.
 //! 6. `scan`, `recovery`, `reader` and `spare`: recovery, reads and segment preallocation.
-//! 7. `layout`, `data_dir`, `format`, `succession`, `backup_note` and `superseded`: the directory.
-//! 8. `snapshot_file`, `commit_note`, `verify` (offline checks) and `crash_point` (tests only).
+//! 7. `layout`, `data_dir`, `format`, `directory_swap`, `restore_marker` and `superseded`: the
+//!    directory.
+//! 8. `snapshot_file`, `commit_hint`, `verify` (offline checks) and `crash_point` (tests only).
 //!
 //! # Invariants
 //!
@@ -22,55 +23,55 @@
 //! - Data and directory entries that an earlier process may have left unsynced are made durable
 //!   before they are relied on.
 
-mod backup_note;
+mod bootstrap_digest;
 mod codec;
-mod commit_note;
-mod contents;
+mod commit_hint;
 pub mod crash_point;
 mod data_dir;
+mod directory_swap;
 mod disk;
 mod error;
 mod format;
 mod format_version;
 mod frame;
+mod frames;
 mod identity;
 mod layout;
 mod log;
-mod pin;
 mod plan;
 mod reader;
 mod record;
 mod recovery;
+mod restore_marker;
 mod scan;
 mod segment;
 mod segment_writer;
 mod snapshot_file;
 mod spare;
-mod succession;
+mod state;
 mod superseded;
 mod verify;
 mod view;
-mod walk;
 mod writer;
 
 pub use dmq_ids::Incarnation;
 
-pub use commit_note::CommitNote;
+pub use commit_hint::CommitHint;
 pub use data_dir::{DataDir, random_directory_id};
+pub use directory_swap::{DirectorySwap, Origin};
 pub use disk::{Access, DirEntry, Disk, DiskFile, FileDisk, sim};
 pub use error::{Corruption, DataDirError, IoFailure, LogError, OpenError, ReadError};
-pub use format::{FormatOptions, Formatted, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_RANGE};
+pub use format::{FormatOptions, FormatOutcome, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_RANGE};
 pub use format_version::{DATA_DIR_VERSION, SNAPSHOT_VERSION};
 pub use identity::Identity;
 pub use log::{Log, LogOptions};
 pub use reader::LogReader;
 pub use record::Record;
-pub use recovery::{Recovered, RecoveryReport, TornTail};
+pub use recovery::{RecoveredLog, RecoveryReport, TornTail};
 pub use snapshot_file::{
-    Chunks, Incoming, NewestSnapshot, SnapshotEncoder, SnapshotError, SnapshotInfo, SnapshotMeta,
-    SnapshotOffer, SnapshotReader, SnapshotStore, SnapshotWriter,
+    Chunks, IncomingSnapshot, NewestSnapshot, SnapshotEncoder, SnapshotError, SnapshotInfo,
+    SnapshotMeta, SnapshotOffer, SnapshotReader, SnapshotStore, SnapshotWriter,
 };
 pub use spare::{SpareError, SpareMaker};
-pub use succession::{Origin, Succession};
 pub use superseded::superseded;
 pub use verify::{VerifyError, VerifyReport, Visit, snapshot_files, verify};

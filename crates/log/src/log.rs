@@ -9,7 +9,7 @@ use crate::disk::Disk;
 use crate::error::{IoFailure, LogError, OpenError};
 use crate::plan::{Step, plan};
 use crate::reader::LogReader;
-use crate::recovery::{self, Recovered};
+use crate::recovery::{self, RecoveredLog};
 use crate::segment::Segment;
 use crate::spare::SpareMaker;
 use crate::view::SharedView;
@@ -40,9 +40,9 @@ pub struct Log<D: Disk> {
 }
 
 impl<D: Disk> Log<D> {
-    /// Opens and recovers the log in a data directory. On return, everything in [`Recovered`] is
+    /// Opens and recovers the log in a data directory. On return, everything in [`RecoveredLog`] is
     /// durable and any torn tail has been discarded.
-    pub fn open(dir: &DataDir<D>, options: LogOptions) -> Result<(Self, Recovered), OpenError> {
+    pub fn open(dir: &DataDir<D>, options: LogOptions) -> Result<(Self, RecoveredLog), OpenError> {
         let found = recovery::recover(dir)?;
         let (path, spares_max) = (dir.log_path(), options.spares_max.max(1));
         let spares = SpareMaker::open(dir.disk(), &path, dir.segment_bytes(), spares_max);

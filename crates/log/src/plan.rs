@@ -5,11 +5,11 @@ use dmq_raft::{
     Configuration, Entry, EntryId, EntryKind, HardState, LogIndex, Persist, StartPoint,
 };
 
-use crate::contents::{Contents, check_entry, check_hard_state};
 use crate::error::LogError;
 use crate::frame::{BLOCK_BYTES, FRAME_HEADER_BYTES, frame_bytes};
 use crate::record::RECORD_HEADER_BYTES;
 use crate::segment::{FIRST_FRAME_OFFSET, SegmentHead};
+use crate::state::{Contents, check_entry, check_hard_state};
 
 /// An instruction for the writer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -313,7 +313,7 @@ mod tests {
     use dmq_raft::{IoSeq, Term};
 
     use super::*;
-    use crate::contents::{Change, Slot};
+    use crate::state::{Change, Slot};
 
     const SEGMENT_BYTES: u64 = 32 << 10;
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use dmq_raft::{ENTRY_OVERHEAD_BYTES, Entry, EntryId, LogIndex, Term};
 
-use crate::contents::{Contents, Slot};
 use crate::disk::{Disk, DiskFile};
 use crate::error::{Corruption, IoFailure, ReadError};
 use crate::record::{self, RECORD_HEADER_BYTES, Record};
 use crate::segment::Segment;
+use crate::state::{Contents, Slot};
 use crate::view::SharedView;
 
 /// Limits the span of a single disk read.

@@ -17,18 +17,18 @@ use std::sync::Arc;
 
 use dmq_raft::{Configuration, EntryId, EntryMeta, HardState, LogIndex};
 
-use crate::contents::Contents;
 use crate::data_dir::DataDir;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::error::{Corruption, IoFailure, OpenError};
+use crate::frames::zero_tail;
 use crate::scan::{Scan, Tail, scan};
 use crate::segment::Segment;
+use crate::state::Contents;
 use crate::view::View;
-use crate::walk::zero_tail;
 
 /// The state of the log when it was opened. Used to build [`dmq_raft::Restored`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveredLog {
     pub hard_state: HardState,
     /// The position before the first entry.
     pub start: EntryId,
@@ -40,7 +40,7 @@ pub struct Recovered {
     pub report: RecoveryReport,
 }
 
-impl Recovered {
+impl RecoveredLog {
     /// Returns the position of the last entry, or `start` if the log is empty.
     pub fn last(&self) -> EntryId {
         let index = LogIndex(self.start.index.0 + self.entries.len() as u64);
@@ -87,17 +87,17 @@ pub struct TornTail {
 }
 
 /// The result of [`recover`].
-pub(crate) struct Found<F> {
+pub(crate) struct RecoveredFiles<F> {
     pub(crate) view: View<F>,
     /// The segment to append to.
     pub(crate) newest: Arc<Segment<F>>,
     pub(crate) tail: Tail,
     /// The state to pass to the Raft core.
-    pub(crate) recovered: Recovered,
+    pub(crate) recovered: RecoveredLog,
 }
 
 /// Recovers the log. The caller performs the last step, writing the empty frame.
-pub(crate) fn recover<D: Disk>(dir: &DataDir<D>) -> Result<Found<D::File>, OpenError> {
+pub(crate) fn recover<D: Disk>(dir: &DataDir<D>) -> Result<RecoveredFiles<D::File>, OpenError> {
     let path = dir.log_path();
     let file = dir.identity_file();
     let scan = scan(dir.disk(), &path, file, Access::Write, &mut |_| {})?;
@@ -127,7 +127,7 @@ pub(crate) fn recover<D: Disk>(dir: &DataDir<D>) -> Result<Found<D::File>, OpenE
         contents: scan.contents,
         segments: scan.segments,
     };
-    Ok(Found {
+    Ok(RecoveredFiles {
         view,
         newest,
         tail,
@@ -135,9 +135,9 @@ pub(crate) fn recover<D: Disk>(dir: &DataDir<D>) -> Result<Found<D::File>, OpenE
     })
 }
 
-fn recovered(contents: &Contents, report: RecoveryReport) -> Recovered {
+fn recovered(contents: &Contents, report: RecoveryReport) -> RecoveredLog {
     let start = contents.start();
-    Recovered {
+    RecoveredLog {
         hard_state: contents.hard_state,
         start,
         start_configuration: contents.configuration_at(start.index),

@@ -5,16 +5,16 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::contents::{Change, Contents, Slot};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::error::{Corruption, IoFailure, OpenError};
 use crate::frame::{BLOCK, ChainEnd, FrameHeader};
+use crate::frames::{Frame, FrameWalk, PlacedRecord};
 use crate::identity::IdentityFile;
 use crate::record::Record;
 use crate::segment::{
     BadSegment, FIRST_FRAME_OFFSET, SEGMENT_SUFFIX, Segment, SegmentHeader, SegmentName,
 };
-use crate::walk::{Frame, FrameWalk, PlacedRecord};
+use crate::state::{Change, Contents, Slot};
 
 /// The result of [`scan`].
 pub(crate) struct Scan<F> {

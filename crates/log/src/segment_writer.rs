@@ -4,10 +4,10 @@
 use std::io;
 use std::path::Path;
 
-use crate::contents::Change;
 use crate::disk::{Access, Disk, DiskFile};
 use crate::frame::{self, BLOCK, ChainEnd, FRAME_HEADER_BYTES};
 use crate::segment::{FIRST_FRAME_OFFSET, SegmentHead, SegmentHeader};
+use crate::state::Change;
 
 /// Zero-filling syncs after this many bytes, so that log syncs never queue behind one large flush.
 const ZERO_PIECE_BYTES: u64 = 4 << 20;

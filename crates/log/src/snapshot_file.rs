@@ -17,7 +17,7 @@ mod writer;
 
 pub use encoder::SnapshotEncoder;
 pub use error::SnapshotError;
-pub use incoming::Incoming;
+pub use incoming::IncomingSnapshot;
 pub use meta::{SnapshotInfo, SnapshotMeta, SnapshotOffer};
 pub use reader::{Chunks, SnapshotReader};
 pub(crate) use store::SNAPSHOT_SUFFIX;

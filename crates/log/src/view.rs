@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use crate::contents::Contents;
 use crate::segment::Segment;
+use crate::state::Contents;
 
 /// The log's durable contents and the segments that store them.
 pub(crate) struct View<F> {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use dmq_raft::Entry;
 
-use crate::contents::{Change, Slot};
 use crate::crash_point::reach;
 use crate::data_dir::DataDir;
 use crate::disk::{Access, Disk, DiskFile};
@@ -17,6 +16,7 @@ use crate::scan::Tail;
 use crate::segment::{Segment, SegmentHead, SegmentHeader, SegmentName};
 use crate::segment_writer::{self, Front};
 use crate::spare::SpareMaker;
+use crate::state::{Change, Slot};
 use crate::view::SharedView;
 
 /// Appends to the newest segment. It must not be used after an error.

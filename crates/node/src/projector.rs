@@ -15,7 +15,7 @@ use std::time::Duration;
 use dmq_log::{Disk, LogReader, crash_point};
 use dmq_metadata::LogIndex;
 use dmq_replica::{BATCH_ROWS, FeedBatch, FeedInput, FeedStart, FeedWork, StoreResult};
-use dmq_store::{Owner, Prepared, StateStore, StopReason, StoreError};
+use dmq_store::{Owner, PrepareOutcome, StateStore, StopReason, StoreError};
 use futures::FutureExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -184,13 +184,13 @@ impl<'f, D: Disk> Projector<'f, D> {
         let mut reminder = Reminder::starting_at(Instant::now().into_std());
         loop {
             match opening::prepare(store, &self.context).await {
-                Ok(Prepared::Resume { from }) => {
+                Ok(PrepareOutcome::Resume { from }) => {
                     let at = from.previous();
                     return Ok(FeedStart::Resume { at });
                 }
-                Ok(Prepared::Rebuild) => return Ok(FeedStart::Rebuild),
-                Ok(Prepared::Rejected(refusal)) => return Err(refusal.to_string()),
-                Ok(Prepared::Stop(reason)) => {
+                Ok(PrepareOutcome::Rebuild) => return Ok(FeedStart::Rebuild),
+                Ok(PrepareOutcome::Rejected(refusal)) => return Err(refusal.to_string()),
+                Ok(PrepareOutcome::Stop(reason)) => {
                     let text = reason.to_string();
                     (self.context.lost_entries)(reason);
                     return Err(text);

@@ -17,9 +17,9 @@ use dmq_node::runtime::handle::{CommandRequest, Handle, HandleError, Member, Sna
 use dmq_node::runtime::status::{PublishedStatus, StatusView};
 use dmq_raft::EntryId;
 use dmq_replica::{
-    CommittedWrite, HashNote, Heartbeat, HeartbeatOutcome, InitializeRequest, MemberIdentity,
-    Membership, MembershipRequest, ReadRequest, RequestError, Status, TransferRequest, Transferred,
-    View,
+    CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, MemberIdentity, Membership,
+    MembershipRequest, ReadRequest, RequestError, StateHashAt, Status, TransferOutcome,
+    TransferRequest, View,
 };
 use peak_alloc::PeakAlloc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -57,7 +57,7 @@ impl Member for ReadOnlyMember {
     async fn initialize(&self, _: InitializeRequest) -> Result<(), HandleError> {
         unsupported()
     }
-    async fn transfer(&self, _: TransferRequest) -> Result<Transferred, HandleError> {
+    async fn transfer(&self, _: TransferRequest) -> Result<TransferOutcome, HandleError> {
         unsupported()
     }
     async fn change_membership(&self, _: MembershipRequest) -> Result<Membership, HandleError> {
@@ -79,7 +79,7 @@ impl Member for ReadOnlyMember {
         &self,
         _: Option<LogIndex>,
         _: Option<Duration>,
-    ) -> Result<HashNote, HandleError> {
+    ) -> Result<StateHashAt, HandleError> {
         unsupported()
     }
     async fn liveness(&self) -> Result<(), String> {

@@ -32,7 +32,7 @@ pub(crate) struct Progress {
     /// Set once the peer is removed from the configuration. It stays tracked until it learns of the
     /// removal.
     pub(crate) removal: Option<Removal>,
-    inflight: VecDeque<Sent>,
+    inflight: VecDeque<SentAppend>,
     inflight_bytes: u64,
     /// Sequence number of the latest append or snapshot.
     last_seq: u64,
@@ -82,7 +82,7 @@ pub(crate) enum ProgressState {
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
-struct Sent {
+struct SentAppend {
     seq: u64,
     bytes: u64,
 }
@@ -162,7 +162,7 @@ impl Progress {
 
     /// Records an append ending at `end`, sent in [`ProgressState::Replicate`].
     pub(crate) fn sent(&mut self, seq: u64, end: LogIndex, bytes: u64) {
-        self.inflight.push_back(Sent { seq, bytes });
+        self.inflight.push_back(SentAppend { seq, bytes });
         self.inflight_bytes += bytes;
         self.next = end.next();
     }

@@ -19,7 +19,7 @@ impl Raft {
                 granted,
                 poll,
             } => self.on_pre_vote_reply(&message, (asked, poll), granted, fx),
-            MessageBody::Stopping => self.note_stopping(message.from, true),
+            MessageBody::Stopping => self.record_stopping(message.from, true),
             _ if message.term < self.hard.term => {
                 self.reject_stale(&message, fx);
             }
@@ -55,7 +55,7 @@ impl Raft {
             }
             MessageBody::Heartbeat { round, commit } => self.on_heartbeat(from, round, commit, fx),
             MessageBody::HeartbeatReply { round, stopping } => {
-                self.note_stopping(from, stopping);
+                self.record_stopping(from, stopping);
                 self.on_heartbeat_reply(from, round, fx);
             }
             MessageBody::InstallSnapshot {

@@ -92,7 +92,7 @@ impl Raft {
     }
 
     /// Records whether a peer is shutting down.
-    pub(crate) fn note_stopping(&mut self, peer: MemberId, stopping: bool) {
+    pub(crate) fn record_stopping(&mut self, peer: MemberId, stopping: bool) {
         if stopping && self.log.configuration().is_voter(&peer) {
             self.stopping.insert(peer);
         } else {

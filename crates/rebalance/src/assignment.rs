@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use crate::brokers::{Brokers, Slot};
 use crate::graph::{Cost, Edge, Graph, Scope};
-use crate::parts::{Choice, Handle, Parts, filter_for};
+use crate::partitions::{Choice, Handle, Parts, filter_for};
 use crate::spread::{Spread, scattered};
 
 /// How many more partitions to examine for a better topic spread, once one that can move is found.
@@ -12,7 +12,7 @@ const LOOKAHEAD: usize = 16;
 
 /// A member or option of the part that is being counted.
 #[derive(Clone, Copy)]
-struct Listed {
+struct Candidate {
     slot: Slot,
     rack: usize,
     /// The number of members in that rack.
@@ -20,7 +20,7 @@ struct Listed {
     is_home: bool,
 }
 
-impl Listed {
+impl Candidate {
     /// Whether moving this member to `other`'s rack leaves the rack spread as it is.
     fn can_reach(&self, other: &Self) -> bool {
         self.rack == other.rack || self.in_rack == other.in_rack + 1
@@ -39,7 +39,7 @@ pub(crate) struct Assignment<'a> {
     movable: Vec<Vec<Handle>>,
     /// Where the last search of each broker's `movable` list ended.
     cursors: Vec<usize>,
-    listed: Vec<Listed>,
+    listed: Vec<Candidate>,
 }
 
 impl<'a> Assignment<'a> {
@@ -142,7 +142,7 @@ impl<'a> Assignment<'a> {
         let unused = options.iter().filter(|slot| !holds(members, **slot));
         self.listed.clear();
         self.listed
-            .extend(members.iter().chain(unused).map(|slot| Listed {
+            .extend(members.iter().chain(unused).map(|slot| Candidate {
                 slot: *slot,
                 rack: brokers.get(*slot).rack,
                 in_rack: brokers.in_rack_of(*slot, members),

@@ -2,7 +2,7 @@
 
 use crate::brokers::{Brokers, Slot};
 use crate::cluster::Row;
-use crate::parts::Choice;
+use crate::partitions::Choice;
 use crate::{PlanError, SkipReason};
 
 /// What a plan should achieve. No goal adds a replica to an offline, cordoned or drained broker.

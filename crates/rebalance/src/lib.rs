@@ -27,25 +27,25 @@
 //!   only allows moves that keep that spread.
 //! - `graph` counts the possible moves between each pair of brokers. Searches therefore run on a
 //!   graph of brokers, whose size does not depend on the number of partitions.
-//! - `level` shifts load along the cheapest paths in that graph. A path may undo or redirect an
+//! - `even_load` shifts load along the cheapest paths in that graph. A path may undo or redirect an
 //!   earlier move, so the assignment is always the cheapest one for its loads.
 
 mod assignment;
 mod brokers;
 mod cluster;
+mod even_load;
 mod goal;
 mod graph;
-mod level;
 mod lists;
 mod outcome;
-mod parts;
-mod planner;
+mod partitions;
+mod solver;
 mod spread;
 
 pub use cluster::{Broker, Cluster, Partition};
 pub use goal::Goal;
 pub use outcome::{BrokerChange, Load, Move, Plan, PlanError, SkipReason, Skipped};
-pub use planner::plan;
+pub use solver::plan;
 
 /// The most brokers that a plan can cover, including unregistered ones that hold replicas. Memory
 /// grows with the square of the broker count, and time with up to its cube.

@@ -8,7 +8,7 @@ const BROKERS_PER_PARTITION: usize = 16;
 
 /// The load that each topic puts on each broker.
 pub(crate) struct Spread {
-    topics: Vec<Option<Tracked>>,
+    topics: Vec<Option<TrackedTopic>>,
     /// A row for each broker, because consecutive moves use the same brokers.
     counts: Vec<Vec<u32>>,
     /// The number of brokers that share the load.
@@ -16,7 +16,7 @@ pub(crate) struct Spread {
 }
 
 #[derive(Clone, Copy)]
-struct Tracked {
+struct TrackedTopic {
     /// The topic's position in each row of counters.
     column: usize,
     total: i64,
@@ -29,7 +29,7 @@ impl Spread {
             (*size > 1 && size * BROKERS_PER_PARTITION >= brokers.len()).then(|| {
                 let column = columns;
                 columns += 1;
-                Tracked { column, total: 0 }
+                TrackedTopic { column, total: 0 }
             })
         };
         let topics = topic_sizes.iter().map(track).collect();

@@ -11,7 +11,7 @@ use dmq_raft::{Configuration, Entry, EntryId, EntryKind};
 use crate::snapshot::{self, SnapshotFailure};
 use crate::{
     AppliedBatch, AppliedEntry, ApplierInput, ApplierOutput, ApplierStop, ChangeSet,
-    CommittedEntries, DriverInput, FeedInput, HashNote, Installed, View,
+    CommittedEntries, DriverInput, FeedInput, InstalledImage, StateHashAt, View,
 };
 
 /// Maximum number of entries in one chunk of work.
@@ -33,7 +33,7 @@ pub struct Applier<D: Disk> {
     snapshots: SnapshotStore<D>,
     queue: VecDeque<ApplierInput>,
     phase: Phase,
-    /// Whether the image serves reads. If so, its position is written to the commit note.
+    /// Whether the image serves reads. If so, its position is written to the commit hint.
     readable: bool,
     /// Only entries after this index produce audit events.
     audit_after: LogIndex,
@@ -58,7 +58,7 @@ enum ApplyFailure {
 struct Chunk {
     entries: Vec<AppliedEntry>,
     sets: Vec<ChangeSet>,
-    hashes: Vec<HashNote>,
+    hashes: Vec<StateHashAt>,
     size_bytes: u64,
     rows: u64,
     brokers_changed: bool,
@@ -111,7 +111,7 @@ impl<D: Disk> Applier<D> {
                 self.queue.pop_front();
                 self.readable = true;
                 Some(ApplierOutput {
-                    note: self.note(),
+                    commit_hint: self.commit_hint(),
                     ..ApplierOutput::default()
                 })
             }
@@ -169,7 +169,7 @@ impl<D: Disk> Applier<D> {
         Ok(())
     }
 
-    fn note(&self) -> Option<EntryId> {
+    fn commit_hint(&self) -> Option<EntryId> {
         self.readable.then_some(self.view.last)
     }
 
@@ -230,7 +230,7 @@ impl<D: Disk> Applier<D> {
         chunk.size_bytes += entry.size_bytes() as u64;
         chunk.rows += rows.len() as u64;
         if entry.index.0.is_multiple_of(HASH_INTERVAL) {
-            chunk.hashes.push(HashNote {
+            chunk.hashes.push(StateHashAt {
                 index: entry.index,
                 hash: image.state_hash(),
                 level: image.feature_level(),
@@ -269,7 +269,7 @@ impl<D: Disk> Applier<D> {
             hashes: chunk.hashes,
         };
         ApplierOutput {
-            note: self.note(),
+            commit_hint: self.commit_hint(),
             view: Some(self.view.clone()),
             feed: Some(FeedInput::Changes {
                 sets: chunk.sets,
@@ -287,12 +287,12 @@ impl<D: Disk> Applier<D> {
             Ok((view, size_bytes)) => {
                 self.view = view.clone();
                 self.phase = Phase::Running;
-                output.note = self.note();
+                output.commit_hint = self.commit_hint();
                 output.view = Some(view.clone());
                 output.feed = Some(FeedInput::Replaced(view.clone()));
                 output
                     .driver
-                    .push(DriverInput::Installed(Installed { view, size_bytes }));
+                    .push(DriverInput::Installed(InstalledImage { view, size_bytes }));
             }
             // A newer snapshot has arrived since, and this file was removed.
             Err(SnapshotFailure::File(SnapshotError::NotFound { .. })) if self.awaits_newer() => {

@@ -190,7 +190,7 @@ impl Backup {
         let view = self.initial_view(identity)?;
         let dir = DataDir::format_beside(disk, root, identity, options)?;
         fill(&dir, &view)?;
-        dir.note_backup(&self.sha256)?;
+        dir.record_backup(&self.sha256)?;
         dir.sync_and_move_into_place()?;
         Ok(view)
     }

@@ -6,7 +6,7 @@
 //! Start with `messages`, which defines everything the parts exchange. `member` builds the parts
 //! from a data directory, and a *runtime* runs them: the `node` crate gives each part a thread, and
 //! the simulator delivers the same messages in any order that bounded queues allow. `recovery`,
-//! `backup` and `stopped` work offline, on a stopped member.
+//! `backup` and `offline` work on a stopped member.
 //!
 //! ```text
 //!   requests --> Driver --Persist/Purge--> LogWriter --Persisted--> Driver
@@ -15,34 +15,36 @@
 //!                  '---Send/Fill/SendSnapshot--> peers    ProjectorFeed --Projection--> Driver
 //! ```
 
-mod answer;
+mod append_reader;
 mod applier;
 mod backup;
 mod driver;
 mod feed;
-mod fill;
 mod log_writer;
 mod member;
 mod messages;
+mod offline;
 mod recovery;
+mod reply;
 mod requests;
 mod settings;
 mod snapshot;
 mod status;
-mod stopped;
 
-pub use answer::*;
+pub use append_reader::fill;
 pub use applier::{Applier, HASH_INTERVAL};
 pub use backup::{Backup, BackupError};
 pub use driver::{Driver, DriverStart, KnownCommit, PacingStatus};
 pub use feed::{BATCH_ROWS, FeedBatch, FeedWork, ProjectorFeed, QUEUE_BYTES_MAX};
-pub use fill::fill;
 pub use log_writer::LogWriter;
 pub use member::{Member, StartError};
 pub use messages::*;
-pub use recovery::{INDEX_GAP, Recovered, Recovery, RecoveryError, Survey, Survivor, TERM_GAP};
+pub use offline::{OfflineError, OfflineMember};
+pub use recovery::{
+    INDEX_GAP, Recovery, RecoveryError, RecoveryOutcome, Survey, Survivor, TERM_GAP,
+};
+pub use reply::*;
 pub use requests::*;
 pub use settings::*;
 pub use snapshot::{SNAPSHOTS_KEPT, SnapshotFailure, write_snapshot};
 pub use status::*;
-pub use stopped::{Stopped, StoppedError};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use dmq_log::{
-    CommitNote, Corruption, DataDir, DataDirError, Disk, Log, LogError, LogOptions, LogReader,
-    OpenError, Recovered, RecoveryReport, SnapshotError, SnapshotStore, SpareMaker,
+    CommitHint, Corruption, DataDir, DataDirError, Disk, Log, LogError, LogOptions, LogReader,
+    OpenError, RecoveredLog, RecoveryReport, SnapshotError, SnapshotStore, SpareMaker,
 };
 use dmq_metadata::{ClusterId, Image, Rejection};
 use dmq_raft::{
@@ -32,8 +32,8 @@ pub struct Member<D: Disk> {
     pub snapshots: SnapshotStore<D>,
     /// Used by the thread that preallocates segments.
     pub spares: SpareMaker<D>,
-    /// Used by the thread that periodically syncs the commit note.
-    pub note: CommitNote<D>,
+    /// Used by the thread that periodically syncs the commit hint.
+    pub commit_hint: CommitHint<D>,
     /// The index of the snapshot that the image was loaded from, or 0. There are no change sets up
     /// to this index.
     pub image_from: LogIndex,
@@ -114,8 +114,10 @@ impl<D: Disk> Member<D> {
         };
         let report = recovered.report.clone();
         let mut restored = restore(&mut log, recovered, &view)?;
-        let note = dir.commit_note();
-        let known = note.read().and_then(|noted| known(&restored, noted));
+        let commit_hint = dir.commit_hint();
+        let known = commit_hint
+            .read()
+            .and_then(|hinted| known_commit(&restored, hinted));
         if let Some(known) = known {
             restored.commit = known.committed;
         }
@@ -143,7 +145,7 @@ impl<D: Disk> Member<D> {
             driver.supersede(reason);
         }
         let (reader, spares) = (log.reader(), log.spares());
-        // Without a commit note, any entry in the log may already have been applied.
+        // Without a commit hint, any entry in the log may already have been applied.
         let replayed = known.map_or_else(|| reader.last().index, |known| known.committed);
         Ok(Self {
             driver,
@@ -151,7 +153,7 @@ impl<D: Disk> Member<D> {
             applier: Applier::new(view.clone(), reader.clone(), snapshots.clone())
                 .auditing_after(replayed),
             feed,
-            note,
+            commit_hint,
             image_from: view.last.index,
             view,
             reader,
@@ -188,7 +190,7 @@ pub(crate) fn empty_view(cluster_id: &str) -> Result<View, StartError> {
 /// point is written now.
 pub(crate) fn restore<D: Disk>(
     log: &mut Log<D>,
-    recovered: Recovered,
+    recovered: RecoveredLog,
     view: &View,
 ) -> Result<Restored, StartError> {
     let snapshot = view.last;
@@ -221,11 +223,11 @@ fn was_member(restored: &Restored, member: MemberId) -> bool {
         .any(|configuration| configuration.is_member(&member))
 }
 
-/// Validates the commit note against the log. Returns `None` if the noted entry is neither in the
+/// Validates the commit hint against the log. Returns `None` if the hinted entry is neither in the
 /// log nor covered by the snapshot.
-fn known(restored: &Restored, noted: EntryId) -> Option<KnownCommit> {
+fn known_commit(restored: &Restored, hinted: EntryId) -> Option<KnownCommit> {
     let (start, snapshot) = (restored.start, restored.applied);
-    let term = match noted.index.0.checked_sub(start.index.0) {
+    let term = match hinted.index.0.checked_sub(start.index.0) {
         Some(0) => Some(start.term),
         Some(position) => {
             let position = usize::try_from(position - 1).ok()?;
@@ -234,11 +236,11 @@ fn known(restored: &Restored, noted: EntryId) -> Option<KnownCommit> {
         None => None,
     };
     // Everything that a snapshot covers is committed too.
-    let is_covered = noted.index <= snapshot;
+    let is_covered = hinted.index <= snapshot;
     let is_command = |entry: &EntryMeta| entry.kind == EntryKind::Command;
     let commands = restored.entries.iter().rposition(is_command);
-    (is_covered || term == Some(noted.term)).then(|| KnownCommit {
-        committed: noted.index.max(snapshot),
+    (is_covered || term == Some(hinted.term)).then(|| KnownCommit {
+        committed: hinted.index.max(snapshot),
         last_command: commands.map_or(start.index, |last| {
             LogIndex(start.index.0 + 1 + last as u64)
         }),

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use dmq_log::{
-    Corruption, DataDir, DataDirError, Disk, Identity, Incarnation, IoFailure, Log, LogError,
-    LogOptions, OpenError, Origin, Record, SnapshotError, SnapshotStore, Succession, VerifyError,
+    Corruption, DataDir, DataDirError, DirectorySwap, Disk, Identity, Incarnation, IoFailure, Log,
+    LogError, LogOptions, OpenError, Origin, Record, SnapshotError, SnapshotStore, VerifyError,
     Visit, crash_point, random_directory_id, verify,
 };
 use dmq_metadata::{ApplyError, LogIndex};
@@ -67,7 +67,7 @@ pub struct Survey {
 
 /// The result of a forced recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Recovered {
+pub struct RecoveryOutcome {
     /// The member's identity in the new history.
     pub identity: Identity,
     /// The history that it was recovered from.
@@ -138,9 +138,9 @@ impl From<ApplyError> for RecoveryError {
 impl<D: Disk> Recovery<D> {
     /// Locks and inspects the data directory of a stopped node.
     pub fn find(disk: &D, root: &Path) -> Result<Self, RecoveryError> {
-        let dir = match Succession::open(disk, root)? {
-            Succession::Old(dir) => dir,
-            Succession::Between(dir) => {
+        let dir = match DirectorySwap::open(disk, root)? {
+            DirectorySwap::Old(dir) => dir,
+            DirectorySwap::Between(dir) => {
                 let origin = dir.origin()?.ok_or(DataDirError::NotFormatted {
                     path: dir.path().into(),
                 })?;
@@ -166,20 +166,20 @@ impl<D: Disk> Recovery<D> {
     }
 
     /// Performs the remaining steps of the recovery.
-    pub fn finish(self) -> Result<Recovered, RecoveryError> {
+    pub fn finish(self) -> Result<RecoveryOutcome, RecoveryError> {
         match self {
             Self::Needed(survivor) => survivor.recover(),
             Self::Interrupted(dir, origin) => {
                 let identity = dir.identity().clone();
                 dir.move_into_place()?;
-                Ok(Recovered {
+                Ok(RecoveryOutcome {
                     identity,
                     origin,
                     kept: None,
                     serves_kafka: false,
                 })
             }
-            Self::Done(dir, origin) => Ok(Recovered {
+            Self::Done(dir, origin) => Ok(RecoveryOutcome {
                 identity: dir.identity().clone(),
                 origin,
                 kept: None,
@@ -190,7 +190,7 @@ impl<D: Disk> Recovery<D> {
 }
 
 impl<D: Disk> Survivor<D> {
-    fn recover(self) -> Result<Recovered, RecoveryError> {
+    fn recover(self) -> Result<RecoveryOutcome, RecoveryError> {
         let Self { dir, survey, next } = self;
         let old = replay_log(&dir)?;
         let mut identity = next_identity(dir.disk(), dir.identity())?;
@@ -209,7 +209,7 @@ impl<D: Disk> Survivor<D> {
         successor.write_origin(&origin)?;
         reach("recover-whole")?;
         let kept = dir.replace(successor)?;
-        Ok(Recovered {
+        Ok(RecoveryOutcome {
             identity,
             origin,
             kept: Some(kept),

@@ -102,7 +102,7 @@ pub struct TransferRequest {
 
 /// The controller and term after a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Transferred {
+pub struct TransferOutcome {
     pub to: NodeId,
     pub term: Term,
 }

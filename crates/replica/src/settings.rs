@@ -41,7 +41,7 @@ pub struct Settings {
     pub lag_ticks: u64,
     /// The minimum time between automatic transfers: per member for a stalled disk, and across
     /// members for a lagging database. Default 5 min.
-    pub hand_over_cooldown_ticks: u64,
+    pub transfer_cooldown_ticks: u64,
     /// The interval between member reports. Default 1 s.
     pub report_ticks: u64,
     /// A snapshot is taken when the log has grown by this much or by twice the size of the last
@@ -98,7 +98,7 @@ impl Settings {
             heartbeat_wait_ticks: ticks(5_000),
             stall_ticks: 2 * election,
             lag_ticks: ticks(10_000),
-            hand_over_cooldown_ticks: ticks(300_000),
+            transfer_cooldown_ticks: ticks(300_000),
             report_ticks: ticks(1_000),
             snapshot_bytes_min: 20 << 20,
             snapshot_entries_min: 20_000,

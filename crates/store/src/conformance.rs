@@ -23,7 +23,7 @@ pub use self::kafka::*;
 pub use self::matrix::*;
 pub use self::model::*;
 pub use self::schema::*;
-use crate::{Found, LogView, Position, Prepared, StateStore, StoreError, prepare};
+use crate::{DatabaseState, LogView, Position, PrepareOutcome, StateStore, StoreError, prepare};
 
 /// A database under test, supplied by the store implementation.
 #[async_trait]
@@ -155,8 +155,8 @@ pub async fn bring_to(
 ) -> Result<(), StoreError> {
     let prepared = prepare_with(store, history, 0).await?;
     let from = match prepared {
-        Prepared::Resume { from } => from,
-        Prepared::Rebuild => {
+        PrepareOutcome::Resume { from } => from,
+        PrepareOutcome::Rebuild => {
             let start = History::new(0, 0);
             store
                 .rebuild(start.image(), &history.checkpoint(LogIndex(0)))
@@ -184,7 +184,7 @@ pub async fn prepare_with(
     store: &mut dyn StateStore,
     history: &History,
     changes_after: u64,
-) -> Result<Prepared, StoreError> {
+) -> Result<PrepareOutcome, StoreError> {
     let term_at = |index| history.term_at(index);
     let changes_after = LogIndex(changes_after);
     let log = LogView {
@@ -201,7 +201,7 @@ pub async fn prepare_with(
 /// Propagates errors from the store, and returns `Invalid` if there is no position.
 pub async fn position(backend: &dyn Backend) -> Result<Position, StoreError> {
     match backend.open().position().await? {
-        Found::At(position) => Ok(position),
+        DatabaseState::At(position) => Ok(position),
         found => Err(StoreError::Invalid(format!(
             "the database has no position: {found:?}"
         ))),

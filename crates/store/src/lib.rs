@@ -37,12 +37,12 @@ pub use error::StoreError;
 pub use memory::{MemoryDatabase, MemoryStore};
 pub use open::open_as;
 pub use postgres::{Credentials, PostgresStore};
-pub use prepare::{Prepared, prepare};
+pub use prepare::{PrepareOutcome, prepare};
 pub use redact::redact;
 pub use restart::{Decision, LogView, RebuildReason, RejectReason, StopReason, WipeReason, decide};
 pub use sqlite::SqliteStore;
 pub use store::{
-    Audit, Batch, Checkpoint, Found, Owner, Position, StateStore, StoredConfiguration,
+    Audit, Batch, Checkpoint, DatabaseState, Owner, Position, StateStore, StoredConfiguration,
 };
 
 /// The schema version that this binary writes, which is the number of the newest migration.

@@ -12,7 +12,9 @@ use dmq_metadata::{
 };
 
 use crate::store::Claim;
-use crate::{Audit, Batch, Checkpoint, Found, Owner, Position, RowChanges, StateStore, StoreError};
+use crate::{
+    Audit, Batch, Checkpoint, DatabaseState, Owner, Position, RowChanges, StateStore, StoreError,
+};
 
 /// The database behind [`MemoryStore`]. Like a server, it outlives its clients. Clones share the
 /// same contents.
@@ -177,11 +179,15 @@ impl StateStore for MemoryStore {
         "memory".to_owned()
     }
 
-    async fn position(&mut self) -> Result<Found, StoreError> {
-        Ok(self.up()?.position.clone().map_or(Found::Empty, Found::At))
+    async fn position(&mut self) -> Result<DatabaseState, StoreError> {
+        Ok(self
+            .up()?
+            .position
+            .clone()
+            .map_or(DatabaseState::Empty, DatabaseState::At))
     }
 
-    async fn claim(&mut self, me: &Owner) -> Result<Found, StoreError> {
+    async fn claim(&mut self, me: &Owner) -> Result<DatabaseState, StoreError> {
         let found = self.up()?.position.clone();
         if let Some(position) = &found {
             position.check_claim(me, self.epoch_seen)?;
@@ -197,8 +203,8 @@ impl StateStore for MemoryStore {
             contents.rows = Rows::default();
         }
         Ok(match found {
-            Some(_) => Found::At(position),
-            None => Found::Empty,
+            Some(_) => DatabaseState::At(position),
+            None => DatabaseState::Empty,
         })
     }
 

@@ -26,7 +26,7 @@ use crate::sql::{
     Dialect, MIGRATIONS_TABLE, SqlError, SqlRow, SqlStore, SqlValue, inspect, nonce_text, signed,
 };
 use crate::store::Claim;
-use crate::{Batch, Checkpoint, Found, Owner, RowChanges, SCHEMA_VERSION, StoreError};
+use crate::{Batch, Checkpoint, DatabaseState, Owner, RowChanges, SCHEMA_VERSION, StoreError};
 
 /// The store's tables as of [`SCHEMA_VERSION`].
 const TABLES: [&str; 8] = [
@@ -102,9 +102,9 @@ impl Dialect for Target {
         self.shown().to_owned()
     }
 
-    async fn probe(&self) -> Result<Found, StoreError> {
+    async fn probe(&self) -> Result<DatabaseState, StoreError> {
         let Some(mut connection) = self.connect().await? else {
-            return Ok(Found::Empty);
+            return Ok(DatabaseState::Empty);
         };
         let found = inspect::<Self>(&mut connection).await?;
         connection.close().await.map_err(unavailable)?;
@@ -120,10 +120,10 @@ impl Dialect for Target {
         &mut self,
         me: &Owner,
         epoch_seen: u64,
-    ) -> Result<(PgConnection, Found), StoreError> {
+    ) -> Result<(PgConnection, DatabaseState), StoreError> {
         let mut connection = self.connect_or_create().await?;
         // A fenced store must not terminate the session of the owner that replaced it.
-        if let Found::At(position) = inspect::<Self>(&mut connection).await? {
+        if let DatabaseState::At(position) = inspect::<Self>(&mut connection).await? {
             position.check_not_fenced(epoch_seen)?;
         }
         lock::take(&mut connection, me).await?;

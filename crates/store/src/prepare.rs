@@ -10,7 +10,7 @@ use crate::{
 
 /// The result of [`prepare`], which tells the caller how to proceed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Prepared {
+pub enum PrepareOutcome {
     /// The rows are usable. Apply batches starting at `from`.
     Resume {
         /// The first entry that has not been projected.
@@ -35,11 +35,11 @@ pub async fn prepare(
     store: &mut dyn StateStore,
     me: &Owner,
     log: &LogView<'_>,
-) -> Result<Prepared, StoreError> {
+) -> Result<PrepareOutcome, StoreError> {
     let found = store.position().await?;
     match decide(&found, me, log) {
-        Decision::Reject(rejection) => Ok(Prepared::Rejected(rejection)),
-        Decision::Stop(reason) => Ok(Prepared::Stop(reason)),
+        Decision::Reject(rejection) => Ok(PrepareOutcome::Rejected(rejection)),
+        Decision::Stop(reason) => Ok(PrepareOutcome::Stop(reason)),
         Decision::Wipe(reason) => wipe(store, me, &reason).await,
         Decision::Resume { .. } | Decision::Rebuild(_) => claim(store, me, log).await,
     }
@@ -51,20 +51,20 @@ async fn claim(
     store: &mut dyn StateStore,
     me: &Owner,
     log: &LogView<'_>,
-) -> Result<Prepared, StoreError> {
+) -> Result<PrepareOutcome, StoreError> {
     let found = store.claim(me).await?;
     match decide(&found, me, log) {
         Decision::Resume { from } => {
             info!(store = store.describe(), %from, "resuming the projection");
-            Ok(Prepared::Resume { from })
+            Ok(PrepareOutcome::Resume { from })
         }
         Decision::Rebuild(reason) => {
             log_rebuild(store, reason);
-            Ok(Prepared::Rebuild)
+            Ok(PrepareOutcome::Rebuild)
         }
         Decision::Wipe(reason) => wipe(store, me, &reason).await,
-        Decision::Reject(rejection) => Ok(Prepared::Rejected(rejection)),
-        Decision::Stop(reason) => Ok(Prepared::Stop(reason)),
+        Decision::Reject(rejection) => Ok(PrepareOutcome::Rejected(rejection)),
+        Decision::Stop(reason) => Ok(PrepareOutcome::Stop(reason)),
     }
 }
 
@@ -72,10 +72,10 @@ async fn wipe(
     store: &mut dyn StateStore,
     me: &Owner,
     reason: &WipeReason,
-) -> Result<Prepared, StoreError> {
+) -> Result<PrepareOutcome, StoreError> {
     warn!(store = store.describe(), %reason, "the database will be wiped and rebuilt");
     store.wipe(me).await?;
-    Ok(Prepared::Rebuild)
+    Ok(PrepareOutcome::Rebuild)
 }
 
 fn log_rebuild(store: &dyn StateStore, reason: RebuildReason) {

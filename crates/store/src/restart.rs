@@ -8,7 +8,7 @@ use std::fmt;
 
 use dmq_metadata::{LogIndex, Term};
 
-use crate::{Found, Owner, Position};
+use crate::{DatabaseState, Owner, Position};
 
 /// The state of the local log, which the database is compared with.
 pub struct LogView<'a> {
@@ -129,21 +129,21 @@ pub enum StopReason {
 
 /// Decides what member `me` should do with the database it `found`. The checks are in order of
 /// precedence.
-pub fn decide(found: &Found, me: &Owner, log: &LogView<'_>) -> Decision {
+pub fn decide(found: &DatabaseState, me: &Owner, log: &LogView<'_>) -> Decision {
     let (owner, position) = match found {
-        Found::Empty => return Decision::Rebuild(RebuildReason::Empty),
-        Found::Foreign(found) => {
+        DatabaseState::Empty => return Decision::Rebuild(RebuildReason::Empty),
+        DatabaseState::Foreign(found) => {
             return Decision::Reject(RejectReason::Foreign {
                 found: found.clone(),
             });
         }
-        Found::UnknownSchema { owner: None, .. } => {
+        DatabaseState::UnknownSchema { owner: None, .. } => {
             return Decision::Wipe(WipeReason::UnknownSchema);
         }
-        Found::UnknownSchema {
+        DatabaseState::UnknownSchema {
             owner: Some(owner), ..
         } => (owner, None),
-        Found::At(position) => (&position.owner, Some(position)),
+        DatabaseState::At(position) => (&position.owner, Some(position)),
     };
     if let Some(rejection) = foreign_owner(owner, me) {
         return Decision::Reject(rejection);
@@ -293,13 +293,13 @@ mod tests {
     }
 
     /// Returns a database that belongs to `owner` and is at the given index and term.
-    fn at(owner: Owner, index: u64, term: u64) -> Found {
+    fn at(owner: Owner, index: u64, term: u64) -> DatabaseState {
         let at = Checkpoint {
             index: LogIndex(index),
             term: Term(term),
             ..Checkpoint::before_first()
         };
-        Found::At(Position {
+        DatabaseState::At(Position {
             owner,
             at,
             owner_epoch: 7,
@@ -308,7 +308,7 @@ mod tests {
 
     /// Decides against a log with start point (50, 1), entries 51 to 79 in term 1, and entries 80
     /// to 100 in term 2. The image was loaded from a snapshot at index 60.
-    fn decided(found: &Found) -> Decision {
+    fn decided(found: &DatabaseState) -> Decision {
         let term_at = |index: LogIndex| match index.0 {
             50..80 => Some(Term(1)),
             80..=100 => Some(Term(2)),
@@ -387,7 +387,7 @@ mod tests {
         };
         assert_eq!(decide(&at(me(), 0, 0), &me(), &log), resume(1));
         let empty = Decision::Rebuild(RebuildReason::Empty);
-        assert_eq!(decide(&Found::Empty, &me(), &log), empty);
+        assert_eq!(decide(&DatabaseState::Empty, &me(), &log), empty);
     }
 
     /// The order is cluster, node, history, directory, and only then the log.
@@ -431,7 +431,7 @@ mod tests {
 
     #[test]
     fn unknown_schema_is_wiped_unless_it_has_another_owner() {
-        let unknown = |owner| Found::UnknownSchema {
+        let unknown = |owner| DatabaseState::UnknownSchema {
             version: Some(99),
             owner,
         };
@@ -453,7 +453,7 @@ mod tests {
 
     #[test]
     fn foreign_table_is_rejected_and_named_in_the_error() {
-        let found = Found::Foreign("table topics exists".to_owned());
+        let found = DatabaseState::Foreign("table topics exists".to_owned());
         let Decision::Reject(rejection) = decided(&found) else {
             panic!("expected the database to be rejected")
         };

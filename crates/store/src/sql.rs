@@ -27,7 +27,7 @@ pub(crate) use self::row::{
 };
 pub(crate) use self::schema::{MIGRATIONS_TABLE, inspect};
 use crate::store::Claim;
-use crate::{Audit, Batch, Checkpoint, Found, Owner, Position, StateStore, StoreError};
+use crate::{Audit, Batch, Checkpoint, DatabaseState, Owner, Position, StateStore, StoreError};
 
 /// Timeout for a batch. The server-side timeouts are shorter, so this only fires if the server
 /// stalls.
@@ -85,7 +85,7 @@ impl<D: Dialect> StateStore for SqlStore<D> {
         D::IS_SERVER
     }
 
-    async fn position(&mut self) -> Result<Found, StoreError> {
+    async fn position(&mut self) -> Result<DatabaseState, StoreError> {
         self.session = None;
         within::<D, _>(
             CLAIM_TIMEOUT,
@@ -95,7 +95,7 @@ impl<D: Dialect> StateStore for SqlStore<D> {
         .await
     }
 
-    async fn claim(&mut self, me: &Owner) -> Result<Found, StoreError> {
+    async fn claim(&mut self, me: &Owner) -> Result<DatabaseState, StoreError> {
         self.session = None;
         let claimed = self.lock_and_own(me);
         within::<D, _>(CLAIM_TIMEOUT, StoreError::Unavailable, claimed).await
@@ -151,12 +151,12 @@ impl<D: Dialect> SqlStore<D> {
         }
     }
 
-    async fn lock_and_own(&mut self, me: &Owner) -> Result<Found, StoreError> {
+    async fn lock_and_own(&mut self, me: &Owner) -> Result<DatabaseState, StoreError> {
         let (lock, found) = self.database.lock(me, self.epoch_seen).await?;
         let position = match &found {
-            Found::Empty => Position::before_first(me),
-            Found::At(position) => position.clone(),
-            Found::UnknownSchema { .. } | Found::Foreign(_) => {
+            DatabaseState::Empty => Position::before_first(me),
+            DatabaseState::At(position) => position.clone(),
+            DatabaseState::UnknownSchema { .. } | DatabaseState::Foreign(_) => {
                 let text = "cannot claim the database: its schema is not recognised";
                 return Err(StoreError::Invalid(text.to_owned()));
             }
@@ -169,13 +169,13 @@ impl<D: Dialect> SqlStore<D> {
     async fn lock_and_empty(&mut self, me: &Owner) -> Result<(), StoreError> {
         let (mut lock, found) = self.database.lock(me, self.epoch_seen).await?;
         let owner_epoch = match found {
-            Found::Foreign(text) => return Err(StoreError::Invalid(text)),
-            Found::UnknownSchema { .. } => {
+            DatabaseState::Foreign(text) => return Err(StoreError::Invalid(text)),
+            DatabaseState::UnknownSchema { .. } => {
                 self.database.remove_tables(&mut lock).await?;
                 0
             }
-            Found::At(position) => position.owner_epoch,
-            Found::Empty => 0,
+            DatabaseState::At(position) => position.owner_epoch,
+            DatabaseState::Empty => 0,
         };
         let empty = Position {
             owner_epoch,
@@ -260,7 +260,10 @@ impl<D: Dialect> SqlStore<D> {
         Err(found.classify_failure(&session.claim, rejected_row))
     }
 
-    async fn inspect(&mut self, session: &mut Session<D::Connection>) -> Result<Found, StoreError> {
+    async fn inspect(
+        &mut self,
+        session: &mut Session<D::Connection>,
+    ) -> Result<DatabaseState, StoreError> {
         let found = inspect::<D>(&mut session.connection).await;
         found.map_err(|error| self.record_error(error))
     }

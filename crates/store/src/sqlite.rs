@@ -17,7 +17,7 @@ use uuid::Uuid;
 use self::file::DatabaseFile;
 use crate::sql::{Dialect, MIGRATIONS_TABLE, SqlError, SqlRow, SqlStore, SqlValue, json};
 use crate::store::Claim;
-use crate::{Checkpoint, Found, Owner, RowChanges, StoreError};
+use crate::{Checkpoint, DatabaseState, Owner, RowChanges, StoreError};
 
 /// The `PRAGMA application_id` that marks a file as ours ("DMQM" in ASCII).
 const APPLICATION_ID: i64 = 0x444d_514d;
@@ -103,12 +103,14 @@ impl Dialect for DatabaseFile {
         format!("sqlite:{}", self.path().display())
     }
 
-    async fn probe(&self) -> Result<Found, StoreError> {
+    async fn probe(&self) -> Result<DatabaseState, StoreError> {
         match self.inspect().await {
-            Ok(Found::Empty | Found::At(_)) if self.damaged => Ok(Found::UNREADABLE),
+            Ok(DatabaseState::Empty | DatabaseState::At(_)) if self.damaged => {
+                Ok(DatabaseState::UNREADABLE)
+            }
             // A corrupt file can be rebuilt if it is ours. Any other file is left untouched.
             Err(SqlError::Corrupt(_)) if self.has_our_header() => Ok(self.salvage().await),
-            Err(SqlError::Corrupt(error)) => Ok(Found::Foreign(format!(
+            Err(SqlError::Corrupt(error)) => Ok(DatabaseState::Foreign(format!(
                 "{}: {error}. If this is the node's own database, remove the file and restart \
                  the node",
                 self.describe()
@@ -121,10 +123,10 @@ impl Dialect for DatabaseFile {
         Ok(self.connect_read_only()?)
     }
 
-    async fn lock(&mut self, _: &Owner, _: u64) -> Result<((), Found), StoreError> {
+    async fn lock(&mut self, _: &Owner, _: u64) -> Result<((), DatabaseState), StoreError> {
         self.take_lock()?;
         let found = self.probe().await?;
-        if matches!(found, Found::Empty | Found::At(_)) {
+        if matches!(found, DatabaseState::Empty | DatabaseState::At(_)) {
             self.check_once(&found).await?;
         }
         Ok(((), found))

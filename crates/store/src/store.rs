@@ -29,19 +29,20 @@ pub trait StateStore: Send {
     ///
     /// # Errors
     /// Returns `Unavailable` if the database cannot be read.
-    async fn position(&mut self) -> Result<Found, StoreError>;
+    async fn position(&mut self) -> Result<DatabaseState, StoreError>;
 
     /// Takes the writer lock, migrates the schema, and raises the owner epoch to fence the previous
     /// writer.
     ///
     /// The position is reread under the lock, after which only this store can change it. An empty
-    /// database gets a `node_meta` row for `me` at index 0 and is reported as [`Found::Empty`].
+    /// database gets a `node_meta` row for `me` at index 0 and is reported as
+    /// [`DatabaseState::Empty`].
     ///
     /// # Errors
     /// - `Unavailable` if another process holds the lock.
     /// - `Fenced` if another owner has taken over since this store's last claim.
     /// - `Invalid` if the schema is unknown or foreign.
-    async fn claim(&mut self, me: &Owner) -> Result<Found, StoreError>;
+    async fn claim(&mut self, me: &Owner) -> Result<DatabaseState, StoreError>;
 
     /// Takes the writer lock, deletes all rows, and claims the empty database. Tables with an
     /// unknown schema are dropped.
@@ -152,7 +153,7 @@ pub struct Position {
 
 /// The result of [`StateStore::position`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum DatabaseState {
     /// The store's tables do not exist, or `node_meta` is empty.
     Empty,
     /// The schema is known, and the rows are at this position.
@@ -255,7 +256,7 @@ impl Position {
     }
 }
 
-impl Found {
+impl DatabaseState {
     /// The tables are ours, but neither the schema version nor the owner is readable.
     pub(crate) const UNREADABLE: Self = Self::UnknownSchema {
         version: None,

@@ -11,7 +11,7 @@ use dmq_metadata::{DirectoryId, Term};
 use dmq_store::conformance::history::History;
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, prepare_with};
 use dmq_store::memory::CommitFault;
-use dmq_store::{MemoryDatabase, MemoryStore, Position, Prepared, StateStore, StoreError};
+use dmq_store::{MemoryDatabase, MemoryStore, Position, PrepareOutcome, StateStore, StoreError};
 
 struct Memory(MemoryDatabase);
 
@@ -64,7 +64,7 @@ async fn unknown_commit_outcome_is_resolved_by_rereading_the_position() {
             matches!(unknown, Err(StoreError::CommitUnknown(_))),
             "{unknown:?}"
         );
-        let Prepared::Resume { from } = prepare_with(&mut *store, &history, 0).await.unwrap()
+        let PrepareOutcome::Resume { from } = prepare_with(&mut *store, &history, 0).await.unwrap()
         else {
             panic!("expected the projection to resume")
         };
@@ -87,7 +87,10 @@ async fn store_resumes_after_a_server_outage() {
     assert!(matches!(down, Err(StoreError::Unavailable(_))), "{down:?}");
     memory.0.set_down(false);
     let prepared = prepare_with(&mut *store, &history, 0).await.unwrap();
-    assert!(matches!(prepared, Prepared::Resume { .. }), "{prepared:?}");
+    assert!(
+        matches!(prepared, PrepareOutcome::Resume { .. }),
+        "{prepared:?}"
+    );
     store.apply(&history.batch(11, 20)).await.unwrap();
     assert_at(&memory, &history, 20).await.unwrap();
 }

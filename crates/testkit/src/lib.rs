@@ -2,8 +2,8 @@
 //! crates may use this crate only as a dev-dependency.
 
 pub mod checkers;
-pub mod dice;
 mod environment;
+pub mod rng;
 mod shrink;
 pub mod sim;
 mod stopwatch;

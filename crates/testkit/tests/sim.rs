@@ -95,10 +95,10 @@ fn cpu_time() -> Duration {
 fn fail(failure: &sim::Failure) -> ! {
     println!("{failure}");
     let short = sim::shrink(failure, SHRINK);
-    let parts = format!("{} of {} faults", short.story.len(), failure.story.len());
+    let parts = format!("{} of {} faults", short.trace.len(), failure.trace.len());
     panic!(
         "{failure}\nshortest run found, {parts}:\n{}\n{short}",
-        short.story.join("\n")
+        short.trace.join("\n")
     );
 }
 
@@ -209,7 +209,7 @@ fn slow_controller_keeps_leadership() {
     for (turn, write) in [(TURNS[1], WRITES[0]), (TURNS[0], WRITES[1])] {
         let mut total = sim::Report::default();
         for seed in 1..=5 {
-            match sim::run_with(sim::Params::strained(seed, turn, write)) {
+            match sim::run_with(sim::Params::starved(seed, turn, write)) {
                 Ok(report) => total.add(&report),
                 Err(failure) => panic!(
                     "turns {turn}, writes {write}, seed {seed}: {}",

@@ -9,7 +9,7 @@ use dmq_api::rest::topics::PartitionResponse;
 use dmq_harness::local::{
     HttpResponse, Quorum, QuorumOptions, Rest, WAIT_TIMEOUT, check_rows, wait_until,
 };
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -73,9 +73,9 @@ impl Nodes {
 }
 
 impl Broker {
-    fn randomise(&mut self, dice: &mut SeededRng, index: u64) {
+    fn randomise(&mut self, rng: &mut SeededRng, index: u64) {
         let was_dead = self.behaviour == Behaviour::Dead;
-        let (behaviour, restarts) = match dice.below(12) {
+        let (behaviour, restarts) = match rng.below(12) {
             0 => (Behaviour::Dead, false),
             1 if !was_dead => (Behaviour::Stopping, false),
             2 => (Behaviour::Lagging(index), was_dead),
@@ -278,7 +278,7 @@ impl Fleet {
     }
 }
 
-async fn play(quorum: &mut Quorum, mut dice: SeededRng) -> anyhow::Result<()> {
+async fn play(quorum: &mut Quorum, mut rng: SeededRng) -> anyhow::Result<()> {
     let mut play = Fleet::new(quorum).await?;
     play.settle().await?;
     for topic in 0..4 {
@@ -291,9 +291,9 @@ async fn play(quorum: &mut Quorum, mut dice: SeededRng) -> anyhow::Result<()> {
     }
     for _ in 0..KILLS {
         for broker in play.brokers.values_mut() {
-            broker.randomise(&mut dice, play.mirror.index);
+            broker.randomise(&mut rng, play.mirror.index);
         }
-        for _ in 0..=dice.below(3) {
+        for _ in 0..=rng.below(3) {
             play.round().await?;
         }
         let controller = quorum.controller().await?;

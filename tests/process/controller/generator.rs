@@ -1,7 +1,7 @@
 //! Generates values from JSON schemas. Most are valid and refer to existing resources; a few are
 //! invalid.
 
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 use serde_json::{Map, Value, json};
 
 use super::schema::{Document, fields, items, types};
@@ -24,7 +24,7 @@ const KEYS: [&str; 9] = [
 /// Generates the values for one request at a time.
 pub(super) struct Generator<'a> {
     pub(super) document: &'a Document,
-    pub(super) dice: SeededRng,
+    pub(super) rng: SeededRng,
     /// The current broker epochs.
     pub(super) epochs: Vec<u64>,
     /// Whether the current request may contain invalid values.
@@ -37,21 +37,21 @@ impl Generator<'_> {
     /// Generates a value for the field or parameter called `name`.
     pub(super) fn value(&mut self, name: &str, schema: &Value) -> Value {
         let schema = self.document.resolve(schema);
-        if self.is_faulty && self.dice.once_in(6) {
+        if self.is_faulty && self.rng.once_in(6) {
             return self.invalid();
         }
         let choices = items(&schema["oneOf"]).iter();
         let choices: Vec<&Value> = choices.filter(|one| one["type"] != "null").collect();
         if !choices.is_empty() {
-            let choice = choices[self.dice.below(choices.len())];
+            let choice = choices[self.rng.below(choices.len())];
             return self.value(name, choice);
         }
         if schema["enum"].is_array() {
             return self.pick(&schema["enum"]);
         }
         match types(schema).next() {
-            Some("boolean") => self.dice.once_in(2).into(),
-            Some("integer") if self.is_faulty && self.dice.once_in(4) => self.pick(&json!([
+            Some("boolean") => self.rng.once_in(2).into(),
+            Some("integer") if self.is_faulty && self.rng.once_in(4) => self.pick(&json!([
                 i32::MAX,
                 1_u32 << 31,
                 u32::MAX,
@@ -64,7 +64,7 @@ impl Generator<'_> {
             Some("integer") => self.number(name),
             Some("string") if schema["format"] == "uuid" => UUID.into(),
             Some("string") => self.text(name, schema),
-            Some("array") => (0..=self.dice.below(2))
+            Some("array") => (0..=self.rng.below(2))
                 .map(|_| self.value(name, &schema["items"]))
                 .collect(),
             _ => self.object(schema),
@@ -74,22 +74,22 @@ impl Generator<'_> {
     fn object(&mut self, schema: &Value) -> Value {
         let mut object = Map::new();
         let count = fields(&schema["properties"]).count();
-        let rarity = 1 + self.dice.below(count.max(1));
+        let rarity = 1 + self.rng.below(count.max(1));
         for (name, field) in fields(&schema["properties"]) {
             let is_given = if items(&schema["required"]).contains(&json!(name)) {
-                !(self.is_faulty && self.dice.once_in(10))
+                !(self.is_faulty && self.rng.once_in(10))
             } else if self.is_plain && !field["example"].is_null() {
                 true
             } else {
-                self.dice.once_in(rarity + 1)
+                self.rng.once_in(rarity + 1)
             };
             if is_given {
                 object.insert(name.clone(), self.value(name, field));
             }
         }
         let others = &schema["additionalProperties"];
-        if others.is_object() || (self.is_faulty && self.dice.once_in(10)) {
-            let key = KEYS[self.dice.below(KEYS.len())];
+        if others.is_object() || (self.is_faulty && self.rng.once_in(10)) {
+            let key = KEYS[self.rng.below(KEYS.len())];
             object.insert(key.to_owned(), self.value("value", others));
         }
         object.into()
@@ -111,7 +111,7 @@ impl Generator<'_> {
         let texts = match name {
             // The node never connects to a broker, but use only loopback addresses to be safe.
             "host" => json!(["127.0.0.1"]),
-            "topicName" if self.dice.once_in(3) => json!(["new"]),
+            "topicName" if self.rng.once_in(3) => json!(["new"]),
             "topic" | "topics" | "topicName" => json!(["orders", "orders", "audit", "new", id]),
             "configs" => json!(["topics", "brokers"]),
             "{type}" => json!(["orders", "default", "101"]),
@@ -141,7 +141,7 @@ impl Generator<'_> {
 
     /// Picks from `list`, favouring the first value if the request is meant to succeed.
     fn likely(&mut self, list: &Value) -> Value {
-        if self.is_plain && !self.dice.once_in(8) {
+        if self.is_plain && !self.rng.once_in(8) {
             list[0].clone()
         } else {
             self.pick(list)
@@ -150,7 +150,7 @@ impl Generator<'_> {
 
     fn pick(&mut self, list: &Value) -> Value {
         let list = items(list);
-        let picked = list.get(self.dice.below(list.len().max(1)));
+        let picked = list.get(self.rng.below(list.len().max(1)));
         picked.cloned().unwrap_or_default()
     }
 }

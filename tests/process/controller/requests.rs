@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::local::{Quorum, Rest, WAIT_TIMEOUT};
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 use reqwest::Method;
 use serde_json::{Value, json};
 
@@ -48,10 +48,10 @@ fn escaped(text: &str) -> String {
 impl Request {
     fn new(from: &mut Generator<'_>, method: Method, template: &str, operation: &Value) -> Self {
         let body = operation.pointer("/requestBody/content/application~1json/schema");
-        let is_faulty = from.dice.once_in(2);
-        from.is_plain = from.dice.once_in(3);
+        let is_faulty = from.rng.once_in(2);
+        from.is_plain = from.rng.once_in(3);
         // An invalid parameter would mask errors in the body, so it is rarer if there is a body.
-        from.is_faulty = is_faulty && (body.is_none() || from.dice.once_in(4));
+        from.is_faulty = is_faulty && (body.is_none() || from.rng.once_in(4));
         let mut request = Self {
             method,
             path: template.to_owned(),
@@ -72,7 +72,7 @@ impl Request {
         request.body = body.map(|schema| from.value("", schema).to_string());
         if let Some(body) = &mut request.body
             && is_faulty
-            && from.dice.once_in(20)
+            && from.rng.once_in(20)
         {
             body.pop();
         }
@@ -91,10 +91,10 @@ impl Request {
             // An empty segment would match a different route.
             let text = if text.is_empty() { " " } else { &text };
             self.path = self.path.replace(&placeholder, &escaped(text));
-        } else if parameter["in"] == "query" && from.dice.once_in(3) {
+        } else if parameter["in"] == "query" && from.rng.once_in(3) {
             let text = plain(&from.value(&name, schema));
             self.query.insert(name, escaped(&text));
-        } else if parameter["in"] == "header" && from.dice.once_in(8) {
+        } else if parameter["in"] == "header" && from.rng.once_in(8) {
             let text = plain(&from.value(&name, schema));
             self.headers.push((name, text.replace('\0', "")));
         }
@@ -197,7 +197,7 @@ async fn generated_requests_get_only_documented_responses() -> anyhow::Result<()
         .collect();
     let mut generator = Generator {
         document: &document,
-        dice: SeededRng::new(seed()),
+        rng: SeededRng::new(seed()),
         epochs: Vec::new(),
         is_faulty: false,
         is_plain: false,
@@ -208,7 +208,7 @@ async fn generated_requests_get_only_documented_responses() -> anyhow::Result<()
     let mut faults = BTreeMap::new();
     for _ in 0..PASSES {
         generator.epochs = restore_fixtures(&rest).await?;
-        let first = generator.dice.below(operations.len());
+        let first = generator.rng.below(operations.len());
         for (method, path, operation) in operations[first..].iter().chain(&operations[..first]) {
             let method = method.to_uppercase().parse()?;
             let request = Request::new(&mut generator, method, path, operation);

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use dmq_log::sim::SimDisk;
 use dmq_log::{
     DataDir, DataDirError, FormatOptions, Identity, Incarnation, Log, LogOptions, OpenError,
-    Record, Recovered,
+    Record, RecoveredLog,
 };
 use dmq_raft::{Entry, EntryKind, HardState, LogIndex, MemberId, Term};
 
@@ -67,7 +67,7 @@ pub(super) fn header_seed(disk: &SimDisk) -> u64 {
 
 /// Opens the directory and its log. Panics unless any failure is a validation error for this
 /// directory.
-pub(super) fn open(disk: &SimDisk) -> Result<(Log<SimDisk>, Recovered), String> {
+pub(super) fn open(disk: &SimDisk) -> Result<(Log<SimDisk>, RecoveredLog), String> {
     let dir = DataDir::open(disk, root()).map_err(|error| expect_invalid_dir(&error))?;
     Log::open(&dir, LogOptions::default()).map_err(|error| expect_corrupt(&error))
 }

@@ -61,7 +61,7 @@ fn run(input: &[u8]) -> Verdict {
     }
 }
 
-fn check_entries(log: &dmq_log::Log<dmq_log::sim::SimDisk>, recovered: &dmq_log::Recovered) {
+fn check_entries(log: &dmq_log::Log<dmq_log::sim::SimDisk>, recovered: &dmq_log::RecoveredLog) {
     assert_eq!(log.last(), recovered.last());
     let (first, last) = (recovered.start.index.next(), recovered.last().index);
     if first <= last {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{anyhow, ensure};
 use dmq_metadata::ClusterId;
 use dmq_testkit::checkers::operation::Operation;
-use dmq_testkit::checkers::{SeenLogs, judge};
+use dmq_testkit::checkers::{SeenLogs, check_history};
 
 use super::environment::{CLUSTER, Environment};
 
@@ -111,7 +111,7 @@ pub(super) async fn examine(
     let log = log.committed();
     let cluster =
         ClusterId::parse(CLUSTER).map_err(|rejection| anyhow!("{CLUSTER}: {rejection:?}"))?;
-    let judgement = judge(history, &log, &cluster, commit, SEARCH_TIMEOUT);
+    let judgement = check_history(history, &log, &cluster, commit, SEARCH_TIMEOUT);
     let mut violations = judgement.violations();
     let replayed = &judgement.witness.state_hash;
     if violations.is_empty() && response.json["stateHash"] != replayed.as_str() {

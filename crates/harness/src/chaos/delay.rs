@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 
 use crate::local::Process;
 

@@ -4,7 +4,7 @@ use anyhow::ensure;
 use dmq_api::rest::topics::{TopicList, TopicResponse};
 use dmq_metadata::PARTITION_EPOCH_GAP;
 use dmq_store::{Credentials, open_as};
-use dmq_testkit::checkers::{Final, History, exactly_once};
+use dmq_testkit::checkers::{FinalState, History, exactly_once};
 
 use super::quorum::Quorum;
 use super::workload::CHAIN_TOPIC;
@@ -47,7 +47,7 @@ async fn check(rest: &Rest, history: &History, first_epoch: u64) -> anyhow::Resu
         !history.writes.is_empty(),
         "the history contains no writes to check"
     );
-    let found = Final {
+    let found = FinalState {
         first_epoch,
         ..read_final(rest).await?
     };
@@ -62,8 +62,8 @@ async fn check(rest: &Rest, history: &History, first_epoch: u64) -> anyhow::Resu
     Ok(())
 }
 
-async fn read_final(rest: &Rest) -> anyhow::Result<Final> {
-    let mut found = Final::default();
+async fn read_final(rest: &Rest) -> anyhow::Result<FinalState> {
+    let mut found = FinalState::default();
     for name in topic_names(rest).await? {
         let response = rest.get(&format!("/topics/{name}")).await?.success()?;
         let topic: TopicResponse = response.body()?;

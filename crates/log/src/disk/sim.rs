@@ -8,9 +8,9 @@
 //! preserved.
 
 mod crash;
+mod directories;
 mod fault;
 mod files;
-mod names;
 mod state;
 mod subset;
 

@@ -18,7 +18,7 @@ pub(super) const PART_SUFFIX: &str = ".part";
 
 /// A snapshot being received. If it is dropped before [`Self::finish`], the partial file is kept,
 /// and a later [`SnapshotStore::receive`] for the same offer resumes from it.
-pub struct Incoming<D: Disk> {
+pub struct IncomingSnapshot<D: Disk> {
     store: SnapshotStore<D>,
     offer: SnapshotOffer,
     file: D::File,
@@ -28,7 +28,7 @@ pub struct Incoming<D: Disk> {
     _guard: BusyGuard,
 }
 
-impl<D: Disk> Incoming<D> {
+impl<D: Disk> IncomingSnapshot<D> {
     pub(super) fn new(
         store: SnapshotStore<D>,
         offer: &SnapshotOffer,

@@ -8,7 +8,7 @@ use dmq_raft::EntryId;
 
 use super::container;
 use super::error::SnapshotError;
-use super::incoming::{Incoming, PART_SUFFIX};
+use super::incoming::{IncomingSnapshot, PART_SUFFIX};
 use super::meta::{SnapshotInfo, SnapshotMeta, SnapshotOffer};
 use super::reader::SnapshotReader;
 use super::writer::SnapshotWriter;
@@ -145,9 +145,9 @@ impl<D: Disk> SnapshotStore<D> {
 
     /// Starts receiving the offered snapshot, or resumes an interrupted transfer of the same file.
     /// Removes other partial transfers. Only one can be received at a time.
-    pub fn receive(&self, offer: &SnapshotOffer) -> Result<Incoming<D>, SnapshotError> {
+    pub fn receive(&self, offer: &SnapshotOffer) -> Result<IncomingSnapshot<D>, SnapshotError> {
         let guard = BusyGuard::take(&self.receiving).ok_or(SnapshotError::Busy("received"))?;
-        Incoming::new(self.clone(), offer, guard)
+        IncomingSnapshot::new(self.clone(), offer, guard)
     }
 
     /// Removes all but the `count` newest snapshots (at least 1). The newest valid snapshot is

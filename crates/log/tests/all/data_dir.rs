@@ -7,14 +7,14 @@ use std::thread;
 
 use dmq_log::sim::{Fault, FaultKind, Operation, SimDisk, Survivors};
 use dmq_log::{
-    DataDir, DataDirError, Disk, FileDisk, FormatOptions, Formatted, Identity, Incarnation, Log,
-    LogOptions, random_directory_id,
+    DataDir, DataDirError, Disk, FileDisk, FormatOptions, FormatOutcome, Identity, Incarnation,
+    Log, LogOptions, random_directory_id,
 };
 use dmq_raft::{DirectoryId, NodeId};
 
 use crate::support::*;
 
-fn format<D: Disk>(disk: &D, root: &Path) -> Result<Formatted, DataDirError> {
+fn format<D: Disk>(disk: &D, root: &Path) -> Result<FormatOutcome, DataDirError> {
     DataDir::format(disk, root, &identity(), &format_options(SEGMENT_BYTES))
 }
 
@@ -27,7 +27,10 @@ fn format_creates_identity_and_empty_log() {
         panic!("expected NotFormatted")
     };
     assert_eq!(path, root);
-    assert_eq!(format(&FileDisk, &root), Ok(Formatted::Created(identity())));
+    assert_eq!(
+        format(&FileDisk, &root),
+        Ok(FormatOutcome::Created(identity()))
+    );
     let dir = DataDir::open(&FileDisk, &root).unwrap();
     assert_eq!(dir.identity(), &identity());
     assert!(dir.available_bytes().unwrap() > 0);
@@ -68,7 +71,7 @@ fn format_never_overwrites_a_formatted_directory() {
     let kept = DataDir::format(&disk, root(), &other_directory, &options);
     assert_eq!(
         kept,
-        Ok(Formatted::Already(identity())),
+        Ok(FormatOutcome::Already(identity())),
         "the directory ID should be unchanged"
     );
     for other in [

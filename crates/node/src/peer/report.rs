@@ -3,7 +3,7 @@
 use dmq_api::peer as proto;
 use dmq_metadata::{FeatureLevel, StateHash};
 use dmq_raft::MemberId;
-use dmq_replica::{HashNote, MemberReport, ReportRow};
+use dmq_replica::{MemberReport, ReportRow, StateHashAt};
 
 use super::convert::{ConvertError, index, member_from_proto, member_to_proto};
 
@@ -45,7 +45,7 @@ fn budget_to_proto((member, bytes): (MemberId, u64)) -> proto::StateBudget {
     }
 }
 
-fn note_to_proto(note: HashNote) -> proto::StateHashNote {
+fn note_to_proto(note: StateHashAt) -> proto::StateHashNote {
     proto::StateHashNote {
         index: note.index.0,
         state_hash: note.hash.0.to_be_bytes().to_vec().into(),
@@ -79,7 +79,7 @@ fn budget_from_proto(budget: &proto::StateBudget) -> Result<(MemberId, u64), Con
     Ok((member_from_proto(budget.member.as_ref())?, budget.bytes))
 }
 
-fn note_from_proto(note: &proto::StateHashNote) -> Result<HashNote, ConvertError> {
+fn note_from_proto(note: &proto::StateHashNote) -> Result<StateHashAt, ConvertError> {
     let bytes: [u8; 16] =
         note.state_hash
             .as_ref()
@@ -88,7 +88,7 @@ fn note_from_proto(note: &proto::StateHashNote) -> Result<HashNote, ConvertError
                 field: "state_hash",
                 rule: "must be 16 bytes",
             })?;
-    Ok(HashNote {
+    Ok(StateHashAt {
         index: index(note.index, "index")?,
         hash: StateHash(u128::from_be_bytes(bytes)),
         level: FeatureLevel(note.feature_level),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use dmq_api::peer as proto;
 use dmq_log::{
-    Disk, Incoming, SnapshotError, SnapshotInfo, SnapshotOffer, SnapshotStore, crash_point,
+    Disk, IncomingSnapshot, SnapshotError, SnapshotInfo, SnapshotOffer, SnapshotStore, crash_point,
 };
 use dmq_raft::{Message, MessageBody, Term};
 use futures::TryStreamExt;
@@ -92,7 +92,7 @@ impl<D: Disk + 'static> SnapshotReceiver<D> {
 /// The file being received. The permit moves to the blocking thread with each write, so the next
 /// transfer cannot start while a write is in flight.
 struct File<D: Disk> {
-    incoming: Incoming<D>,
+    incoming: IncomingSnapshot<D>,
     _permit: OwnedSemaphorePermit,
 }
 

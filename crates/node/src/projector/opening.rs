@@ -2,7 +2,7 @@
 
 use dmq_log::Disk;
 use dmq_metadata::LogIndex;
-use dmq_store::{Found, LogView, Owner, Position, Prepared, StateStore, StoreError};
+use dmq_store::{DatabaseState, LogView, Owner, Position, PrepareOutcome, StateStore, StoreError};
 
 use super::ProjectorContext;
 
@@ -10,7 +10,7 @@ use super::ProjectorContext;
 pub(super) async fn prepare<D: Disk>(
     store: &mut dyn StateStore,
     context: &ProjectorContext<D>,
-) -> Result<Prepared, StoreError> {
+) -> Result<PrepareOutcome, StoreError> {
     let last = context.reader.last().index;
     check_earlier_rows(store, &context.owner, last).await?;
     let term_at = |index| context.reader.term_at(index);
@@ -31,7 +31,7 @@ async fn check_earlier_rows(
     last: LogIndex,
 ) -> Result<(), StoreError> {
     match store.position().await? {
-        Found::At(found) if is_ahead(&found, own, last) => {
+        DatabaseState::At(found) if is_ahead(&found, own, last) => {
             let found = found.at.index;
             Err(StoreError::Unavailable(format!(
                 "the database has rows up to index {found} from a previous data directory of \

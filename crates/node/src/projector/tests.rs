@@ -12,7 +12,7 @@ use dmq_raft::{Configuration, EntryId, Term};
 use dmq_replica::{
     ChangeSet, DriverInput, ProjectionHealth, ProjectionReport, ProjectorFeed, View,
 };
-use dmq_store::{Audit, Batch, Checkpoint, Found};
+use dmq_store::{Audit, Batch, Checkpoint, DatabaseState};
 use tempfile::TempDir;
 
 use super::*;
@@ -268,11 +268,11 @@ impl StateStore for FailingStore {
         Err(StoreError::Unavailable("refused".to_owned()))
     }
 
-    async fn position(&mut self) -> Result<Found, StoreError> {
+    async fn position(&mut self) -> Result<DatabaseState, StoreError> {
         unreachable!()
     }
 
-    async fn claim(&mut self, _: &Owner) -> Result<Found, StoreError> {
+    async fn claim(&mut self, _: &Owner) -> Result<DatabaseState, StoreError> {
         unreachable!()
     }
 

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use dmq_log::SnapshotInfo;
 use dmq_metadata::{Command, Idempotency, LogIndex, Principal};
 use dmq_replica::{
-    Ack, CommittedWrite, HashNote, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership,
-    MembershipRequest, ReadRequest, TransferRequest, Transferred, View,
+    Ack, CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership,
+    MembershipRequest, ReadRequest, StateHashAt, TransferOutcome, TransferRequest, View,
 };
 use futures::stream::BoxStream;
 use tokio::sync::watch;
@@ -90,7 +90,7 @@ pub trait Member: Send + Sync + 'static {
     async fn initialize(&self, request: InitializeRequest) -> Result<(), HandleError>;
 
     /// Transfers leadership to `request.to`, or by default to the most suitable voter.
-    async fn transfer(&self, request: TransferRequest) -> Result<Transferred, HandleError>;
+    async fn transfer(&self, request: TransferRequest) -> Result<TransferOutcome, HandleError>;
 
     /// Changes the voters or observers. Returns once the new configuration is committed and any
     /// joint consensus has ended.
@@ -119,7 +119,7 @@ pub trait Member: Send + Sync + 'static {
         &self,
         index: Option<LogIndex>,
         timeout: Option<Duration>,
-    ) -> Result<HashNote, HandleError>;
+    ) -> Result<StateHashAt, HandleError>;
 
     /// Checks that the event loop and the log writer are making progress. The error describes which
     /// one has stalled.

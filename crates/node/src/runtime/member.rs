@@ -13,9 +13,9 @@ use dmq_log::{Disk, SnapshotInfo, SnapshotStore};
 use dmq_metadata::{Envelope, LogIndex, LogTime, WallTime};
 use dmq_raft::EntryId;
 use dmq_replica::{
-    Ack, CommittedWrite, DriverInput, HashNote, Heartbeat, HeartbeatOutcome, InitializeRequest,
-    Membership, MembershipRequest, Proposal, ReadRequest, Reply, RequestError, TransferRequest,
-    Transferred, View,
+    Ack, CommittedWrite, DriverInput, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership,
+    MembershipRequest, Proposal, ReadRequest, Reply, RequestError, StateHashAt, TransferOutcome,
+    TransferRequest, View,
 };
 use tokio::sync::watch;
 
@@ -239,7 +239,7 @@ impl<D: Disk> Member for RunningMember<D> {
             .await
     }
 
-    async fn transfer(&self, request: TransferRequest) -> Result<Transferred, HandleError> {
+    async fn transfer(&self, request: TransferRequest) -> Result<TransferOutcome, HandleError> {
         let on_timeout = || RequestError::Undecided("the leadership transfer timed out".to_owned());
         let build = |reply| DriverInput::Transfer(request, reply);
         self.call_driver(&self.driver, TRANSFER_TIMEOUT, on_timeout, build)
@@ -288,7 +288,7 @@ impl<D: Disk> Member for RunningMember<D> {
         &self,
         index: Option<LogIndex>,
         timeout: Option<Duration>,
-    ) -> Result<HashNote, HandleError> {
+    ) -> Result<StateHashAt, HandleError> {
         // Take the default index and its hash from the same view, because installing a snapshot in
         // between would clear all earlier hashes.
         if index.is_none() && !self.status.borrow().readable {
@@ -310,7 +310,7 @@ impl<D: Disk> Member for RunningMember<D> {
         } else {
             self.hashes.at(wanted).ok_or_else(|| not_kept(wanted))?
         };
-        Ok(HashNote {
+        Ok(StateHashAt {
             index: wanted,
             hash,
             level,

@@ -12,7 +12,7 @@
 //! | A blocking task  | `ProjectorFeed` | The feed's own memory limit                     |
 //!
 //! Messages from the other components bypass the bound of the driver's queue. The deputy applies
-//! entries only while the applier thread is blocked writing the commit note.
+//! entries only while the applier thread is blocked writing the commit hint.
 
 mod applier;
 mod ask;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use dmq_log::{CommitNote, FileDisk, SpareMaker};
+use dmq_log::{CommitHint, FileDisk, SpareMaker};
 
 use crate::exit::Failure;
 use crate::runtime::queue::Receiver;
@@ -10,19 +10,19 @@ use crate::runtime::threads::Threads;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Starts the housekeeping thread. It syncs the commit note and keeps a spare segment ready, so
+/// Starts the housekeeping thread. It syncs the commit hint and keeps a spare segment ready, so
 /// that rolling the log does not wait for a new file to be zeroed.
 pub(super) fn spawn(
     threads: &mut Threads,
     spares: SpareMaker<FileDisk>,
-    note: CommitNote<FileDisk>,
+    note: CommitHint<FileDisk>,
 ) -> Result<(), Failure> {
     threads
         .with_queue("spares", move |inbox| run(&spares, &note, inbox))
         .map(drop)
 }
 
-fn run(spares: &SpareMaker<FileDisk>, note: &CommitNote<FileDisk>, inbox: &Receiver<()>) {
+fn run(spares: &SpareMaker<FileDisk>, note: &CommitHint<FileDisk>, inbox: &Receiver<()>) {
     let mut nothing = Vec::new();
     let mut failing = false;
     while inbox.drain_until(&mut nothing, Some(Instant::now() + INTERVAL)) {

@@ -159,7 +159,8 @@ impl Parts {
             driver: driver.clone(),
             metrics: Arc::clone(metrics),
         };
-        let applier = threads::spawn_applier(threads, member.applier, member.note.clone(), ports)?;
+        let applier =
+            threads::spawn_applier(threads, member.applier, member.commit_hint.clone(), ports)?;
         let work = SnapshotWork {
             store: Arc::clone(&self.snapshots),
             identity: self.data_dir.identity().clone(),
@@ -167,7 +168,7 @@ impl Parts {
             metrics: Arc::clone(metrics),
         };
         let snapshots = threads::spawn_snapshots(threads, work)?;
-        housekeeping::spawn(threads, member.spares, member.note)?;
+        housekeeping::spawn(threads, member.spares, member.commit_hint)?;
         let ports = DriverPorts {
             log,
             applier,

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use dmq_metadata::ClusterId;
-use dmq_store::{Found, StateStore, StoreError};
+use dmq_store::{DatabaseState, StateStore, StoreError};
 
 use crate::config::Config;
 use crate::exit::{Exit, Failure};
@@ -46,7 +46,7 @@ pub(super) fn check(config: &Config, cluster: &ClusterId) -> Result<(), Failure>
 
 /// Reads the database's position, retrying until the timeout. Bootstrapping without this check is
 /// safe because the projector leaves the rows alone while they are ahead of the log.
-async fn read_position(store: &mut dyn StateStore) -> Result<Found, StoreError> {
+async fn read_position(store: &mut dyn StateStore) -> Result<DatabaseState, StoreError> {
     let started = Instant::now();
     let database = store.describe();
     let mut reminder = Reminder::starting_at(started);
@@ -81,14 +81,14 @@ async fn read_position(store: &mut dyn StateStore) -> Result<Found, StoreError> 
 }
 
 /// Describes the state that the database holds for this cluster, if any.
-fn state_of(cluster: &ClusterId, found: &Found) -> Option<String> {
+fn state_of(cluster: &ClusterId, found: &DatabaseState) -> Option<String> {
     let (owner, up_to) = match found {
-        Found::At(position) if position.at.index.0 > 0 => (
+        DatabaseState::At(position) if position.at.index.0 > 0 => (
             &position.owner,
             format!("up to index {}", position.at.index),
         ),
         // The tables were created by another release or modified manually.
-        Found::UnknownSchema {
+        DatabaseState::UnknownSchema {
             owner: Some(owner), ..
         } => (
             owner,
@@ -126,19 +126,19 @@ mod tests {
         }
     }
 
-    fn at(cluster: &str, index: u64) -> Found {
+    fn at(cluster: &str, index: u64) -> DatabaseState {
         let at = Checkpoint {
             index: LogIndex(index),
             ..Checkpoint::default()
         };
-        Found::At(Position {
+        DatabaseState::At(Position {
             owner: owner(cluster),
             at,
             owner_epoch: 1,
         })
     }
 
-    fn state(found: &Found) -> Option<String> {
+    fn state(found: &DatabaseState) -> Option<String> {
         state_of(&ClusterId::parse("dmq").unwrap(), found)
     }
 
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn state_in_an_unknown_schema_is_detected() {
-        let of = |owner| Found::UnknownSchema {
+        let of = |owner| DatabaseState::UnknownSchema {
             version: Some(7),
             owner,
         };

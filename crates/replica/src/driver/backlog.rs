@@ -60,7 +60,7 @@ impl Driver {
         backlog.observe(now, applied, self.core.raft.commit());
         let holds_back = backlog.others_first(now, has_leader) && !self.core.is_only_voter();
         if std::mem::replace(&mut backlog.holds_back, holds_back) != holds_back {
-            self.reports.note_holding_back(holds_back);
+            self.reports.record_holding_back(holds_back);
             self.update_campaigning();
         }
     }

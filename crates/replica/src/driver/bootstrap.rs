@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use dmq_raft::{IoSeq, MemberId};
 
-use crate::answer::nodes_of;
+use crate::reply::nodes_of;
 use crate::{
     InitializeRequest, MemberIdentity, PinDigest, PinError, Reply, RequestError, Response,
 };

@@ -63,7 +63,7 @@ impl Driver {
         let known = &mut self.budgets.known;
         known.retain(|member, _| *member == own || configuration.is_member(member));
         let budgets = known.iter().map(|(member, bytes)| (*member, *bytes));
-        self.reports.note_budgets(budgets.collect());
+        self.reports.record_budgets(budgets.collect());
         self.watch_budget();
     }
 

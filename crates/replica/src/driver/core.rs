@@ -23,7 +23,7 @@ impl Core {
     }
 
     /// Records a role change and returns the previous state.
-    pub(super) fn note_role(&mut self, change: RoleChange) -> RoleChange {
+    pub(super) fn record_role(&mut self, change: RoleChange) -> RoleChange {
         std::mem::replace(&mut self.reported, change)
     }
 

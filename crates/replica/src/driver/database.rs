@@ -16,13 +16,13 @@ pub(super) struct Database {
     health: ProjectionHealth,
     pub(super) lag: Lag,
     /// Responses to applied writes, in index order.
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<WaitingResponse>,
     /// The maximum time a response is held.
     wait_ticks: u64,
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct WaitingResponse {
     reply: Reply<CommittedWrite>,
     write: CommittedWrite,
     /// The tick at which the response is sent regardless of the database.
@@ -76,7 +76,7 @@ impl Database {
 
     fn hold(&mut self, reply: Reply<CommittedWrite>, write: CommittedWrite, now: u64) {
         let until = now + self.wait_ticks;
-        self.waiting.push_back(Waiting {
+        self.waiting.push_back(WaitingResponse {
             reply,
             write,
             until,
@@ -124,7 +124,7 @@ impl Driver {
     pub(super) fn watch_database(&mut self) {
         let goal = self.image.applied().index.min(self.log.durable());
         let keeps_up = self.database.observe(self.now, goal);
-        self.reports.note_projection(keeps_up);
+        self.reports.record_projection(keeps_up);
     }
 
     /// Whether the database has been lagging or unhealthy for a sustained period.

@@ -2,7 +2,7 @@
 
 use super::Driver;
 use super::reports::Verdict;
-use crate::answer::nodes_of;
+use crate::reply::nodes_of;
 use crate::{AlarmKind, ExitReason, MemberReport, PeerMessage};
 
 impl Driver {
@@ -27,7 +27,7 @@ impl Driver {
         }
         self.compare_hashes();
         let alarms = self.out.alarms().keys().map(|kind| kind.name().to_owned());
-        self.reports.note_alarms(alarms.collect());
+        self.reports.record_alarms(alarms.collect());
         self.share_budgets();
         let configuration = self.core.configuration();
         self.reports.forget_foreign_nodes(configuration);

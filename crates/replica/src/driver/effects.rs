@@ -62,14 +62,14 @@ impl Driver {
         self.log.write(&persist, self.now);
         // A truncation lowers the durable index at once, so that the replacement entries are not
         // mistaken for durable.
-        self.note_durable();
+        self.record_durable();
         self.out.turn.log.push(LogInput::Persist(persist));
     }
 
     /// Notifies the projector when the durable index changes, in either direction.
-    pub(super) fn note_durable(&mut self) {
+    pub(super) fn record_durable(&mut self) {
         let durable = self.core.raft.durable();
-        if self.log.note_durable(durable) {
+        if self.log.record_durable(durable) {
             self.out.turn.durable = Some(durable);
         }
     }
@@ -105,7 +105,7 @@ impl Driver {
     }
 
     fn role_changed(&mut self, change: RoleChange) {
-        let before = self.core.note_role(change);
+        let before = self.core.record_role(change);
         let leads_in = |role: RoleChange| (role.role == Role::Leader).then_some(role.term);
         if leads_in(before) != leads_in(change) {
             if let Some(term) = leads_in(before) {

@@ -7,25 +7,25 @@ use std::collections::{BTreeMap, VecDeque};
 use dmq_metadata::BrokerId;
 
 use super::Driver;
-use super::duty::{Duty, cannot_apply};
+use super::controller::{ControllerState, cannot_apply};
 use super::reads::Reader;
 use crate::{Heartbeat, HeartbeatOutcome, Reply, RequestError};
 
 /// A response, an error, or `Ok(None)` while the heartbeat has not taken effect.
-type Checked = Result<Option<HeartbeatOutcome>, RequestError>;
+type CheckResult = Result<Option<HeartbeatOutcome>, RequestError>;
 
 /// The heartbeats that have not taken effect yet.
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats {
     /// Oldest first. No queue is empty.
-    queues: BTreeMap<BrokerId, VecDeque<Waiting>>,
+    queues: BTreeMap<BrokerId, VecDeque<WaitingHeartbeat>>,
     len: usize,
     /// Whether further heartbeats may be waiting in the runtime.
     pub(super) delayed: bool,
 }
 
 #[derive(Debug)]
-struct Waiting {
+struct WaitingHeartbeat {
     heartbeat: Heartbeat,
     reply: Reply<HeartbeatOutcome>,
     /// The tick at which the wait times out.
@@ -41,17 +41,17 @@ impl Heartbeats {
         self.queues.keys().copied().collect()
     }
 
-    fn first(&self, broker: BrokerId) -> Option<&Waiting> {
+    fn first(&self, broker: BrokerId) -> Option<&WaitingHeartbeat> {
         self.queues.get(&broker)?.front()
     }
 
-    fn push(&mut self, waiting: Waiting) {
+    fn push(&mut self, waiting: WaitingHeartbeat) {
         let queue = self.queues.entry(waiting.heartbeat.broker).or_default();
         queue.push_back(waiting);
         self.len += 1;
     }
 
-    fn pop(&mut self, broker: BrokerId) -> Option<Waiting> {
+    fn pop(&mut self, broker: BrokerId) -> Option<WaitingHeartbeat> {
         let queue = self.queues.get_mut(&broker)?;
         let first = queue.pop_front()?;
         if queue.is_empty() {
@@ -88,7 +88,7 @@ impl Driver {
         &mut self,
         heartbeat: Heartbeat,
         reply: Reply<HeartbeatOutcome>,
-        checked: Checked,
+        checked: CheckResult,
     ) {
         let heartbeats = &mut self.requests.heartbeats;
         match checked {
@@ -99,7 +99,7 @@ impl Driver {
             Ok(_) if heartbeats.len() >= self.settings.waiters_max => {
                 self.out.fail(reply, RequestError::Overloaded);
             }
-            Ok(_) => heartbeats.push(Waiting {
+            Ok(_) => heartbeats.push(WaitingHeartbeat {
                 heartbeat,
                 reply,
                 until: self.now + self.settings.heartbeat_wait_ticks,
@@ -108,18 +108,18 @@ impl Driver {
     }
 
     /// Renews the broker's session and schedules the command that the heartbeat needs next.
-    fn check_heartbeat(&mut self, heartbeat: &Heartbeat) -> Checked {
-        let Duty::Controller(duties) = &mut self.duty else {
+    fn check_heartbeat(&mut self, heartbeat: &Heartbeat) -> CheckResult {
+        let ControllerState::Active(active) = &mut self.controller else {
             return Err(self.core.not_controller());
         };
         if self.image.is_stopped() {
             return Err(cannot_apply());
         }
-        if !duties.is_confirmed() {
+        if !active.is_confirmed() {
             let text = "this controller was just elected; try again";
             return Err(RequestError::Unavailable(text.into()));
         }
-        let session = duties.sessions.heartbeat(heartbeat, &self.image)?;
+        let session = active.sessions.heartbeat(heartbeat, &self.image)?;
         Ok(session.map(|session| HeartbeatOutcome {
             broker: heartbeat.broker,
             epoch: session.epoch,
@@ -156,9 +156,9 @@ impl Driver {
     /// Responds to the heartbeats that have taken effect or failed, and schedules the next commands
     /// for the rest. Must run before the controller proposes its own commands.
     pub(super) fn serve_heartbeats(&mut self) {
-        if let Duty::Controller(duties) = &mut self.duty
+        if let ControllerState::Active(active) = &mut self.controller
             && !self.image.is_stopped()
-            && !duties.sessions.settle(self.image.applied().index)
+            && !active.sessions.settle(self.image.applied().index)
         {
             return;
         }

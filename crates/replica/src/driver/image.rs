@@ -7,12 +7,12 @@ use dmq_raft::{EntryId, Input, LogIndex};
 use super::Driver;
 use super::backlog::Backlog;
 use super::clock::LogClock;
-use super::duty::Duty;
+use super::controller::ControllerState;
 use super::pipeline::{Next, Pipeline};
 use super::readiness::{KnownCommit, Readiness};
 use super::snapshots::ROWS_PER_ENTRY;
 use crate::{
-    AlarmKind, AppliedBatch, ApplierInput, ApplierStop, ExitReason, Installed, Settings, View,
+    AlarmKind, AppliedBatch, ApplierInput, ApplierStop, ExitReason, InstalledImage, Settings, View,
 };
 
 /// The state of the image, as last reported by the applier.
@@ -99,8 +99,8 @@ impl Driver {
         self.out.counters.applied += count;
         let work = count.max(batch.rows / ROWS_PER_ENTRY);
         self.snapshots.grow(batch.size_bytes, work);
-        for note in batch.hashes {
-            self.reports.note(note);
+        for sample in batch.hashes {
+            self.reports.record_hash(sample);
         }
         self.image.state_bytes = batch.state_bytes;
         if let Some(brokers) = &batch.brokers {
@@ -113,11 +113,11 @@ impl Driver {
     }
 
     /// Handles a snapshot that the applier has installed.
-    pub(super) fn installed(&mut self, installed: Installed) {
-        let Installed { view, size_bytes } = installed;
+    pub(super) fn installed(&mut self, installed: InstalledImage) {
+        let InstalledImage { view, size_bytes } = installed;
         self.out.counters.snapshots_installed += 1;
         self.snapshots.installed(view.last, size_bytes);
-        self.note_replaced();
+        self.record_replaced();
         let image = &view.image;
         self.image
             .runs
@@ -145,14 +145,14 @@ impl Driver {
         image.readiness.applied(last.index);
         if let Some(brokers) = brokers {
             image.brokers = brokers;
-            if let Duty::Controller(duties) = &mut self.duty {
-                duties.sessions.observe(&image.brokers);
+            if let ControllerState::Active(active) = &mut self.controller {
+                active.sessions.observe(&image.brokers);
             }
         }
         if last.term == self.core.term()
-            && let Duty::Controller(duties) = &mut self.duty
+            && let ControllerState::Active(active) = &mut self.controller
         {
-            duties.confirm();
+            active.confirm();
             image.clock.resume();
             image.readiness.confirm();
         }

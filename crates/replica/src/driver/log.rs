@@ -61,7 +61,7 @@ impl LocalLog {
     }
 
     /// Updates the durable index and evicts from the cache. Returns whether the index changed.
-    pub(super) fn note_durable(&mut self, durable: LogIndex) -> bool {
+    pub(super) fn record_durable(&mut self, durable: LogIndex) -> bool {
         self.cache.evict(durable);
         let is_news = durable != self.durable;
         if is_news {

@@ -24,7 +24,7 @@ impl Driver {
 
     /// Advances any pending snapshot and purges the log where possible.
     pub(super) fn maintain(&mut self) {
-        self.note_durable();
+        self.record_durable();
         if let Some((last, callers)) = self.snapshots.already_covered() {
             for reply in callers {
                 self.out.response(reply, Ok(last));
@@ -82,7 +82,7 @@ impl Driver {
     }
 
     /// Clears the alarm once the corrupt snapshot has been replaced.
-    pub(super) fn note_replaced(&mut self) {
+    pub(super) fn record_replaced(&mut self) {
         if !self.snapshots.is_replacing() {
             self.out.alarm(AlarmKind::SnapshotDamaged, None);
         }
@@ -101,7 +101,7 @@ impl Driver {
             return;
         }
         self.out.counters.snapshots_taken += 1;
-        self.note_replaced();
+        self.record_replaced();
         self.step(Input::SnapshotTaken { last });
         for reply in callers {
             self.out.response(reply, Ok(last));

@@ -15,7 +15,7 @@ pub(super) struct MemberChanges {
     /// Passed to the core at the end of the turn, unless they are waiting for the new voters to
     /// respond.
     confirmed: Vec<PendingChange>,
-    appended: Vec<Appended>,
+    appended: Vec<AppendedChange>,
 }
 
 /// A change that has not been appended yet.
@@ -31,7 +31,7 @@ pub(super) struct PendingChange {
 
 /// A change whose first configuration is in the log.
 #[derive(Debug)]
-struct Appended {
+struct AppendedChange {
     reply: Reply<Membership>,
     entry: EntryId,
     /// Whether the first configuration is committed, which guarantees that the change will
@@ -74,9 +74,9 @@ impl MemberChanges {
 
     /// Fails the changes that have timed out.
     fn expire(&mut self, now: u64) -> Vec<Response> {
-        let is_late = |appended: &mut Appended| appended.until <= now;
+        let is_late = |appended: &mut AppendedChange| appended.until <= now;
         let late = self.appended.extract_if(.., is_late);
-        late.map(Appended::undecided).collect()
+        late.map(AppendedChange::undecided).collect()
     }
 
     /// Fails all pending changes when the process exits.
@@ -84,11 +84,13 @@ impl MemberChanges {
         let confirmed = self.confirmed.drain(..);
         let stopping = confirmed.map(|pending| pending.reply.with(Err(RequestError::Stopping)));
         let appended = self.appended.drain(..);
-        stopping.chain(appended.map(Appended::undecided)).collect()
+        stopping
+            .chain(appended.map(AppendedChange::undecided))
+            .collect()
     }
 }
 
-impl Appended {
+impl AppendedChange {
     fn undecided(self) -> Response {
         let text = if self.certain {
             "the membership change started but did not finish in time (a majority of the old \
@@ -104,7 +106,7 @@ impl Appended {
 /// Determines the state of a change from the local log. Terms in a log never decrease, so a
 /// committed entry of a later term rules out the change even at a lower index.
 fn change_state(
-    appended: &Appended,
+    appended: &AppendedChange,
     status: &Status,
     term_at: impl Fn(LogIndex) -> Option<Term>,
 ) -> ChangeState {
@@ -165,7 +167,7 @@ impl Driver {
             let MembershipRequest { change, expected } = request;
             match self.step_admin(Input::ChangeMembership { change, expected }) {
                 (_, Some(AdminOutcome::MembershipChanging { index })) => {
-                    self.requests.changes.appended.push(Appended {
+                    self.requests.changes.appended.push(AppendedChange {
                         reply,
                         entry: EntryId::new(self.core.term(), index),
                         certain: false,
@@ -285,8 +287,9 @@ impl Driver {
         let status = self.core.raft.status();
         for mut appended in std::mem::take(&mut self.requests.changes.appended) {
             let raft = &self.core.raft;
-            let state_of =
-                |appended: &Appended| change_state(appended, &status, |index| raft.term_at(index));
+            let state_of = |appended: &AppendedChange| {
+                change_state(appended, &status, |index| raft.term_at(index))
+            };
             appended.certain |= state_of(&appended) == ChangeState::Certain;
             match state_of(&appended) {
                 ChangeState::Done => self.respond_to_change(appended.reply, &status),

@@ -16,35 +16,35 @@
 //! | | admin commands that wait for the applier | `admin_queue` |
 //! | | pending membership changes | `membership`, `new_voters` |
 //! | `pacing` | batching of appends and follower applies | `pacing` |
-//! | `duty` | broker sessions, the initial feature level | `duty`, `sessions`, `heartbeats` |
-//! | `hand_over` | leadership transfer | `hand_over`, `unfit` |
+//! | `controller` | sessions, the first feature level | `controller`, `sessions`, `heartbeats` |
+//! | `transfer` | leadership transfer | `leadership_transfer`, `auto_transfer` |
 //! | `reports` | member reports and divergence detection | `reports`, `divergence` |
 //! | `budgets` | the state size limit | `budget` |
 //! | `bootstrap` | the initial configuration | `bootstrap`, `initialize` |
 //! | `removal` | detecting this member's removal | `removal` |
-//! | `rivals` | split-brain detection and resolution | `rivals` |
+//! | `rivals` | split-brain detection and resolution | `split_brain` |
 //! | `snapshots` | snapshots, purging and resending | `snapshots`, `resend`, `maintenance` |
-//! | `ending` | shutdown | `ending` |
+//! | `shutdown` | shutdown | `shutdown` |
 //! | `out` | outputs, alarms and status | `outputs`, `status` |
 
 mod admin_queue;
+mod auto_transfer;
 mod backlog;
 mod bootstrap;
 mod budget;
 mod cache;
 mod clock;
+mod controller;
 mod core;
 mod database;
 mod disk;
 mod divergence;
-mod duty;
 mod effects;
-mod ending;
-mod hand_over;
 mod heartbeats;
 mod image;
 mod initialize;
 mod lag;
+mod leadership_transfer;
 mod log;
 mod maintenance;
 mod membership;
@@ -59,12 +59,12 @@ mod removal;
 mod reports;
 mod requests;
 mod resend;
-mod rivals;
 mod send_queue;
 mod sessions;
+mod shutdown;
 mod snapshots;
+mod split_brain;
 mod status;
-mod unfit;
 mod writes;
 
 use dmq_metadata::FeatureLevel;
@@ -72,12 +72,11 @@ use dmq_raft::{Input, LogIndex, Message, MessageBody, Raft};
 
 use self::bootstrap::Bootstrap;
 use self::budget::Budgets;
+use self::controller::ControllerState;
 use self::core::Core;
 use self::database::Database;
-use self::duty::Duty;
-use self::ending::Ending;
-use self::hand_over::HandOver;
 use self::image::ImageState;
+use self::leadership_transfer::LeadershipTransfer;
 use self::log::LocalLog;
 use self::outputs::Outputs;
 use self::pacing::Pacing;
@@ -87,8 +86,9 @@ use self::reads::Reader;
 use self::removal::Removal;
 use self::reports::Reports;
 use self::requests::Requests;
-use self::rivals::Rivals;
+use self::shutdown::ShutdownPhase;
 use self::snapshots::Snapshots;
+use self::split_brain::Rivals;
 use crate::{
     DriverInput, DriverOutput, ExitReason, LogOutput, MemberIdentity, PinDigest, Settings, View,
 };
@@ -110,15 +110,15 @@ pub struct Driver {
     database: Database,
     requests: Requests,
     pacing: Pacing,
-    duty: Duty,
-    hand_over: HandOver,
+    controller: ControllerState,
+    transfer: LeadershipTransfer,
     reports: Reports,
     budgets: Budgets,
     bootstrap: Bootstrap,
     removal: Removal,
     rivals: Rivals,
     snapshots: Snapshots,
-    ending: Ending,
+    shutdown: ShutdownPhase,
     out: Outputs,
 }
 
@@ -133,7 +133,7 @@ pub struct DriverStart {
     pub view: View,
     /// Size of the snapshot that the image was loaded from, or 0 if there was none.
     pub snapshot_bytes: u64,
-    /// The commit position from the previous run, if the commit note is valid.
+    /// The commit position from the previous run, if the commit hint is valid.
     pub known: Option<KnownCommit>,
     /// Whether any configuration in the log includes this member.
     pub was_member: bool,
@@ -160,15 +160,15 @@ impl Driver {
             database: Database::new(settings.projected_wait_ticks),
             requests: Requests::new(&settings),
             pacing: Pacing::new(&settings),
-            duty: Duty::Follower,
-            hand_over: HandOver::default(),
+            controller: ControllerState::Follower,
+            transfer: LeadershipTransfer::default(),
             reports: Reports::new(identity.member, features),
             budgets: Budgets::new(identity.member, settings.state_budget),
             bootstrap: Bootstrap::new(identity.clone(), pinned),
             removal: Removal::new(was_member),
             rivals: Rivals::default(),
             snapshots: Snapshots::new(&settings, status.snapshot, snapshot_bytes),
-            ending: Ending::Running,
+            shutdown: ShutdownPhase::Running,
             out,
             now: 0,
             core: Core::new(raft),
@@ -182,11 +182,11 @@ impl Driver {
     /// a millisecond.
     pub fn turn(&mut self, inputs: &mut dyn Iterator<Item = DriverInput>) -> DriverOutput {
         for input in inputs {
-            if self.ending != Ending::Finished {
+            if self.shutdown != ShutdownPhase::Finished {
                 self.handle(input);
             }
         }
-        if self.ending != Ending::Finished {
+        if self.shutdown != ShutdownPhase::Finished {
             self.end_turn();
         }
         self.out.take()
@@ -203,7 +203,7 @@ impl Driver {
             DriverInput::Peer(message) => self.peer(message),
             DriverInput::PeerReport(report) => self.peer_report(report),
             DriverInput::PeerFeatures { member, features } => {
-                self.reports.note_features(member, features);
+                self.reports.record_features(member, features);
             }
             DriverInput::Removed(index) => self.removal.report(index),
             DriverInput::RivalCalled(rival) => self.rival_called(rival),
@@ -258,7 +258,7 @@ impl Driver {
         self.forget_rivals();
         self.watch_disk();
         self.watch_database();
-        self.retry_hand_over();
+        self.retry_transfer();
         self.transfer_if_unfit();
         self.resend_snapshots();
         self.respond_to_projected();
@@ -294,13 +294,13 @@ impl Driver {
             _ => None,
         };
         if matches!(message.body, MessageBody::TimeoutNow) {
-            let cooldown = self.settings.hand_over_cooldown_ticks;
-            self.hand_over.limits.chosen(self.now, cooldown);
+            let cooldown = self.settings.transfer_cooldown_ticks;
+            self.transfer.limits.chosen(self.now, cooldown);
         }
         self.step(Input::Message(message));
         // The core has validated the message by now, so leaders of earlier terms are ignored.
         if let Some(commit) = commit.filter(|_| self.core.is_led_by(from, term)) {
-            self.note_leader_commit(commit);
+            self.record_leader_commit(commit);
         }
     }
 

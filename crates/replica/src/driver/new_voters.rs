@@ -6,7 +6,7 @@
 use dmq_raft::{Configuration, LogIndex, MemberId, MembershipChange, PeerStatus, Term};
 
 use super::Driver;
-use crate::answer::nodes_of;
+use crate::reply::nodes_of;
 use crate::{MembershipRequest, RequestError};
 
 /// The controller's position when a change arrived. A voter counts only once it has responded to a

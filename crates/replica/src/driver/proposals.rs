@@ -6,14 +6,14 @@ use dmq_metadata::{Command, Envelope, FeatureLevel};
 use dmq_raft::{EntryId, LogIndex, MemberId, Proposed, Rejection, Role, Term};
 
 use super::Driver;
-use super::duty::{Duty, cannot_apply};
-use super::writes::Waiting;
-use crate::answer::nodes_of;
+use super::controller::{ControllerState, cannot_apply};
+use super::writes::WaitingWrite;
+use crate::reply::nodes_of;
 use crate::{Ack, CommittedWrite, Proposal, Reply, RequestError};
 
 /// A command that has not been appended yet.
 #[derive(Debug)]
-pub(super) struct Pending {
+pub(super) struct PendingProposal {
     /// `None` for the controller's own commands.
     reply: Option<Reply<CommittedWrite>>,
     envelope: Envelope,
@@ -46,7 +46,7 @@ impl Driver {
         if weight > 0 && (admin.is_full() || admin.len() >= self.settings.waiters_max) {
             return self.out.fail(reply, RequestError::Overloaded);
         }
-        let pending = Pending {
+        let pending = PendingProposal {
             reply: Some(reply),
             envelope: proposal.envelope,
             ack: proposal.ack,
@@ -59,7 +59,7 @@ impl Driver {
             let hold_until = self.now + self.settings.admin_wait_ticks;
             admin.push(
                 weight,
-                Pending {
+                PendingProposal {
                     hold_until,
                     ..pending
                 },
@@ -72,7 +72,7 @@ impl Driver {
     /// Rejects those that have waited too long, so that none is appended after its client has left.
     pub(super) fn release_admin_commands(&mut self, force: bool) {
         let now = self.now;
-        let is_expired = |pending: &Pending| now >= pending.hold_until;
+        let is_expired = |pending: &PendingProposal| now >= pending.hold_until;
         while let Some(mut pending) = self.requests.admin.pop(|it| force || is_expired(it)) {
             if is_expired(&pending) {
                 self.reject(pending, RequestError::Overloaded);
@@ -104,10 +104,10 @@ impl Driver {
     }
 
     /// Returns the controller's own commands: fencing, unfencing and the initial feature level.
-    fn own_proposals(&mut self) -> Vec<Pending> {
+    fn own_proposals(&mut self) -> Vec<PendingProposal> {
         let hold_until = self.now;
         let commands = self.own_commands();
-        let pending = commands.into_iter().map(|command| Pending {
+        let pending = commands.into_iter().map(|command| PendingProposal {
             reply: None,
             envelope: self.own_envelope(command),
             ack: Ack::Applied,
@@ -126,7 +126,7 @@ impl Driver {
         }
         if !self.core.leads() {
             let rejection = self.core.not_controller();
-            let moving = self.core.leader().is_none() && self.hand_over.is_running();
+            let moving = self.core.leader().is_none() && self.transfer.is_running();
             return if moving {
                 Gate::Hold(rejection)
             } else {
@@ -136,13 +136,13 @@ impl Driver {
         if self.image.is_stopped() {
             return Gate::Reject(cannot_apply());
         }
-        if self.ending.holds(self.now) {
+        if self.shutdown.holds(self.now) {
             return Gate::Hold(RequestError::Stopping);
         }
-        if self.ending.has_begun() {
+        if self.shutdown.has_begun() {
             return Gate::Reject(RequestError::Stopping);
         }
-        if self.hand_over.is_running() {
+        if self.transfer.is_running() {
             return Gate::Hold(RequestError::Transferring);
         }
         if self.log.disk.is_full() {
@@ -166,7 +166,7 @@ impl Driver {
     /// Whether the command must be held for a feature level. An older voter stops at an entry that
     /// it does not support, so a command waits for the level that introduced it, and a new level
     /// waits until all voters support it.
-    fn waits_for_level(&self, pending: &Pending) -> bool {
+    fn waits_for_level(&self, pending: &PendingProposal) -> bool {
         let current_level = self.image.feature_level();
         match &pending.envelope.command {
             Command::SetFeatureLevel(level) => {
@@ -213,7 +213,7 @@ impl Driver {
     }
 
     /// Holds the commands that cannot be appended yet, and returns the others.
-    fn hold_back(&mut self, batch: Vec<Pending>) -> Vec<Pending> {
+    fn hold_back(&mut self, batch: Vec<PendingProposal>) -> Vec<PendingProposal> {
         let mut ready = Vec::with_capacity(batch.len());
         for pending in batch {
             let command = &pending.envelope.command;
@@ -231,14 +231,14 @@ impl Driver {
         ready
     }
 
-    fn append(&mut self, batch: Vec<Pending>) {
+    fn append(&mut self, batch: Vec<PendingProposal>) {
         let batch = self.hold_back(batch);
         let batch = self.encode(batch);
         if batch.is_empty() {
             return;
         }
         let payloads = batch.iter().map(|(_, payload)| payload.clone()).collect();
-        let batch: Vec<Pending> = batch.into_iter().map(|(pending, _)| pending).collect();
+        let batch: Vec<PendingProposal> = batch.into_iter().map(|(pending, _)| pending).collect();
         match self.step_proposal(payloads) {
             Some(Proposed::Appended { term, indexes }) => {
                 self.pacing.appended(*indexes.end());
@@ -259,15 +259,15 @@ impl Driver {
     }
 
     /// Tracks commands that were appended at consecutive indexes, starting at `first`.
-    fn appended(&mut self, batch: Vec<Pending>, term: Term, first: LogIndex) {
+    fn appended(&mut self, batch: Vec<PendingProposal>, term: Term, first: LogIndex) {
         self.out.counters.proposed += batch.len() as u64;
         for (index, pending) in (first.0..).map(LogIndex).zip(batch) {
             if pending.reply.is_none()
-                && let Duty::Controller(duties) = &mut self.duty
+                && let ControllerState::Active(active) = &mut self.controller
             {
-                duties.sessions.proposed(index);
+                active.sessions.proposed(index);
             }
-            let waiting = Waiting {
+            let waiting = WaitingWrite {
                 reply: pending.reply,
                 ack: pending.ack,
                 weight: pending.weight,
@@ -279,7 +279,7 @@ impl Driver {
 
     /// Stamps the commands with the log time and state budget, and encodes them. Rejects those that
     /// are too large.
-    fn encode(&mut self, batch: Vec<Pending>) -> Vec<(Pending, Bytes)> {
+    fn encode(&mut self, batch: Vec<PendingProposal>) -> Vec<(PendingProposal, Bytes)> {
         let log_time = self.image.clock.at(self.now);
         let state_budget = self.state_budget();
         let limit_bytes = self.settings.raft.entry_size_max;
@@ -288,9 +288,9 @@ impl Driver {
             pending.envelope.log_time = log_time;
             pending.envelope.state_budget = state_budget;
             if let Command::RegisterBroker(register) = &mut pending.envelope.command
-                && let Duty::Controller(duties) = &self.duty
+                && let ControllerState::Active(active) = &self.controller
             {
-                duties.sessions.stamp(register, &self.image);
+                active.sessions.stamp(register, &self.image);
             }
             let payload = pending.envelope.encode();
             let size_bytes = payload.len();
@@ -309,7 +309,7 @@ impl Driver {
         encoded
     }
 
-    fn hold(&mut self, batch: Vec<Pending>, error: &RequestError) {
+    fn hold(&mut self, batch: Vec<PendingProposal>, error: &RequestError) {
         for pending in batch {
             if self.now < pending.hold_until {
                 self.requests.held.push(pending);
@@ -319,21 +319,21 @@ impl Driver {
         }
     }
 
-    pub(super) fn reject_all(&mut self, batch: Vec<Pending>, error: &RequestError) {
+    pub(super) fn reject_all(&mut self, batch: Vec<PendingProposal>, error: &RequestError) {
         for pending in batch {
             self.reject(pending, error.clone());
         }
     }
 
-    fn reject(&mut self, pending: Pending, error: RequestError) {
+    fn reject(&mut self, pending: PendingProposal, error: RequestError) {
         self.requests.admin.finish(pending.weight);
-        match (pending.reply, &mut self.duty) {
+        match (pending.reply, &mut self.controller) {
             (Some(reply), _) => self.out.fail(reply, error),
-            (None, Duty::Controller(duties)) => {
-                duties.retry();
+            (None, ControllerState::Active(active)) => {
+                active.retry();
                 self.fail_heartbeats(&error);
             }
-            (None, Duty::Follower) => {}
+            (None, ControllerState::Follower) => {}
         }
     }
 

@@ -5,7 +5,7 @@ use dmq_raft::LogIndex;
 use super::Driver;
 use crate::ApplierInput;
 
-/// What the commit note from the previous run reveals about the log.
+/// What the commit hint from the previous run reveals about the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownCommit {
     /// All entries up to this index are committed.
@@ -94,7 +94,7 @@ impl Readiness {
 impl Driver {
     /// Records the commit index reported by the leader. A new leader's commit index may be stale,
     /// so it only counts if its entry is from the leader's term or is not in the local log.
-    pub(super) fn note_leader_commit(&mut self, commit: LogIndex) {
+    pub(super) fn record_leader_commit(&mut self, commit: LogIndex) {
         let term = self.core.raft.term_at(commit);
         if term.is_none_or(|term| term == self.core.term()) {
             let applied = self.image.applied().index;

@@ -279,7 +279,7 @@ impl Driver {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::answer::tests::Callers;
+    use crate::reply::tests::Callers;
 
     fn reads() -> Reads {
         Reads::new(&Settings {

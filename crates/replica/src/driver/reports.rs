@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use dmq_metadata::{FeatureLevel, StateHash};
 use dmq_raft::{Configuration, LogIndex, MemberId};
 
-use crate::{HashNote, MemberReport, ReportRow};
+use crate::{MemberReport, ReportRow, StateHashAt};
 
 /// The number of state hashes that each member keeps and reports.
-const HASH_NOTES_KEPT: usize = 8;
+const HASHES_KEPT: usize = 8;
 /// Above this many rows, the rows of non-members (such as wiped directories) are dropped. They are
 /// not dropped sooner because a node has a row before it becomes a member.
 const ROWS_KEPT: usize = 64;
@@ -56,44 +56,44 @@ impl Reports {
     }
 
     /// Records this member's state hash.
-    pub(super) fn note(&mut self, note: HashNote) {
+    pub(super) fn record_hash(&mut self, sample: StateHashAt) {
         self.is_due = true;
         if let Some(row) = self.rows.get_mut(&self.own) {
-            row.hashes.push(note);
+            row.hashes.push(sample);
             keep_newest(&mut row.hashes);
         }
     }
 
     /// Records whether this member's database is keeping up.
-    pub(super) fn note_projection(&mut self, healthy: bool) {
-        self.note_own(|row| &mut row.projection_healthy, healthy);
+    pub(super) fn record_projection(&mut self, healthy: bool) {
+        self.record_own(|row| &mut row.projection_healthy, healthy);
     }
 
     /// Records whether this member is unable to write its log.
-    pub(super) fn note_log(&mut self, blocked: bool) {
-        self.note_own(|row| &mut row.log_blocked, blocked);
+    pub(super) fn record_log(&mut self, blocked: bool) {
+        self.record_own(|row| &mut row.log_blocked, blocked);
     }
 
     /// Records whether this member lets others campaign first.
-    pub(super) fn note_holding_back(&mut self, holds_back: bool) {
-        self.note_own(|row| &mut row.holds_back, holds_back);
+    pub(super) fn record_holding_back(&mut self, holds_back: bool) {
+        self.record_own(|row| &mut row.holds_back, holds_back);
     }
 
     /// Sets the alarms to include in this member's next report.
-    pub(super) fn note_alarms(&mut self, alarms: Vec<String>) {
+    pub(super) fn record_alarms(&mut self, alarms: Vec<String>) {
         if let Some(row) = self.rows.get_mut(&self.own) {
             row.alarms = alarms;
         }
     }
 
     /// Sets the state budgets that this member reports.
-    pub(super) fn note_budgets(&mut self, budgets: Vec<(MemberId, u64)>) {
+    pub(super) fn record_budgets(&mut self, budgets: Vec<(MemberId, u64)>) {
         if let Some(row) = self.rows.get_mut(&self.own) {
             row.budgets = budgets;
         }
     }
 
-    fn note_own(&mut self, fact: fn(&mut ReportRow) -> &mut bool, holds: bool) {
+    fn record_own(&mut self, fact: fn(&mut ReportRow) -> &mut bool, holds: bool) {
         if let Some(row) = self.rows.get_mut(&self.own) {
             self.is_due |= std::mem::replace(fact(row), holds) != holds;
         }
@@ -129,7 +129,7 @@ impl Reports {
 
     /// Records a peer's supported feature levels from the connection handshake, which precedes its
     /// first report.
-    pub(super) fn note_features(
+    pub(super) fn record_features(
         &mut self,
         member: MemberId,
         features: (FeatureLevel, FeatureLevel),
@@ -213,7 +213,7 @@ impl Reports {
         let verdicts = own
             .iter()
             .rev()
-            .map(|note| self.check_hashes_at(note.index, configuration));
+            .map(|sample| self.check_hashes_at(sample.index, configuration));
         let mut worst = Verdict::Agreed;
         for verdict in verdicts {
             match verdict {
@@ -228,10 +228,10 @@ impl Reports {
     fn check_hashes_at(&self, index: LogIndex, configuration: &Configuration) -> Verdict {
         let mut members_of: BTreeMap<(StateHash, FeatureLevel), Vec<MemberId>> = BTreeMap::new();
         for member in configuration.members() {
-            let notes = self.rows.get(member).map_or(&[][..], |row| &row.hashes);
-            if let Some(note) = notes.iter().find(|note| note.index == index) {
+            let samples = self.rows.get(member).map_or(&[][..], |row| &row.hashes);
+            if let Some(sample) = samples.iter().find(|sample| sample.index == index) {
                 members_of
-                    .entry((note.hash, note.level))
+                    .entry((sample.hash, sample.level))
                     .or_default()
                     .push(*member);
             }
@@ -266,9 +266,9 @@ fn new_row(member: MemberId, features: (FeatureLevel, FeatureLevel)) -> ReportRo
     }
 }
 
-fn keep_newest(notes: &mut Vec<HashNote>) {
-    let excess = notes.len().saturating_sub(HASH_NOTES_KEPT);
-    notes.drain(..excess);
+fn keep_newest(samples: &mut Vec<StateHashAt>) {
+    let excess = samples.len().saturating_sub(HASHES_KEPT);
+    samples.drain(..excess);
 }
 
 #[cfg(test)]
@@ -288,18 +288,18 @@ mod tests {
         Configuration::of_voters((1..=count).map(member))
     }
 
-    fn note(index: u64, hash: u128) -> HashNote {
-        HashNote {
+    fn sample(index: u64, hash: u128) -> StateHashAt {
+        StateHashAt {
             index: LogIndex(index),
             hash: StateHash(hash),
             level: FeatureLevel(1),
         }
     }
 
-    fn report(node: u32, notes: &[HashNote]) -> MemberReport {
+    fn report(node: u32, samples: &[StateHashAt]) -> MemberReport {
         let row = ReportRow {
             member: member(node),
-            hashes: notes.to_vec(),
+            hashes: samples.to_vec(),
             features: (FeatureLevel(0), FeatureLevel(node)),
             projection_healthy: true,
             log_blocked: false,
@@ -313,23 +313,23 @@ mod tests {
         }
     }
 
-    fn table(own: &[HashNote]) -> Reports {
+    fn table(own: &[StateHashAt]) -> Reports {
         let mut reports = Reports::new(member(1), (FeatureLevel(0), FeatureLevel(1)));
-        for note in own {
-            reports.note(*note);
+        for sample in own {
+            reports.record_hash(*sample);
         }
         reports
     }
 
     #[test]
     fn node_is_declared_corrupt_only_by_a_majority_of_all_voters() {
-        let mut reports = table(&[note(1024, 7)]);
-        reports.merge(report(2, &[note(1024, 8)]), false);
+        let mut reports = table(&[sample(1024, 7)]);
+        reports.merge(report(2, &[sample(1024, 8)]), false);
         assert_eq!(
             reports.check_hashes(&voters(3)),
             Verdict::Diverged(LogIndex(1024))
         );
-        reports.merge(report(3, &[note(1024, 8)]), false);
+        reports.merge(report(3, &[sample(1024, 8)]), false);
         let corrupt = Verdict::Corrupt {
             index: LogIndex(1024),
             members: vec![member(1)],
@@ -344,8 +344,8 @@ mod tests {
 
     #[test]
     fn hashes_at_different_indexes_are_not_compared() {
-        let mut reports = table(&[note(2048, 7)]);
-        reports.merge(report(2, &[note(1024, 8), note(3072, 9)]), false);
+        let mut reports = table(&[sample(2048, 7)]);
+        reports.merge(report(2, &[sample(1024, 8), sample(3072, 9)]), false);
         assert_eq!(reports.check_hashes(&voters(2)), Verdict::Agreed);
     }
 
@@ -362,14 +362,14 @@ mod tests {
 
     #[test]
     fn handshake_updates_feature_levels_and_keeps_hashes() {
-        let mut reports = table(&[note(1024, 7)]);
-        reports.merge(report(2, &[note(1024, 8)]), false);
+        let mut reports = table(&[sample(1024, 7)]);
+        reports.merge(report(2, &[sample(1024, 8)]), false);
         let below =
             |reports: &Reports, level| reports.voters_below(FeatureLevel(level), &voters(3));
         assert_eq!(below(&reports, 0), vec![member(3)]);
         assert_eq!(below(&reports, 3), vec![member(2), member(3)]);
         for node in [1, 2, 3] {
-            reports.note_features(member(node), (FeatureLevel(0), FeatureLevel(5)));
+            reports.record_features(member(node), (FeatureLevel(0), FeatureLevel(5)));
         }
         assert_eq!(below(&reports, 5), vec![]);
         assert_eq!(
@@ -385,16 +385,16 @@ mod tests {
 
     #[test]
     fn number_of_stored_reports_and_hashes_is_bounded() {
-        let notes: Vec<_> = (1..=100).map(|n| note(n, 7)).collect();
+        let samples: Vec<_> = (1..=100).map(|n| sample(n, 7)).collect();
         let mut reports = table(&[]);
-        reports.merge(report(2, &notes), false);
-        assert_eq!(reports.rows(&voters(2))[1].hashes, notes[92..]);
+        reports.merge(report(2, &samples), false);
+        assert_eq!(reports.rows(&voters(2))[1].hashes, samples[92..]);
         for node in 2..=u32::try_from(ROWS_KEPT).unwrap() {
-            reports.note_features(member(node), (FeatureLevel(0), FeatureLevel(1)));
+            reports.record_features(member(node), (FeatureLevel(0), FeatureLevel(1)));
         }
         reports.forget_foreign_nodes(&voters(3));
         assert_eq!(reports.rows.len(), ROWS_KEPT, "still within the limit");
-        reports.note_features(member(1000), (FeatureLevel(0), FeatureLevel(1)));
+        reports.record_features(member(1000), (FeatureLevel(0), FeatureLevel(1)));
         reports.forget_foreign_nodes(&voters(3));
         let kept: Vec<_> = reports.rows.keys().copied().collect();
         assert_eq!(kept, [member(1), member(2), member(3)]);
@@ -403,8 +403,8 @@ mod tests {
 
     #[test]
     fn report_contains_the_last_eight_hashes() {
-        let notes: Vec<_> = (1..=10).map(|n| note(n * 1024, u128::from(n))).collect();
-        let reported = table(&notes).own().rows.remove(0).hashes;
-        assert_eq!(reported, notes[2..]);
+        let samples: Vec<_> = (1..=10).map(|n| sample(n * 1024, u128::from(n))).collect();
+        let reported = table(&samples).own().rows.remove(0).hashes;
+        assert_eq!(reported, samples[2..]);
     }
 }

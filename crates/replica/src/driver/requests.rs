@@ -3,7 +3,7 @@
 use super::admin_queue::AdminQueue;
 use super::heartbeats::Heartbeats;
 use super::membership::MemberChanges;
-use super::proposals::Pending;
+use super::proposals::PendingProposal;
 use super::reads::Reads;
 use super::writes::Writes;
 use crate::Settings;
@@ -12,11 +12,11 @@ use crate::Settings;
 #[derive(Debug)]
 pub(super) struct Requests {
     /// Admin commands waiting for earlier ones to be applied.
-    pub(super) admin: AdminQueue<Pending>,
+    pub(super) admin: AdminQueue<PendingProposal>,
     /// Commands waiting for the next group.
-    pub(super) arrived: Vec<Pending>,
+    pub(super) arrived: Vec<PendingProposal>,
     /// Commands waiting for a controller or a feature level.
-    pub(super) held: Vec<Pending>,
+    pub(super) held: Vec<PendingProposal>,
     /// Commands that have been appended to the log.
     pub(super) writes: Writes,
     pub(super) reads: Reads,

@@ -281,7 +281,7 @@ mod tests {
     use dmq_raft::Term;
 
     use super::*;
-    use crate::answer::tests::Callers;
+    use crate::reply::tests::Callers;
 
     fn snapshots(kept_entries: u64) -> Snapshots {
         let settings = Settings {

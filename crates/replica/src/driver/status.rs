@@ -36,7 +36,7 @@ impl Driver {
             ready: is_in_service && self.image.readiness.is_ready(),
             readable: is_in_service && self.image.readiness.is_readable(),
             no_space: self.log.disk.is_full(),
-            stopping: self.ending.has_begun(),
+            stopping: self.shutdown.has_begun(),
             transferring: raft.transferring,
             peers: raft.peers,
             rows,
@@ -60,7 +60,7 @@ impl Driver {
             leader: self.core.leader_node(),
             membership_index: self.core.raft.configuration().0,
             incarnation: self.identity.incarnation,
-            stopping: self.ending.has_begun(),
+            stopping: self.shutdown.has_begun(),
         });
     }
 }

@@ -9,7 +9,7 @@ use crate::{Ack, AppliedEntry, CommittedWrite, Reply, RequestError};
 
 /// A write whose entry is in the log.
 #[derive(Debug)]
-pub(super) struct Waiting {
+pub(super) struct WaitingWrite {
     /// `None` for the controller's own commands.
     pub(super) reply: Option<Reply<CommittedWrite>>,
     pub(super) ack: Ack,
@@ -19,11 +19,11 @@ pub(super) struct Waiting {
 /// A write and its outcome. [`RequestError::LeaderChanged`] means that an entry of another term
 /// replaced it, so it will never be applied. [`RequestError::OutcomeUnknown`] means that it timed
 /// out or is covered by an installed snapshot.
-pub(super) type Decided = (Waiting, Result<CommittedWrite, RequestError>);
+pub(super) type DecidedWrite = (WaitingWrite, Result<CommittedWrite, RequestError>);
 
 #[derive(Debug, Default)]
 pub(super) struct Writes {
-    by_entry: BTreeMap<(LogIndex, Term), Waiting>,
+    by_entry: BTreeMap<(LogIndex, Term), WaitingWrite>,
     /// Set while writes from a term in which this member lost leadership are pending.
     orphans: Option<Orphans>,
 }
@@ -37,7 +37,7 @@ struct Orphans {
 }
 
 impl Writes {
-    pub(super) fn insert(&mut self, id: EntryId, waiting: Waiting) {
+    pub(super) fn insert(&mut self, id: EntryId, waiting: WaitingWrite) {
         self.by_entry.insert((id.index, id.term), waiting);
     }
 
@@ -63,7 +63,7 @@ impl Writes {
     /// later term was applied *below* its index, because terms in a log never decrease. A
     /// truncation alone proves nothing: another member may still have the entry and become leader
     /// (Raft dissertation, figure 3.7).
-    pub(super) fn decide(&mut self, entries: Vec<AppliedEntry>) -> Vec<Decided> {
+    pub(super) fn decide(&mut self, entries: Vec<AppliedEntry>) -> Vec<DecidedWrite> {
         let mut decided = Vec::new();
         let mut last_term = Term(0);
         for entry in entries {
@@ -77,7 +77,7 @@ impl Writes {
         decided
     }
 
-    fn decide_up_to(&mut self, mut entry: AppliedEntry, decided: &mut Vec<Decided>) {
+    fn decide_up_to(&mut self, mut entry: AppliedEntry, decided: &mut Vec<DecidedWrite>) {
         while let Some(first) = self.by_entry.first_entry() {
             let (index, term) = *first.key();
             if index > entry.id.index {
@@ -101,7 +101,7 @@ impl Writes {
     }
 
     /// Fails the orphaned writes once an entry of a later term has been applied.
-    fn drop_older_than(&mut self, term: Term, decided: &mut Vec<Decided>) {
+    fn drop_older_than(&mut self, term: Term, decided: &mut Vec<DecidedWrite>) {
         if self.orphans.is_none_or(|orphans| term <= orphans.newest) {
             return;
         }
@@ -111,7 +111,7 @@ impl Writes {
     }
 
     /// Handles an installed snapshot. The outcomes of the writes that it covers are unknown.
-    pub(super) fn forget_up_to(&mut self, last: EntryId) -> Vec<Decided> {
+    pub(super) fn forget_up_to(&mut self, last: EntryId) -> Vec<DecidedWrite> {
         let kept = self.by_entry.split_off(&(last.index.next(), Term(0)));
         let lost = std::mem::replace(&mut self.by_entry, kept);
         let mut decided: Vec<_> = lost.into_values().map(unknown).collect();
@@ -121,7 +121,12 @@ impl Writes {
 
     /// Times out orphaned writes after `limit` ticks. Writes from the term that this member
     /// currently leads are kept.
-    pub(super) fn give_up(&mut self, now: u64, limit: u64, leads_in: Option<Term>) -> Vec<Decided> {
+    pub(super) fn give_up(
+        &mut self,
+        now: u64,
+        limit: u64,
+        leads_in: Option<Term>,
+    ) -> Vec<DecidedWrite> {
         if self
             .orphans
             .is_none_or(|orphans| now < orphans.since + limit)
@@ -136,19 +141,19 @@ impl Writes {
     }
 
     /// Fails all writes with an unknown outcome.
-    pub(super) fn drain(&mut self) -> Vec<Decided> {
+    pub(super) fn drain(&mut self) -> Vec<DecidedWrite> {
         let all = std::mem::take(&mut self.by_entry);
         all.into_values().map(unknown).collect()
     }
 }
 
-fn unknown(waiting: Waiting) -> Decided {
+fn unknown(waiting: WaitingWrite) -> DecidedWrite {
     (waiting, Err(RequestError::OutcomeUnknown))
 }
 
 impl Driver {
-    pub(super) fn writes_decided(&mut self, decided: Vec<Decided>) {
-        for (Waiting { reply, ack, weight }, result) in decided {
+    pub(super) fn writes_decided(&mut self, decided: Vec<DecidedWrite>) {
+        for (WaitingWrite { reply, ack, weight }, result) in decided {
             self.requests.admin.finish(weight);
             let Some(reply) = reply else { continue };
             match result {
@@ -180,7 +185,7 @@ mod tests {
     use dmq_metadata::{FeatureLevel, Reply as Done};
 
     use super::*;
-    use crate::answer::tests::Callers;
+    use crate::reply::tests::Callers;
 
     fn at(term: u64, index: u64) -> EntryId {
         EntryId::new(Term(term), LogIndex(index))
@@ -190,7 +195,7 @@ mod tests {
     fn writes(callers: &Callers<CommittedWrite>, ids: &[(u64, u64)]) -> Writes {
         let mut writes = Writes::default();
         for (term, index) in ids {
-            let waiting = Waiting {
+            let waiting = WaitingWrite {
                 reply: Some(callers.reply(*index)),
                 ack: Ack::Applied,
                 weight: 0,
@@ -201,7 +206,7 @@ mod tests {
     }
 
     /// Returns each caller's outcome: `a` for applied, `r` for replaced or `u` for unknown.
-    fn outcomes(callers: &Callers<CommittedWrite>, decided: Vec<Decided>) -> Vec<(u64, char)> {
+    fn outcomes(callers: &Callers<CommittedWrite>, decided: Vec<DecidedWrite>) -> Vec<(u64, char)> {
         for (waiting, result) in decided {
             waiting.reply.unwrap().with(result).deliver();
         }

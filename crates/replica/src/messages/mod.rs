@@ -16,20 +16,20 @@ use dmq_metadata::{FeatureLevel, LogIndex};
 use dmq_raft::{Entry, EntryId, MemberId, Message};
 
 mod alarm;
-mod parts;
+mod components;
 mod projection;
-mod rival;
+mod split_brain;
 mod view;
 
 pub use alarm::*;
-pub use parts::*;
+pub use components::*;
 pub use projection::*;
-pub use rival::*;
+pub use split_brain::*;
 pub use view::*;
 
 use crate::{
     CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership, MembershipRequest,
-    Proposal, QuorumEvent, ReadRequest, Reply, Response, TransferRequest, Transferred,
+    Proposal, QuorumEvent, ReadRequest, Reply, Response, TransferOutcome, TransferRequest,
 };
 
 /// The SHA-256 of an initialize request. Each voter pins it, that is, stores it durably and rejects
@@ -66,7 +66,7 @@ pub enum DriverInput {
     /// `POST /quorum:initialize`. Responds once the voter set is durable as entry 1 of term 1.
     Initialize(InitializeRequest, Reply<()>),
     /// `POST /quorum/leader:transfer`.
-    Transfer(TransferRequest, Reply<Transferred>),
+    Transfer(TransferRequest, Reply<TransferOutcome>),
     /// A change of voters or observers. Responds once the final configuration is committed.
     ChangeMembership(MembershipRequest, Reply<Membership>),
     /// `POST /quorum/snapshots`. Responds with the last entry that the durable snapshot covers.
@@ -101,7 +101,7 @@ pub enum DriverInput {
     /// The applier's image, to be written as a snapshot.
     Held(HeldImage),
     /// The applier has installed a snapshot.
-    Installed(Installed),
+    Installed(InstalledImage),
     /// The applier accepts no further entries.
     ApplierStopped(ApplierStop),
     Projection(ProjectionReport),

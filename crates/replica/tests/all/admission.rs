@@ -3,7 +3,7 @@
 
 use dmq_replica::{Ack, CommittedWrite, DriverInput, Proposal, RequestError, Settings};
 
-use crate::shell::{self, PendingResponse, Shell, envelope};
+use crate::runtime::{self, PendingResponse, Runtime, envelope};
 
 const ENTRY_BYTES: usize = 200;
 
@@ -19,7 +19,7 @@ fn few_bytes(settings: &mut Settings) {
 /// Builds a broker registration with a host name of roughly `host` bytes.
 fn register(broker: u32, host: usize) -> Proposal {
     let host = vec!["a".repeat(host.min(60)); host.div_ceil(60)].join(".");
-    let envelope = envelope(shell::register(broker, &host));
+    let envelope = envelope(runtime::register(broker, &host));
     let ack = Ack::Applied;
     Proposal {
         envelope,
@@ -30,13 +30,13 @@ fn register(broker: u32, host: usize) -> Proposal {
 
 #[test]
 fn oversized_command_is_rejected_without_affecting_its_batch() {
-    let mut shell = Shell::initialized(3, small_entries);
+    let mut runtime = Runtime::initialized(3, small_entries);
     let hosts = [(1, 5), (2, 240), (3, 5)];
     let write = |(broker, host)| {
         let proposal = register(broker, host);
         move |reply| DriverInput::Propose(proposal, reply)
     };
-    let writes = shell.submit_together(0, hosts.map(write));
+    let writes = runtime.submit_together(0, hosts.map(write));
     assert!(writes[0].is_done() && writes[2].is_done(), "{writes:?}");
     let RequestError::TooLarge {
         size_bytes,
@@ -46,19 +46,19 @@ fn oversized_command_is_rejected_without_affecting_its_batch() {
         panic!("{writes:?}")
     };
     assert!(*size_bytes > ENTRY_BYTES && *limit_bytes == ENTRY_BYTES);
-    let late = shell.write(0, 4, Ack::Applied);
+    let late = runtime.write(0, 4, Ack::Applied);
     assert!(late.is_done());
 }
 
 #[test]
 fn writes_are_rejected_while_too_much_data_is_uncommitted() {
-    let mut shell = Shell::initialized(3, few_bytes);
-    shell.nodes[1].log_held = true;
-    shell.nodes[2].log_held = true;
+    let mut runtime = Runtime::initialized(3, few_bytes);
+    runtime.nodes[1].log_held = true;
+    runtime.nodes[2].log_held = true;
     let mut accepted = Vec::new();
     let rejected = loop {
         let broker = u32::try_from(accepted.len()).unwrap() + 10;
-        let pending = shell.write(0, broker, Ack::Applied);
+        let pending = runtime.write(0, broker, Ack::Applied);
         if pending.has_response() {
             break pending;
         }
@@ -68,36 +68,39 @@ fn writes_are_rejected_while_too_much_data_is_uncommitted() {
     let error = rejected.error();
     assert_eq!(*error, RequestError::Overloaded);
     assert!(error.retriable() && !accepted.is_empty());
-    shell.nodes[1].log_held = false;
-    shell.nodes[2].log_held = false;
-    shell.settle();
+    runtime.nodes[1].log_held = false;
+    runtime.nodes[2].log_held = false;
+    runtime.settle();
     for pending in accepted {
         assert!(pending.is_done());
     }
-    let late = shell.write(0, 5, Ack::Applied);
+    let late = runtime.write(0, 5, Ack::Applied);
     assert!(late.is_done());
 }
 
-fn propose(shell: &mut Shell, broker: u32, weight: usize) -> PendingResponse<CommittedWrite> {
+fn propose(runtime: &mut Runtime, broker: u32, weight: usize) -> PendingResponse<CommittedWrite> {
     let proposal = Proposal {
         weight,
         ..register(broker, 5)
     };
-    shell.submit(0, |reply| DriverInput::Propose(proposal, reply))
+    runtime.submit(0, |reply| DriverInput::Propose(proposal, reply))
 }
 
 #[test]
 fn brokers_command_overtakes_the_admin_commands_that_wait_for_the_applier() {
-    let mut shell = Shell::initialized(1, |settings| settings.admin_weight_max = 10);
-    shell.nodes[0].applier_held = true;
-    let before = shell.status(0).last.index.0;
+    let mut runtime = Runtime::initialized(1, |settings| settings.admin_weight_max = 10);
+    runtime.nodes[0].applier_held = true;
+    let before = runtime.status(0).last.index.0;
     let admin: Vec<_> = [5, 5, 1_999, 1]
-        .map(|weight| propose(&mut shell, 1, weight))
+        .map(|weight| propose(&mut runtime, 1, weight))
         .into();
-    assert_eq!(*propose(&mut shell, 1, 1).error(), RequestError::Overloaded);
-    let urgent = propose(&mut shell, 2, 0);
-    shell.nodes[0].applier_held = false;
-    shell.settle();
+    assert_eq!(
+        *propose(&mut runtime, 1, 1).error(),
+        RequestError::Overloaded
+    );
+    let urgent = propose(&mut runtime, 2, 0);
+    runtime.nodes[0].applier_held = false;
+    runtime.settle();
     let position = |write: &PendingResponse<CommittedWrite>| write.done().id.index.0 - before;
     assert_eq!(position(&urgent), 3);
     assert_eq!(admin.iter().map(position).collect::<Vec<_>>(), [1, 2, 4, 5]);
@@ -105,10 +108,10 @@ fn brokers_command_overtakes_the_admin_commands_that_wait_for_the_applier() {
 
 #[test]
 fn waiting_admin_commands_are_redirected_when_leadership_is_lost() {
-    let mut shell = Shell::initialized(3, |settings| settings.admin_weight_max = 1);
-    shell.isolate(0);
-    let (appended, waiting) = (propose(&mut shell, 1, 1), propose(&mut shell, 2, 1));
-    shell.wait_for_response(&waiting);
+    let mut runtime = Runtime::initialized(3, |settings| settings.admin_weight_max = 1);
+    runtime.isolate(0);
+    let (appended, waiting) = (propose(&mut runtime, 1, 1), propose(&mut runtime, 2, 1));
+    runtime.wait_for_response(&waiting);
     assert!(matches!(
         waiting.error(),
         RequestError::NotController { .. }
@@ -118,12 +121,12 @@ fn waiting_admin_commands_are_redirected_when_leadership_is_lost() {
 
 #[test]
 fn admin_command_that_waits_too_long_is_rejected() {
-    let mut shell = Shell::initialized(1, |settings| settings.admin_weight_max = 1);
-    shell.nodes[0].applier_held = true;
-    let (appended, waiting) = (propose(&mut shell, 1, 1), propose(&mut shell, 2, 1));
-    shell.wait_for_response(&waiting);
+    let mut runtime = Runtime::initialized(1, |settings| settings.admin_weight_max = 1);
+    runtime.nodes[0].applier_held = true;
+    let (appended, waiting) = (propose(&mut runtime, 1, 1), propose(&mut runtime, 2, 1));
+    runtime.wait_for_response(&waiting);
     assert_eq!(*waiting.error(), RequestError::Overloaded);
-    shell.nodes[0].applier_held = false;
-    shell.settle();
-    assert!(appended.is_done() && propose(&mut shell, 3, 1).is_done());
+    runtime.nodes[0].applier_held = false;
+    runtime.settle();
+    assert!(appended.is_done() && propose(&mut runtime, 3, 1).is_done());
 }

@@ -12,19 +12,19 @@ use dmq_raft::{Entry, EntryKind, HardState, IoSeq, Persist};
 use dmq_replica::{Ack, Backup, DriverInput, INDEX_GAP, RecoveryError, TERM_GAP, View};
 
 use crate::recovery::{root, start};
-use crate::shell::Shell;
+use crate::runtime::Runtime;
 
 const FILE: &str = "/quorum.backup";
 
 /// Backs up a quorum with two brokers. Returns the file and the controller's view.
 pub(crate) fn take_backup() -> (Vec<u8>, View) {
-    let mut shell = Shell::initialized(3, |_| ());
-    shell.write(0, 1, Ack::Applied);
-    shell.write(0, 2, Ack::Applied);
-    let pending = shell.submit(0, DriverInput::TakeSnapshot);
-    shell.wait_for_response(&pending);
-    let view = shell.nodes[0].member.as_ref().unwrap().view.clone();
-    (newest(&shell.nodes[0].disk), view)
+    let mut runtime = Runtime::initialized(3, |_| ());
+    runtime.write(0, 1, Ack::Applied);
+    runtime.write(0, 2, Ack::Applied);
+    let pending = runtime.submit(0, DriverInput::TakeSnapshot);
+    runtime.wait_for_response(&pending);
+    let view = runtime.nodes[0].member.as_ref().unwrap().view.clone();
+    (newest(&runtime.nodes[0].disk), view)
 }
 
 fn newest(disk: &SimDisk) -> Vec<u8> {
@@ -130,8 +130,8 @@ fn backup_from_a_newer_version_gets_a_specific_error() {
     assert!(text.contains("format version 9"), "{text}");
 
     // A snapshot with a future feature level.
-    let shell = Shell::new(1, |_| ());
-    let disk = shell.nodes[0].disk.fork();
+    let runtime = Runtime::new(1, |_| ());
+    let disk = runtime.nodes[0].disk.fork();
     let dir = DataDir::open(&disk, root()).unwrap();
     let store = SnapshotStore::open(&dir).unwrap();
     let meta = SnapshotMeta {

@@ -4,7 +4,7 @@ use dmq_metadata::Image;
 use dmq_raft::{LogIndex, NodeId, Role};
 use dmq_replica::{Ack, DriverInput, HeartbeatOutcome, Reply, Settings, TransferRequest};
 
-use crate::shell::{PendingResponse, Shell, heartbeat};
+use crate::runtime::{PendingResponse, Runtime, heartbeat};
 
 const BROKERS: u32 = 20;
 /// The session timeout, in ticks.
@@ -18,90 +18,92 @@ fn beat(broker: u32) -> impl FnOnce(Reply<HeartbeatOutcome>) -> DriverInput {
     move |reply| DriverInput::Heartbeat(heartbeat(broker), reply)
 }
 
-fn all_beat(shell: &mut Shell, node: usize) -> Vec<PendingResponse<HeartbeatOutcome>> {
-    shell.submit_together(node, (0..BROKERS).map(beat))
+fn all_beat(runtime: &mut Runtime, node: usize) -> Vec<PendingResponse<HeartbeatOutcome>> {
+    runtime.submit_together(node, (0..BROKERS).map(beat))
 }
 
-fn image(shell: &Shell, node: usize) -> &Image {
-    &shell.nodes[node].member.as_ref().unwrap().view.image
+fn image(runtime: &Runtime, node: usize) -> &Image {
+    &runtime.nodes[node].member.as_ref().unwrap().view.image
 }
 
-fn fenced(shell: &Shell) -> usize {
-    image(shell, 0).counts().fenced_brokers
+fn fenced(runtime: &Runtime) -> usize {
+    image(runtime, 0).counts().fenced_brokers
 }
 
 /// Starts a quorum with every broker registered and unfenced.
-fn with_brokers(nodes: u32) -> Shell {
-    let mut shell = Shell::initialized(nodes, short_sessions);
+fn with_brokers(nodes: u32) -> Runtime {
+    let mut runtime = Runtime::initialized(nodes, short_sessions);
     for broker in 0..BROKERS {
-        shell.write(0, broker, Ack::Applied);
+        runtime.write(0, broker, Ack::Applied);
     }
-    all_beat(&mut shell, 0);
-    assert_eq!(fenced(&shell), 0);
-    shell
+    all_beat(&mut runtime, 0);
+    assert_eq!(fenced(&runtime), 0);
+    runtime
 }
 
-fn last(shell: &Shell) -> LogIndex {
-    shell.status(0).last.index
+fn last(runtime: &Runtime) -> LogIndex {
+    runtime.status(0).last.index
 }
 
 #[test]
 fn mass_fencing_and_unfencing_take_one_entry_each() {
-    let mut shell = with_brokers(3);
-    let before = last(&shell);
+    let mut runtime = with_brokers(3);
+    let before = last(&runtime);
     // Stagger the brokers' last heartbeats.
     for broker in 0..BROKERS {
-        shell.submit(0, beat(broker));
-        shell.tick();
+        runtime.submit(0, beat(broker));
+        runtime.tick();
     }
-    shell.until("all are fenced", |shell| fenced(shell) == BROKERS as usize);
-    assert_eq!(last(&shell).0, before.0 + 1);
-    all_beat(&mut shell, 0);
-    assert_eq!((fenced(&shell), last(&shell).0), (0, before.0 + 2));
+    runtime.until("all are fenced", |runtime| {
+        fenced(runtime) == BROKERS as usize
+    });
+    assert_eq!(last(&runtime).0, before.0 + 1);
+    all_beat(&mut runtime, 0);
+    assert_eq!((fenced(&runtime), last(&runtime).0), (0, before.0 + 2));
 }
 
 #[test]
 fn unfence_commands_wait_while_an_earlier_one_is_in_flight() {
-    let mut shell = Shell::initialized(1, short_sessions);
+    let mut runtime = Runtime::initialized(1, short_sessions);
     for broker in 0..BROKERS {
-        shell.write(0, broker, Ack::Applied);
+        runtime.write(0, broker, Ack::Applied);
     }
-    shell.nodes[0].applier_held = true;
-    let before = last(&shell);
-    shell.submit(0, beat(0));
+    runtime.nodes[0].applier_held = true;
+    let before = last(&runtime);
+    runtime.submit(0, beat(0));
     assert_eq!(
-        last(&shell).0,
+        last(&runtime).0,
         before.0 + 1,
         "only the first unfence is appended"
     );
-    all_beat(&mut shell, 0);
-    all_beat(&mut shell, 0);
-    assert_eq!(last(&shell).0, before.0 + 1);
-    shell.nodes[0].applier_held = false;
-    shell.settle();
-    assert_eq!((fenced(&shell), last(&shell).0), (0, before.0 + 2));
+    all_beat(&mut runtime, 0);
+    all_beat(&mut runtime, 0);
+    assert_eq!(last(&runtime).0, before.0 + 1);
+    runtime.nodes[0].applier_held = false;
+    runtime.settle();
+    assert_eq!((fenced(&runtime), last(&runtime).0), (0, before.0 + 2));
 }
 
 #[test]
 fn lagging_controller_serves_heartbeats_and_expires_no_sessions() {
-    let mut shell = with_brokers(3);
-    shell.nodes[0].applier_held = true;
-    shell.write(0, BROKERS, Ack::Applied);
-    let before = last(&shell);
+    let mut runtime = with_brokers(3);
+    runtime.nodes[0].applier_held = true;
+    runtime.write(0, BROKERS, Ack::Applied);
+    let before = last(&runtime);
     for _ in 0..3 * SESSION {
-        shell.tick();
+        runtime.tick();
     }
-    for pending in all_beat(&mut shell, 0) {
+    for pending in all_beat(&mut runtime, 0) {
         assert!(pending.is_done());
     }
-    assert_eq!((shell.leader(), last(&shell)), (Some(0), before));
-    shell.nodes[0].applier_held = false;
-    shell.settle();
+    assert_eq!((runtime.leader(), last(&runtime)), (Some(0), before));
+    runtime.nodes[0].applier_held = false;
+    runtime.settle();
     for _ in 0..SESSION / 2 {
-        shell.tick();
+        runtime.tick();
     }
     assert_eq!(
-        fenced(&shell),
+        fenced(&runtime),
         1,
         "only the new broker, which sent no heartbeat"
     );
@@ -110,19 +112,19 @@ fn lagging_controller_serves_heartbeats_and_expires_no_sessions() {
 /// Pauses the appliers of the members in `behind`, kills the controller after an extra `after`
 /// ticks, and returns its successor.
 fn successor(after: u32, behind: &[usize]) -> usize {
-    let mut shell = Shell::initialized(3, |_| ());
+    let mut runtime = Runtime::initialized(3, |_| ());
     for node in behind {
-        shell.nodes[*node].applier_held = true;
+        runtime.nodes[*node].applier_held = true;
     }
-    shell.write(0, 1, Ack::Applied);
+    runtime.write(0, 1, Ack::Applied);
     for _ in 0..100 + after {
-        shell.tick();
+        runtime.tick();
     }
-    shell.kill(0);
-    shell.until("another controller", |shell| {
-        (1..3).any(|node| shell.status(node).role == Role::Leader)
+    runtime.kill(0);
+    runtime.until("another controller", |runtime| {
+        (1..3).any(|node| runtime.status(node).role == Role::Leader)
     });
-    shell.leader().unwrap()
+    runtime.leader().unwrap()
 }
 
 #[test]
@@ -137,25 +139,27 @@ fn lagging_member_is_only_elected_as_a_last_resort() {
 #[test]
 fn transfer_prefers_a_member_that_is_caught_up() {
     for (behind, fit) in [(1, NodeId(3)), (2, NodeId(2))] {
-        let mut shell = Shell::initialized(3, |_| ());
-        shell.nodes[behind].applier_held = true;
-        shell.write(0, 1, Ack::Applied);
+        let mut runtime = Runtime::initialized(3, |_| ());
+        runtime.nodes[behind].applier_held = true;
+        runtime.write(0, 1, Ack::Applied);
         for _ in 0..100 {
-            shell.tick();
+            runtime.tick();
         }
-        let pending = shell.transfer(0, TransferRequest::default());
-        shell.wait_for_response(&pending);
+        let pending = runtime.transfer(0, TransferRequest::default());
+        runtime.wait_for_response(&pending);
         assert_eq!(pending.done().to, fit);
     }
 }
 
 #[test]
 fn sessions_do_not_expire_while_heartbeats_are_delayed_in_the_runtime() {
-    let mut shell = with_brokers(1);
-    shell.send_input(0, DriverInput::HeartbeatsDelayed(true));
-    (0..2 * SESSION).for_each(|_| shell.tick());
-    shell.send_input(0, DriverInput::HeartbeatsDelayed(false));
-    shell.tick();
-    assert_eq!(fenced(&shell), 0);
-    shell.until("all are fenced", |shell| fenced(shell) == BROKERS as usize);
+    let mut runtime = with_brokers(1);
+    runtime.send_input(0, DriverInput::HeartbeatsDelayed(true));
+    (0..2 * SESSION).for_each(|_| runtime.tick());
+    runtime.send_input(0, DriverInput::HeartbeatsDelayed(false));
+    runtime.tick();
+    assert_eq!(fenced(&runtime), 0);
+    runtime.until("all are fenced", |runtime| {
+        fenced(runtime) == BROKERS as usize
+    });
 }

@@ -9,10 +9,11 @@ use dmq_log::{
 use dmq_metadata::{BrokerId, StateHash};
 use dmq_raft::{EntryId, HardState, IoSeq, LogIndex, Persist, Role, Term};
 use dmq_replica::{
-    Ack, INDEX_GAP, Member, Recovered, Recovery, RecoveryError, Settings, Survey, TERM_GAP, View,
+    Ack, INDEX_GAP, Member, Recovery, RecoveryError, RecoveryOutcome, Settings, Survey, TERM_GAP,
+    View,
 };
 
-use crate::shell::Shell;
+use crate::runtime::Runtime;
 
 const ROOT: &str = "/node";
 const STAGING: &str = "/node.recovering";
@@ -24,17 +25,17 @@ pub(crate) fn root() -> &'static Path {
 
 /// Returns the disk of a controller that was partitioned and then killed. Brokers 1 and 2 are
 /// committed, and broker 3 is not.
-fn survivor() -> (Shell, SimDisk) {
-    let mut shell = Shell::initialized(3, |_| ());
-    shell.write(0, 1, Ack::Applied);
-    shell.write(0, 2, Ack::Applied);
-    shell.isolate(0);
-    shell.write(0, 3, Ack::Applied);
+fn survivor() -> (Runtime, SimDisk) {
+    let mut runtime = Runtime::initialized(3, |_| ());
+    runtime.write(0, 1, Ack::Applied);
+    runtime.write(0, 2, Ack::Applied);
+    runtime.isolate(0);
+    runtime.write(0, 3, Ack::Applied);
     for node in 0..3 {
-        shell.kill(node);
+        runtime.kill(node);
     }
-    let disk = shell.nodes[0].disk.fork();
-    (shell, disk)
+    let disk = runtime.nodes[0].disk.fork();
+    (runtime, disk)
 }
 
 fn find(disk: &SimDisk) -> Result<Recovery<SimDisk>, RecoveryError> {
@@ -48,7 +49,7 @@ fn survey(disk: &SimDisk) -> Survey {
     }
 }
 
-fn recover(disk: &SimDisk) -> Result<Recovered, RecoveryError> {
+fn recover(disk: &SimDisk) -> Result<RecoveryOutcome, RecoveryError> {
     find(disk)?.finish()
 }
 
@@ -68,7 +69,7 @@ fn brokers(view: &View) -> Vec<u32> {
 
 #[test]
 fn recovery_starts_a_new_history_from_the_whole_log() {
-    let (shell, disk) = survivor();
+    let (runtime, disk) = survivor();
     let before = survey(&disk);
     assert_eq!(before.configuration.1.voters.len(), 3);
     let recovered = recover(&disk).unwrap();
@@ -81,7 +82,7 @@ fn recovery_starts_a_new_history_from_the_whole_log() {
     );
     assert_eq!(view.image.rehash(), view.image.state_hash());
 
-    let old = &shell.nodes[0].identity;
+    let old = &runtime.nodes[0].identity;
     assert_eq!(identity.cluster_id, old.cluster_id);
     assert_eq!(identity.node, old.node);
     assert_ne!(identity.directory, old.directory);
@@ -99,32 +100,34 @@ fn recovery_starts_a_new_history_from_the_whole_log() {
 
 #[test]
 fn recovered_node_leads_alone_and_epochs_keep_increasing() {
-    let (mut shell, disk) = survivor();
+    let (mut runtime, disk) = survivor();
     let recovered = recover(&disk).unwrap();
-    let epoch = |shell: &Shell, broker| {
-        let member = shell.nodes[0].member.as_ref().unwrap();
+    let epoch = |runtime: &Runtime, broker| {
+        let member = runtime.nodes[0].member.as_ref().unwrap();
         let found = member.view.image.broker(BrokerId(broker)).cloned();
         found.unwrap().epoch
     };
-    shell.nodes.truncate(1);
-    shell.cut.clear();
-    shell.nodes[0].disk = disk;
-    shell.nodes[0].identity = recovered.identity;
-    shell.start(0);
-    let old = epoch(&shell, 3);
-    shell.until("node 0 leads", |shell| shell.status(0).role == Role::Leader);
-    assert_eq!(epoch(&shell, 3), old);
-    shell.write(0, 9, Ack::Applied);
-    let new = epoch(&shell, 9);
+    runtime.nodes.truncate(1);
+    runtime.cut.clear();
+    runtime.nodes[0].disk = disk;
+    runtime.nodes[0].identity = recovered.identity;
+    runtime.start(0);
+    let old = epoch(&runtime, 3);
+    runtime.until("node 0 leads", |runtime| {
+        runtime.status(0).role == Role::Leader
+    });
+    assert_eq!(epoch(&runtime, 3), old);
+    runtime.write(0, 9, Ack::Applied);
+    let new = epoch(&runtime, 9);
     assert!(new.0 > old.0 + INDEX_GAP, "{new:?} after {old:?}");
     // The epochs survive a restart.
-    shell.kill(0);
-    shell.nodes[0].disk.crash(Survivors::None);
-    shell.start(0);
-    shell.until("node 0 leads again", |shell| {
-        shell.status(0).role == Role::Leader
+    runtime.kill(0);
+    runtime.nodes[0].disk.crash(Survivors::None);
+    runtime.start(0);
+    runtime.until("node 0 leads again", |runtime| {
+        runtime.status(0).role == Role::Leader
     });
-    assert_eq!((epoch(&shell, 3), epoch(&shell, 9)), (old, new));
+    assert_eq!((epoch(&runtime, 3), epoch(&runtime, 9)), (old, new));
 }
 
 #[test]
@@ -178,11 +181,11 @@ fn recovery_uses_a_snapshot_whose_install_was_interrupted() {
 
 #[test]
 fn separately_recovered_nodes_get_distinct_incarnations() {
-    let (shell, first) = survivor();
-    let second = shell.nodes[1].disk.fork();
+    let (runtime, first) = survivor();
+    let second = runtime.nodes[1].disk.fork();
     let first = recover(&first).unwrap().identity.incarnation;
     let second = recover(&second).unwrap().identity.incarnation;
-    let third = shell.nodes[2].identity.incarnation;
+    let third = runtime.nodes[2].identity.incarnation;
     assert_eq!(first.number, second.number);
     assert_ne!(first, second);
     assert!(first > third && second > third);
@@ -190,8 +193,8 @@ fn separately_recovered_nodes_get_distinct_incarnations() {
 
 #[test]
 fn recovery_rejects_a_node_that_was_never_a_member() {
-    let shell = Shell::new(1, |_| ());
-    let disk = shell.nodes[0].disk.fork();
+    let runtime = Runtime::new(1, |_| ());
+    let disk = runtime.nodes[0].disk.fork();
     let rejected = find(&disk).err().unwrap();
     assert!(
         matches!(rejected, RecoveryError::NoState { .. }),
@@ -204,9 +207,9 @@ fn recovery_rejects_a_node_that_was_never_a_member() {
 
 #[test]
 fn recovery_rejects_a_running_node() {
-    let (mut shell, _) = survivor();
-    shell.start(0);
-    let rejected = find(&shell.nodes[0].disk).err().unwrap();
+    let (mut runtime, _) = survivor();
+    runtime.start(0);
+    let rejected = find(&runtime.nodes[0].disk).err().unwrap();
     let locked = RecoveryError::Directory(DataDirError::Locked {
         path: root().into(),
     });
@@ -261,14 +264,14 @@ fn append_one(disk: &SimDisk) {
 }
 
 /// The state expected after an interrupted recovery, and after the next run.
-struct Expected {
+struct ExpectedState {
     old: Identity,
     last: EntryId,
     hash: StateHash,
 }
 
 /// Checks that the old directory is intact at the given path.
-fn check_old_intact(disk: &SimDisk, at: &Path, expected: &Expected) {
+fn check_old_intact(disk: &SimDisk, at: &Path, expected: &ExpectedState) {
     let disk = disk.fork();
     let moved = PathBuf::from("/elsewhere");
     disk.rename(at, &moved).unwrap();
@@ -278,7 +281,7 @@ fn check_old_intact(disk: &SimDisk, at: &Path, expected: &Expected) {
     assert_eq!(log.last(), expected.last);
 }
 
-fn check_killed(disk: &SimDisk, expected: &Expected, what: &str) {
+fn check_killed(disk: &SimDisk, expected: &ExpectedState, what: &str) {
     let exists = |path: &str| disk.list(Path::new(path)).is_ok();
     match DataDir::open(disk, root()) {
         Ok(dir) if dir.identity() == &expected.old => {
@@ -314,7 +317,7 @@ fn check_killed(disk: &SimDisk, expected: &Expected, what: &str) {
     }
 }
 
-fn check_ended(disk: &SimDisk, expected: &Expected, what: &str) {
+fn check_ended(disk: &SimDisk, expected: &ExpectedState, what: &str) {
     let (identity, view) = start(disk);
     assert_eq!(identity.incarnation.number, 2, "{what}");
     assert_eq!(view.image.state_hash(), expected.hash, "{what}");
@@ -335,7 +338,7 @@ fn recovery_can_be_rerun_after_a_crash_at_any_step() {
     let recovered = recover(&uninterrupted).unwrap();
     let changes = uninterrupted.stats().changes - changes_before;
     let (_, view) = start(&uninterrupted);
-    let expected = Expected {
+    let expected = ExpectedState {
         old: before.identity,
         last: recovered.origin.last,
         hash: view.image.state_hash(),

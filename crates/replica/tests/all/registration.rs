@@ -11,8 +11,8 @@ use dmq_replica::{Ack, Backup, CommittedWrite, DriverInput, Heartbeat, Proposal,
 
 use crate::heartbeats::{SESSION, elect_another, row, send, want_fence, want_shut_down};
 use crate::restore_all::{initialize, restored};
+use crate::runtime::{self, PendingResponse, Runtime, envelope, heartbeat};
 use crate::service::two_of_three;
-use crate::shell::{self, PendingResponse, Shell, envelope, heartbeat};
 
 const BROKER: u32 = 1;
 
@@ -21,7 +21,7 @@ fn incarnation(run: u32) -> BrokerIncarnation {
 }
 
 fn registration(run: u32, previous_epoch: Option<BrokerEpoch>) -> Proposal {
-    let Command::RegisterBroker(plain) = shell::register(BROKER, "localhost") else {
+    let Command::RegisterBroker(plain) = runtime::register(BROKER, "localhost") else {
         unreachable!()
     };
     Proposal {
@@ -49,13 +49,13 @@ fn is_accepted(pending: &PendingResponse<CommittedWrite>) -> bool {
 }
 
 #[track_caller]
-fn registers(shell: &mut Shell, node: usize, run: u32) -> bool {
-    is_accepted(&shell.submit(node, input(registration(run, None))))
+fn registers(runtime: &mut Runtime, node: usize, run: u32) -> bool {
+    is_accepted(&runtime.submit(node, input(registration(run, None))))
 }
 
-fn beat(shell: &mut Shell, node: usize, heartbeat: Heartbeat) {
-    let pending = send(shell, node, heartbeat);
-    shell.wait_for_response(&pending);
+fn beat(runtime: &mut Runtime, node: usize, heartbeat: Heartbeat) {
+    let pending = send(runtime, node, heartbeat);
+    runtime.wait_for_response(&pending);
     pending.done();
 }
 
@@ -66,77 +66,79 @@ fn lagging() -> Heartbeat {
     }
 }
 
-fn quorum(nodes: u32) -> Shell {
-    Shell::initialized(nodes, |settings| settings.session_ticks = SESSION)
+fn quorum(nodes: u32) -> Runtime {
+    Runtime::initialized(nodes, |settings| settings.session_ticks = SESSION)
 }
 
 /// Registers run 1, which serves and then asks to be fenced, and replaces it with run 2, which
 /// sends no heartbeat yet.
-fn replace_first_run(shell: &mut Shell, node: usize) {
-    assert!(registers(shell, node, 1));
-    beat(shell, node, heartbeat(BROKER));
-    beat(shell, node, want_fence(BROKER));
-    assert!(registers(shell, node, 2));
+fn replace_first_run(runtime: &mut Runtime, node: usize) {
+    assert!(registers(runtime, node, 1));
+    beat(runtime, node, heartbeat(BROKER));
+    beat(runtime, node, want_fence(BROKER));
+    assert!(registers(runtime, node, 2));
 }
 
-fn replaced(nodes: u32) -> Shell {
-    let mut shell = quorum(nodes);
-    replace_first_run(&mut shell, 0);
-    shell
+fn replaced(nodes: u32) -> Runtime {
+    let mut runtime = quorum(nodes);
+    replace_first_run(&mut runtime, 0);
+    runtime
 }
 
-fn wait(shell: &mut Shell, ticks: u64) {
+fn wait(runtime: &mut Runtime, ticks: u64) {
     for _ in 0..ticks {
-        shell.tick();
+        runtime.tick();
     }
 }
 
 #[test]
 fn registration_is_rejected_while_a_fenced_instance_sends_heartbeats() {
     for starting in [want_fence(BROKER), lagging()] {
-        let mut shell = replaced(3);
+        let mut runtime = replaced(3);
         for _ in 0..3 {
-            beat(&mut shell, 0, starting);
-            wait(&mut shell, SESSION - 10);
-            assert!(!registers(&mut shell, 0, 1), "the replaced run");
-            assert!(!registers(&mut shell, 0, 3), "a new run");
-            assert!(registers(&mut shell, 0, 2), "the same run");
+            beat(&mut runtime, 0, starting);
+            wait(&mut runtime, SESSION - 10);
+            assert!(!registers(&mut runtime, 0, 1), "the replaced run");
+            assert!(!registers(&mut runtime, 0, 3), "a new run");
+            assert!(registers(&mut runtime, 0, 2), "the same run");
         }
-        wait(&mut shell, 10);
-        assert!(registers(&mut shell, 0, 1), "the session has timed out");
+        wait(&mut runtime, 10);
+        assert!(registers(&mut runtime, 0, 1), "the session has timed out");
     }
 }
 
 #[test]
 fn replaced_broker_instance_is_rejected_but_a_new_one_is_accepted() {
     for heartbeats in [vec![], vec![heartbeat(BROKER), want_fence(BROKER)]] {
-        let mut shell = replaced(3);
+        let mut runtime = replaced(3);
         for heartbeat in heartbeats {
-            beat(&mut shell, 0, heartbeat);
+            beat(&mut runtime, 0, heartbeat);
         }
-        assert!(!registers(&mut shell, 0, 1));
-        assert!(registers(&mut shell, 0, 3));
+        assert!(!registers(&mut runtime, 0, 1));
+        assert!(registers(&mut runtime, 0, 3));
     }
 }
 
 #[test]
 fn replaced_broker_instance_is_rejected_right_after_a_failover() {
-    let mut shell = replaced(3);
-    shell.kill(0);
-    let new = elect_another(&mut shell);
-    assert!(!registers(&mut shell, new, 1));
-    wait(&mut shell, SESSION);
-    assert!(registers(&mut shell, new, 1));
+    let mut runtime = replaced(3);
+    runtime.kill(0);
+    let new = elect_another(&mut runtime);
+    assert!(!registers(&mut runtime, new, 1));
+    wait(&mut runtime, SESSION);
+    assert!(registers(&mut runtime, new, 1));
 }
 
 #[test]
 fn replaced_broker_instance_is_rejected_right_after_a_controller_restart() {
-    let mut shell = replaced(1);
-    shell.kill(0);
-    shell.start(0);
-    shell.until("a controller", |shell| shell.status(0).role == Role::Leader);
-    assert!(!registers(&mut shell, 0, 1));
-    assert!(registers(&mut shell, 0, 3));
+    let mut runtime = replaced(1);
+    runtime.kill(0);
+    runtime.start(0);
+    runtime.until("a controller", |runtime| {
+        runtime.status(0).role == Role::Leader
+    });
+    assert!(!registers(&mut runtime, 0, 1));
+    assert!(registers(&mut runtime, 0, 3));
 }
 
 #[test]
@@ -162,95 +164,95 @@ fn imported_broker_is_replaced_once_although_its_epoch_is_above_the_index() {
     builder.add_broker(first, session).unwrap();
     let ((image, term), mut file) = (builder.finish().unwrap(), Vec::new());
     Backup::write_imported(&image, term, &mut file).unwrap();
-    let mut shell = restored(&file);
-    initialize(&mut shell);
-    let is_leader = |node: &usize| shell.status(*node).role == Role::Leader;
+    let mut runtime = restored(&file);
+    initialize(&mut runtime);
+    let is_leader = |node: &usize| runtime.status(*node).role == Role::Leader;
     let leader = (0..3).find(is_leader).unwrap();
-    assert!(registers(&mut shell, leader, 2));
-    assert_eq!(row(&shell, leader, BROKER).epoch.0, session.epoch.0 + 1);
-    assert!(!registers(&mut shell, leader, 1));
+    assert!(registers(&mut runtime, leader, 2));
+    assert_eq!(row(&runtime, leader, BROKER).epoch.0, session.epoch.0 + 1);
+    assert!(!registers(&mut runtime, leader, 1));
 }
 
 #[test]
 fn racing_registrations_have_one_winner() {
     // The loser is the current run, which the winner replaces first, or another new run.
     for loser in [2, 4] {
-        let mut shell = replaced(3);
+        let mut runtime = replaced(3);
         let racing = [3, loser].map(|run| input(registration(run, None)));
-        let pending = shell.submit_together(0, racing);
+        let pending = runtime.submit_together(0, racing);
         assert!(is_accepted(&pending[0]) && !is_accepted(&pending[1]));
-        assert_eq!(row(&shell, 0, BROKER).incarnation, Some(incarnation(3)));
+        assert_eq!(row(&runtime, 0, BROKER).incarnation, Some(incarnation(3)));
     }
 }
 
 #[test]
 fn restarted_broker_registers_as_soon_as_its_old_session_ends() {
-    let endings: [fn(&mut Shell); 4] = [
-        |shell| beat(shell, 0, want_shut_down(BROKER)),
-        |shell| beat(shell, 0, want_fence(BROKER)),
-        |shell| (0..3).for_each(|_| beat(shell, 0, want_fence(BROKER))),
-        |shell| shell.until("the timeout", |shell| row(shell, 0, BROKER).fenced),
+    let endings: [fn(&mut Runtime); 4] = [
+        |runtime| beat(runtime, 0, want_shut_down(BROKER)),
+        |runtime| beat(runtime, 0, want_fence(BROKER)),
+        |runtime| (0..3).for_each(|_| beat(runtime, 0, want_fence(BROKER))),
+        |runtime| runtime.until("the timeout", |runtime| row(runtime, 0, BROKER).fenced),
     ];
     for (number, end) in endings.into_iter().enumerate() {
         for fails_over in [false, true] {
-            let mut shell = replaced(3);
-            beat(&mut shell, 0, heartbeat(BROKER));
-            assert!(!registers(&mut shell, 0, 3));
-            end(&mut shell);
+            let mut runtime = replaced(3);
+            beat(&mut runtime, 0, heartbeat(BROKER));
+            assert!(!registers(&mut runtime, 0, 3));
+            end(&mut runtime);
             let leader = if fails_over {
-                shell.kill(0);
-                elect_another(&mut shell)
+                runtime.kill(0);
+                elect_another(&mut runtime)
             } else {
                 0
             };
-            assert!(registers(&mut shell, leader, 3), "ending {number}");
+            assert!(registers(&mut runtime, leader, 3), "ending {number}");
         }
     }
 }
 
 #[test]
 fn broker_stopped_during_startup_can_register_again_immediately() {
-    let mut shell = replaced(3);
-    beat(&mut shell, 0, lagging());
-    beat(&mut shell, 0, want_shut_down(BROKER));
-    assert!(registers(&mut shell, 0, 3));
+    let mut runtime = replaced(3);
+    beat(&mut runtime, 0, lagging());
+    beat(&mut runtime, 0, want_shut_down(BROKER));
+    assert!(registers(&mut runtime, 0, 3));
 }
 
 #[test]
 fn registering_with_the_previous_epoch_replaces_a_fenced_instance() {
-    let mut shell = replaced(3);
-    beat(&mut shell, 0, lagging());
-    let epoch = row(&shell, 0, BROKER).epoch;
+    let mut runtime = replaced(3);
+    beat(&mut runtime, 0, lagging());
+    let epoch = row(&runtime, 0, BROKER).epoch;
     for (previous, expected) in [(BrokerEpoch(epoch.0 - 1), false), (epoch, true)] {
-        let pending = shell.submit(0, input(registration(3, Some(previous))));
+        let pending = runtime.submit(0, input(registration(3, Some(previous))));
         assert_eq!(is_accepted(&pending), expected);
     }
 }
 
 #[test]
 fn retry_by_a_replaced_broker_instance_gets_the_original_response() {
-    let mut shell = quorum(3);
+    let mut runtime = quorum(3);
     let mut keyed = registration(1, None);
     keyed.envelope.idempotency = Some(Idempotency {
         key: IdempotencyKey::parse("first-run").unwrap(),
         fingerprint: Fingerprint(1),
     });
-    let first = shell.submit(0, input(keyed.clone()));
-    assert!(is_accepted(&first) && registers(&mut shell, 0, 2));
-    beat(&mut shell, 0, lagging());
-    let retry = shell.submit(0, input(keyed));
+    let first = runtime.submit(0, input(keyed.clone()));
+    assert!(is_accepted(&first) && registers(&mut runtime, 0, 2));
+    beat(&mut runtime, 0, lagging());
+    let retry = runtime.submit(0, input(keyed));
     assert_eq!(retry.done().outcome, first.done().outcome);
-    assert_eq!(row(&shell, 0, BROKER).incarnation, Some(incarnation(2)));
+    assert_eq!(row(&runtime, 0, BROKER).incarnation, Some(incarnation(2)));
 }
 
 #[test]
 fn replaced_broker_instance_can_register_again_below_level_6() {
-    let mut shell = two_of_three(Some(FeatureLevel::REGISTRATION));
-    let leader = shell.leader().unwrap();
-    shell.until("the initial feature level is set", |shell| {
-        shell.status(leader).feature_level == FeatureLevel::REGISTRATION
+    let mut runtime = two_of_three(Some(FeatureLevel::REGISTRATION));
+    let leader = runtime.leader().unwrap();
+    runtime.until("the initial feature level is set", |runtime| {
+        runtime.status(leader).feature_level == FeatureLevel::REGISTRATION
     });
-    replace_first_run(&mut shell, leader);
-    beat(&mut shell, leader, lagging());
-    assert!(registers(&mut shell, leader, 1));
+    replace_first_run(&mut runtime, leader);
+    beat(&mut runtime, leader, lagging());
+    assert!(registers(&mut runtime, leader, 1));
 }

@@ -8,7 +8,7 @@ use dmq_replica::{Backup, RequestError};
 use crate::backup::{disk_with_backup, read, take_backup};
 use crate::membership::{is_written, observe};
 use crate::recovery::root;
-use crate::shell::Shell;
+use crate::runtime::Runtime;
 
 fn options() -> FormatOptions {
     FormatOptions {
@@ -22,103 +22,105 @@ fn for_all_nodes(disk: &SimDisk) -> Backup {
 }
 
 /// Gives a node a new disk with the restored backup, and starts it.
-fn restore(shell: &mut Shell, node: usize, file: &[u8]) {
+fn restore(runtime: &mut Runtime, node: usize, file: &[u8]) {
     let disk = disk_with_backup(file);
-    let id = shell.member(node).node;
+    let id = runtime.member(node).node;
     let backup = for_all_nodes(&disk);
     let mut identity = backup.first_member(&disk, id, None).unwrap();
     // All simulated disks generate the same random numbers.
-    let previous = shell.member(node).directory.as_u128();
+    let previous = runtime.member(node).directory.as_u128();
     identity.directory = DirectoryId::from_u128(previous + 1);
     backup
         .restore(&disk, root(), &identity, &options())
         .unwrap();
-    start_on(shell, node, disk, identity);
+    start_on(runtime, node, disk, identity);
 }
 
-fn start_on(shell: &mut Shell, node: usize, disk: SimDisk, identity: Identity) {
-    shell.kill(node);
-    shell.nodes[node].disk = disk;
-    shell.nodes[node].identity = identity;
-    shell.start(node);
+fn start_on(runtime: &mut Runtime, node: usize, disk: SimDisk, identity: Identity) {
+    runtime.kill(node);
+    runtime.nodes[node].disk = disk;
+    runtime.nodes[node].identity = identity;
+    runtime.start(node);
 }
 
-pub(crate) fn restored(file: &[u8]) -> Shell {
-    let mut shell = Shell::new(3, |_| ());
+pub(crate) fn restored(file: &[u8]) -> Runtime {
+    let mut runtime = Runtime::new(3, |_| ());
     for node in 0..3 {
-        restore(&mut shell, node, file);
+        restore(&mut runtime, node, file);
     }
-    shell
+    runtime
 }
 
-pub(crate) fn initialize(shell: &mut Shell) {
-    let request = shell.initialize_request();
-    let pending = shell.initialize(0, request);
-    shell.until("all nodes are ready", |shell| {
-        (0..3).all(|node| shell.status(node).ready)
+pub(crate) fn initialize(runtime: &mut Runtime) {
+    let request = runtime.initialize_request();
+    let pending = runtime.initialize(0, request);
+    runtime.until("all nodes are ready", |runtime| {
+        (0..3).all(|node| runtime.status(node).ready)
     });
     assert!(pending.is_done());
 }
 
-fn brokers(shell: &Shell, node: usize) -> usize {
-    let member = shell.nodes[node].member.as_ref().unwrap();
+fn brokers(runtime: &Runtime, node: usize) -> usize {
+    let member = runtime.nodes[node].member.as_ref().unwrap();
     member.view.image.brokers().count()
 }
 
 #[test]
 fn restored_nodes_wait_for_each_other_and_form_one_quorum() {
-    let mut shell = restored(&take_backup().0);
+    let mut runtime = restored(&take_backup().0);
     for _ in 0..200 {
-        shell.tick();
+        runtime.tick();
     }
     for node in 0..3 {
-        let status = shell.status(node);
+        let status = runtime.status(node);
         assert_eq!((status.role, status.readable), (Role::Uninitialized, false));
         assert_eq!(status.identity.incarnation.number, 2);
     }
-    initialize(&mut shell);
-    assert_eq!(shell.status(0).configuration.1.voters.len(), 3);
-    assert!(is_written(&mut shell, 0, 3));
-    shell.kill(0);
-    shell.until("another controller", |shell| shell.leader().is_some());
-    let next = shell.leader().unwrap();
-    assert!(is_written(&mut shell, next, 4));
-    assert_eq!(brokers(&shell, next), 4);
+    initialize(&mut runtime);
+    assert_eq!(runtime.status(0).configuration.1.voters.len(), 3);
+    assert!(is_written(&mut runtime, 0, 3));
+    runtime.kill(0);
+    runtime.until("another controller", |runtime| runtime.leader().is_some());
+    let next = runtime.leader().unwrap();
+    assert!(is_written(&mut runtime, next, 4));
+    assert_eq!(brokers(&runtime, next), 4);
 }
 
 #[test]
 fn restored_quorum_admits_an_empty_node() {
-    let mut shell = restored(&take_backup().0);
-    initialize(&mut shell);
-    let node = shell.add();
+    let mut runtime = restored(&take_backup().0);
+    initialize(&mut runtime);
+    let node = runtime.add();
     let identity = Identity {
-        incarnation: shell.nodes[0].identity.incarnation,
-        ..shell.nodes[node].identity.clone()
+        incarnation: runtime.nodes[0].identity.incarnation,
+        ..runtime.nodes[node].identity.clone()
     };
     let disk = SimDisk::new(4);
     DataDir::format(&disk, root(), &identity, &options()).unwrap();
-    start_on(&mut shell, node, disk, identity);
-    observe(&mut shell, 0, node);
-    shell.until("the new node is ready", |shell| shell.status(node).ready);
-    assert_eq!(brokers(&shell, node), 2);
+    start_on(&mut runtime, node, disk, identity);
+    observe(&mut runtime, 0, node);
+    runtime.until("the new node is ready", |runtime| {
+        runtime.status(node).ready
+    });
+    assert_eq!(brokers(&runtime, node), 2);
 }
 
 #[test]
 fn node_that_is_restored_again_joins_as_a_new_member() {
     let (file, _) = take_backup();
-    let mut shell = restored(&file);
-    initialize(&mut shell);
-    assert!(is_written(&mut shell, 0, 3));
-    restore(&mut shell, 0, &file);
-    let request = shell.initialize_request();
-    let second = shell.initialize(0, request);
-    shell.wait_for_response(&second);
+    let mut runtime = restored(&file);
+    initialize(&mut runtime);
+    assert!(is_written(&mut runtime, 0, 3));
+    restore(&mut runtime, 0, &file);
+    let request = runtime.initialize_request();
+    let second = runtime.initialize(0, request);
+    runtime.wait_for_response(&second);
     assert!(matches!(second.error(), RequestError::Conflict(_)));
-    shell.until("another controller", |shell| shell.leader().is_some());
-    let controller = shell.leader().unwrap();
-    assert!(is_written(&mut shell, controller, 4));
-    observe(&mut shell, controller, 0);
-    shell.until("the node has caught up", |shell| brokers(shell, 0) == 4);
+    runtime.until("another controller", |runtime| runtime.leader().is_some());
+    let controller = runtime.leader().unwrap();
+    assert!(is_written(&mut runtime, controller, 4));
+    observe(&mut runtime, controller, 0);
+    runtime.until("the node has caught up", |runtime| brokers(runtime, 0) == 4);
 }
 
 #[test]

@@ -10,15 +10,15 @@ use uuid::Uuid;
 
 use super::history::{History, owner};
 use super::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
-use crate::{Found, Prepared, StateStore, StoreError};
+use crate::{DatabaseState, PrepareOutcome, StateStore, StoreError};
 
 pub async fn empty_database_is_rebuilt(backend: &dyn Backend) -> Result<(), StoreError> {
     let history = History::new(1, 120);
     let mut store = backend.open();
-    assert_eq!(store.position().await?, Found::Empty);
+    assert_eq!(store.position().await?, DatabaseState::Empty);
     assert_eq!(
         prepare_with(&mut *store, &history, 100).await?,
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     store
         .rebuild(history.image(), &history.checkpoint(history.last()))
@@ -138,7 +138,7 @@ pub async fn unclaimed_store_rejects_writes(backend: &dyn Backend) -> Result<(),
         matches!(rebuilt, Err(StoreError::Invalid(_))),
         "{rebuilt:?}"
     );
-    assert_eq!(backend.open().position().await?, Found::Empty);
+    assert_eq!(backend.open().position().await?, DatabaseState::Empty);
     Ok(())
 }
 
@@ -231,7 +231,7 @@ pub async fn cancelled_apply_is_atomic(backend: &dyn Backend) -> Result<(), Stor
     for polls in 1..12 {
         let mut store = backend.open();
         let found = claim_with_retry(&mut *store, &history).await?;
-        let from = if let Prepared::Resume { from } = found {
+        let from = if let PrepareOutcome::Resume { from } = found {
             from.0
         } else {
             bring_to(&mut *store, &history, 0).await?;
@@ -241,7 +241,8 @@ pub async fn cancelled_apply_is_atomic(backend: &dyn Backend) -> Result<(), Stor
         poll_times(store.apply(&batch), polls).await;
         drop(store);
         let mut next = backend.open();
-        let Prepared::Resume { from: now } = claim_with_retry(&mut *next, &history).await? else {
+        let PrepareOutcome::Resume { from: now } = claim_with_retry(&mut *next, &history).await?
+        else {
             return Err(StoreError::Invalid(
                 "expected to resume, but the rows were lost".to_owned(),
             ));
@@ -259,7 +260,7 @@ pub async fn cancelled_apply_is_atomic(backend: &dyn Backend) -> Result<(), Stor
 async fn claim_with_retry(
     store: &mut dyn StateStore,
     history: &History,
-) -> Result<Prepared, StoreError> {
+) -> Result<PrepareOutcome, StoreError> {
     loop {
         match prepare_with(store, history, 0).await {
             Err(StoreError::Unavailable(_)) => tokio::task::yield_now().await,

@@ -4,7 +4,7 @@ use dmq_metadata::LogIndex;
 
 use super::history::{History, owner};
 use super::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
-use crate::{Prepared, StoreError};
+use crate::{PrepareOutcome, StoreError};
 
 /// The writer lock prevents two writers from interleaving.
 pub async fn second_writer_is_rejected_while_the_lock_is_held(
@@ -39,7 +39,7 @@ pub async fn next_writer_takes_over_with_a_higher_epoch(
     let from = LogIndex(21);
     assert_eq!(
         prepare_with(&mut *second, &history, 0).await?,
-        Prepared::Resume { from }
+        PrepareOutcome::Resume { from }
     );
     second.apply(&history.batch(21, 60)).await?;
     assert!(position(backend).await?.owner_epoch > before);

@@ -4,7 +4,7 @@ use dmq_metadata::LogIndex;
 
 use super::history::{History, owner};
 use super::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
-use crate::{Found, Prepared, RejectReason, StopReason, StoreError};
+use crate::{DatabaseState, PrepareOutcome, RejectReason, StopReason, StoreError};
 
 /// Length of the log in these cases. The database is at entry [`DATABASE_INDEX`].
 const LOG_ENTRIES: u64 = 200;
@@ -18,7 +18,10 @@ async fn database_at(backend: &dyn Backend, last: u64) -> Result<History, StoreE
 
 /// Asserts that `prepare` changes nothing, not even the owner epoch, when it rejects the database
 /// or stops the member.
-async fn leaves_untouched(backend: &dyn Backend, tamper: Tamper) -> Result<Prepared, StoreError> {
+async fn leaves_untouched(
+    backend: &dyn Backend,
+    tamper: Tamper,
+) -> Result<PrepareOutcome, StoreError> {
     let history = database_at(backend, DATABASE_INDEX).await?;
     backend.tamper(tamper).await;
     let before = position(backend).await?;
@@ -44,7 +47,7 @@ async fn is_wiped(backend: &dyn Backend, tamper: Tamper) -> Result<(), StoreErro
     let mut store = backend.open();
     assert_eq!(
         prepare_with(&mut *store, &history, 0).await?,
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     let wiped = position(backend).await?;
     assert_eq!((wiped.owner, wiped.at.index), (owner(), LogIndex(0)));
@@ -65,14 +68,14 @@ pub async fn claim_clears_a_database_without_a_position(
     backend.tamper(Tamper::LosePosition).await;
     let mut first = backend.open();
     let prepared = prepare_with(&mut *first, &history, 0).await?;
-    assert_eq!(prepared, Prepared::Rebuild);
+    assert_eq!(prepared, PrepareOutcome::Rebuild);
     first.position().await?; // Releases the lock, as process exit would.
     drop(first);
     assert_at(backend, &History::new(0, 0), 0).await?;
     let from = LogIndex(1);
     let mut next = backend.open();
     let prepared = prepare_with(&mut *next, &history, 0).await?;
-    assert_eq!(prepared, Prepared::Resume { from });
+    assert_eq!(prepared, PrepareOutcome::Resume { from });
     next.apply(&history.batch(1, LOG_ENTRIES)).await?;
     assert_at(backend, &history, LOG_ENTRIES).await
 }
@@ -88,7 +91,7 @@ async fn is_resumed(
     let mut store = backend.open();
     let from = LogIndex(database_index + 1);
     let prepared = prepare_with(&mut *store, &history, changes_after).await?;
-    assert_eq!(prepared, Prepared::Resume { from });
+    assert_eq!(prepared, PrepareOutcome::Resume { from });
     if database_index < LOG_ENTRIES {
         store.apply(&history.batch(from.0, LOG_ENTRIES)).await?;
     }
@@ -99,7 +102,7 @@ pub async fn matrix_other_cluster_is_rejected_and_untouched(
     backend: &dyn Backend,
 ) -> Result<(), StoreError> {
     let (found, ours) = ("another".to_owned(), owner().cluster_id.to_string());
-    let rejected = Prepared::Rejected(RejectReason::OtherCluster { found, ours });
+    let rejected = PrepareOutcome::Rejected(RejectReason::OtherCluster { found, ours });
     assert_eq!(
         leaves_untouched(backend, Tamper::OtherCluster).await?,
         rejected
@@ -110,7 +113,7 @@ pub async fn matrix_other_cluster_is_rejected_and_untouched(
 pub async fn matrix_other_node_is_rejected_and_untouched(
     backend: &dyn Backend,
 ) -> Result<(), StoreError> {
-    let rejected = Prepared::Rejected(RejectReason::OtherNode {
+    let rejected = PrepareOutcome::Rejected(RejectReason::OtherNode {
         found: 99,
         ours: owner().node.0,
     });
@@ -140,7 +143,7 @@ pub async fn matrix_higher_incarnation_stops_the_member(
     backend: &dyn Backend,
 ) -> Result<(), StoreError> {
     let ours = owner().incarnation.number;
-    let stop = Prepared::Stop(StopReason::HigherIncarnation {
+    let stop = PrepareOutcome::Stop(StopReason::HigherIncarnation {
         found: ours + 1,
         ours,
     });
@@ -156,7 +159,7 @@ pub async fn matrix_divergent_history_stops_the_member(
     backend: &dyn Backend,
 ) -> Result<(), StoreError> {
     let incarnation = owner().incarnation.number;
-    let stop = Prepared::Stop(StopReason::OtherHistory { incarnation });
+    let stop = PrepareOutcome::Stop(StopReason::OtherHistory { incarnation });
     assert_eq!(leaves_untouched(backend, Tamper::OtherNonce).await?, stop);
     Ok(())
 }
@@ -189,7 +192,7 @@ pub async fn matrix_position_before_the_snapshot_rebuilds(
     let history = database_at(backend, DATABASE_INDEX).await?;
     let mut store = backend.open();
     let prepared = prepare_with(&mut *store, &history, DATABASE_INDEX + 1).await?;
-    assert_eq!(prepared, Prepared::Rebuild);
+    assert_eq!(prepared, PrepareOutcome::Rebuild);
     // Readers see the old rows until the rebuild commits.
     assert_at(backend, &history, DATABASE_INDEX).await?;
     store
@@ -209,10 +212,10 @@ pub async fn matrix_position_beyond_the_log_stops_the_member(
     let (found, last) = (LogIndex(DATABASE_INDEX), LogIndex(DATABASE_INDEX - 1));
     assert_eq!(
         prepared,
-        Prepared::Stop(StopReason::BeyondLog { found, last })
+        PrepareOutcome::Stop(StopReason::BeyondLog { found, last })
     );
     assert_eq!(backend.open().position().await?, before);
-    assert!(matches!(before, Found::At(_)));
+    assert!(matches!(before, DatabaseState::At(_)));
     Ok(())
 }
 
@@ -223,7 +226,7 @@ pub async fn matrix_term_mismatch_stops_the_member(
     let stop = leaves_untouched(backend, Tamper::OtherTerm).await?;
     let index = LogIndex(DATABASE_INDEX);
     assert!(
-        matches!(stop, Prepared::Stop(StopReason::OtherTerm { index: at, .. }) if at == index),
+        matches!(stop, PrepareOutcome::Stop(StopReason::OtherTerm { index: at, .. }) if at == index),
         "{stop:?}"
     );
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::history::History;
 use super::{Backend, Tamper, assert_at, bring_to, prepare_with};
-use crate::{Prepared, StateStore, StoreError};
+use crate::{PrepareOutcome, StateStore, StoreError};
 
 /// The batch fails, and the next `prepare` detects the schema change.
 pub async fn dropped_column_is_recreated_after_a_failed_write(
@@ -40,7 +40,7 @@ async fn assert_rebuilt(
     history: &History,
 ) -> Result<(), StoreError> {
     let prepared = prepare_with(store, history, 0).await?;
-    assert_eq!(prepared, Prepared::Rebuild);
+    assert_eq!(prepared, PrepareOutcome::Rebuild);
     let at = history.checkpoint(history.last());
     store.rebuild(history.image(), &at).await?;
     store.check().await?;

@@ -4,7 +4,7 @@ use dmq_metadata::{FeatureLevel, Row, Settings, StateHash, row_hash};
 
 use super::row::{broker, dedup, group, partition, property, topic};
 use super::{Dialect, SqlError, SqlRow, inspect};
-use crate::{Audit, Checkpoint, Found, StoreError};
+use crate::{Audit, Checkpoint, DatabaseState, StoreError};
 
 /// Counts configs that have no topic. They need a separate check because no row hash covers them.
 const ORPHANS: &str = "
@@ -14,7 +14,7 @@ const ORPHANS: &str = "
 /// Audits the database in a single transaction, so that the rows and the position are consistent.
 pub(crate) async fn audit<D: Dialect>(connection: &mut D::Connection) -> Result<Audit, StoreError> {
     D::run(connection, D::BEGIN_AUDIT).await?;
-    let Found::At(position) = inspect::<D>(connection).await? else {
+    let DatabaseState::At(position) = inspect::<D>(connection).await? else {
         let text = "nothing to audit: the database is empty or its schema is not recognised";
         return Err(StoreError::Invalid(text.to_owned()));
     };

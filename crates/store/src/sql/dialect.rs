@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::SqlError;
 use crate::store::Claim;
-use crate::{Batch, Checkpoint, Found, Owner, RowChanges, StoreError};
+use crate::{Batch, Checkpoint, DatabaseState, Owner, RowChanges, StoreError};
 
 /// A database and its SQL dialect.
 #[async_trait]
@@ -40,7 +40,7 @@ pub trait Dialect: fmt::Debug + Send + Sync + Sized + 'static {
     fn describe(&self) -> String;
 
     /// Reports what the database contains, without modifying it.
-    async fn probe(&self) -> Result<Found, StoreError>;
+    async fn probe(&self) -> Result<DatabaseState, StoreError>;
 
     /// Opens a connection for reading.
     async fn reader(&self) -> Result<Self::Connection, StoreError>;
@@ -51,7 +51,7 @@ pub trait Dialect: fmt::Debug + Send + Sync + Sized + 'static {
         &mut self,
         me: &Owner,
         epoch_seen: u64,
-    ) -> Result<(Self::Lock, Found), StoreError>;
+    ) -> Result<(Self::Lock, DatabaseState), StoreError>;
 
     /// Drops the store's tables, whatever their schema version, and nothing else.
     async fn remove_tables(&mut self, lock: &mut Self::Lock) -> Result<(), StoreError>;

@@ -6,7 +6,7 @@ use tracing::warn;
 
 use super::row::{owner, position};
 use super::{Dialect, SqlError, SqlRow};
-use crate::{Found, SCHEMA_VERSION};
+use crate::{DatabaseState, SCHEMA_VERSION};
 
 /// The table that records applied migrations.
 pub(crate) const MIGRATIONS_TABLE: &str = "dmq_migrations";
@@ -16,13 +16,15 @@ const MIGRATIONS: &str = "SELECT version, checksum, success FROM dmq_migrations 
 const NODE_META: &str = "SELECT * FROM node_meta WHERE id = 1";
 
 /// Reports what the database contains, without modifying it.
-pub(crate) async fn inspect<D: Dialect>(connection: &mut D::Connection) -> Result<Found, SqlError> {
+pub(crate) async fn inspect<D: Dialect>(
+    connection: &mut D::Connection,
+) -> Result<DatabaseState, SqlError> {
     let tables = D::tables(connection).await?;
     if tables.is_empty() {
-        return Ok(Found::Empty);
+        return Ok(DatabaseState::Empty);
     }
     if let Some((name, _)) = tables.iter().find(|(_, ours)| !ours) {
-        return Ok(Found::Foreign(format!(
+        return Ok(DatabaseState::Foreign(format!(
             "table {name} exists but was not created by DMQ Metadata"
         )));
     }
@@ -38,23 +40,23 @@ pub(crate) async fn inspect<D: Dialect>(connection: &mut D::Connection) -> Resul
         Vec::new()
     };
     let without_owner = if known.is_some() {
-        Found::Empty
+        DatabaseState::Empty
     } else {
-        Found::UNREADABLE
+        DatabaseState::UNREADABLE
     };
     Ok(owners.into_iter().next().unwrap_or(without_owner))
 }
 
 /// Classifies the `node_meta` row. `known` is the schema version, if the tables match this binary's
 /// migrations.
-fn read_owner(row: &impl SqlRow, known: Option<u32>) -> Found {
+fn read_owner(row: &impl SqlRow, known: Option<u32>) -> DatabaseState {
     let version = row.value::<i32>("schema_version").map(u32::try_from);
     let (Ok(owner), Ok(Ok(version))) = (owner(row), version) else {
-        return Found::UNREADABLE;
+        return DatabaseState::UNREADABLE;
     };
     match position(row) {
-        Ok(position) if known == Some(version) => Found::At(position),
-        _ => Found::UnknownSchema {
+        Ok(position) if known == Some(version) => DatabaseState::At(position),
+        _ => DatabaseState::UnknownSchema {
             version: Some(version),
             owner: Some(owner),
         },

@@ -4,15 +4,18 @@
 use rusqlite::Connection;
 
 use super::file::DatabaseFile;
-use crate::Found;
+use crate::DatabaseState;
 use crate::sql::audit;
 
 /// Verifies the whole file and returns the first problem found.
 ///
 /// Any read failure counts as corruption, because stale pages can cause every kind of error.
-pub(super) async fn check(connection: &mut Connection, found: &Found) -> Result<(), String> {
+pub(super) async fn check(
+    connection: &mut Connection,
+    found: &DatabaseState,
+) -> Result<(), String> {
     check_pages(connection)?;
-    if matches!(found, Found::At(_)) {
+    if matches!(found, DatabaseState::At(_)) {
         check_rows(connection).await?;
     }
     Ok(())

@@ -10,7 +10,7 @@ use rustix::fs::Dev;
 
 use super::check::check;
 use crate::sql::{SqlError, inspect};
-use crate::{Found, StoreError};
+use crate::{DatabaseState, StoreError};
 
 /// How long a statement waits for an external writer, or for a reader that blocks a checkpoint.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,9 +54,9 @@ impl DatabaseFile {
     }
 
     /// Inspects the file through a read-only connection.
-    pub(super) async fn inspect(&self) -> Result<Found, SqlError> {
+    pub(super) async fn inspect(&self) -> Result<DatabaseState, SqlError> {
         if !self.path.exists() {
-            return Ok(Found::Empty);
+            return Ok(DatabaseState::Empty);
         }
         inspect::<Self>(&mut self.connect_read_only()?).await
     }
@@ -66,21 +66,21 @@ impl DatabaseFile {
     ///
     /// After a crash, the header may list more pages than the file contains. SQLite only reads such
     /// a file with `writable_schema` enabled.
-    pub(super) async fn salvage(&self) -> Found {
+    pub(super) async fn salvage(&self) -> DatabaseState {
         let read = async {
             let mut connection = self.connect_read_only()?;
             connection.execute_batch("PRAGMA writable_schema = ON")?;
             inspect::<Self>(&mut connection).await
         };
         match read.await {
-            Ok(found @ Found::At(_)) if self.needs_check() => found,
-            _ => Found::UNREADABLE,
+            Ok(found @ DatabaseState::At(_)) if self.needs_check() => found,
+            _ => DatabaseState::UNREADABLE,
         }
     }
 
     /// Verifies the file unless this store already trusts it. A corrupt file is reported as
     /// unreadable from then on.
-    pub(super) async fn check_once(&mut self, found: &Found) -> Result<(), StoreError> {
+    pub(super) async fn check_once(&mut self, found: &DatabaseState) -> Result<(), StoreError> {
         if !self.needs_check() {
             return Ok(());
         }

@@ -7,8 +7,8 @@ use dmq_metadata::{DirectoryId, LogIndex};
 use dmq_store::conformance::history::{History, owner};
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
 use dmq_store::{
-    Credentials, Found, PostgresStore, Prepared, RejectReason, SCHEMA_VERSION, StateStore,
-    StoreError,
+    Credentials, DatabaseState, PostgresStore, PrepareOutcome, RejectReason, SCHEMA_VERSION,
+    StateStore, StoreError,
 };
 use tokio::io::AsyncReadExt;
 use tokio::sync::watch;
@@ -36,7 +36,7 @@ macro_rules! server {
 }
 
 /// Retries `prepare` until it succeeds.
-async fn prepare_with_retry(store: &mut dyn StateStore, history: &History) -> Prepared {
+async fn prepare_with_retry(store: &mut dyn StateStore, history: &History) -> PrepareOutcome {
     loop {
         match prepare_with(store, history, 0).await {
             Ok(prepared) => return prepared,
@@ -48,7 +48,10 @@ async fn prepare_with_retry(store: &mut dyn StateStore, history: &History) -> Pr
 
 /// Asserts that `prepare` requests a rebuild, then rebuilds to the end of `history`.
 async fn assert_rebuilt(database: &Postgres, store: &mut dyn StateStore, history: &History) {
-    assert_eq!(prepare_with_retry(store, history).await, Prepared::Rebuild);
+    assert_eq!(
+        prepare_with_retry(store, history).await,
+        PrepareOutcome::Rebuild
+    );
     store
         .rebuild(history.image(), &history.checkpoint(history.last()))
         .await
@@ -69,8 +72,8 @@ async fn project_to_the_end(
     let mut store = database.open();
     'connection: loop {
         let mut from = match prepare_with_retry(&mut *store, history).await {
-            Prepared::Resume { from } => from.0,
-            Prepared::Rebuild => {
+            PrepareOutcome::Resume { from } => from.0,
+            PrepareOutcome::Rebuild => {
                 bring_to(&mut *store, history, 0).await.unwrap_or_default();
                 continue;
             }
@@ -145,7 +148,7 @@ async fn store_resumes_after_a_clean_server_restart() {
     let from = LogIndex(31);
     assert_eq!(
         prepare_with(&mut *store, &history, 0).await.unwrap(),
-        Prepared::Resume { from }
+        PrepareOutcome::Resume { from }
     );
     store.apply(&history.batch(31, 60)).await.unwrap();
     assert_at(&database, &history, 60).await.unwrap();
@@ -215,7 +218,7 @@ async fn failed_commit_has_an_unknown_outcome_until_the_position_is_read() {
     let from = LogIndex(31);
     assert_eq!(
         prepare_with_retry(&mut *store, &history).await,
-        Prepared::Resume { from }
+        PrepareOutcome::Resume { from }
     );
     store.apply(&history.batch(31, 60)).await.unwrap();
     assert_at(&database, &history, 60).await.unwrap();
@@ -242,7 +245,7 @@ async fn dropped_database_is_recreated_and_rebuilt() {
         matches!(&applied, Err(error) if error.retryable()),
         "{applied:?}"
     );
-    assert_eq!(store.position().await.unwrap(), Found::Empty);
+    assert_eq!(store.position().await.unwrap(), DatabaseState::Empty);
     assert_rebuilt(&database, &mut *store, &history).await;
 }
 
@@ -329,7 +332,7 @@ async fn database_replaced_by_another_cluster_is_rejected() {
     assert!(
         matches!(
             prepared,
-            Prepared::Rejected(RejectReason::OtherCluster { .. })
+            PrepareOutcome::Rejected(RejectReason::OtherCluster { .. })
         ),
         "{prepared:?}"
     );
@@ -351,7 +354,7 @@ async fn unknown_schema_is_rebuilt_and_foreign_tables_are_kept() {
     let found = database.open().position().await.unwrap();
     assert_eq!(
         found,
-        Found::UnknownSchema {
+        DatabaseState::UnknownSchema {
             version: Some(99),
             owner: Some(owner())
         }
@@ -390,7 +393,7 @@ async fn unknown_schema_of_another_node_is_rejected() {
         .unwrap();
     assert_eq!(
         prepared,
-        Prepared::Rejected(RejectReason::OtherNode { found: 7, ours: 2 })
+        PrepareOutcome::Rejected(RejectReason::OtherNode { found: 7, ours: 2 })
     );
     assert!(database.number("SELECT count(*) FROM topics").await > 0);
 }
@@ -407,7 +410,10 @@ async fn foreign_table_with_a_clashing_name_is_rejected_and_untouched() {
     let mut store = database.open();
     let prepared = prepare_with(&mut *store, &history, 0).await.unwrap();
     assert!(
-        matches!(prepared, Prepared::Rejected(RejectReason::Foreign { .. })),
+        matches!(
+            prepared,
+            PrepareOutcome::Rejected(RejectReason::Foreign { .. })
+        ),
         "{prepared:?}"
     );
     assert!(matches!(
@@ -517,7 +523,7 @@ async fn prepared_statement_collision_is_retryable() {
     let mut store = database.open();
     assert_eq!(
         prepare_with_retry(&mut *store, &history).await,
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     let another_client = "
         CREATE FUNCTION prepare_all() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
@@ -538,7 +544,7 @@ async fn prepared_statement_collision_is_retryable() {
     let from = LogIndex(1);
     assert_eq!(
         prepare_with_retry(&mut *store, &history).await,
-        Prepared::Resume { from }
+        PrepareOutcome::Resume { from }
     );
     store.apply(&history.batch(1, 60)).await.unwrap();
     assert_at(&database, &history, 60).await.unwrap();
@@ -568,7 +574,7 @@ async fn locked_table_causes_a_retryable_timeout() {
     let from = LogIndex(31);
     assert_eq!(
         prepare_with_retry(&mut *store, &history).await,
-        Prepared::Resume { from }
+        PrepareOutcome::Resume { from }
     );
     store.apply(&history.batch(31, 60)).await.unwrap();
     assert_at(&database, &history, 60).await.unwrap();
@@ -618,7 +624,10 @@ async fn nodes_can_share_a_database_using_separate_schemas() {
     for (node, history) in nodes.iter().zip(&histories) {
         assert_at(node, history, history.last().0).await.unwrap();
     }
-    assert_eq!(database.open().position().await.unwrap(), Found::Empty);
+    assert_eq!(
+        database.open().position().await.unwrap(),
+        DatabaseState::Empty
+    );
 }
 
 #[tokio::test]
@@ -672,7 +681,7 @@ async fn store_does_not_fence_itself_when_the_response_to_its_claim_is_lost() {
     let from = LogIndex(31);
     assert_eq!(
         prepare_with_retry(&mut *store, &history).await,
-        Prepared::Resume { from }
+        PrepareOutcome::Resume { from }
     );
     store.apply(&history.batch(31, 60)).await.unwrap();
     assert_at(&database, &history, 60).await.unwrap();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dmq_metadata::{Change, TopicId};
 use dmq_store::conformance::history::History;
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, prepare_with};
-use dmq_store::{Batch, Prepared, StateStore, StoreError};
+use dmq_store::{Batch, PrepareOutcome, StateStore, StoreError};
 use uuid::Uuid;
 
 use crate::server::{Postgres, backend};
@@ -145,6 +145,6 @@ async fn statement_committed_after_disconnect_is_not_reapplied() {
     while database.number(position).await.cast_unsigned() < index.0 {}
     let prepared = prepare_with(&mut *before.store, &before.history, 0).await;
     let from = index.next();
-    assert_eq!(prepared.unwrap(), Prepared::Resume { from });
+    assert_eq!(prepared.unwrap(), PrepareOutcome::Resume { from });
     assert_at(database, &before.history, index.0).await.unwrap();
 }

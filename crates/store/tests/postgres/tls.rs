@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use dmq_metadata::{ClusterId, DirectoryId, Incarnation, NodeId};
 use dmq_store::local_postgres::PostgresServer;
-use dmq_store::{Credentials, Found, Owner, PostgresStore, StateStore, StoreError};
+use dmq_store::{Credentials, DatabaseState, Owner, PostgresStore, StateStore, StoreError};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use tempfile::TempDir;
 
@@ -146,7 +146,7 @@ async fn password_file_is_reread_for_every_connection() {
     std::fs::write(remote.password_file(), "wrong").unwrap();
     assert!(store.claim(&me()).await.is_err());
     std::fs::write(remote.password_file(), PASSWORD).unwrap();
-    assert!(matches!(store.claim(&me()).await, Ok(Found::Empty)));
+    assert!(matches!(store.claim(&me()).await, Ok(DatabaseState::Empty)));
 }
 
 #[tokio::test]
@@ -157,5 +157,5 @@ async fn ca_file_is_reread_for_every_connection() {
     let mut store = remote.store("localhost", &verify("verify-full", &remote.other_ca));
     assert!(store.claim(&me()).await.is_err());
     std::fs::copy(&remote.ca, &remote.other_ca).unwrap();
-    assert!(matches!(store.claim(&me()).await, Ok(Found::Empty)));
+    assert!(matches!(store.claim(&me()).await, Ok(DatabaseState::Empty)));
 }

@@ -7,7 +7,7 @@ use dmq_ids::Rng;
 use dmq_metadata::LogIndex;
 use dmq_store::conformance::history::History;
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, prepare_with};
-use dmq_store::{Found, Prepared, RejectReason, StateStore, StopReason, StoreError};
+use dmq_store::{DatabaseState, PrepareOutcome, RejectReason, StateStore, StopReason, StoreError};
 
 use crate::Sqlite;
 
@@ -36,10 +36,10 @@ async fn store_recovers_from_any_mix_of_old_and_new_pages() {
         fs::write(sqlite.path().with_extension("db-wal"), left.wal).unwrap();
         let mut store = sqlite.open();
         let found = store.position().await.unwrap();
-        assert!(matches!(found, Found::At(_)), "{found:?}");
+        assert!(matches!(found, DatabaseState::At(_)), "{found:?}");
         match prepare_twice(&mut *store, &history).await {
-            Prepared::Resume { .. } => kept += 1,
-            Prepared::Rebuild => rebuilt += 1,
+            PrepareOutcome::Resume { .. } => kept += 1,
+            PrepareOutcome::Rebuild => rebuilt += 1,
             other => panic!("{other:?}"),
         }
         bring_to(&mut *store, &history, 620).await.unwrap();
@@ -93,7 +93,7 @@ async fn stale_index_page_causes_a_rebuild() {
     bytes[start..][..PAGE].copy_from_slice(&old[start..][..PAGE]);
     fs::write(sqlite.path(), bytes).unwrap();
     let prepared = prepare_twice(&mut *sqlite.open(), &history).await;
-    assert_eq!(prepared, Prepared::Rebuild);
+    assert_eq!(prepared, PrepareOutcome::Rebuild);
     assert_eq!(sqlite.number(INTEGRITY_ERRORS), 0);
 }
 
@@ -105,7 +105,7 @@ async fn lost_log_entries_are_detected_even_if_the_database_is_corrupt() {
     let (found, last) = (LogIndex(100), LogIndex(99));
     assert_eq!(
         prepared,
-        Prepared::Stop(StopReason::BeyondLog { found, last })
+        PrepareOutcome::Stop(StopReason::BeyondLog { found, last })
     );
 }
 
@@ -118,7 +118,7 @@ async fn corrupt_file_of_another_cluster_is_rejected() {
     assert!(
         matches!(
             prepared,
-            Prepared::Rejected(RejectReason::OtherCluster { .. })
+            PrepareOutcome::Rejected(RejectReason::OtherCluster { .. })
         ),
         "{prepared:?}"
     );
@@ -151,7 +151,7 @@ fn cut_last_page(sqlite: &Sqlite) {
 }
 
 /// Retries `prepare` once after an error, as the projector would.
-async fn prepare_twice(store: &mut dyn StateStore, history: &History) -> Prepared {
+async fn prepare_twice(store: &mut dyn StateStore, history: &History) -> PrepareOutcome {
     match prepare_with(store, history, 0).await {
         Err(StoreError::Unavailable(_)) => prepare_with(store, history, 0).await.unwrap(),
         prepared => prepared.unwrap(),

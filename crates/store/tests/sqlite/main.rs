@@ -13,7 +13,8 @@ use async_trait::async_trait;
 use dmq_store::conformance::history::{History, owner};
 use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
 use dmq_store::{
-    Found, Prepared, RejectReason, SCHEMA_VERSION, SqliteStore, StateStore, StoreError,
+    DatabaseState, PrepareOutcome, RejectReason, SCHEMA_VERSION, SqliteStore, StateStore,
+    StoreError,
 };
 use rusqlite::{Connection, OpenFlags};
 use tempfile::TempDir;
@@ -65,7 +66,7 @@ async fn assert_rebuilt(sqlite: &Sqlite, history: &History) {
     let mut store = sqlite.open();
     assert_eq!(
         prepare_with(&mut *store, history, 0).await.unwrap(),
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     store
         .rebuild(history.image(), &history.checkpoint(history.last()))
@@ -81,7 +82,7 @@ async fn unknown_schema_version_is_dropped_and_rebuilt() {
     bring_to(&mut *sqlite.open(), &history, 60).await.unwrap();
     sqlite.sql("UPDATE node_meta SET schema_version = 99; CREATE TABLE of_the_future (x)");
     let found = sqlite.open().position().await.unwrap();
-    let expected = Found::UnknownSchema {
+    let expected = DatabaseState::UnknownSchema {
         version: Some(99),
         owner: Some(owner()),
     };
@@ -105,7 +106,7 @@ async fn unknown_schema_of_another_cluster_is_rejected() {
     assert!(
         matches!(
             prepared,
-            Prepared::Rejected(RejectReason::OtherCluster { .. })
+            PrepareOutcome::Rejected(RejectReason::OtherCluster { .. })
         ),
         "{prepared:?}"
     );
@@ -146,7 +147,10 @@ async fn foreign_database_is_rejected_and_untouched() {
     let mut store = sqlite.open();
     let prepared = prepare_with(&mut *store, &history, 0).await.unwrap();
     assert!(
-        matches!(prepared, Prepared::Rejected(RejectReason::Foreign { .. })),
+        matches!(
+            prepared,
+            PrepareOutcome::Rejected(RejectReason::Foreign { .. })
+        ),
         "{prepared:?}"
     );
     assert!(matches!(
@@ -170,7 +174,10 @@ async fn non_sqlite_file_is_rejected_and_untouched() {
         .await
         .unwrap();
     assert!(
-        matches!(prepared, Prepared::Rejected(RejectReason::Foreign { .. })),
+        matches!(
+            prepared,
+            PrepareOutcome::Rejected(RejectReason::Foreign { .. })
+        ),
         "{prepared:?}"
     );
     assert_eq!(std::fs::read_to_string(sqlite.path()).unwrap(), text);
@@ -185,7 +192,7 @@ async fn corrupt_header_error_names_the_file_and_the_fix() {
     bytes[..100].fill(0);
     std::fs::write(sqlite.path(), bytes).unwrap();
     let prepared = prepare_with(&mut *sqlite.open(), &history, 0).await;
-    let Ok(Prepared::Rejected(rejection)) = prepared else {
+    let Ok(PrepareOutcome::Rejected(rejection)) = prepared else {
         panic!("{prepared:?}");
     };
     let text = rejection.to_string();
@@ -224,7 +231,7 @@ async fn deleted_file_is_detected_and_rebuilt() {
     );
     assert_eq!(
         prepare_with(&mut *store, &history, 30).await.unwrap(),
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     store
         .rebuild(history.image(), &history.checkpoint(history.last()))
@@ -254,7 +261,7 @@ async fn file_replaced_by_another_cluster_is_rejected() {
     assert!(
         matches!(
             prepared,
-            Prepared::Rejected(RejectReason::OtherCluster { .. })
+            PrepareOutcome::Rejected(RejectReason::OtherCluster { .. })
         ),
         "{prepared:?}"
     );
@@ -274,7 +281,7 @@ async fn emptied_tables_are_rebuilt() {
     );
     assert_eq!(
         prepare_with(&mut *store, &history, 0).await.unwrap(),
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     store
         .rebuild(history.image(), &history.checkpoint(history.last()))
@@ -296,7 +303,7 @@ async fn file_restored_from_backup_is_caught_up_or_rebuilt() {
     let mut store = sqlite.open();
     assert_eq!(
         prepare_with(&mut *store, &history, 60).await.unwrap(),
-        Prepared::Rebuild
+        PrepareOutcome::Rebuild
     );
     drop(store);
     bring_to(&mut *sqlite.open(), &history, 90).await.unwrap();

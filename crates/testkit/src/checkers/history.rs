@@ -47,7 +47,7 @@ impl History {
 
 /// The state that a node reports at the end of a run.
 #[derive(Debug, Clone, Default)]
-pub struct Final {
+pub struct FinalState {
     /// The index at which each topic was created, by name.
     pub topics: BTreeMap<String, u64>,
     /// Partition epochs, by topic name and partition ID.
@@ -58,7 +58,11 @@ pub struct Final {
 
 /// Checks that each write took effect exactly once, and returns the violations. `expected` lists
 /// the topics that may exist even though `history` did not create them.
-pub fn exactly_once(history: &History, found: &Final, expected: &BTreeSet<String>) -> Vec<String> {
+pub fn exactly_once(
+    history: &History,
+    found: &FinalState,
+    expected: &BTreeSet<String>,
+) -> Vec<String> {
     let mut violations = repeated_indexes(history);
     violations.extend(lost_or_moved(history, found));
     violations.extend(unacknowledged(history, found, expected));
@@ -81,7 +85,7 @@ fn repeated_indexes(history: &History) -> Vec<String> {
     violations
 }
 
-fn lost_or_moved(history: &History, found: &Final) -> Vec<String> {
+fn lost_or_moved(history: &History, found: &FinalState) -> Vec<String> {
     let check = |write: &Write| {
         let Write::Created { topic, index } = write else {
             return None;
@@ -99,7 +103,11 @@ fn lost_or_moved(history: &History, found: &Final) -> Vec<String> {
 
 /// Finds topics that no acknowledged write created. Clients retry each write until it is
 /// acknowledged, so there should be none.
-fn unacknowledged(history: &History, found: &Final, expected: &BTreeSet<String>) -> Vec<String> {
+fn unacknowledged(
+    history: &History,
+    found: &FinalState,
+    expected: &BTreeSet<String>,
+) -> Vec<String> {
     let made: BTreeSet<&String> = history
         .writes
         .iter()
@@ -119,7 +127,7 @@ fn unacknowledged(history: &History, found: &Final, expected: &BTreeSet<String>)
 
 /// Finds partitions with an unexpected epoch. Each acknowledged update increments the epoch, so a
 /// lost update leaves it too low and a duplicate too high.
-fn miscounted(history: &History, found: &Final) -> Vec<String> {
+fn miscounted(history: &History, found: &FinalState) -> Vec<String> {
     let mut changes: BTreeMap<(String, u64), u64> = BTreeMap::new();
     for write in &history.writes {
         if let Write::Changed {
@@ -173,15 +181,15 @@ mod tests {
         }
     }
 
-    fn good() -> Final {
-        Final {
+    fn good() -> FinalState {
+        FinalState {
             topics: [("a".into(), 5), ("b".into(), 7), ("load".into(), 4)].into(),
             epochs: [(("load".into(), 0), 2)].into(),
             first_epoch: 0,
         }
     }
 
-    fn violations(history: &History, found: &Final) -> String {
+    fn violations(history: &History, found: &FinalState) -> String {
         exactly_once(history, found, &["load".to_owned()].into()).join("\n")
     }
 

@@ -50,12 +50,12 @@ impl CommittedLog {
 /// to its observed predecessor.
 #[derive(Clone, Debug, Default)]
 pub struct SeenLogs {
-    seen: BTreeMap<EntryId, Seen>,
+    seen: BTreeMap<EntryId, SeenEntry>,
     committed: CommittedLog,
 }
 
 #[derive(Clone, Debug)]
-struct Seen {
+struct SeenEntry {
     entry: Entry,
     before: Option<EntryId>,
 }
@@ -97,7 +97,7 @@ impl SeenLogs {
                 payload,
                 ..entry.clone()
             };
-            self.seen.insert(id, Seen { entry, before });
+            self.seen.insert(id, SeenEntry { entry, before });
             return;
         };
         let wrong = &mut self.committed.wrong;

@@ -7,17 +7,17 @@
 //!   that explains the responses.
 //! - [`exactly_once`] checks workloads that retry each write until it is acknowledged.
 
-mod answers;
 pub mod blackbox;
+mod check;
 pub mod expected_responses;
 mod history;
-mod judge;
 mod log;
 pub mod operation;
 mod realtime;
+mod responses;
 pub mod wgl;
 pub mod witness;
 
-pub use history::{Final, History, Write, exactly_once};
-pub use judge::{CheckReport, judge};
+pub use check::{CheckReport, check_history};
+pub use history::{FinalState, History, Write, exactly_once};
 pub use log::{CommittedLog, SeenLogs};

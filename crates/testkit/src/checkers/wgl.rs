@@ -14,7 +14,7 @@ use std::collections::HashSet;
 use std::hash::Hash;
 use std::time::Instant;
 
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// The sequential specification of an object. It must be deterministic: a state, a call and a
 /// response lead to at most one next state.
@@ -89,7 +89,7 @@ pub fn search<M: Model>(
         } else {
             Vec::new()
         };
-        search.note_depth(&state);
+        search.record_depth(&state);
         branches.push(Branch {
             state,
             taken: std::mem::take(&mut taken),
@@ -143,8 +143,8 @@ impl<'a, M: Model> Search<'a, M> {
         let (completed, unknown): (Vec<_>, Vec<_>) = order
             .into_iter()
             .partition(|at| events[*at].response.is_some());
-        let mut dice = SeededRng::new(events.len() as u64);
-        let number = || u128::from(dice.roll()) << 64 | u128::from(dice.roll());
+        let mut rng = SeededRng::new(events.len() as u64);
+        let number = || u128::from(rng.roll()) << 64 | u128::from(rng.roll());
         Self {
             model,
             events,
@@ -265,7 +265,7 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    fn note_depth(&mut self, state: &M::State) {
+    fn record_depth(&mut self, state: &M::State) {
         if self
             .deepest
             .as_ref()

@@ -18,9 +18,9 @@ use dmq_metadata::{
 use dmq_raft::EntryKind;
 use serde_json::Value;
 
-use super::answers;
 use super::log::CommittedLog;
 use super::realtime::{Floor, floors};
+use super::responses;
 use crate::checkers::operation::{Freshness, Operation, Outcome};
 
 /// The maximum number of violations to report. Later ones usually follow from the first.
@@ -72,7 +72,7 @@ struct Witness<'a> {
     unclaimed: HashMap<&'a str, Vec<u64>>,
     /// The number of entries that took effect, by key.
     effects: HashMap<&'a str, u64>,
-    created: answers::Created,
+    created: responses::Created,
     verdict: Verdict,
 }
 
@@ -242,7 +242,7 @@ impl<'a> Witness<'a> {
                         .as_ref()
                         .map(|known| known.key.as_str());
                     if key == operation.key.as_deref() {
-                        answers::difference(operation, term, &applied.outcome, &self.created)
+                        responses::difference(operation, term, &applied.outcome, &self.created)
                     } else {
                         Some(format!("refers to another request's entry: {envelope:?}"))
                     }
@@ -263,7 +263,7 @@ impl<'a> Witness<'a> {
         {
             let operation = &self.history[at];
             self.verdict.checked += 1;
-            let expected = answers::view(image, &operation.call);
+            let expected = responses::view(image, &operation.call);
             let right = match (&operation.outcome, &expected) {
                 (
                     Outcome::Done {

@@ -12,9 +12,9 @@ use dmq_raft::{LogIndex, NodeId};
 use dmq_replica::{Ack, RequestError, View};
 use uuid::Uuid;
 
-use super::answer::ClientResponse;
 use super::kafka;
 use super::params::{MS, Pace, Params};
+use super::responses::ClientResponse;
 
 /// The number of clients that act as fake brokers. The remaining clients write topics.
 pub(super) const BROKERS: usize = 3;

@@ -160,7 +160,7 @@ impl World {
     }
 
     /// Records the first healthy leader after a corruption alarm.
-    pub(super) fn note_leader(&mut self, node: usize) {
+    pub(super) fn record_leader(&mut self, node: usize) {
         let is_corrupt = |alarm: &(usize, AlarmKind, bool)| alarm.1 == AlarmKind::Corrupt;
         let findings = &mut self.findings;
         if findings.successor.is_none()

@@ -3,7 +3,7 @@
 use dmq_ids::Rng;
 use dmq_log::sim::{Fault, FaultKind, Operation, Survivors};
 
-use super::faults::Done;
+use super::faults::FaultDescription;
 use super::history::Violation;
 use super::node::{Part, SimNode};
 use super::params::{MS, SECOND};
@@ -34,7 +34,7 @@ const ERRORS: [(Operation, &str, FaultKind); 12] = [
 )]
 impl World {
     /// Cuts the node's power immediately, or just kills it if power loss is disabled for this run.
-    pub(super) fn lose_power(&mut self, node: usize, rng: &mut Rng) -> Done {
+    pub(super) fn lose_power(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.nodes[node].process.as_ref()?;
         if !self.params.power_loss {
             self.faults.kills += 1;
@@ -48,7 +48,7 @@ impl World {
     }
 
     /// Schedules a power loss in the middle of a later write.
-    pub(super) fn cut_power_soon(&mut self, node: usize, rng: &mut Rng) -> Done {
+    pub(super) fn cut_power_soon(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         let changes = rng.between(0, 40);
         self.nodes[node].disk.cut_power_after(changes);
         Some(format!("node {node} will lose power at write {changes}"))
@@ -85,7 +85,7 @@ impl World {
     }
 
     /// Injects an error into a future disk operation.
-    pub(super) fn fail_disk(&mut self, node: usize, rng: &mut Rng) -> Done {
+    pub(super) fn fail_disk(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         if !self.initialized {
             return None;
         }
@@ -104,7 +104,7 @@ impl World {
     }
 
     /// Makes the disk full for a random period.
-    pub(super) fn fill_disk(&mut self, node: usize, rng: &mut Rng) -> Done {
+    pub(super) fn fill_disk(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.faults.full_disks += 1;
         self.nodes[node].disk.set_capacity(0);
         let long = rng.between(100 * MS, 4 * SECOND);
@@ -116,7 +116,7 @@ impl World {
 
     /// Slows down log writes for a random period. Each write takes up to 500 ms, or sometimes long
     /// enough to make a controller step down.
-    pub(super) fn slow_disk(&mut self, node: usize, rng: &mut Rng) -> Done {
+    pub(super) fn slow_disk(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.faults.slow_disks += 1;
         let long = rng.between(500 * MS, 6 * SECOND);
         let write = if rng.chance(300) {

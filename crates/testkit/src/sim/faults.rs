@@ -6,15 +6,15 @@ use dmq_raft::Role;
 use dmq_replica::{DriverInput, TransferRequest};
 use dmq_store::memory::CommitFault;
 
-use super::answer::RoutedResponse;
 use super::history::Violation;
-use super::mail::Delivery;
+use super::messages::Delivery;
 use super::params::{MS, SECOND};
-use super::plan::{Kind, Planned};
+use super::plan::{Kind, PlannedFault};
+use super::responses::RoutedResponse;
 use super::world::{Event, World};
 
 /// A description of the injected fault, or `None` if the fault did not apply.
-pub(super) type Done = Option<String>;
+pub(super) type FaultDescription = Option<String>;
 
 #[expect(
     clippy::unnecessary_wraps,
@@ -23,7 +23,7 @@ pub(super) type Done = Option<String>;
 impl World {
     /// Injects the fault with this number in the plan.
     pub(super) fn fault(&mut self, number: usize) -> Result<(), Violation> {
-        let Some(Planned { kind, seed, .. }) = self.plan.due(number) else {
+        let Some(PlannedFault { kind, seed, .. }) = self.plan.due(number) else {
             return Ok(());
         };
         let mut rng = Rng::new(seed);
@@ -38,7 +38,7 @@ impl World {
             Kind::Split => self.split(&mut rng),
             Kind::Pause => self.pause(node, &mut rng),
             Kind::Stop => self.stop(node, &mut rng),
-            Kind::HandOver => self.transfer_leadership(node, &mut rng),
+            Kind::LeadershipTransfer => self.transfer_leadership(node, &mut rng),
             Kind::TakeStore => self.take_store(node, &mut rng),
             Kind::BreakCommit => self.break_commit(node, &mut rng),
             Kind::FillDisk => self.fill_disk(node, &mut rng),
@@ -79,7 +79,7 @@ impl World {
     }
 
     /// Simulates `kill -9`. The page cache survives.
-    fn kill(&mut self, node: usize) -> Done {
+    fn kill(&mut self, node: usize) -> FaultDescription {
         self.nodes[node].process.take()?;
         self.faults.kills += 1;
         self.mark_exited(node);
@@ -90,7 +90,7 @@ impl World {
         Some(format!("node {node} is killed"))
     }
 
-    fn kill_all(&mut self, rng: &mut Rng) -> Done {
+    fn kill_all(&mut self, rng: &mut Rng) -> FaultDescription {
         self.faults.blackouts += 1;
         for node in 0..self.nodes.len() {
             if rng.chance(500) {
@@ -122,12 +122,12 @@ impl World {
         delay / MS
     }
 
-    fn heal(&mut self) -> Done {
+    fn heal(&mut self) -> FaultDescription {
         self.network.heal();
         Some("all links are restored".into())
     }
 
-    fn isolate(&mut self, node: usize, rng: &mut Rng) -> Done {
+    fn isolate(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.faults.partitions += 1;
         let nodes = self.nodes.len();
         self.network.isolate(node, nodes);
@@ -135,7 +135,7 @@ impl World {
         Some(format!("node {node} is isolated for {ms} ms"))
     }
 
-    fn cut_one_way(&mut self, node: usize, rng: &mut Rng) -> Done {
+    fn cut_one_way(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.faults.one_way_cuts += 1;
         let other = rng.below(self.nodes.len());
         let only = rng.chance(500);
@@ -153,7 +153,7 @@ impl World {
     }
 
     /// Partitions the nodes into two groups, sometimes with a bridge node that can reach both.
-    fn split(&mut self, rng: &mut Rng) -> Done {
+    fn split(&mut self, rng: &mut Rng) -> FaultDescription {
         let nodes = self.nodes.len();
         let left: Vec<bool> = (0..nodes).map(|_| rng.chance(500)).collect();
         let bridge = rng.chance(400).then(|| rng.below(nodes));
@@ -177,7 +177,7 @@ impl World {
     }
 
     /// Simulates SIGSTOP, followed later by SIGCONT.
-    fn pause(&mut self, node: usize, rng: &mut Rng) -> Done {
+    fn pause(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.nodes[node].process.as_ref()?;
         self.faults.pauses += 1;
         let long = rng.between(50 * MS, 4 * SECOND);
@@ -188,7 +188,7 @@ impl World {
     }
 
     /// Simulates SIGTERM.
-    fn stop(&mut self, node: usize, rng: &mut Rng) -> Done {
+    fn stop(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         let pid = self.nodes[node].pid;
         if self.nodes[node].process.is_none() || self.nodes[node].stopping {
             return None;
@@ -201,8 +201,8 @@ impl World {
         Some(format!("node {node} receives SIGTERM"))
     }
 
-    fn transfer_leadership(&mut self, node: usize, rng: &mut Rng) -> Done {
-        self.faults.handovers += 1;
+    fn transfer_leadership(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
+        self.faults.leadership_transfers += 1;
         let pid = self.nodes[node].pid;
         let target = rng.below(self.nodes.len());
         let to = rng.chance(500).then(|| self.nodes[target].member().node);
@@ -218,7 +218,7 @@ impl World {
     }
 
     /// Takes the node's database offline for a while. Sometimes it comes back empty.
-    fn take_store(&mut self, node: usize, rng: &mut Rng) -> Done {
+    fn take_store(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.faults.store_outages += 1;
         let database = &self.nodes[node].database;
         let emptied = rng.chance(300);
@@ -234,7 +234,7 @@ impl World {
         ))
     }
 
-    fn break_commit(&mut self, node: usize, rng: &mut Rng) -> Done {
+    fn break_commit(&mut self, node: usize, rng: &mut Rng) -> FaultDescription {
         self.faults.broken_commits += 1;
         let fault = if rng.chance(500) {
             CommitFault::Applied

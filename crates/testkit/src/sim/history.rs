@@ -18,7 +18,7 @@ pub(super) type Violation = String;
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// The applied entries, which all members must agree on.
-    applied: BTreeMap<LogIndex, Applied>,
+    applied: BTreeMap<LogIndex, AppliedRecord>,
     /// Client commands, by the index and term at which they were appended.
     appended: BTreeMap<(LogIndex, Term), Command>,
     /// The log positions at which each attempt was appended.
@@ -38,7 +38,7 @@ pub(super) struct History {
 }
 
 #[derive(Clone, Debug)]
-struct Applied {
+struct AppliedRecord {
     term: Term,
     hash: StateHash,
     outcome: Option<Outcome>,
@@ -114,7 +114,7 @@ impl History {
         let (hash, outcome) = (set.state_hash, entry.outcome.clone());
         self.applied.insert(
             index,
-            Applied {
+            AppliedRecord {
                 term,
                 hash,
                 outcome,

@@ -2,10 +2,10 @@
 
 use dmq_replica::{DriverInput, InitializeRequest, RequestError};
 
-use super::answer::RoutedResponse;
 use super::history::Violation;
 use super::node::{CLUSTER, SimNode};
 use super::params::MS;
+use super::responses::RoutedResponse;
 use super::world::{Event, World};
 
 impl World {

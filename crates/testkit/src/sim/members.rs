@@ -7,7 +7,7 @@ use super::world::World;
 
 impl World {
     /// Records any configuration entries that a member writes.
-    pub(super) fn note_configurations(&mut self, entries: &[Entry]) {
+    pub(super) fn record_configurations(&mut self, entries: &[Entry]) {
         for entry in entries {
             if entry.kind == EntryKind::Configuration
                 && let Ok(configuration) = Configuration::decode(&entry.payload)
@@ -49,7 +49,7 @@ impl World {
         };
         let lost = self.nodes[node].member();
         let intact = |member: &MemberId| *member != lost && self.is_intact(*member);
-        let requested = self.steward.requested_voters();
+        let requested = self.admin.requested_voters();
         let mut active = self
             .history
             .configurations

@@ -16,15 +16,16 @@
 //! | Modules | Contents |
 //! |---|---|
 //! | `world`, `time` | The event loop and simulated time |
-//! | `node`, `work`, `store`, `transfer` | A process, its components, projector and snapshots |
-//! | `client`, `requests`, `initialize`, `steward` | Clients, administrators and their requests |
+//! | `node`, `scheduler`, `store`, `transfer` | A process, its components, projector and snapshots |
+//! | `client`, `requests`, `initialize`, `admin` | Clients, administrators and their requests |
 //! | `members` | Configurations, and which disks the quorum can lose |
-//! | `plan`, `mail`, `network`, `faults`, `disk_faults`, `rot` | Fault injection |
-//! | `strain` | Runs with slow but healthy members |
+//! | `plan`, `messages`, `network`, `faults`, `disk_faults`, `bit_rot` | Fault injection |
+//! | `starvation` | Runs with slow but healthy members |
 //! | `history`, `checks`, `corruption`, `kafka` | Invariants |
-//! | `report`, `story`, `shrink` | Results, traces and shrinking |
+//! | `report`, `trace`, `shrink` | Results, traces and shrinking |
 
-mod answer;
+mod admin;
+mod bit_rot;
 mod checks;
 mod client;
 mod corruption;
@@ -33,23 +34,22 @@ mod faults;
 mod history;
 mod initialize;
 mod kafka;
-mod mail;
 mod members;
+mod messages;
 mod network;
 mod node;
 mod params;
 mod plan;
 mod report;
 mod requests;
-mod rot;
+mod responses;
+mod scheduler;
 mod shrink;
-mod steward;
+mod starvation;
 mod store;
-mod story;
-mod strain;
 mod time;
+mod trace;
 mod transfer;
-mod work;
 mod world;
 
 pub use corruption::{CorruptionTarget, Findings, run_corrupted};

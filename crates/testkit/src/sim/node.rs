@@ -8,7 +8,7 @@ use dmq_ids::Rng;
 use dmq_kafka::fake::FakeListener;
 use dmq_log::sim::SimDisk;
 use dmq_log::{
-    CommitNote, DataDir, FormatOptions, Identity, Incarnation, LogOptions, LogReader, SnapshotStore,
+    CommitHint, DataDir, FormatOptions, Identity, Incarnation, LogOptions, LogReader, SnapshotStore,
 };
 use dmq_raft::{Config, DirectoryId, MemberId, NodeId, Role};
 use dmq_replica::{
@@ -81,7 +81,7 @@ pub(super) struct Process {
     pub(super) log_starved: bool,
     /// Owns the image and has its own input queue.
     pub(super) applier: Applier<SimDisk>,
-    pub(super) note: CommitNote<SimDisk>,
+    pub(super) commit_hint: CommitHint<SimDisk>,
     pub(super) feed: ProjectorFeed,
     pub(super) feed_inbox: VecDeque<FeedInput>,
     /// The database connection.
@@ -219,7 +219,7 @@ impl SimNode {
             log_idle: 0,
             log_starved: false,
             applier: member.applier,
-            note: member.note,
+            commit_hint: member.commit_hint,
             feed: member.feed,
             feed_inbox: VecDeque::new(),
             store: MemoryStore::new(self.database.clone()),

@@ -80,7 +80,7 @@ pub struct Params {
     pub kafka: bool,
     /// Whether this is a run with only slow members and dropped connections, in which the
     /// controller must not change.
-    pub strained: bool,
+    pub starved: bool,
     /// Whether disks acknowledge syncs without persisting the data. No quorum survives this, so the
     /// simulator must report a violation.
     pub lying_disks: bool,
@@ -103,7 +103,7 @@ impl Params {
 
     /// Returns the parameters for five minutes of heavy load with realistic timeouts and no faults.
     /// Drivers are delayed by up to `turn_max`, and log writes take up to `disk_max`.
-    pub fn strained(seed: u64, turn_max: u64, disk_max: u64) -> Self {
+    pub fn starved(seed: u64, turn_max: u64, disk_max: u64) -> Self {
         let chaos = 300 * SECOND;
         Self {
             pace: Pace::Quiet,
@@ -121,7 +121,7 @@ impl Params {
             disk_max,
             kept_entries: 10_000,
             membership: false,
-            strained: true,
+            starved: true,
             ..Self::busy(seed, &mut Rng::new(seed))
         }
     }
@@ -154,7 +154,7 @@ impl Params {
             rot: rng.chance(700),
             membership,
             kafka: false,
-            strained: false,
+            starved: false,
             lying_disks: false,
             cuts: Cuts::default(),
         }

@@ -7,7 +7,7 @@ use super::params::{Params, SECOND};
 
 /// A scheduled fault or administrative action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Planned {
+pub(super) struct PlannedFault {
     /// The time in simulated microseconds.
     at: u64,
     pub(super) kind: Kind,
@@ -36,7 +36,7 @@ pub(super) enum Kind {
     /// SIGTERM.
     Stop,
     /// A leadership transfer.
-    HandOver,
+    LeadershipTransfer,
     /// A database outage.
     TakeStore,
     /// A database commit whose outcome is not reported.
@@ -65,7 +65,7 @@ const KINDS: [(Kind, u64); 18] = [
     (Kind::Split, 7),
     (Kind::Pause, 8),
     (Kind::Stop, 6),
-    (Kind::HandOver, 6),
+    (Kind::LeadershipTransfer, 6),
     (Kind::TakeStore, 6),
     (Kind::BreakCommit, 5),
     (Kind::FillDisk, 4),
@@ -79,16 +79,16 @@ const KINDS: [(Kind, u64); 18] = [
 /// The faults scheduled for a run.
 #[derive(Debug)]
 pub(super) struct Plan {
-    parts: Vec<Planned>,
+    parts: Vec<PlannedFault>,
     /// The faults that have been injected so far.
-    story: Vec<Injected>,
+    trace: Vec<InjectedFault>,
     /// Whether the run is still in the fault phase.
     pub(super) chaos: bool,
 }
 
 /// A fault that was injected.
 #[derive(Debug)]
-struct Injected {
+struct InjectedFault {
     at: u64,
     number: usize,
     what: String,
@@ -99,7 +99,7 @@ impl Plan {
     pub(super) fn draw(params: &Params) -> Self {
         Self {
             parts: draw(params),
-            story: Vec::new(),
+            trace: Vec::new(),
             chaos: true,
         }
     }
@@ -111,34 +111,34 @@ impl Plan {
     }
 
     /// Returns the fault with this number, or `None` once the fault phase has ended.
-    pub(super) fn due(&self, number: usize) -> Option<Planned> {
+    pub(super) fn due(&self, number: usize) -> Option<PlannedFault> {
         self.parts.get(number).copied().filter(|_| self.chaos)
     }
 
     /// Records that a fault was injected.
     pub(super) fn record(&mut self, at: u64, number: usize, what: String) {
-        self.story.push(Injected { at, number, what });
+        self.trace.push(InjectedFault { at, number, what });
     }
 
     /// Returns one line of text for each injected fault.
     pub(super) fn lines(&self) -> Vec<String> {
-        let line = |record: &Injected| {
+        let line = |record: &InjectedFault| {
             let (seconds, micros) = (record.at / SECOND, record.at % SECOND);
-            let Injected { number, what, .. } = record;
+            let InjectedFault { number, what, .. } = record;
             format!("{seconds:>6}.{micros:06} s  #{number:<3} {what}")
         };
-        self.story.iter().map(line).collect()
+        self.trace.iter().map(line).collect()
     }
 
     /// Returns the numbers of the injected faults, in order.
     pub(super) fn numbers(&self) -> Vec<usize> {
-        self.story.iter().map(|record| record.number).collect()
+        self.trace.iter().map(|record| record.number).collect()
     }
 }
 
 /// Generates the faults. Each run disables some kinds at random, so that the remaining kinds occur
 /// in longer streaks.
-fn draw(params: &Params) -> Vec<Planned> {
+fn draw(params: &Params) -> Vec<PlannedFault> {
     let mut rng = Rng::new(params.seed ^ 0x9_1a9);
     let odds = KINDS.map(|(kind, weight)| {
         let left_out = rng.chance(200) || !is_possible(params, kind);
@@ -150,7 +150,7 @@ fn draw(params: &Params) -> Vec<Planned> {
     while at < params.chaos && total > 0 {
         let kind = pick(&odds, rng.between(0, total - 1));
         let seed = rng.next_u64();
-        plan.push(Planned { at, kind, seed });
+        plan.push(PlannedFault { at, kind, seed });
         at += rng.between(1, 2 * params.fault_gap);
     }
     plan

@@ -40,7 +40,7 @@ pub struct Failure {
     pub at_micros: u64,
     pub violation: String,
     /// One line for each fault injected before the violation.
-    pub story: Vec<String>,
+    pub trace: Vec<String>,
     /// The numbers of those faults in the plan.
     pub(super) numbers: Vec<usize>,
 }
@@ -52,7 +52,7 @@ impl Failure {
             params: Box::new(params.clone()),
             at_micros: 0,
             violation,
-            story: Vec::new(),
+            trace: Vec::new(),
             numbers: Vec::new(),
         }
     }
@@ -63,7 +63,7 @@ impl Failure {
             params: Box::new(params.clone()),
             at_micros: world.time.now,
             violation,
-            story: world.plan.lines(),
+            trace: world.plan.lines(),
             numbers: world.plan.numbers(),
         }
     }
@@ -171,7 +171,7 @@ counters! {
     broken_transfers: "Snapshot transfers interrupted.",
     pauses: "Processes paused.",
     stops: "Graceful shutdowns requested.",
-    handovers: "Leadership transfers requested.",
+    leadership_transfers: "Leadership transfers requested.",
     store_outages: "Database outages.",
     broken_commits: "Database commits whose outcome was not reported.",
     voters_changed: "Voter changes that kept the controller.",

@@ -8,10 +8,10 @@ use dmq_metadata::RejectionCode;
 use dmq_raft::LogIndex;
 use dmq_replica::{DriverInput, Heartbeat, Proposal, ReadRequest, RequestError};
 
-use super::answer::{ClientResponse, RoutedResponse, Ticket};
 use super::client::{BROKERS, Call, Client, Next, Task};
 use super::history::Violation;
 use super::params::{MS, Pace, Params, SECOND};
+use super::responses::{ClientResponse, RoutedResponse, Ticket};
 use super::world::{Event, World};
 
 /// The response deadline for a controller that keeps its majority. It is long because one follower
@@ -259,7 +259,7 @@ impl World {
     /// Breaks the connections to a process that has exited. Its clients retry without knowing the
     /// outcome.
     pub(super) fn connections_break(&mut self, node: usize) {
-        self.steward.connection_breaks(node);
+        self.admin.connection_breaks(node);
         let broken: Vec<_> = self
             .requests
             .open

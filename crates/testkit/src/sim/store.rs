@@ -10,8 +10,8 @@ use dmq_replica::{
     StoreResult, View,
 };
 use dmq_store::{
-    Batch, Checkpoint, Found, LogView, MemoryStore, Prepared, RowChanges, StateStore, StoreError,
-    StoredConfiguration, prepare,
+    Batch, Checkpoint, DatabaseState, LogView, MemoryStore, PrepareOutcome, RowChanges, StateStore,
+    StoreError, StoredConfiguration, prepare,
 };
 
 use super::history::Violation;
@@ -75,7 +75,7 @@ impl World {
             return Ok(());
         };
         let mut store = MemoryStore::new(self.nodes[node].database.clone());
-        let Ok(Found::At(position)) = now(store.position()) else {
+        let Ok(DatabaseState::At(position)) = now(store.position()) else {
             return Ok(());
         };
         // The rows date from before the node was wiped, and the projector has not replaced them
@@ -105,7 +105,7 @@ impl SimNode {
     /// Checks that the rows in the database match the state hash stored with them.
     pub(super) fn audit(&self) -> Result<(), Violation> {
         let mut store = MemoryStore::new(self.database.clone());
-        if !matches!(now(store.position()), Ok(Found::At(_))) {
+        if !matches!(now(store.position()), Ok(DatabaseState::At(_))) {
             return Ok(());
         }
         match now(store.audit()) {
@@ -121,7 +121,7 @@ impl SimNode {
     pub(super) fn projected(&self) -> LogIndex {
         let mut store = MemoryStore::new(self.database.clone());
         match now(store.position()) {
-            Ok(Found::At(position)) => position.at.index,
+            Ok(DatabaseState::At(position)) => position.at.index,
             _ => LogIndex(0),
         }
     }
@@ -138,10 +138,10 @@ fn open(process: &mut Process, owner: &dmq_store::Owner) -> Result<Option<FeedIn
         term_at: &term_at,
     };
     let start = match now(prepare(&mut process.store, owner, &log)) {
-        Ok(Prepared::Resume { from }) => FeedStart::Resume {
+        Ok(PrepareOutcome::Resume { from }) => FeedStart::Resume {
             at: from.previous(),
         },
-        Ok(Prepared::Rebuild) => FeedStart::Rebuild,
+        Ok(PrepareOutcome::Rebuild) => FeedStart::Rebuild,
         Ok(refused) => return Err(format!("the database was rejected: {refused:?}")),
         Err(error) if error.retryable() => return Ok(None),
         Err(error) => return Err(format!("failed to open the database: {error}")),

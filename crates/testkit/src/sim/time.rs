@@ -42,7 +42,7 @@ impl Time {
     }
 
     /// Mixes an event into the trace hash.
-    pub(super) fn note(&mut self, kind: u64, detail: u64) {
+    pub(super) fn record(&mut self, kind: u64, detail: u64) {
         for word in [self.now, kind, detail] {
             self.trace = (self.trace ^ word).wrapping_mul(0x100_0000_01b3);
         }

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use dmq_log::sim::SimDisk;
-use dmq_log::{Incoming, SnapshotError, SnapshotReader};
+use dmq_log::{IncomingSnapshot, SnapshotError, SnapshotReader};
 use dmq_raft::{MemberId, Message, MessageBody};
 use dmq_replica::DriverInput;
 
-use super::mail::Delivery;
+use super::messages::Delivery;
 use super::params::MS;
 use super::world::{Event, World};
 
@@ -23,7 +23,7 @@ struct Transfer {
     peer: MemberId,
     message: Message,
     reader: SnapshotReader<SimDisk>,
-    incoming: Option<Incoming<SimDisk>>,
+    incoming: Option<IncomingSnapshot<SimDisk>>,
 }
 
 /// All transfers in progress, by ID.

@@ -6,17 +6,17 @@ use dmq_ids::Rng;
 use dmq_raft::{LogIndex, MemberId, Message};
 use dmq_replica::DriverInput;
 
+use super::admin::Admin;
 use super::corruption::Findings;
 use super::history::{History, Violation};
 use super::kafka::Kafka;
-use super::mail::Delivery;
+use super::messages::Delivery;
 use super::network::Network;
 use super::node::{Part, SimNode};
 use super::params::{MS, Params};
 use super::plan::Plan;
 use super::requests::Requests;
-use super::steward::Steward;
-use super::strain::FIRST_ELECTION;
+use super::starvation::FIRST_ELECTION;
 use super::time::Time;
 use super::transfer::Transfers;
 use super::{Faults, Report};
@@ -47,10 +47,10 @@ pub(super) enum Event {
     /// A damaged node restarts on an empty disk.
     Replace(usize),
     /// The administrator considers the next membership change.
-    Steward,
+    Admin,
     /// A healthy controller's connections drop. Holds the number of terms that had a leader at the
     /// previous drop.
-    Strain(Option<usize>),
+    Starvation(Option<usize>),
     /// All links are restored.
     Heal,
     /// A database comes back online.
@@ -77,7 +77,7 @@ pub(super) struct World {
     pub(super) history: History,
     pub(super) kafka: Kafka,
     /// The administrator who changes the membership.
-    pub(super) steward: Steward,
+    pub(super) admin: Admin,
     /// Whether the quorum has been initialised.
     pub(super) initialized: bool,
     pub(super) plan: Plan,
@@ -105,7 +105,7 @@ impl World {
             transfers: Transfers::default(),
             history: History::default(),
             kafka: Kafka::new(&params),
-            steward: Steward::new(params.nodes),
+            admin: Admin::new(params.nodes),
             initialized: false,
             plan: Plan::draw(&params),
             findings: Findings::default(),
@@ -132,10 +132,10 @@ impl World {
         self.after(self.params.chaos, Event::Calm);
         self.after(100 * MS, Event::Check);
         if self.params.membership {
-            self.after(MS, Event::Steward);
+            self.after(MS, Event::Admin);
         }
-        if self.params.strained {
-            self.after(FIRST_ELECTION, Event::Strain(None));
+        if self.params.starved {
+            self.after(FIRST_ELECTION, Event::Starvation(None));
         }
         Ok(())
     }
@@ -152,7 +152,7 @@ impl World {
         until: impl Fn(&Self) -> bool,
     ) -> Result<bool, Violation> {
         while let Some(event) = self.time.next(end) {
-            self.note(&event);
+            self.record(&event);
             self.dispatch(event)?;
             if self.time.steps.is_multiple_of(64) && until(self) {
                 return Ok(true);
@@ -174,7 +174,7 @@ impl World {
         }
     }
 
-    fn note(&mut self, event: &Event) {
+    fn record(&mut self, event: &Event) {
         let (kind, detail) = match event {
             Event::Tick(node, pid) => (1, (*node as u64) << 32 | u64::from(*pid)),
             Event::Work(node, _, part) => (2, (*node as u64) << 8 | *part as u64),
@@ -184,7 +184,7 @@ impl World {
             Event::Client(client, _) => (6, *client as u64),
             _ => (7, self.history.last().0),
         };
-        self.time.note(kind, detail);
+        self.time.record(kind, detail);
     }
 
     fn dispatch(&mut self, event: Event) -> Result<(), Violation> {
@@ -206,8 +206,8 @@ impl World {
             }
             Event::Fault(number) => return self.fault(number),
             Event::Replace(node) => return self.replace(node),
-            Event::Steward => self.steward(),
-            Event::Strain(terms) => return self.strain(terms),
+            Event::Admin => self.admin(),
+            Event::Starvation(terms) => return self.starve(terms),
             Event::Heal => self.network.heal(),
             Event::StoreUp(node) => self.nodes[node].database.set_down(false),
             Event::Space(node) => self.nodes[node].disk.set_capacity(u64::MAX),

@@ -2,39 +2,39 @@
 
 use dmq_raft::{EntryId, Input, LogIndex, Raft};
 
-use super::book::oversized;
 use super::choice::Choice;
 use super::coverage::Event;
 use super::disk::SnapshotFile;
 use super::membership::{change, wipe};
+use super::payloads::oversized;
 use super::world::{Member, World};
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// Executes one choice on a random member.
 pub(crate) fn act(world: &mut World, choice: Choice) {
-    let mut dice = SeededRng::new(choice.roll);
-    let at = dice.below(world.members.len());
+    let mut rng = SeededRng::new(choice.roll);
+    let at = rng.below(world.members.len());
     let event = choice.event;
     world.coverage.hit(event);
     let moves = world.moves;
     match event {
         Event::Deliver | Event::Drop | Event::Duplicate | Event::Corrupt | Event::Late => {
-            move_message(world, &mut dice, event, at);
+            move_message(world, &mut rng, event, at);
         }
-        Event::Crash | Event::Restart | Event::Cut => inject_fault(world, &mut dice, event, at),
+        Event::Crash | Event::Restart | Event::Cut => inject_fault(world, &mut rng, event, at),
         Event::Burst => {
-            let (among, rounds) = (dice.roll(), 1 + dice.below(6));
+            let (among, rounds) = (rng.roll(), 1 + rng.below(6));
             burst(world, among, rounds);
         }
-        Event::Silence => silence(world, &mut dice, at),
-        Event::Voters | Event::Learners => change(world, &mut dice, event, at),
-        Event::Wipe => wipe(world, &mut dice, at),
+        Event::Silence => silence(world, &mut rng, at),
+        Event::Voters | Event::Learners => change(world, &mut rng, event, at),
+        Event::Wipe => wipe(world, &mut rng, at),
         Event::Sync | Event::SyncAll | Event::Apply | Event::Snapshot | Event::Purge => {
-            disk_work(world, &mut dice, event, at);
+            disk_work(world, &mut rng, event, at);
         }
-        _ => ask_core(world, &mut dice, event, at),
+        _ => ask_core(world, &mut rng, event, at),
     }
-    world.note(world.moves == moves, Event::Idle);
+    world.record(world.moves == moves, Event::Idle);
 }
 
 /// Drops the oldest message if more than `network_max` are in flight.
@@ -46,17 +46,17 @@ pub(crate) fn drop_overflow(world: &mut World, network_max: usize) {
     }
 }
 
-fn move_message(world: &mut World, dice: &mut SeededRng, event: Event, member: usize) {
+fn move_message(world: &mut World, rng: &mut SeededRng, event: Event, member: usize) {
     let packet = match event {
-        Event::Late => world.network.late(dice.below(64)),
+        Event::Late => world.network.late(rng.below(64)),
         _ if world.network.queue.is_empty() => {
             if event == Event::Deliver {
-                tick(world, dice, member);
+                tick(world, rng, member);
             }
             return;
         }
         _ => {
-            let at = pick(world, dice);
+            let at = pick(world, rng);
             match event {
                 Event::Duplicate | Event::Corrupt => world.network.look(at).cloned(),
                 _ => world.network.pull(at),
@@ -69,16 +69,16 @@ fn move_message(world: &mut World, dice: &mut SeededRng, event: Event, member: u
     match event {
         Event::Drop => {
             world.moves += 1;
-            world.network.remember(&packet, dice.below(8));
+            world.network.remember(&packet, rng.below(8));
             world.lost(&packet.message);
         }
         Event::Corrupt => {
-            packet.corrupt(dice.once_in(2));
+            packet.corrupt(rng.once_in(2));
             world.deliver(packet);
         }
         _ => {
-            if event == Event::Deliver && dice.once_in(16) {
-                world.network.remember(&packet, dice.below(8));
+            if event == Event::Deliver && rng.once_in(16) {
+                world.network.remember(&packet, rng.below(8));
             }
             world.deliver(packet);
         }
@@ -86,8 +86,8 @@ fn move_message(world: &mut World, dice: &mut SeededRng, event: Event, member: u
 }
 
 /// Picks an in-flight message. On an ordered network, picks the oldest message on its link.
-fn pick(world: &World, dice: &mut SeededRng) -> usize {
-    let at = dice.below(world.network.queue.len());
+fn pick(world: &World, rng: &mut SeededRng) -> usize {
+    let at = rng.below(world.network.queue.len());
     if !world.network.ordered {
         return at;
     }
@@ -101,7 +101,7 @@ fn pick(world: &World, dice: &mut SeededRng) -> usize {
 
 /// Advances the followers' clocks past the election timeout so that they may vote again, then makes
 /// `candidate` campaign.
-fn silence(world: &mut World, dice: &mut SeededRng, candidate: usize) {
+fn silence(world: &mut World, rng: &mut SeededRng, candidate: usize) {
     for at in 0..world.members.len() {
         let member = &world.members[at];
         let ticks = member.config.election_ticks;
@@ -114,40 +114,36 @@ fn silence(world: &mut World, dice: &mut SeededRng, candidate: usize) {
     }
     world.step(candidate, Input::Campaign);
     // An election takes four rounds. Any further rounds let the winner replicate entries.
-    let among = dice.roll() | 1 << candidate;
-    let rounds = if dice.once_in(6) {
-        0
-    } else {
-        3 + dice.below(4)
-    };
+    let among = rng.roll() | 1 << candidate;
+    let rounds = if rng.once_in(6) { 0 } else { 3 + rng.below(4) };
     burst(world, among, rounds);
 }
 
-fn inject_fault(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
+fn inject_fault(world: &mut World, rng: &mut SeededRng, event: Event, at: usize) {
     let runs = world.members[at].raft.is_some();
     match event {
         Event::Crash if runs => {
-            let kept = dice.below(world.members[at].writes.len() + 1);
+            let kept = rng.below(world.members[at].writes.len() + 1);
             world.crash(at, kept);
         }
         Event::Restart => {
             let down = |at: &usize| world.members[*at].raft.is_none();
             let first = (at..world.members.len()).chain(0..at).find(down);
             if let Some(first) = first {
-                world.start(first, dice);
+                world.start(first, rng);
             }
         }
-        Event::Cut => cut(world, dice, at),
+        Event::Cut => cut(world, rng, at),
         _ => {}
     }
 }
 
-fn cut(world: &mut World, dice: &mut SeededRng, at: usize) {
+fn cut(world: &mut World, rng: &mut SeededRng, at: usize) {
     world.moves += 1;
-    match dice.below(3) {
+    match rng.below(3) {
         0 => world.network.heal(),
         1 => {
-            let to = dice.below(world.members.len());
+            let to = rng.below(world.members.len());
             world.network.cut(at, to);
         }
         _ => {
@@ -159,7 +155,7 @@ fn cut(world: &mut World, dice: &mut SeededRng, at: usize) {
     }
 }
 
-fn disk_work(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
+fn disk_work(world: &mut World, rng: &mut SeededRng, event: Event, at: usize) {
     if world.members[at].raft.is_none() {
         return;
     }
@@ -169,17 +165,13 @@ fn disk_work(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
         Event::Apply => {
             let member = &world.members[at];
             let open = member.committed.0 - member.applied.0;
-            let some = 1 + dice.below(usize::try_from(open).unwrap_or(0) + 1) as u64;
-            let some = if dice.once_in(2) {
-                open
-            } else {
-                some.min(open)
-            };
+            let some = 1 + rng.below(usize::try_from(open).unwrap_or(0) + 1) as u64;
+            let some = if rng.once_in(2) { open } else { some.min(open) };
             world.apply(at, LogIndex(member.applied.0 + some));
         }
-        Event::Snapshot => world.take_snapshot(leader_or(world, dice, at)),
+        Event::Snapshot => world.take_snapshot(leader_or(world, rng, at)),
         _ => {
-            let at = leader_or(world, dice, at);
+            let at = leader_or(world, rng, at);
             world.check_purgeable(at);
             let member = &world.members[at];
             let purgeable = member.raft.as_ref().map_or(LogIndex(0), Raft::purgeable);
@@ -190,25 +182,25 @@ fn disk_work(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
                 .map_or(LogIndex(0), |file| file.last.index);
             let durable = member.raft.as_ref().map_or(LogIndex(0), Raft::durable);
             let held_back = purgeable < covered.min(member.applied).min(durable);
-            world.note(held_back, Event::PurgeHeldBack);
+            world.record(held_back, Event::PurgeHeldBack);
             let some = purgeable.0.saturating_sub(start.0);
-            let some = dice.below(usize::try_from(some).unwrap_or(0) + 1) as u64;
+            let some = rng.below(usize::try_from(some).unwrap_or(0) + 1) as u64;
             world.purge(at, LogIndex(start.0 + some));
         }
     }
 }
 
-fn tick(world: &mut World, dice: &mut SeededRng, at: usize) {
-    for _ in 0..=dice.below(4) {
+fn tick(world: &mut World, rng: &mut SeededRng, at: usize) {
+    for _ in 0..=rng.below(4) {
         world.step(at, Input::Tick);
     }
 }
 
-fn ask_core(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
+fn ask_core(world: &mut World, rng: &mut SeededRng, event: Event, at: usize) {
     let at = match event {
-        Event::Read => leader_or(world, dice, at),
+        Event::Read => leader_or(world, rng, at),
         // Non-leaders reject these requests, so only send them a few.
-        Event::Propose | Event::Transfer if !dice.once_in(8) => world.leader().unwrap_or(at),
+        Event::Propose | Event::Transfer if !rng.once_in(8) => world.leader().unwrap_or(at),
         _ => at,
     };
     let member = &world.members[at];
@@ -217,9 +209,9 @@ fn ask_core(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
     }
     let id = member.id();
     match event {
-        Event::Tick => tick(world, dice, at),
+        Event::Tick => tick(world, rng, at),
         Event::Propose => {
-            let input = proposal(world, dice);
+            let input = proposal(world, rng);
             world.step(at, input);
         }
         Event::Read => {
@@ -227,12 +219,12 @@ fn ask_core(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
             world.step(at, Input::ReadIndex { seq });
         }
         Event::Transfer => {
-            let desired = dice.below(world.members.len() + 1);
+            let desired = rng.below(world.members.len() + 1);
             let to = world.members.get(desired).map(|member| member.id().node);
             world.step(at, Input::Transfer { to });
         }
         Event::Unreachable => {
-            let peer = world.members[dice.below(world.members.len())].id();
+            let peer = world.members[rng.below(world.members.len())].id();
             world.step(at, Input::Unreachable { peer });
             world.step(at, Input::Gone { peer });
         }
@@ -244,13 +236,13 @@ fn ask_core(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
 
 /// Returns a member that considers itself leader half of the time, and `at` otherwise. Snapshots
 /// and reads matter most on leaders.
-fn leader_or(world: &World, dice: &mut SeededRng, at: usize) -> usize {
+fn leader_or(world: &World, rng: &mut SeededRng, at: usize) -> usize {
     let leaders = || (0..world.members.len()).filter(|at| world.members[*at].leads());
     let count = leaders().count();
-    if count == 0 || dice.once_in(2) {
+    if count == 0 || rng.once_in(2) {
         return at;
     }
-    leaders().nth(dice.below(count)).unwrap_or(at)
+    leaders().nth(rng.below(count)).unwrap_or(at)
 }
 
 /// Initialises the quorum on the member with the lowest ID, the only one that may do so in a real
@@ -261,11 +253,11 @@ pub(crate) fn initialize(world: &mut World) {
     }
 }
 
-pub(crate) fn proposal(world: &mut World, dice: &mut SeededRng) -> Input {
-    if dice.once_in(64) {
+pub(crate) fn proposal(world: &mut World, rng: &mut SeededRng) -> Input {
+    if rng.once_in(64) {
         return Input::Propose(vec![oversized()]);
     }
-    Input::Propose(world.book.commands(1 + dice.below(3)))
+    Input::Propose(world.payloads.commands(1 + rng.below(3)))
 }
 
 /// Lets the members in the bit set `among` make progress for a few rounds: their writes complete
@@ -274,7 +266,7 @@ fn burst(world: &mut World, among: u64, rounds: usize) {
     for _ in 0..rounds {
         for at in (0..world.members.len()).filter(|at| among >> at & 1 == 1) {
             let wrote = world.sync(at, usize::MAX);
-            world.note(wrote, Event::WrittenWithin);
+            world.record(wrote, Event::WrittenWithin);
         }
         exchange(world, among);
     }

@@ -22,7 +22,7 @@ impl World {
             let (index, active) = raft.configuration();
             let (placed, number) = member.memory.active();
             assert!(
-                *index == placed && active == self.book.configuration(number),
+                *index == placed && active == self.payloads.configuration(number),
                 "ConfigurationOfLog: {} uses configuration {index}, but its log has {placed}",
                 raft.id()
             );
@@ -38,7 +38,7 @@ impl World {
             return;
         };
         let own = hard.term == term && hard.vote == Some(id);
-        let configuration = self.book.configuration(member.memory.active().1);
+        let configuration = self.payloads.configuration(member.memory.active().1);
         let elected = decides(configuration, |voter| {
             if *voter == id {
                 own
@@ -57,7 +57,9 @@ impl World {
     /// again.
     pub(crate) fn check_durable(&self, at: usize) {
         let frontier = self.ghost.frontier();
-        let configuration = self.book.configuration(self.members[at].memory.active().1);
+        let configuration = self
+            .payloads
+            .configuration(self.members[at].memory.active().1);
         let keeps = |voter: &MemberId| match self.find(*voter) {
             Some(alive) => self.members[alive].keeps(frontier),
             None => true,
@@ -73,7 +75,7 @@ impl World {
         let member = &self.members[at];
         let (id, limit) = (member.id(), member.config.uncommitted_bytes_max);
         let Some(raft) = &member.raft else { return };
-        let bytes = member.memory.bytes_after(raft.commit(), &self.book);
+        let bytes = member.memory.bytes_after(raft.commit(), &self.payloads);
         assert!(
             bytes <= limit,
             "Admission: {id} accepted {bytes} uncommitted bytes, the limit is {limit}"

@@ -3,7 +3,7 @@
 
 use super::STEPS;
 use super::coverage::Event;
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// One step of a walk: the kind of action, and a seed for the action's own random decisions.
 #[derive(Clone, Copy, Debug)]
@@ -113,14 +113,14 @@ fn factor(profile: Profile, event: Event, chance: usize) -> usize {
 impl Plan {
     /// Generates the plan for a seed.
     pub(crate) fn of(seed: u64) -> Self {
-        let mut dice = SeededRng::new(seed);
-        let setup = dice.roll();
-        let table = actions_by_weight(&mut dice);
-        let ordered = dice.once_in(3);
-        let network_max = NETWORK_MAX[dice.below(NETWORK_MAX.len())];
+        let mut rng = SeededRng::new(seed);
+        let setup = rng.roll();
+        let table = actions_by_weight(&mut rng);
+        let ordered = rng.once_in(3);
+        let network_max = NETWORK_MAX[rng.below(NETWORK_MAX.len())];
         let mut draw = || Choice {
-            event: table[dice.below(table.len())],
-            roll: dice.roll(),
+            event: table[rng.below(table.len())],
+            roll: rng.roll(),
         };
         Self {
             setup,
@@ -134,7 +134,7 @@ impl Plan {
 
 /// Builds a table in which each action is repeated according to its weight, so that picking one is
 /// a single lookup.
-fn actions_by_weight(dice: &mut SeededRng) -> Vec<Event> {
+fn actions_by_weight(rng: &mut SeededRng) -> Vec<Event> {
     let profiles = [
         Profile::Swarm,
         Profile::Swarm,
@@ -142,10 +142,10 @@ fn actions_by_weight(dice: &mut SeededRng) -> Vec<Event> {
         Profile::Duel,
         Profile::Change,
     ];
-    let profile = profiles[dice.below(profiles.len())];
+    let profile = profiles[rng.below(profiles.len())];
     let mut table = Vec::with_capacity(1024);
     for (event, usual) in ACTIONS {
-        let weight = usual * factor(profile, event, FACTORS[dice.below(FACTORS.len())]);
+        let weight = usual * factor(profile, event, FACTORS[rng.below(FACTORS.len())]);
         table.extend(std::iter::repeat_n(event, weight));
     }
     table

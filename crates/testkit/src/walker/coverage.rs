@@ -209,7 +209,7 @@ impl Coverage {
 
     /// Increments the counter for `event` if `happened` is true.
     #[inline]
-    pub(crate) fn note(&mut self, happened: bool, event: Event) {
+    pub(crate) fn record(&mut self, happened: bool, event: Event) {
         self.counts[event as usize] += u64::from(happened);
     }
 

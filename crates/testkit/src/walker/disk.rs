@@ -4,16 +4,16 @@ use dmq_raft::{
     Entry, EntryId, EntryKind, EntryMeta, HardState, LogIndex, Persist, Restored, Term,
 };
 
-use super::book::{Book, Slot};
+use super::payloads::{Payloads, Slot};
 
-/// The index of a configuration entry, and the configuration's number in the [`Book`].
-pub(crate) type Placed = (LogIndex, u32);
+/// The index of a configuration entry, and the configuration's number in the [`Payloads`].
+pub(crate) type ConfigurationAt = (LogIndex, u32);
 
 /// A snapshot file. Only its position and configuration are modelled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SnapshotFile {
     pub(crate) last: EntryId,
-    pub(crate) configuration: Placed,
+    pub(crate) configuration: ConfigurationAt,
 }
 
 /// A log, together with the term, the vote and the latest snapshot file.
@@ -21,20 +21,20 @@ pub(crate) struct SnapshotFile {
 pub(crate) struct Disk {
     pub(crate) hard: HardState,
     pub(crate) start: EntryId,
-    base: Placed,
+    base: ConfigurationAt,
     slots: Vec<Slot>,
     /// The configuration entries in `slots`.
-    later: Vec<Placed>,
+    later: Vec<ConfigurationAt>,
     pub(crate) snapshot: Option<SnapshotFile>,
 }
 
 impl Disk {
     /// Applies a write, in field order.
-    pub(crate) fn take(&mut self, write: &Persist, book: &mut Book) {
+    pub(crate) fn take(&mut self, write: &Persist, payloads: &mut Payloads) {
         self.hard = write.hard_state.unwrap_or(self.hard);
         if let Some(start) = &write.start {
             let (index, configuration) = &start.configuration;
-            self.begin_at(start.last, (*index, book.note(configuration)));
+            self.begin_at(start.last, (*index, payloads.intern(configuration)));
         }
         if let Some(from) = write.truncate_from {
             self.truncate(from);
@@ -44,7 +44,7 @@ impl Disk {
                 entry.index == self.last().index.next(),
                 "entries must be consecutive"
             );
-            let slot = book.slot(entry);
+            let slot = payloads.slot(entry);
             self.push(entry.index, slot);
         }
     }
@@ -91,7 +91,12 @@ impl Disk {
     }
 
     /// Returns the entries from `first` to `last`, or `None` if any is missing.
-    pub(crate) fn range(&self, first: LogIndex, last: LogIndex, book: &Book) -> Option<Vec<Entry>> {
+    pub(crate) fn range(
+        &self,
+        first: LogIndex,
+        last: LogIndex,
+        payloads: &Payloads,
+    ) -> Option<Vec<Entry>> {
         if first <= self.start.index {
             return None;
         }
@@ -101,7 +106,7 @@ impl Disk {
         let entries = indexes.zip(slots);
         Some(
             entries
-                .map(|(index, slot)| book.entry(index, *slot))
+                .map(|(index, slot)| payloads.entry(index, *slot))
                 .collect(),
         )
     }
@@ -121,20 +126,21 @@ impl Disk {
     }
 
     /// Returns the configuration that is active at `index`.
-    pub(crate) fn configuration_at(&self, index: LogIndex) -> Placed {
+    pub(crate) fn configuration_at(&self, index: LogIndex) -> ConfigurationAt {
         let found = self.later.iter().rev().find(|(at, _)| *at <= index);
         *found.unwrap_or(&self.base)
     }
 
     /// Returns the latest configuration.
-    pub(crate) fn active(&self) -> Placed {
+    pub(crate) fn active(&self) -> ConfigurationAt {
         *self.later.last().unwrap_or(&self.base)
     }
 
     /// Returns the total size of the entries after `index`.
-    pub(crate) fn bytes_after(&self, index: LogIndex, book: &Book) -> u64 {
+    pub(crate) fn bytes_after(&self, index: LogIndex, payloads: &Payloads) -> u64 {
         let open = self.slots.iter().skip(offset(self.start.index, index));
-        open.map(|slot| meta(*slot, book).size_bytes as u64).sum()
+        open.map(|slot| meta(*slot, payloads).size_bytes as u64)
+            .sum()
     }
 
     /// Discards the entries up to `index`, which must be in the log.
@@ -149,7 +155,7 @@ impl Disk {
 
     /// Returns the state that a restart recovers. If the snapshot's last entry is not in the log,
     /// the log is reset to start there, which completes an interrupted installation.
-    pub(crate) fn recover(&mut self, book: &Book) -> Restored {
+    pub(crate) fn recover(&mut self, payloads: &Payloads) -> Restored {
         let missing = |file: &SnapshotFile| self.term_at(file.last.index) != Some(file.last.term);
         let below = |file: &SnapshotFile| file.last.index < self.start.index;
         if let Some(file) = self.snapshot.filter(|file| missing(file) && !below(file)) {
@@ -161,15 +167,19 @@ impl Disk {
         Restored {
             hard_state: self.hard,
             start: self.start,
-            start_configuration: (index, book.configuration(configuration).clone()),
-            entries: self.slots.iter().map(|slot| meta(*slot, book)).collect(),
+            start_configuration: (index, payloads.configuration(configuration).clone()),
+            entries: self
+                .slots
+                .iter()
+                .map(|slot| meta(*slot, payloads))
+                .collect(),
             commit,
             applied: commit,
             snapshot,
         }
     }
 
-    fn begin_at(&mut self, start: EntryId, configuration: Placed) {
+    fn begin_at(&mut self, start: EntryId, configuration: ConfigurationAt) {
         (self.start, self.base) = (start, configuration);
         self.slots.clear();
         self.later.clear();
@@ -181,12 +191,12 @@ fn offset(start: LogIndex, index: LogIndex) -> usize {
     usize::try_from(index.0.saturating_sub(start.0)).unwrap_or(usize::MAX)
 }
 
-fn meta(slot: Slot, book: &Book) -> EntryMeta {
+fn meta(slot: Slot, payloads: &Payloads) -> EntryMeta {
     let is_configuration = slot.kind == EntryKind::Configuration;
     EntryMeta {
         term: slot.term,
         kind: slot.kind,
-        size_bytes: book.entry(LogIndex(0), slot).size_bytes(),
-        configuration: is_configuration.then(|| book.configuration(slot.content).clone()),
+        size_bytes: payloads.entry(LogIndex(0), slot).size_bytes(),
+        configuration: is_configuration.then(|| payloads.configuration(slot.content).clone()),
     }
 }

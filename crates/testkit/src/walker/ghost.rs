@@ -4,9 +4,9 @@
 
 use dmq_raft::{EntryId, LogIndex, MemberId, Term};
 
-use super::book::Slot;
-use super::disk::{Disk, Placed};
+use super::disk::{ConfigurationAt, Disk};
 use super::ids::member_key;
+use super::payloads::Slot;
 
 /// The facts gathered from all members during a walk.
 #[derive(Debug, Default)]
@@ -17,19 +17,19 @@ pub(crate) struct Ghost {
     /// is the candidate's `member_key` plus 1, or 0 for no vote.
     votes: Vec<Vec<u16>>,
     /// Every entry that any log has ever held, with the term of its predecessor.
-    seen: Seen,
+    seen: EntryIndex,
     /// The committed entries, starting at index 1. Each holds the entry's term and the term of the
     /// leader that first committed it.
     committed: Vec<(Term, Term)>,
     /// The committed configurations.
-    configurations: Vec<Placed>,
+    configurations: Vec<ConfigurationAt>,
     /// Pending reads, each with the commit index at the time it started.
-    reads: Vec<Asked>,
+    reads: Vec<ReadRequest>,
     last_read: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Asked {
+struct ReadRequest {
     member: MemberId,
     seq: u64,
     floor: LogIndex,
@@ -37,7 +37,7 @@ struct Asked {
 
 /// Entries by index. Entries with the same index form a linked list.
 #[derive(Debug, Default)]
-struct Seen {
+struct EntryIndex {
     /// For each index, the position in `facts` of the list's head plus 1, or 0 if the list is
     /// empty.
     heads: Vec<u32>,
@@ -52,9 +52,9 @@ struct Fact {
     next: u32,
 }
 
-impl Seen {
+impl EntryIndex {
     /// Returns the fact for this index and the slot's term, recording it first if it is new.
-    fn note(&mut self, index: LogIndex, before: Term, slot: Slot) -> Fact {
+    fn record(&mut self, index: LogIndex, before: Term, slot: Slot) -> Fact {
         let at = by_number(index.0);
         if self.heads.len() <= at {
             self.heads.resize(at + 1, 0);
@@ -158,7 +158,7 @@ impl Ghost {
             before.index.next() == index,
             "LogMatching: gap before {index}"
         );
-        let known = self.seen.note(index, before.term, slot);
+        let known = self.seen.record(index, before.term, slot);
         assert!(
             known.slot == slot && known.before == before.term,
             "LogMatching: {} has conflicting predecessors or contents",
@@ -203,15 +203,15 @@ impl Ghost {
 
     /// Records a committed configuration. The initial configuration counts as committed from the
     /// start.
-    pub(crate) fn decides(&mut self, placed: Placed) {
+    pub(crate) fn decides(&mut self, placed: ConfigurationAt) {
         if placed.0 > self.configuration_index() {
             self.configurations.push(placed);
         }
     }
 
     /// Returns the committed configuration that is active at `index`, if one is known.
-    pub(crate) fn configuration_at(&self, index: LogIndex) -> Option<Placed> {
-        let until = |placed: &&Placed| placed.0 <= index;
+    pub(crate) fn configuration_at(&self, index: LogIndex) -> Option<ConfigurationAt> {
+        let until = |placed: &&ConfigurationAt| placed.0 <= index;
         self.configurations.iter().rev().find(until).copied()
     }
 
@@ -234,14 +234,14 @@ impl Ghost {
     pub(crate) fn asks(&mut self, member: MemberId) -> u64 {
         self.last_read += 1;
         let (seq, floor) = (self.last_read, self.frontier().index);
-        self.reads.push(Asked { member, seq, floor });
+        self.reads.push(ReadRequest { member, seq, floor });
         seq
     }
 
     /// Records the end of a read and checks that it reflects everything committed before it
     /// started.
     pub(crate) fn reads(&mut self, member: MemberId, seq: u64, index: Option<LogIndex>) {
-        let asked = |read: &Asked| read.member == member && read.seq == seq;
+        let asked = |read: &ReadRequest| read.member == member && read.seq == seq;
         let at = self.reads.iter().position(asked);
         assert!(
             at.is_some(),

@@ -7,7 +7,7 @@ use super::action::{exchange, initialize, proposal};
 use super::coverage::Event;
 use super::membership::majorities_survive_without;
 use super::world::{Member, World};
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// The maximum number of rounds, each of which syncs, ticks and delivers once. An election takes
 /// about ten rounds, and five members may need several elections.
@@ -16,13 +16,13 @@ const ROUNDS_MAX: usize = 500;
 /// Restores all links and restarts all members, or all but one. Then checks that a new command is
 /// committed and applied on every running member, that membership changes complete, and that every
 /// read gets a response.
-pub(crate) fn heal_and_demand_progress(world: &mut World, dice: &mut SeededRng) {
+pub(crate) fn heal_and_demand_progress(world: &mut World, rng: &mut SeededRng) {
     if !majorities_survive_without(world, None) {
         world.coverage.hit(Event::Unhealable);
         return;
     }
-    let absent = repair(world, dice);
-    let (wanted, healed) = await_progress(world, dice);
+    let absent = repair(world, rng);
+    let (wanted, healed) = await_progress(world, rng);
     let states = || world.members.iter().map(summary).collect::<Vec<_>>();
     assert!(
         healed,
@@ -30,12 +30,12 @@ pub(crate) fn heal_and_demand_progress(world: &mut World, dice: &mut SeededRng) 
         states().join("\n")
     );
     world.coverage.hit(Event::Healed);
-    world.note(absent, Event::HealedOneAway);
+    world.record(absent, Event::HealedOneAway);
 }
 
 /// Proposes a command as soon as there is a leader. Returns its index and whether the quorum
 /// settled in time.
-fn await_progress(world: &mut World, dice: &mut SeededRng) -> (Option<LogIndex>, bool) {
+fn await_progress(world: &mut World, rng: &mut SeededRng) -> (Option<LogIndex>, bool) {
     let mut wanted = None;
     for _ in 0..ROUNDS_MAX {
         round(world);
@@ -44,7 +44,7 @@ fn await_progress(world: &mut World, dice: &mut SeededRng) -> (Option<LogIndex>,
             .filter(|index| leader_holds(world, *index))
             .or_else(|| {
                 let leader = world.leader()?;
-                let input = proposal(world, dice);
+                let input = proposal(world, rng);
                 world.step(leader, input);
                 let raft = world.members[leader].raft.as_ref();
                 raft.map(|raft| raft.last().index)
@@ -120,12 +120,12 @@ fn leader_holds(world: &World, index: LogIndex) -> bool {
 }
 
 /// Restores the links and restarts the members. Returns whether one member was left down.
-fn repair(world: &mut World, dice: &mut SeededRng) -> bool {
+fn repair(world: &mut World, rng: &mut SeededRng) -> bool {
     world.network.heal();
     // The quorum must make progress with one member down, as long as that member is not needed for
     // a majority or for initialisation.
-    let absent = dice.below(world.members.len());
-    let stays_away = dice.once_in(2) && majorities_survive_without(world, Some(absent));
+    let absent = rng.below(world.members.len());
+    let stays_away = rng.once_in(2) && majorities_survive_without(world, Some(absent));
     let absent = stays_away.then_some(absent);
     for at in 0..world.members.len() {
         let stopping = |raft: &Raft| raft.status().stopping;
@@ -134,7 +134,7 @@ fn repair(world: &mut World, dice: &mut SeededRng) -> bool {
             world.crash(at, 0);
         }
         if world.members[at].raft.is_none() && absent != Some(at) {
-            world.start(at, dice);
+            world.start(at, rng);
         }
     }
     stays_away
@@ -143,7 +143,7 @@ fn repair(world: &mut World, dice: &mut SeededRng) -> bool {
 fn round(world: &mut World) {
     for at in 0..world.members.len() {
         let wrote = world.sync(at, usize::MAX);
-        world.note(wrote, Event::WrittenWithin);
+        world.record(wrote, Event::WrittenWithin);
         let committed = world.members[at].committed;
         world.apply(at, committed);
         world.step(at, Input::Tick);

@@ -7,34 +7,34 @@ use dmq_raft::{
 };
 
 use super::coverage::Event;
-use super::disk::{Disk, Placed};
+use super::disk::{ConfigurationAt, Disk};
 use super::ids::{generation, member_id};
 use super::rules::decides;
 use super::world::World;
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// The maximum number of directories per node.
 const GENERATIONS_MAX: u8 = 12;
 
 /// Requests a membership change, usually from the leader and with the correct expected index.
-pub(crate) fn change(world: &mut World, dice: &mut SeededRng, event: Event, at: usize) {
+pub(crate) fn change(world: &mut World, rng: &mut SeededRng, event: Event, at: usize) {
     let at = match world.leader() {
-        Some(leader) if !dice.once_in(16) => leader,
+        Some(leader) if !rng.once_in(16) => leader,
         _ => at,
     };
     let Some(raft) = &world.members[at].raft else {
         return;
     };
     let (index, active) = raft.configuration();
-    let expected = match dice.below(16) {
+    let expected = match rng.below(16) {
         0 => LogIndex(index.0.saturating_sub(1)),
         1 => index.next(),
         _ => *index,
     };
     let change = if event == Event::Voters {
-        MembershipChange::Voters(pick_voters(world, dice, active, raft.id()))
+        MembershipChange::Voters(pick_voters(world, rng, active, raft.id()))
     } else {
-        pick_learner_change(world, dice, active)
+        pick_learner_change(world, rng, active)
     };
     world.step(at, Input::ChangeMembership { change, expected });
 }
@@ -43,18 +43,18 @@ pub(crate) fn change(world: &mut World, dice: &mut SeededRng, event: Event, at: 
 /// Occasionally it is invalid.
 fn pick_voters(
     world: &World,
-    dice: &mut SeededRng,
+    rng: &mut SeededRng,
     active: &Configuration,
     leader: MemberId,
 ) -> BTreeSet<MemberId> {
     let now = |id: &MemberId| world.find(*id).is_some();
     let mut desired: BTreeSet<MemberId> = active.voters.clone();
-    match dice.below(16) {
+    match rng.below(16) {
         // No change.
         0 => return desired,
         // An arbitrary, possibly empty set of nodes, including non-members.
         1 => {
-            let among = dice.roll();
+            let among = rng.roll();
             let chosen = (0..world.members.len()).filter(|at| among >> at & 1 == 1);
             return chosen.map(|at| world.members[at].id()).collect();
         }
@@ -68,15 +68,15 @@ fn pick_voters(
     // Remove a lost directory if its node has a replacement, and otherwise half of the time.
     let gone: Vec<MemberId> = desired.iter().filter(|id| !now(id)).copied().collect();
     for id in gone {
-        if desired.iter().filter(|other| other.node == id.node).count() > 1 || dice.once_in(2) {
+        if desired.iter().filter(|other| other.node == id.node).count() > 1 || rng.once_in(2) {
             desired.remove(&id);
         }
     }
-    if dice.once_in(6) {
+    if rng.once_in(6) {
         desired.remove(&leader);
     }
-    for _ in 0..dice.below(3) {
-        let at = dice.below(desired.len().max(1));
+    for _ in 0..rng.below(3) {
+        let at = rng.below(desired.len().max(1));
         let victim = desired.iter().nth(at).copied();
         if let Some(victim) = victim.filter(|_| desired.len() > 1) {
             desired.remove(&victim);
@@ -87,14 +87,14 @@ fn pick_voters(
 
 fn pick_learner_change(
     world: &World,
-    dice: &mut SeededRng,
+    rng: &mut SeededRng,
     active: &Configuration,
 ) -> MembershipChange {
-    let at = dice.below(world.members.len());
+    let at = rng.below(world.members.len());
     let id = world.members[at].id();
-    if dice.once_in(6) {
+    if rng.once_in(6) {
         let learner = active.learners.iter().next().map(|learner| learner.node);
-        let node = if dice.once_in(3) {
+        let node = if rng.once_in(3) {
             id.node
         } else {
             learner.unwrap_or(id.node)
@@ -105,7 +105,7 @@ fn pick_learner_change(
     let non_member = (0..world.members.len())
         .map(|step| world.members[(at + step) % world.members.len()].id())
         .find(|id| !active.is_member(id));
-    let chosen = if dice.once_in(8) {
+    let chosen = if rng.once_in(8) {
         id
     } else {
         non_member.unwrap_or(id)
@@ -115,9 +115,9 @@ fn pick_learner_change(
 
 /// Replaces a node's disk with an empty one under a new directory ID. Usually does nothing if that
 /// would cost a possibly active configuration its majority.
-pub(crate) fn wipe(world: &mut World, dice: &mut SeededRng, at: usize) {
+pub(crate) fn wipe(world: &mut World, rng: &mut SeededRng, at: usize) {
     let next = generation(world.members[at].id()) + 1;
-    let careless = dice.once_in(32);
+    let careless = rng.once_in(32);
     if next >= GENERATIONS_MAX || (!careless && !majorities_survive_without(world, Some(at))) {
         return;
     }
@@ -128,8 +128,8 @@ pub(crate) fn wipe(world: &mut World, dice: &mut SeededRng, at: usize) {
     member.memory = Disk::default();
     member.committed = LogIndex(0);
     member.applied = LogIndex(0);
-    if dice.once_in(2) {
-        world.start(at, dice);
+    if rng.once_in(2) {
+        world.start(at, rng);
     }
 }
 
@@ -148,18 +148,18 @@ pub(crate) fn majorities_survive_without(world: &World, absent: Option<usize>) -
         first.is_none_or(|first| decides(first, lives) && first.voters.first().is_some_and(lives));
     begins
         && may_decide.all(|(_, number)| {
-            let configuration = world.book.configuration(number);
+            let configuration = world.payloads.configuration(number);
             configuration.is_empty() || decides(configuration, lives)
         })
 }
 
 /// Returns the configurations in messages that are still in flight.
-fn in_flight(world: &World) -> impl Iterator<Item = Placed> {
+fn in_flight(world: &World) -> impl Iterator<Item = ConfigurationAt> {
     let messages = world.network.all();
     let entries = messages.flat_map(|packet| match &packet.message.body {
         MessageBody::Append { entries, .. } => entries.as_slice(),
         _ => &[],
     });
     let found = entries.filter(|entry| entry.kind == EntryKind::Configuration);
-    found.filter_map(|entry| Some((entry.index, world.book.find(&entry.payload)?)))
+    found.filter_map(|entry| Some((entry.index, world.payloads.find(&entry.payload)?)))
 }

@@ -8,7 +8,6 @@
 //! to find the shortest part that still fails.
 
 mod action;
-mod book;
 mod branches;
 mod checks;
 mod choice;
@@ -19,17 +18,18 @@ mod ids;
 mod liveness;
 mod membership;
 mod network;
+mod payloads;
 mod process;
 mod rules;
 mod run;
 mod setup;
 mod shrink;
-mod story;
+mod trace;
 mod world;
 
 pub use coverage::{Coverage, Event};
 pub use run::{Budget, Failure, Totals, walk, walk_on};
-pub use shrink::{Shrunk, shrink};
+pub use shrink::{ShrunkWalk, shrink};
 
 /// The number of choices in one walk.
 pub const STEPS: usize = 400;

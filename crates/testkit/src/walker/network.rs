@@ -8,7 +8,7 @@ use dmq_raft::{
 };
 
 use super::coverage::Event;
-use super::disk::{Placed, SnapshotFile};
+use super::disk::{ConfigurationAt, SnapshotFile};
 use super::ids::{NODES_MAX, place, with_unknown_directory};
 use super::world::World;
 
@@ -251,7 +251,7 @@ impl World {
         let sender = Some(&self.members[place(from)]).filter(|sender| sender.id() == from);
         let found = sender.and_then(|sender| {
             let (first, last) = (*range.start(), *range.end());
-            sender.memory.range(first, last, &self.book)
+            sender.memory.range(first, last, &self.payloads)
         });
         let MessageBody::Append { entries, last, .. } = &mut packet.message.body else {
             return false;
@@ -273,7 +273,7 @@ impl World {
             return;
         }
         let cut = self.network.is_cut(sender, receiver);
-        self.note(cut, Event::Blocked);
+        self.record(cut, Event::Blocked);
         self.moves += 1;
         if cut || self.members[receiver].raft.is_none() {
             self.lost(&packet.message);
@@ -286,7 +286,7 @@ impl World {
         } = &packet.message.body
             && self.members[receiver].id() == to
         {
-            let number = self.book.note(configuration);
+            let number = self.payloads.intern(configuration);
             self.receive_file(receiver, *last, (*index, number));
         }
         self.step(receiver, Input::Message(packet.message));
@@ -305,7 +305,7 @@ impl World {
     }
 
     /// Stores a received snapshot file, which must be durable before the core is notified.
-    fn receive_file(&mut self, at: usize, last: EntryId, configuration: Placed) {
+    fn receive_file(&mut self, at: usize, last: EntryId, configuration: ConfigurationAt) {
         let member = &mut self.members[at];
         let newer = member
             .disk
@@ -319,7 +319,7 @@ impl World {
             });
         }
         let held = member.memory.term_at(last.index) == Some(last.term);
-        self.note(ahead && held, Event::SnapshotHeld);
-        self.note(!ahead, Event::SnapshotRefused);
+        self.record(ahead && held, Event::SnapshotHeld);
+        self.record(!ahead, Event::SnapshotRefused);
     }
 }

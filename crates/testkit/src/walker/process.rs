@@ -4,15 +4,15 @@ use dmq_raft::{Input, Raft};
 
 use super::coverage::Event;
 use super::world::World;
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 impl World {
     /// Starts a member from its durable state.
-    pub(crate) fn start(&mut self, at: usize, dice: &mut SeededRng) {
+    pub(crate) fn start(&mut self, at: usize, rng: &mut SeededRng) {
         self.moves += 1;
         let member = &mut self.members[at];
-        member.config.seed = dice.roll();
-        let restored = member.disk.recover(&self.book);
+        member.config.seed = rng.roll();
+        let restored = member.disk.recover(&self.payloads);
         member.memory.copy(&member.disk);
         (member.committed, member.applied) = (restored.commit, restored.commit);
         let raft = Raft::new(member.config.clone(), restored);
@@ -28,7 +28,7 @@ impl World {
         let member = &mut self.members[at];
         let (lost, landed) = (member.writes.len() - kept, kept > 0);
         for write in member.writes.drain(..).take(kept) {
-            member.disk.take(&write, &mut self.book);
+            member.disk.take(&write, &mut self.payloads);
         }
         for (_, number) in member.held.drain(..) {
             self.network.take(number);
@@ -42,8 +42,8 @@ impl World {
                 .retain(|packet| packet.message.from != id || packet.fill.is_none());
         }
         self.ghost.forget_reads(id);
-        self.note(lost > 0, Event::CrashLostWrites);
-        self.note(landed, Event::CrashKeptWrites);
+        self.record(lost > 0, Event::CrashLostWrites);
+        self.record(landed, Event::CrashKeptWrites);
     }
 
     /// Completes a member's oldest `count` writes and reports them as one batch. Returns whether
@@ -52,7 +52,7 @@ impl World {
         let member = &mut self.members[at];
         let mut newest = None;
         for write in member.writes.drain(..count.min(member.writes.len())) {
-            member.disk.take(&write, &mut self.book);
+            member.disk.take(&write, &mut self.payloads);
             newest = Some(write.io);
         }
         let Some(io) = newest else {

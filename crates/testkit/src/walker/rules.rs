@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use dmq_raft::{Configuration, EntryKind, LogIndex, MemberId, Persist, Raft, Role};
 
 use super::coverage::Event;
-use super::disk::Placed;
+use super::disk::ConfigurationAt;
 use super::world::World;
 
 /// Whether the members that satisfy `agrees` form a majority of each voter set. Deliberately avoids
@@ -24,7 +24,7 @@ pub(crate) fn decides(configuration: &Configuration, agrees: impl Fn(&MemberId) 
 impl World {
     /// Checks the configurations that a leader appends in `write`. Called after the write is added
     /// to the in-memory log. `before` is the configuration that was active until then.
-    pub(crate) fn check_change(&mut self, at: usize, write: &Persist, before: Placed) {
+    pub(crate) fn check_change(&mut self, at: usize, write: &Persist, before: ConfigurationAt) {
         let member = &self.members[at];
         let Some(raft) = member
             .raft
@@ -40,10 +40,10 @@ impl World {
             .filter(|entry| is_configuration(entry.kind));
         let mut known = before;
         for entry in appended {
-            let number = self.book.slot(entry).content;
+            let number = self.payloads.slot(entry).content;
             let (old, new) = (
-                self.book.configuration(known.1),
-                self.book.configuration(number),
+                self.payloads.configuration(known.1),
+                self.payloads.configuration(number),
             );
             check_step(raft, known.0, old, new);
             self.check_newcomers(raft, old, new);
@@ -89,7 +89,7 @@ impl World {
             return;
         }
         let (index, number) = member.memory.active();
-        let configuration = self.book.configuration(number);
+        let configuration = self.payloads.configuration(number);
         let decided = index <= member.committed && !configuration.is_joint();
         assert!(
             !decided || configuration.is_voter(&member.id()),
@@ -104,26 +104,26 @@ impl World {
         last: LogIndex,
         configuration: &(LogIndex, Configuration),
     ) {
-        let number = self.book.note(&configuration.1);
+        let number = self.payloads.intern(&configuration.1);
         let expected = self.ghost.configuration_at(last);
         assert!(
             expected.is_none_or(|expected| expected == (configuration.0, number)),
             "SnapshotConfiguration: snapshot {last} has configuration {}, expected {expected:?}",
             configuration.0
         );
-        self.note(configuration.1.is_joint(), Event::SnapshotOfJoint);
+        self.record(configuration.1.is_joint(), Event::SnapshotOfJoint);
     }
 
     /// Records the membership-related coverage events for an election.
-    pub(crate) fn note_election(&mut self, at: usize) {
+    pub(crate) fn record_election(&mut self, at: usize) {
         let member = &self.members[at];
-        let configuration = self.book.configuration(member.memory.active().1);
+        let configuration = self.payloads.configuration(member.memory.active().1);
         let (joint, votes) = (
             configuration.is_joint(),
             configuration.is_voter(&member.id()),
         );
-        self.note(joint, Event::ElectedInJoint);
-        self.note(!votes, Event::RemovedLeads);
+        self.record(joint, Event::ElectedInJoint);
+        self.record(!votes, Event::RemovedLeads);
     }
 }
 
@@ -171,15 +171,15 @@ fn count(
         let leaves = |member: &MemberId| !new.voters.contains(member);
         let returns = |member: &MemberId| new.voters.iter().any(|other| other.node == member.node);
         to.hit(Event::JointEntered);
-        to.note(
+        to.record(
             old.learners.iter().any(|learner| new.is_voter(learner)),
             Event::LearnerPromoted,
         );
-        to.note(old.voters.iter().any(leaves), Event::VoterRemoved);
+        to.record(old.voters.iter().any(leaves), Event::VoterRemoved);
         let replaced = |member: &MemberId| leaves(member) && returns(member);
-        to.note(old.voters.iter().any(replaced), Event::WipedReplaced);
-        to.note(leaves(&raft.id()), Event::LeaderRemoved);
-        to.note(
+        to.record(old.voters.iter().any(replaced), Event::WipedReplaced);
+        to.record(leaves(&raft.id()), Event::LeaderRemoved);
+        to.record(
             old.voters.len() == 1 && new.voters.len() > 1,
             Event::GrewFromOne,
         );

@@ -13,7 +13,7 @@ use super::coverage::Coverage;
 use super::liveness::heal_and_demand_progress;
 use super::setup::create;
 use super::world::World;
-use crate::dice::SeededRng;
+use crate::rng::SeededRng;
 
 /// A violated property and the seed that reproduces it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,12 +119,12 @@ pub fn walk_on(threads: usize, first_seed: u64, budget: Budget) -> Result<Totals
 /// Runs one walk. A seed produces the same walk on every machine.
 pub fn walk(seed: u64) -> Result<Coverage, Failure> {
     let attempt = attempt(&Plan::of(seed));
-    attempt.map_err(|Broken { what, .. }| Failure { seed, what })
+    attempt.map_err(|PlanViolation { what, .. }| Failure { seed, what })
 }
 
 /// A violation found while executing a plan.
 #[derive(Debug)]
-pub(super) struct Broken {
+pub(super) struct PlanViolation {
     pub(super) what: String,
     /// The number of choices up to and including the failing one, or all of them if the final
     /// repair failed.
@@ -132,14 +132,14 @@ pub(super) struct Broken {
 }
 
 /// Executes a plan, converting a panic into an error.
-pub(super) fn attempt(plan: &Plan) -> Result<Coverage, Broken> {
+pub(super) fn attempt(plan: &Plan) -> Result<Coverage, PlanViolation> {
     let begun = Cell::new(0);
     let result = catch_unwind(std::panic::AssertUnwindSafe(|| {
-        let (mut world, mut dice) = begin(plan);
-        execute(plan, &mut world, &mut dice, &begun);
+        let (mut world, mut rng) = begin(plan);
+        execute(plan, &mut world, &mut rng, &begun);
         world.coverage
     }));
-    result.map_err(|cause| Broken {
+    result.map_err(|cause| PlanViolation {
         what: text_of(&*cause),
         choices: begun.get(),
     })
@@ -147,33 +147,33 @@ pub(super) fn attempt(plan: &Plan) -> Result<Coverage, Broken> {
 
 /// Executes a plan and returns a trace of its steps up to the failure.
 pub(super) fn trace(plan: &Plan) -> Vec<String> {
-    let (mut world, mut dice) = begin(plan);
-    world.story = Some(Vec::new());
+    let (mut world, mut rng) = begin(plan);
+    world.trace = Some(Vec::new());
     let begun = Cell::new(0);
     let _ = catch_unwind(std::panic::AssertUnwindSafe(|| {
-        execute(plan, &mut world, &mut dice, &begun);
+        execute(plan, &mut world, &mut rng, &begun);
     }));
-    world.story.take().unwrap_or_default()
+    world.trace.take().unwrap_or_default()
 }
 
 fn begin(plan: &Plan) -> (World, SeededRng) {
-    let mut dice = SeededRng::new(plan.setup);
-    let mut world = create(&mut dice);
+    let mut rng = SeededRng::new(plan.setup);
+    let mut world = create(&mut rng);
     world.network.ordered = plan.ordered;
-    (world, dice)
+    (world, rng)
 }
 
-fn execute(plan: &Plan, world: &mut World, dice: &mut SeededRng, begun: &Cell<usize>) {
+fn execute(plan: &Plan, world: &mut World, rng: &mut SeededRng, begun: &Cell<usize>) {
     for (number, choice) in plan.choices.iter().enumerate() {
         begun.set(number + 1);
-        if let Some(story) = &mut world.story {
-            story.push(choice.event.text().to_owned());
+        if let Some(trace) = &mut world.trace {
+            trace.push(choice.event.text().to_owned());
         }
         act(world, *choice);
         drop_overflow(world, plan.network_max);
     }
     if plan.heal {
-        heal_and_demand_progress(world, dice);
+        heal_and_demand_progress(world, rng);
     }
 }
 

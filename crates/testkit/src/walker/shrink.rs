@@ -9,21 +9,21 @@ use crate::shrink::fewest;
 
 /// A failing walk, reduced to the choices needed to reproduce the failure.
 #[derive(Clone, Debug)]
-pub struct Shrunk {
+pub struct ShrunkWalk {
     /// The violation message.
     pub what: String,
     /// The number of remaining choices.
     pub choices: usize,
     /// A line-by-line trace. The middle of a long trace is omitted.
-    pub story: Vec<String>,
+    pub trace: Vec<String>,
 }
 
 /// The number of lines to keep at each end of a long trace.
-const STORY_LINES: usize = 200;
+const TRACE_LINES: usize = 200;
 
 /// Removes choices from the walk for as long as it still violates the same property, spending at
 /// most `time`. Returns `None` if the walk does not fail.
-pub fn shrink(seed: u64, time: Duration) -> Option<Shrunk> {
+pub fn shrink(seed: u64, time: Duration) -> Option<ShrunkWalk> {
     let begin = Instant::now();
     let mut plan = Plan::of(seed);
     let broken = attempt(&plan).err()?;
@@ -45,16 +45,16 @@ pub fn shrink(seed: u64, time: Duration) -> Option<Shrunk> {
     };
     let choices = fewest(plan.choices.clone(), fails);
     let plan = Plan { choices, ..plan };
-    let mut story = trace(&plan);
-    if story.len() > 2 * STORY_LINES {
-        let end = story.len() - STORY_LINES;
-        story.splice(STORY_LINES..end, ["    ...".to_owned()]);
+    let mut trace = trace(&plan);
+    if trace.len() > 2 * TRACE_LINES {
+        let end = trace.len() - TRACE_LINES;
+        trace.splice(TRACE_LINES..end, ["    ...".to_owned()]);
     }
     let choices = plan.choices.len();
-    Some(Shrunk {
+    Some(ShrunkWalk {
         what,
         choices,
-        story,
+        trace,
     })
 }
 
@@ -66,10 +66,10 @@ fn property_of(what: &str) -> String {
     name.chars().filter(letters).take(60).collect()
 }
 
-impl fmt::Display for Shrunk {
+impl fmt::Display for ShrunkWalk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "shortest failing walk: {} choices", self.choices)?;
-        for line in &self.story {
+        for line in &self.trace {
             writeln!(f, "{line}")?;
         }
         write!(f, "{}", self.what)

@@ -8,13 +8,13 @@ use dmq_raft::{
     Message, MessageBody, Persist, Proposed, Raft, Role, Term,
 };
 
-use super::book::Book;
 use super::branches::{Before, observe, observe_configuration};
 use super::coverage::{Coverage, Event};
 use super::disk::Disk;
 use super::ghost::Ghost;
 use super::ids::{NODES_MAX, place};
 use super::network::{Network, Packet};
+use super::payloads::Payloads;
 
 /// A member's disk, its pending writes and, while it is running, its core.
 pub(crate) struct Member {
@@ -53,7 +53,7 @@ pub(crate) struct World {
     pub(crate) members: Vec<Member>,
     pub(crate) network: Network,
     pub(crate) ghost: Ghost,
-    pub(crate) book: Book,
+    pub(crate) payloads: Payloads,
     pub(crate) coverage: Coverage,
     /// The configuration to initialise the quorum with, or `None` if it started out initialised.
     pub(crate) first: Option<Configuration>,
@@ -62,7 +62,7 @@ pub(crate) struct World {
     /// Counts state changes, to detect whether a choice had any effect.
     pub(crate) moves: u64,
     /// A human-readable trace, recorded only when replaying a failure.
-    pub(crate) story: Option<Vec<String>>,
+    pub(crate) trace: Option<Vec<String>>,
 }
 
 impl Member {
@@ -114,12 +114,12 @@ impl World {
             members: Vec::new(),
             network: Network::default(),
             ghost: Ghost::default(),
-            book: Book::new(),
+            payloads: Payloads::new(),
             coverage: Coverage::default(),
             first,
             effects: None,
             moves: 0,
-            story: None,
+            trace: None,
         }
     }
 
@@ -129,8 +129,8 @@ impl World {
         let Some(raft) = member.raft.as_mut() else {
             return;
         };
-        if let Some(story) = &mut self.story {
-            story.push(super::story::line(raft.id(), &input));
+        if let Some(trace) = &mut self.trace {
+            trace.push(super::trace::line(raft.id(), &input));
         }
         let before = Before::of(raft, member.role, &input);
         let mut effects = self.effects.take().unwrap_or_default();
@@ -146,7 +146,7 @@ impl World {
         observe(&before, raft, &effects, &mut self.coverage);
         if let Some((index, configuration)) = &effects.configuration {
             let (known, number) = member.memory.active();
-            let joint = self.book.configuration(number).is_joint();
+            let joint = self.payloads.configuration(number).is_joint();
             let coverage = &mut self.coverage;
             observe_configuration(
                 &before,
@@ -184,8 +184,8 @@ impl World {
         if let Some(range) = &effects.committed {
             self.commit(at, range, before);
         }
-        if let Some(story) = &mut self.story {
-            story.extend(effects.send.iter().map(super::story::sent));
+        if let Some(trace) = &mut self.trace {
+            trace.extend(effects.send.iter().map(super::trace::sent));
         }
         for outgoing in effects.send.drain(..) {
             self.post(at, outgoing);
@@ -259,13 +259,13 @@ impl World {
             }
         }
         let active = member.memory.active();
-        member.memory.take(&write, &mut self.book);
+        member.memory.take(&write, &mut self.payloads);
         if let Some(first) = write.entries.first() {
             let index = first.index.previous();
             let term = member.memory.term_at(index).unwrap_or_default();
             let mut last = EntryId::new(term, index);
             for entry in &write.entries {
-                let slot = self.book.slot(entry);
+                let slot = self.payloads.slot(entry);
                 self.ghost.appended(last, entry.index, slot);
                 last = entry.id();
             }
@@ -307,7 +307,7 @@ impl World {
             "LeaderCommitsFirst: {id} commits {} before any leader did",
             range.end()
         );
-        self.note(*range.end() > durable, Event::CommitBeyondOwnDisk);
+        self.record(*range.end() > durable, Event::CommitBeyondOwnDisk);
         if fresh {
             self.check_durable(at);
         }
@@ -330,9 +330,9 @@ impl World {
             self.ghost.leads(id, term, &member.memory);
             let rival = self.members.iter().filter(|member| member.leads()).count() > 1;
             self.coverage.hit(Event::Elected);
-            self.note(rival, Event::Reelected);
+            self.record(rival, Event::Reelected);
             self.check_election(at);
-            self.note_election(at);
+            self.record_election(at);
         }
     }
 
@@ -343,7 +343,7 @@ impl World {
     }
 
     #[inline]
-    pub(crate) fn note(&mut self, happened: bool, event: Event) {
+    pub(crate) fn record(&mut self, happened: bool, event: Event) {
         if happened {
             self.coverage.hit(event);
         }

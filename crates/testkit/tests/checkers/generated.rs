@@ -137,7 +137,7 @@ impl Generator {
             if let (Some(key), false) = (&open.key, lost) {
                 self.completed.push((open.call.clone(), Arc::clone(key)));
             }
-            self.note(client, open, outcome);
+            self.record(client, open, outcome);
             return None;
         }
         if self.happens(self.faults.rejected) {
@@ -146,12 +146,12 @@ impl Generator {
                 detail: "".into(),
                 at: None,
             };
-            self.note(client, open, outcome);
+            self.record(client, open, outcome);
             return None;
         }
         if open.call.is_write() && self.happens(self.faults.unknown) {
             self.abandoned.push((open.call.clone(), open.key.clone()));
-            self.note(client, open, Outcome::Unknown);
+            self.record(client, open, Outcome::Unknown);
             return None;
         }
         open.outcome = Some(self.execute(&open));
@@ -172,8 +172,8 @@ impl Generator {
         }
     }
 
-    fn note(&mut self, client: u32, open: Open, outcome: Outcome) {
-        let noted = operation(
+    fn record(&mut self, client: u32, open: Open, outcome: Outcome) {
+        let recorded = operation(
             client,
             open.call,
             open.key.as_ref(),
@@ -181,7 +181,7 @@ impl Generator {
             self.now,
             outcome,
         );
-        self.run.history.push(noted);
+        self.run.history.push(recorded);
     }
 
     fn draw(&mut self) -> Call {

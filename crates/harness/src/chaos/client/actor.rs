@@ -9,7 +9,7 @@ use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 use dmq_testkit::checkers::operation::{
     Call, EXTRA_BROKER, Freshness, Operation, Outcome, REPLICAS,
 };
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 

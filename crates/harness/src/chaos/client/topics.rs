@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dmq_api::rest::topics::PartitionResponse;
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 
 /// Number of topic names in use at once.
 const SLOTS: usize = 10;

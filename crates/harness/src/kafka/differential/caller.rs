@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Context as _, ensure};
-use dmq_testkit::dice::SeededRng;
+use dmq_testkit::rng::SeededRng;
 use kafka_protocol::messages::{
     DefaultPrincipalData, EnvelopeRequest, RequestHeader, ResponseHeader,
 };

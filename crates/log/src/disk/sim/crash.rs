@@ -3,8 +3,8 @@
 use dmq_ids::Rng;
 
 use super::Survivors;
+use super::directories::{move_names, set_name};
 use super::files::put;
-use super::names::{move_names, set_name};
 use super::state::{Change, Node, SECTOR_BYTES, State};
 use crate::disk::parent;
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use dmq_log::sim::SimDisk;
 use dmq_log::{
     DataDir, DataDirError, Disk, FormatOptions, Identity, Incarnation, Log, LogOptions, OpenError,
-    Recovered,
+    RecoveredLog,
 };
 use dmq_raft::{
     Configuration, DirectoryId, Entry, EntryId, EntryKind, HardState, IoSeq, LogIndex, MemberId,
@@ -56,7 +56,7 @@ pub(crate) fn formatted(segment_bytes: u64) -> SimDisk {
 }
 
 /// Opens the directory and its log, keeping their errors distinct.
-pub(crate) fn open<D: Disk>(disk: &D, root: &Path) -> Result<(Log<D>, Recovered), OpenFailed> {
+pub(crate) fn open<D: Disk>(disk: &D, root: &Path) -> Result<(Log<D>, RecoveredLog), OpenFailed> {
     let dir = DataDir::open(disk, root).map_err(OpenFailed::Dir)?;
     Log::open(&dir, LogOptions::default()).map_err(OpenFailed::Log)
 }
@@ -68,7 +68,7 @@ pub(crate) enum OpenFailed {
     Log(OpenError),
 }
 
-pub(crate) fn open_sim(disk: &SimDisk) -> (Log<SimDisk>, Recovered) {
+pub(crate) fn open_sim(disk: &SimDisk) -> (Log<SimDisk>, RecoveredLog) {
     open(disk, root()).unwrap()
 }
 
@@ -270,7 +270,7 @@ impl Model {
     pub(crate) fn difference<D: Disk>(
         &self,
         log: &Log<D>,
-        recovered: &Recovered,
+        recovered: &RecoveredLog,
     ) -> Option<String> {
         let start = recovered.start;
         if recovered.hard_state != self.hard_state || log.hard_state() != self.hard_state {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use dmq_log::{
-    DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOptions, Formatted, Identity,
+    DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOptions, FormatOutcome, Identity,
     random_directory_id,
 };
 use dmq_metadata::{ClusterId, DirectoryId, Incarnation, MemberId, NodeId};
@@ -49,8 +49,8 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
         args.if_empty,
     )?;
     let (what, identity) = match &formatted {
-        Formatted::Created(identity) => ("formatted", identity),
-        Formatted::Already(identity) => ("unchanged, already formatted", identity),
+        FormatOutcome::Created(identity) => ("formatted", identity),
+        FormatOutcome::Already(identity) => ("unchanged, already formatted", identity),
     };
     print(format_args!("{}: {what} ({identity})", root.display()))
 }
@@ -208,7 +208,7 @@ pub fn format_directory(
     incarnation: Incarnation,
     node: NodeId,
     if_empty: bool,
-) -> Result<Formatted, Failure> {
+) -> Result<FormatOutcome, Failure> {
     let data_dir_error = |error: &dyn std::fmt::Display| Failure::new(Exit::DataDirectory, error);
     let disk = FileDisk;
     let identity = Identity {

@@ -5,7 +5,7 @@ use std::path::Path;
 use dmq_log::{DataDir, DataDirError, FileDisk, Identity, Origin};
 use dmq_metadata::Incarnation;
 use dmq_raft::{Configuration, MemberId};
-use dmq_replica::{INDEX_GAP, Recovered, Recovery, RecoveryError, Survey, TERM_GAP};
+use dmq_replica::{INDEX_GAP, Recovery, RecoveryError, RecoveryOutcome, Survey, TERM_GAP};
 
 use super::dump::members;
 use super::{print, print_kafka_guard, print_next_steps};
@@ -190,8 +190,8 @@ fn print_done(origin: &Origin) -> Result<(), Failure> {
     ))
 }
 
-fn print_recovered(recovered: &Recovered) -> Result<(), Failure> {
-    let Recovered {
+fn print_recovered(recovered: &RecoveryOutcome) -> Result<(), Failure> {
+    let RecoveryOutcome {
         identity,
         origin,
         kept,

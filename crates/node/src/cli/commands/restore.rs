@@ -4,7 +4,7 @@ use dmq_log::{FileDisk, FormatOptions, Identity};
 use dmq_metadata::{ClusterId, Incarnation, LogIndex};
 use dmq_replica::Backup;
 use dmq_settings::table::CLUSTER_ID;
-use dmq_store::{Decision, Found, LogView, Owner, StopReason};
+use dmq_store::{DatabaseState, Decision, LogView, Owner, StopReason};
 use serde_json::json;
 
 use super::backup::print_summary;
@@ -161,7 +161,7 @@ fn check_database(config: &RestoreConfig, identity: &Identity) -> Result<(), Fai
 }
 
 /// Returns the reason why `member` cannot use this database, if there is one.
-fn rejection(found: &Found, member: &Identity) -> Result<Option<String>, Failure> {
+fn rejection(found: &DatabaseState, member: &Identity) -> Result<Option<String>, Failure> {
     let owner = Owner {
         cluster_id: ClusterId::parse(&member.cluster_id)
             .map_err(|error| rejected(error.message))?,
@@ -198,11 +198,11 @@ fn rejection(found: &Found, member: &Identity) -> Result<Option<String>, Failure
     })
 }
 
-fn incarnation_of(found: &Found) -> Option<Incarnation> {
+fn incarnation_of(found: &DatabaseState) -> Option<Incarnation> {
     match found {
-        Found::At(position) => Some(position.owner.incarnation),
-        Found::UnknownSchema { owner, .. } => owner.as_ref().map(|owner| owner.incarnation),
-        Found::Empty | Found::Foreign(_) => None,
+        DatabaseState::At(position) => Some(position.owner.incarnation),
+        DatabaseState::UnknownSchema { owner, .. } => owner.as_ref().map(|owner| owner.incarnation),
+        DatabaseState::Empty | DatabaseState::Foreign(_) => None,
     }
 }
 
@@ -244,7 +244,7 @@ mod tests {
             at,
             owner_epoch: 1,
         };
-        rejection(&Found::At(position), &member()).unwrap()
+        rejection(&DatabaseState::At(position), &member()).unwrap()
     }
 
     #[test]
@@ -258,7 +258,7 @@ mod tests {
 
     #[test]
     fn restore_reuses_only_a_database_from_an_earlier_incarnation() {
-        assert_eq!(rejection(&Found::Empty, &member()).unwrap(), None);
+        assert_eq!(rejection(&DatabaseState::Empty, &member()).unwrap(), None);
         assert_eq!(rejected("dmq", 1, NUMBER - 1), None);
         for (cluster, node, number, part) in [
             ("other", 1, 1, "belongs to cluster other"),

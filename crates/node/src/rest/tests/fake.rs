@@ -21,9 +21,9 @@ use dmq_metadata::{
 };
 use dmq_raft::{Configuration, EntryId, MembershipChange, PeerStatus, Role};
 use dmq_replica::{
-    CommittedWrite, HashNote, Heartbeat, HeartbeatOutcome, InitializeRequest, MemberIdentity,
-    Membership, MembershipRequest, ProjectionHealth, ReadRequest, RequestError, Status,
-    TransferRequest, Transferred, View,
+    CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, MemberIdentity, Membership,
+    MembershipRequest, ProjectionHealth, ReadRequest, RequestError, StateHashAt, Status,
+    TransferOutcome, TransferRequest, View,
 };
 use futures::StreamExt;
 use http::{HeaderMap, Request, StatusCode};
@@ -257,9 +257,9 @@ impl Member for FakeMember {
         self.called(format!("initialize {request:?}"))
     }
 
-    async fn transfer(&self, request: TransferRequest) -> Result<Transferred, HandleError> {
+    async fn transfer(&self, request: TransferRequest) -> Result<TransferOutcome, HandleError> {
         self.called(format!("transfer {request:?}"))?;
-        Ok(Transferred {
+        Ok(TransferOutcome {
             to: request.to.unwrap_or(NodeId(2)),
             term: Term(8),
         })
@@ -326,7 +326,7 @@ impl Member for FakeMember {
         &self,
         index: Option<LogIndex>,
         _timeout: Option<Duration>,
-    ) -> Result<HashNote, HandleError> {
+    ) -> Result<StateHashAt, HandleError> {
         self.called("state_hash")?;
         let image = self.view().image.clone();
         if index.is_some_and(|index| index < image.index()) {
@@ -336,7 +336,7 @@ impl Member for FakeMember {
                 detail,
             });
         }
-        Ok(HashNote {
+        Ok(StateHashAt {
             index: image.index(),
             hash: image.state_hash(),
             level: image.feature_level(),

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use arc_swap::ArcSwap;
-use dmq_log::{CommitNote, Disk};
+use dmq_log::{CommitHint, Disk};
 use dmq_metadata::{FeatureLevel, LogIndex, StateHash};
 use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, View};
 
@@ -77,7 +77,7 @@ pub struct ApplierPorts {
 pub fn spawn<D: Disk>(
     threads: &mut Threads,
     applier: Applier<D>,
-    note: CommitNote<D>,
+    note: CommitHint<D>,
     ports: ApplierPorts,
 ) -> Result<Sender<ApplierInput>, Failure> {
     let (sender, inbox) = queue::bounded(0);
@@ -95,9 +95,9 @@ pub fn spawn<D: Disk>(
     Ok(sender)
 }
 
-fn run<D: Disk>(work: &NotedWork<impl Work>, inbox: &Receiver<ApplierInput>, note: &CommitNote<D>) {
+fn run<D: Disk>(work: &NotedWork<impl Work>, inbox: &Receiver<ApplierInput>, note: &CommitHint<D>) {
     while inbox.wait_until(None) && work.run(|last| note.write(last)).is_some() {}
-    // Sync on graceful shutdown, so that the commit note survives a power loss.
+    // Sync on graceful shutdown, so that the commit hint survives a power loss.
     note.sync();
 }
 
@@ -214,7 +214,7 @@ mod tests {
             size_bytes: 0,
         };
         ApplierOutput {
-            note: None,
+            commit_hint: None,
             view: Some(view.clone()),
             feed: Some(FeedInput::Changes {
                 sets: vec![set],

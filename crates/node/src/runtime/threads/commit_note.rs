@@ -1,4 +1,4 @@
-//! Keeps a slow commit note from delaying responses. The applier thread writes the note before it
+//! Keeps a slow commit hint from delaying responses. The applier thread writes the note before it
 //! publishes a result, but a disk can block that write for minutes. When that happens, a second
 //! thread, the deputy, takes over applying entries.
 
@@ -28,7 +28,7 @@ pub(super) trait Work: Send + 'static {
     fn publish(&mut self, output: ApplierOutput);
 }
 
-/// Work whose results are held until the commit note is written. A panic in the work poisons the
+/// Work whose results are held until the commit hint is written. A panic in the work poisons the
 /// lock, which stops both threads.
 pub(super) struct NotedWork<W> {
     state: Mutex<State<W>>,
@@ -122,7 +122,7 @@ impl<W: Work> State<W> {
         let Some(output) = self.work.next() else {
             return false;
         };
-        self.unnoted = output.note.or(self.unnoted);
+        self.unnoted = output.commit_hint.or(self.unnoted);
         self.held = Some(output);
         true
     }
@@ -164,13 +164,13 @@ mod tests {
             let index = self.committed.try_recv().ok()?;
             assert_ne!(index, PANIC_INDEX);
             Some(ApplierOutput {
-                note: Some(EntryId::new(Term(1), LogIndex(index))),
+                commit_hint: Some(EntryId::new(Term(1), LogIndex(index))),
                 ..ApplierOutput::default()
             })
         }
 
         fn publish(&mut self, output: ApplierOutput) {
-            let index = output.note.unwrap().index.0;
+            let index = output.commit_hint.unwrap().index.0;
             self.report.send(Published(index)).unwrap();
         }
     }

@@ -39,16 +39,16 @@ pub fn check(history: &[Operation], budget: Duration) -> Verdict {
         ..Verdict::default()
     };
     for (name, events) in &objects.topics {
-        verdict.judge(&format!("topic {name}"), &topic::Topics, events, deadline);
+        verdict.check(&format!("topic {name}"), &topic::Topics, events, deadline);
     }
     for (id, events) in &objects.brokers {
-        verdict.judge(&format!("broker {id}"), &broker::Racks, events, deadline);
+        verdict.check(&format!("broker {id}"), &broker::Racks, events, deadline);
     }
     verdict
 }
 
 impl Verdict {
-    fn judge<M: Model>(
+    fn check<M: Model>(
         &mut self,
         object: &str,
         model: &M,

@@ -30,10 +30,10 @@ pub(super) fn message(
         } => {
             append(before, (prev, last, commit, count), raft, fx, to);
         }
-        Body::Heartbeat => to.note(raft.commit() > before.commit, Event::CommitByHeartbeat),
+        Body::Heartbeat => to.record(raft.commit() > before.commit, Event::CommitByHeartbeat),
         Body::HeartbeatReply => {
             let again = sends(fx, |body| matches!(body, MessageBody::Heartbeat { .. }));
-            to.note(again, Event::ReadRoundAgain);
+            to.record(again, Event::ReadRoundAgain);
         }
         Body::Matched(_) | Body::Conflict(..) | Body::InstallReply => {
             if before.led() && term == before.term {
@@ -41,8 +41,8 @@ pub(super) fn message(
             }
         }
         Body::Install(joint) => {
-            to.note(fx.install.is_some(), Event::SnapshotInstalled);
-            to.note(fx.install.is_some() && joint, Event::InstalledJoint);
+            to.record(fx.install.is_some(), Event::SnapshotInstalled);
+            to.record(fx.install.is_some() && joint, Event::InstalledJoint);
         }
         Body::TimeoutNow => {
             let campaigns = raft.role() == Role::Candidate && raft.term() > before.term;
@@ -52,7 +52,7 @@ pub(super) fn message(
                 Event::TimeoutNowIgnored
             });
         }
-        Body::ReadReply => to.note(fx.reads.is_empty(), Event::ReadReplyStale),
+        Body::ReadReply => to.record(fx.reads.is_empty(), Event::ReadReplyStale),
         Body::Other => {}
     }
 }
@@ -74,18 +74,18 @@ fn election(before: &Before, term: Term, body: Body, raft: &Raft, fx: &Effects, 
             false => Event::PreVoteSticky,
         }),
         Body::PreVoteReply(granted) => {
-            to.note(!granted && !same_term, Event::PreVoteTermAdopted);
+            to.record(!granted && !same_term, Event::PreVoteTermAdopted);
             if before.role == Role::PreCandidate && granted {
-                to.note(role == Role::Candidate, Event::PreVoteWon);
+                to.record(role == Role::Candidate, Event::PreVoteWon);
             } else if before.role == Role::PreCandidate && same_term {
-                to.note(role != Role::PreCandidate, Event::PreVoteLost);
+                to.record(role != Role::PreCandidate, Event::PreVoteLost);
             }
         }
         Body::Vote(..) if term < before.term => to.hit(Event::VoteStale),
         Body::Vote(_, false) if term > raft.term() => to.hit(Event::VoteSticky),
         Body::Vote(last, transfer) => {
             let led = before.leader.is_some() && term > before.term;
-            to.note(transfer && led, Event::VoteInTransfer);
+            to.record(transfer && led, Event::VoteInTransfer);
             to.hit(match granted {
                 true => Event::VoteGranted,
                 false if last < before.last => Event::VoteOlderLog,
@@ -93,9 +93,9 @@ fn election(before: &Before, term: Term, body: Body, raft: &Raft, fx: &Effects, 
             });
         }
         _ if before.role == Role::Candidate && same_term => {
-            to.note(role == Role::Leader, Event::ElectedByPeerVote);
+            to.record(role == Role::Leader, Event::ElectedByPeerVote);
             let gave_up = role != Role::Leader && role != Role::Candidate;
-            to.note(gave_up, Event::ElectionLost);
+            to.record(gave_up, Event::ElectionLost);
         }
         _ => {}
     }
@@ -109,7 +109,7 @@ fn append(
     to: &mut Coverage,
 ) {
     let candidate = matches!(before.role, Role::PreCandidate | Role::Candidate);
-    to.note(
+    to.record(
         candidate && raft.term() == before.term,
         Event::CandidateFollows,
     );
@@ -132,14 +132,14 @@ fn append(
         .persist
         .as_ref()
         .is_some_and(|write| !write.entries.is_empty());
-    to.note(count > 0 && !wrote, Event::AppendHeld);
-    to.note(
+    to.record(count > 0 && !wrote, Event::AppendHeld);
+    to.record(
         count > 0 && !wrote && last.index < before.last.index,
         Event::AppendDelayed,
     );
-    to.note(prev.index < before.commit, Event::AppendBelowCommit);
+    to.record(prev.index < before.commit, Event::AppendBelowCommit);
     let advanced = raft.commit() > before.commit;
-    to.note(advanced && commit > last.index, Event::CommitBounded);
+    to.record(advanced && commit > last.index, Event::CommitBounded);
 }
 
 fn replication_reply(
@@ -150,11 +150,11 @@ fn replication_reply(
     fx: &Effects,
     to: &mut Coverage,
 ) {
-    to.note(raft.commit() > before.commit, Event::CommitByAck);
+    to.record(raft.commit() > before.commit, Event::CommitByAck);
     let after = raft.sending(&from);
     match (body, before.peer) {
         (Body::Matched(matched), Some((_, known))) if matched > known => {
-            to.note(
+            to.record(
                 matches!(after, Some((_, now)) if now == known),
                 Event::AckStale,
             );
@@ -170,15 +170,15 @@ fn replication_reply(
             } else {
                 Event::ConflictIgnored
             });
-            to.note(
+            to.record(
                 taken && hint.index.next() < refused,
                 Event::BacktrackedByHint,
             );
         }
         (Body::InstallReply, Some((Sending::Snapshot, _))) => {
             let still = matches!(after, Some((Sending::Snapshot, _)));
-            to.note(!still, Event::SnapshotDone);
-            to.note(still, Event::SnapshotReplyStale);
+            to.record(!still, Event::SnapshotDone);
+            to.record(still, Event::SnapshotReplyStale);
         }
         (Body::InstallReply, Some(_)) => to.hit(Event::SnapshotReplyStale),
         _ => {}

@@ -203,13 +203,13 @@ impl Before {
 /// Records the coverage events for one step.
 pub(crate) fn observe(before: &Before, raft: &Raft, fx: &Effects, to: &mut Coverage) {
     let ignored = raft.ignored_messages() > before.ignored;
-    to.note(ignored, Event::Ignored);
+    to.record(ignored, Event::Ignored);
     match before.seen {
         Seen::Tick => tick(before, raft, fx, to),
         Seen::Persisted => {
             let elected = before.role == Role::Candidate && raft.role() == Role::Leader;
-            to.note(elected, Event::ElectedByOwnVote);
-            to.note(
+            to.record(elected, Event::ElectedByOwnVote);
+            to.record(
                 before.led() && raft.commit() > before.commit,
                 Event::CommitByOwnDisk,
             );
@@ -218,20 +218,20 @@ pub(crate) fn observe(before: &Before, raft: &Raft, fx: &Effects, to: &mut Cover
         Seen::Transfer => {
             let waits = !sends(fx, |body| matches!(body, MessageBody::TimeoutNow));
             let started = matches!(fx.admin, Some(AdminOutcome::TransferStarted(_)));
-            to.note(started && waits, Event::TransferBehind);
+            to.record(started && waits, Event::TransferBehind);
         }
         Seen::Change(..) => changed(fx, to),
         Seen::Unreachable(peer) => {
             let flowed = matches!(before.peer, Some((Sending::Flowing | Sending::Full, _)));
             let probes = matches!(raft.sending(&peer), Some((Sending::Paused, _)));
-            to.note(flowed && probes, Event::ProbeBegun);
+            to.record(flowed && probes, Event::ProbeBegun);
         }
         Seen::Message {
             term,
             body: Body::Append { count, .. },
             ..
         } if ignored => {
-            to.note(count > 0 && term == before.term, Event::AppendMalformed);
+            to.record(count > 0 && term == before.term, Event::AppendMalformed);
         }
         Seen::Message { from, term, body } if !ignored => {
             message(before, from, term, body, raft, fx, to);
@@ -253,8 +253,8 @@ fn outcomes(before: &Before, raft: &Raft, fx: &Effects, to: &mut Coverage) {
     if news && before.led() && raft.role() != Role::Leader {
         to.hit(Event::SteppedDown);
         let same_term = raft.term() == before.term;
-        to.note(!same_term, Event::Deposed);
-        to.note(
+        to.record(!same_term, Event::Deposed);
+        to.record(
             same_term && !matches!(before.seen, Seen::Tick),
             Event::RemovedLeaderLeft,
         );
@@ -286,13 +286,13 @@ pub(crate) fn observe_configuration(
     (index, configuration): (LogIndex, &Configuration),
     to: &mut Coverage,
 ) {
-    to.note(index < known, Event::ConfigurationReverted);
-    to.note(index < known && joint, Event::JointReverted);
+    to.record(index < known, Event::ConfigurationReverted);
+    to.record(index < known && joint, Event::JointReverted);
     let out = !configuration.is_member(&raft.id()) && known.0 > 0 && index > known;
     let learned = out
         && matches!(
             before.role,
             Role::Follower | Role::PreCandidate | Role::Candidate
         );
-    to.note(learned, Event::RemovedLearned);
+    to.record(learned, Event::RemovedLearned);
 }

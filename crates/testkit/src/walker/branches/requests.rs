@@ -10,20 +10,20 @@ use super::{Before, sends};
 pub(super) fn tick(before: &Before, raft: &Raft, fx: &Effects, to: &mut Coverage) {
     if before.led() {
         let same_term = raft.term() == before.term;
-        to.note(same_term && raft.role() != Role::Leader, Event::CheckQuorum);
+        to.record(same_term && raft.role() != Role::Leader, Event::CheckQuorum);
         let empty = |body: &MessageBody| matches!(body, MessageBody::Append { prev, last, .. } if prev == last);
-        to.note(sends(fx, empty), Event::EmptyAppend);
+        to.record(sends(fx, empty), Event::EmptyAppend);
     } else if !fx.send.is_empty() {
-        to.note(
+        to.record(
             sends(fx, |body| matches!(body, MessageBody::PreVote { .. })),
             Event::PreVoteBegun,
         );
-        to.note(
+        to.record(
             sends(fx, |body| matches!(body, MessageBody::ReadIndex { .. })),
             Event::ReadRepeated,
         );
     }
-    to.note(
+    to.record(
         fx.admin == Some(AdminOutcome::TransferAborted),
         Event::TransferTimedOut,
     );

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use dmq_log::FileDisk;
 use dmq_metadata::Image;
 use dmq_raft::Term;
-use dmq_replica::{Backup, Stopped};
+use dmq_replica::{Backup, OfflineMember};
 
 use super::ExportArgs;
 use crate::exit::{Exit, Failure};
@@ -93,14 +93,14 @@ impl Source {
 }
 
 /// Reads the data directories, which must all belong to one history.
-fn read_nodes(paths: &[PathBuf]) -> Result<Vec<(&Path, Stopped<FileDisk>)>, Failure> {
-    let mut nodes: Vec<(&Path, Stopped<FileDisk>)> = Vec::new();
+fn read_nodes(paths: &[PathBuf]) -> Result<Vec<(&Path, OfflineMember<FileDisk>)>, Failure> {
+    let mut nodes: Vec<(&Path, OfflineMember<FileDisk>)> = Vec::new();
     for path in paths {
         let metadata = path.metadata().map_err(|error| rejected(path, error))?;
         if !metadata.is_dir() {
             return Err(rejected(path, "a backup file must be the only source"));
         }
-        let node = Stopped::read(&FileDisk, path).map_err(|error| rejected(path, error))?;
+        let node = OfflineMember::read(&FileDisk, path).map_err(|error| rejected(path, error))?;
         if let Some((first_path, first)) = nodes.first()
             && (first.identity.cluster_id != node.identity.cluster_id
                 || first.identity.incarnation != node.identity.incarnation)

@@ -4,8 +4,8 @@ use crate::assignment::Assignment;
 use crate::brokers::{Brokers, Slot};
 use crate::goal::{Subject, Verdict};
 use crate::lists::Lists;
-use crate::parts::Choice;
-use crate::{BrokerChange, Cluster, Goal, Load, Move, Plan, PlanError, Skipped, level};
+use crate::partitions::Choice;
+use crate::{BrokerChange, Cluster, Goal, Load, Move, Plan, PlanError, Skipped, even_load};
 
 /// Returns the moves that take `cluster` to `goal`.
 pub fn plan(cluster: &Cluster, goal: &Goal) -> Result<Plan, PlanError> {
@@ -85,7 +85,7 @@ impl Planner<'_> {
                 assignment.pin(subject.row.topic, subject.replicas);
             }
         }
-        level::solve(&mut assignment);
+        even_load::solve(&mut assignment);
         for (index, chosen) in assignment.chosen() {
             // A new replica takes the position of one that leaves. Any others go last.
             let old = self.before.get(index);
@@ -126,7 +126,7 @@ impl Planner<'_> {
                 assignment.add(index, topic, &choice);
             }
         }
-        level::solve(&mut assignment);
+        even_load::solve(&mut assignment);
         for (index, chosen) in assignment.chosen() {
             let replicas = self.after.get_mut(index);
             if let Some(position) = replicas.iter().position(|slot| chosen.contains(slot)) {

@@ -2,10 +2,10 @@
 //! until every member is idle.
 #![allow(unreachable_pub, reason = "shared by tests")]
 
-mod asked;
 mod command;
 mod network;
 mod node;
+mod pending;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -18,14 +18,14 @@ use dmq_raft::{Config, DirectoryId, LogIndex, MemberId, MembershipChange, Role};
 use dmq_replica::{
     Ack, CommittedWrite, DriverInput, DriverOutput, FeedInput, InitializeRequest, LogInput, Member,
     Membership, MembershipRequest, PinError, Proposal, Reply, Response, Settings, Status,
-    TransferRequest, Transferred, write_snapshot,
+    TransferOutcome, TransferRequest, write_snapshot,
 };
 
-pub use asked::PendingResponse;
 pub use command::{envelope, heartbeat, register};
 pub use node::Node;
+pub use pending::PendingResponse;
 
-pub struct Shell {
+pub struct Runtime {
     pub nodes: Vec<Node>,
     pub cut: BTreeSet<(usize, usize)>,
     /// Outstanding pin requests: the requesting node, the voter and the response.
@@ -33,31 +33,31 @@ pub struct Shell {
     pub settings: fn(&mut Settings),
 }
 
-impl Shell {
+impl Runtime {
     /// Formats and starts the nodes without initialising the quorum.
     pub fn new(count: u32, settings: fn(&mut Settings)) -> Self {
         let nodes = (1..=count).map(Node::format).collect();
-        let mut shell = Self {
+        let mut runtime = Self {
             nodes,
             cut: BTreeSet::new(),
             pin_calls: Vec::new(),
             settings,
         };
-        (0..shell.nodes.len()).for_each(|node| shell.start(node));
-        shell
+        (0..runtime.nodes.len()).for_each(|node| runtime.start(node));
+        runtime
     }
 
     /// Starts an initialised quorum at the highest feature level, with node 0 as the controller.
     pub fn initialized(count: u32, settings: fn(&mut Settings)) -> Self {
-        let mut shell = Self::new(count, settings);
-        let request = shell.initialize_request();
-        let asked = shell.initialize(0, request);
-        shell.until("the initial feature level is set", |shell| {
-            shell.status(0).role == Role::Leader
-                && shell.status(0).feature_level == FeatureLevel::MAX
+        let mut runtime = Self::new(count, settings);
+        let request = runtime.initialize_request();
+        let asked = runtime.initialize(0, request);
+        runtime.until("the initial feature level is set", |runtime| {
+            runtime.status(0).role == Role::Leader
+                && runtime.status(0).feature_level == FeatureLevel::MAX
         });
         assert!(asked.is_done());
-        shell
+        runtime
     }
 
     /// Formats and starts another node, which is not a member yet.
@@ -142,7 +142,7 @@ impl Shell {
         &mut self,
         node: usize,
         request: TransferRequest,
-    ) -> PendingResponse<Transferred> {
+    ) -> PendingResponse<TransferOutcome> {
         self.submit(node, |reply| DriverInput::Transfer(request, reply))
     }
 
@@ -279,8 +279,8 @@ impl Shell {
         let Some(output) = member.applier.work() else {
             return false;
         };
-        if let Some(last) = output.note {
-            member.note.write(last);
+        if let Some(last) = output.commit_hint {
+            member.commit_hint.write(last);
         }
         if let Some(view) = output.view {
             member.view = view;

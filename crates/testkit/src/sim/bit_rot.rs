@@ -6,10 +6,10 @@ use std::path::PathBuf;
 
 use dmq_ids::Rng;
 use dmq_log::sim::SimDisk;
-use dmq_log::{DataDir, Log, LogOptions, Recovered, Visit, verify};
+use dmq_log::{DataDir, Log, LogOptions, RecoveredLog, Visit, verify};
 use dmq_replica::Member;
 
-use super::faults::Done;
+use super::faults::FaultDescription;
 use super::history::Violation;
 use super::node::{SimNode, settings};
 use super::params::{MS, Params, SECOND};
@@ -18,7 +18,11 @@ use super::world::{Event, World};
 impl World {
     /// Shuts a node down and flips one bit on its disk. Does nothing if the quorum could not
     /// survive losing that disk.
-    pub(super) fn rot(&mut self, node: usize, rng: &mut Rng) -> Result<Done, Violation> {
+    pub(super) fn rot(
+        &mut self,
+        node: usize,
+        rng: &mut Rng,
+    ) -> Result<FaultDescription, Violation> {
         if !self.can_lose(node) {
             return Ok(None);
         }
@@ -53,9 +57,9 @@ impl World {
         &mut self,
         node: usize,
         what: &str,
-        before: &Recovered,
-        after: Result<Recovered, String>,
-    ) -> Result<Done, Violation> {
+        before: &RecoveredLog,
+        after: Result<RecoveredLog, String>,
+    ) -> Result<FaultDescription, Violation> {
         match after {
             Ok(after) if same(before, &after) => Ok(Some(format!("{what}, with no effect"))),
             Ok(after) => Err(format!(
@@ -85,7 +89,7 @@ impl SimNode {
     /// Returns the log contents that this node recovers from `disk`, or the startup error. The
     /// member is opened first, because startup may complete a snapshot installation and so change
     /// the log.
-    fn inspect(&self, disk: &SimDisk, params: &Params) -> Result<Recovered, String> {
+    fn inspect(&self, disk: &SimDisk, params: &Params) -> Result<RecoveredLog, String> {
         let root = self.root();
         let options = LogOptions::default();
         let open = || DataDir::open(disk, &root).map_err(|error| error.to_string());
@@ -121,7 +125,7 @@ impl SimNode {
 }
 
 /// Whether the term, vote, start point and entries are all unchanged.
-fn same(before: &Recovered, after: &Recovered) -> bool {
+fn same(before: &RecoveredLog, after: &RecoveredLog) -> bool {
     before.hard_state == after.hard_state
         && before.start == after.start
         && before.start_configuration == after.start_configuration

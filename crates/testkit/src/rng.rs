@@ -9,9 +9,9 @@ pub struct SeededRng(Rng);
 impl SeededRng {
     pub fn new(seed: u64) -> Self {
         // Scramble the seed, so that consecutive seeds do not produce similar walks.
-        let mut dice = Self(Rng::new(seed ^ 0x6a09_e667_f3bc_c908));
-        dice.roll();
-        dice
+        let mut rng = Self(Rng::new(seed ^ 0x6a09_e667_f3bc_c908));
+        rng.roll();
+        rng
     }
 
     /// Returns a random `u64`.

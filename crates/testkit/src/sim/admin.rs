@@ -8,15 +8,15 @@ use dmq_ids::Rng;
 use dmq_raft::{Configuration, LogIndex, MemberId, MembershipChange};
 use dmq_replica::{DriverInput, Membership, MembershipRequest, RequestError};
 
-use super::answer::RoutedResponse;
-use super::faults::Done;
+use super::faults::FaultDescription;
 use super::history::Violation;
 use super::params::MS;
+use super::responses::RoutedResponse;
 use super::world::{Event, World};
 
 /// The administrator's target and pending request.
 #[derive(Debug)]
-pub(super) struct Steward {
+pub(super) struct Admin {
     /// The nodes that should become the voters.
     goal: BTreeSet<usize>,
     pending: Option<PendingChange>,
@@ -36,7 +36,7 @@ struct PendingChange {
     without_controller: bool,
 }
 
-impl Steward {
+impl Admin {
     /// Creates an administrator whose target is the first `voters` nodes.
     pub(super) fn new(voters: usize) -> Self {
         Self {
@@ -65,7 +65,7 @@ impl Steward {
 )]
 impl World {
     /// Picks a new target set of voters. It can have any size, but usually has an odd one.
-    pub(super) fn pick_target_voters(&mut self, rng: &mut Rng) -> Done {
+    pub(super) fn pick_target_voters(&mut self, rng: &mut Rng) -> FaultDescription {
         let mut intact: Vec<_> = (0..self.nodes.len())
             .filter(|node| !self.nodes[*node].damaged)
             .collect();
@@ -79,15 +79,15 @@ impl World {
         while goal.len() < size.min(self.nodes.len()) && !intact.is_empty() {
             goal.insert(intact.swap_remove(rng.below(intact.len())));
         }
-        self.steward.goal.clone_from(&goal);
+        self.admin.goal.clone_from(&goal);
         Some(format!("the target voters are now nodes {goal:?}"))
     }
 
     /// Requests the next membership change, if one is needed.
-    pub(super) fn steward(&mut self) {
+    pub(super) fn admin(&mut self) {
         let delay = self.rng.between(30 * MS, 300 * MS);
-        self.after(delay, Event::Steward);
-        if !self.plan.chaos || self.steward.pending.is_some() {
+        self.after(delay, Event::Admin);
+        if !self.plan.chaos || self.admin.pending.is_some() {
             return;
         }
         let Some((index, committed)) = self.membership() else {
@@ -105,7 +105,7 @@ impl World {
         let leader = self.nodes[node].member();
         let without_controller =
             matches!(&change, MembershipChange::Voters(voters) if !voters.contains(&leader));
-        self.steward.pending = Some(PendingChange {
+        self.admin.pending = Some(PendingChange {
             node,
             change: change.clone(),
             stale,
@@ -127,7 +127,7 @@ impl World {
         if committed.is_joint() {
             return None;
         }
-        let goal = &self.steward.goal;
+        let goal = &self.admin.goal;
         let wanted: BTreeSet<_> = goal.iter().map(|node| self.nodes[*node].member()).collect();
         let is_new = |member: &&MemberId| !committed.is_member(member);
         let intact = |member: &MemberId| self.is_intact(*member);
@@ -148,7 +148,7 @@ impl World {
         answer: &Result<Membership, RequestError>,
     ) -> Result<(), Violation> {
         self.count(answer.as_ref().err());
-        let Some(pending) = self.steward.pending.take() else {
+        let Some(pending) = self.admin.pending.take() else {
             return Ok(());
         };
         match answer {

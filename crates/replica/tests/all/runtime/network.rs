@@ -4,9 +4,9 @@ use dmq_metadata::FeatureLevel;
 use dmq_raft::{MemberId, Message, MessageBody};
 use dmq_replica::{DriverInput, PeerMessage, PinDigest, PinError, fill};
 
-use super::{PendingResponse, Shell};
+use super::{PendingResponse, Runtime};
 
-impl Shell {
+impl Runtime {
     /// Returns the index of the member's node, or `None` if it was wiped.
     pub(super) fn position(&self, member: MemberId) -> Option<usize> {
         self.nodes

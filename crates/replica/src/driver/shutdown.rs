@@ -7,10 +7,10 @@ use crate::{ExitReason, RequestError, Settings};
 
 /// The shutdown phase of the process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Ending {
+pub(super) enum ShutdownPhase {
     Running,
     /// Still the controller. Proposals are held while leadership is transferred.
-    HandingOver {
+    Transferring {
         /// The tick at which held proposals are rejected and shutdown continues without a
         /// successor.
         until: u64,
@@ -44,15 +44,15 @@ struct View {
     flushed: bool,
 }
 
-impl Ending {
+impl ShutdownPhase {
     /// Starts the shutdown. Once it has started, only a failure changes its course.
     fn begin(&mut self, reason: ExitReason, now: u64, leads: bool, settings: &Settings) {
         match self {
             Self::Running if leads => {
                 let until = now + settings.hold_ticks;
-                *self = Self::HandingOver { until, reason };
+                *self = Self::Transferring { until, reason };
             }
-            Self::HandingOver { reason: first, .. } if *first == ExitReason::Stopped => {
+            Self::Transferring { reason: first, .. } if *first == ExitReason::Stopped => {
                 *first = reason;
             }
             Self::Running | Self::Draining { .. } | Self::Flushing { .. }
@@ -72,7 +72,7 @@ impl Ending {
     fn next(&self, view: View, settings: &Settings) -> Option<Self> {
         let now = view.now;
         match self {
-            Self::HandingOver { until, reason }
+            Self::Transferring { until, reason }
                 if !view.leads || !view.has_successor || now >= *until =>
             {
                 Some(match reason {
@@ -94,20 +94,20 @@ impl Ending {
         *self != Self::Running
     }
 
-    pub(super) fn is_handing_over(&self) -> bool {
-        matches!(self, Self::HandingOver { .. })
+    pub(super) fn is_transferring(&self) -> bool {
+        matches!(self, Self::Transferring { .. })
     }
 
     /// Whether proposals are still held rather than rejected.
     pub(super) fn holds(&self, now: u64) -> bool {
-        matches!(self, Self::HandingOver { until, .. } if now < *until)
+        matches!(self, Self::Transferring { until, .. } if now < *until)
     }
 }
 
 impl Driver {
     /// Handles SIGTERM. Further signals are ignored.
     pub(super) fn stop(&mut self) {
-        if !self.ending.has_begun() {
+        if !self.shutdown.has_begun() {
             self.snapshots.begin_shutdown();
             self.end(ExitReason::Stopped);
         }
@@ -115,9 +115,9 @@ impl Driver {
 
     /// Starts shutting down. A controller transfers leadership first.
     pub(super) fn end(&mut self, reason: ExitReason) {
-        let has_begun = self.ending.has_begun();
+        let has_begun = self.shutdown.has_begun();
         let leads = self.core.leads();
-        self.ending.begin(reason, self.now, leads, &self.settings);
+        self.shutdown.begin(reason, self.now, leads, &self.settings);
         if !has_begun {
             self.resign();
         }
@@ -125,7 +125,7 @@ impl Driver {
 
     /// Advances through every shutdown phase that is complete.
     pub(super) fn advance_ending(&mut self) {
-        if !self.ending.has_begun() {
+        if !self.shutdown.has_begun() {
             return;
         }
         let applied = self.image.applied().index;
@@ -136,12 +136,12 @@ impl Driver {
             busy: self.waiting() > 0 || !self.requests.is_drained,
             flushed: !self.snapshots.is_busy(self.now) && self.database.is_flushed(applied),
         };
-        while let Some(next) = self.ending.next(view, &self.settings) {
-            self.ending = next;
+        while let Some(next) = self.shutdown.next(view, &self.settings) {
+            self.shutdown = next;
         }
-        match self.ending.clone() {
-            Ending::Failed(reason) => self.exit(reason),
-            Ending::Finished => self.exit(ExitReason::Stopped),
+        match self.shutdown.clone() {
+            ShutdownPhase::Failed(reason) => self.exit(reason),
+            ShutdownPhase::Finished => self.exit(ExitReason::Stopped),
             _ => {}
         }
     }
@@ -165,7 +165,7 @@ impl Driver {
         self.fail_transfers(&RequestError::Stopping);
         self.fail_heartbeats(&RequestError::Stopping);
         self.out.turn.exit.get_or_insert(reason);
-        self.ending = Ending::Finished;
+        self.shutdown = ShutdownPhase::Finished;
     }
 }
 
@@ -182,15 +182,15 @@ mod tests {
         }
     }
 
-    fn next(ending: &Ending, view: View) -> Option<Ending> {
-        ending.next(view, &settings())
+    fn next(shutdown: &ShutdownPhase, view: View) -> Option<ShutdownPhase> {
+        shutdown.next(view, &settings())
     }
 
     /// Returns the state right after SIGTERM.
-    fn stopped(now: u64, leads: bool) -> Ending {
-        let mut ending = Ending::Running;
-        ending.begin(ExitReason::Stopped, now, leads, &settings());
-        ending
+    fn stopped(now: u64, leads: bool) -> ShutdownPhase {
+        let mut shutdown = ShutdownPhase::Running;
+        shutdown.begin(ExitReason::Stopped, now, leads, &settings());
+        shutdown
     }
 
     fn corrupt() -> ExitReason {
@@ -209,29 +209,29 @@ mod tests {
 
     #[test]
     fn controller_transfers_leadership_then_drains_and_flushes() {
-        let ending = stopped(100, true);
-        assert!(ending.holds(104) && !ending.holds(105));
-        assert_eq!(next(&ending, view(101, true, true, false)), None);
-        let ending = next(&ending, view(103, false, true, false)).unwrap();
-        assert_eq!(ending, Ending::Draining { until: 133 });
-        let ending = next(&ending, view(110, false, false, false)).unwrap();
-        assert_eq!(ending, Ending::Flushing { until: 160 });
-        assert_eq!(next(&ending, view(159, false, false, false)), None);
-        let ending = next(&ending, view(111, false, false, true));
-        assert_eq!(ending, Some(Ending::Finished));
+        let shutdown = stopped(100, true);
+        assert!(shutdown.holds(104) && !shutdown.holds(105));
+        assert_eq!(next(&shutdown, view(101, true, true, false)), None);
+        let shutdown = next(&shutdown, view(103, false, true, false)).unwrap();
+        assert_eq!(shutdown, ShutdownPhase::Draining { until: 133 });
+        let shutdown = next(&shutdown, view(110, false, false, false)).unwrap();
+        assert_eq!(shutdown, ShutdownPhase::Flushing { until: 160 });
+        assert_eq!(next(&shutdown, view(159, false, false, false)), None);
+        let shutdown = next(&shutdown, view(111, false, false, true));
+        assert_eq!(shutdown, Some(ShutdownPhase::Finished));
     }
 
     #[test]
     fn each_shutdown_phase_has_its_own_timeout() {
-        let mut ending = stopped(0, true);
+        let mut shutdown = stopped(0, true);
         let mut ends = Vec::new();
         for now in 0..200 {
-            if let Some(next) = next(&ending, view(now, true, true, false)) {
+            if let Some(next) = next(&shutdown, view(now, true, true, false)) {
                 ends.push(now);
-                ending = next;
+                shutdown = next;
             }
         }
-        assert_eq!(ending, Ending::Finished);
+        assert_eq!(shutdown, ShutdownPhase::Finished);
         assert_eq!(ends, vec![5, 35, 85]);
     }
 
@@ -242,42 +242,42 @@ mod tests {
             ..view(1, true, true, true)
         };
         let next = next(&stopped(0, true), alone);
-        assert_eq!(next, Some(Ending::Draining { until: 31 }));
+        assert_eq!(next, Some(ShutdownPhase::Draining { until: 31 }));
     }
 
     #[test]
     fn unresponsive_successor_delays_shutdown_by_one_timeout() {
-        let ending = stopped(0, true);
+        let shutdown = stopped(0, true);
         let idle = view(4, true, false, true);
-        assert_eq!(next(&ending, idle), None);
+        assert_eq!(next(&shutdown, idle), None);
         let late = View { now: 5, ..idle };
-        let ending = next(&ending, late).unwrap();
-        assert_eq!(ending, Ending::Draining { until: 35 });
-        let ending = next(&ending, late).unwrap();
-        assert_eq!(ending, Ending::Flushing { until: 55 });
-        assert_eq!(next(&ending, late), Some(Ending::Finished));
+        let shutdown = next(&shutdown, late).unwrap();
+        assert_eq!(shutdown, ShutdownPhase::Draining { until: 35 });
+        let shutdown = next(&shutdown, late).unwrap();
+        assert_eq!(shutdown, ShutdownPhase::Flushing { until: 55 });
+        assert_eq!(next(&shutdown, late), Some(ShutdownPhase::Finished));
     }
 
     #[test]
     fn second_signal_does_not_restart_shutdown() {
         for leads in [true, false] {
-            let mut ending = stopped(0, leads);
-            ending.begin(ExitReason::Stopped, 20, false, &settings());
-            assert_eq!(ending, stopped(0, leads));
+            let mut shutdown = stopped(0, leads);
+            shutdown.begin(ExitReason::Stopped, 20, false, &settings());
+            assert_eq!(shutdown, stopped(0, leads));
         }
     }
 
     #[test]
     fn failed_node_exits_immediately_unless_it_must_transfer_leadership() {
-        for mut ending in [Ending::Running, stopped(0, false)] {
-            ending.begin(corrupt(), 1, false, &settings());
-            assert_eq!(ending, Ending::Failed(corrupt()));
+        for mut shutdown in [ShutdownPhase::Running, stopped(0, false)] {
+            shutdown.begin(corrupt(), 1, false, &settings());
+            assert_eq!(shutdown, ShutdownPhase::Failed(corrupt()));
         }
-        for mut ending in [Ending::Running, stopped(1, true)] {
-            ending.begin(corrupt(), 1, true, &settings());
-            assert_eq!(next(&ending, view(2, true, false, true)), None);
-            let next = next(&ending, view(3, false, true, false));
-            assert_eq!(next, Some(Ending::Failed(corrupt())));
+        for mut shutdown in [ShutdownPhase::Running, stopped(1, true)] {
+            shutdown.begin(corrupt(), 1, true, &settings());
+            assert_eq!(next(&shutdown, view(2, true, false, true)), None);
+            let next = next(&shutdown, view(3, false, true, false));
+            assert_eq!(next, Some(ShutdownPhase::Failed(corrupt())));
         }
     }
 }

@@ -23,7 +23,7 @@ enum Reason {
 
 /// Rate limits for automatic transfers.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct HandOverLimits {
+pub(super) struct TransferLimits {
     /// The reason for the transfer in progress.
     running: Option<Reason>,
     /// The earliest tick for any transfer.
@@ -34,7 +34,7 @@ pub(super) struct HandOverLimits {
     next_by_database: u64,
 }
 
-impl HandOverLimits {
+impl TransferLimits {
     fn allows(&self, reason: Reason, now: u64) -> bool {
         let next = match reason {
             Reason::Full => 0,
@@ -91,28 +91,28 @@ impl Driver {
 
     fn disk_changed(&mut self) {
         self.update_campaigning();
-        self.reports.note_log(self.log.disk.is_blocked());
+        self.reports.record_log(self.log.disk.is_blocked());
         self.transfer_if_unfit();
     }
 
     /// Transfers leadership if this controller is unhealthy and another voter is healthy.
     pub(super) fn transfer_if_unfit(&mut self) {
-        let busy = self.hand_over.is_running() || self.ending.has_begun();
+        let busy = self.transfer.is_running() || self.shutdown.has_begun();
         if !self.core.leads() || busy || self.image.is_stopped() {
             return;
         }
         let Some(reason) = self.unfit() else { return };
-        if !self.hand_over.limits.allows(reason, self.now) {
+        if !self.transfer.limits.allows(reason, self.now) {
             return;
         }
         if let Some(to) = self.healthier_voter(reason) {
             let longest = u64::from(self.settings.raft.transfer_ticks);
-            let limits = &mut self.hand_over.limits;
+            let limits = &mut self.transfer.limits;
             limits.next = self.now + RETRY_FACTOR * longest;
             limits.running = Some(reason);
             self.start_transfer(Some(to), None);
-            if !self.hand_over.is_running() {
-                self.hand_over.limits.aborted();
+            if !self.transfer.is_running() {
+                self.transfer.limits.aborted();
             }
         }
     }
@@ -182,24 +182,24 @@ mod tests {
 
     #[test]
     fn leadership_transfers_are_rate_limited_unless_the_disk_is_full() {
-        let mut hand_overs = HandOverLimits::default();
+        let mut limits = TransferLimits::default();
         let reasons = [Reason::Full, Reason::Stalled, Reason::Lagging];
         for reason in reasons {
-            assert!(hand_overs.allows(reason, 0));
-            hand_overs.running = Some(reason);
-            hand_overs.leadership_lost(10, COOLDOWN);
+            assert!(limits.allows(reason, 0));
+            limits.running = Some(reason);
+            limits.leadership_lost(10, COOLDOWN);
         }
         let allowed =
-            |hand_overs: &HandOverLimits, now| reasons.map(|reason| hand_overs.allows(reason, now));
-        assert_eq!(allowed(&hand_overs, 1_009), [true, false, false]);
-        assert_eq!(allowed(&hand_overs, 1_010), [true, true, true]);
-        hand_overs.leadership_lost(1_010, COOLDOWN);
+            |limits: &TransferLimits, now| reasons.map(|reason| limits.allows(reason, now));
+        assert_eq!(allowed(&limits, 1_009), [true, false, false]);
+        assert_eq!(allowed(&limits, 1_010), [true, true, true]);
+        limits.leadership_lost(1_010, COOLDOWN);
         assert_eq!(
-            allowed(&hand_overs, 1_010),
+            allowed(&limits, 1_010),
             [true, true, true],
             "losing leadership for another reason starts no cooldown"
         );
-        hand_overs.chosen(1_010, COOLDOWN);
-        assert_eq!(allowed(&hand_overs, 1_010), [true, true, false]);
+        limits.chosen(1_010, COOLDOWN);
+        assert_eq!(allowed(&limits, 1_010), [true, true, false]);
     }
 }

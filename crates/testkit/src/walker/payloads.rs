@@ -9,13 +9,13 @@ use dmq_raft::{Configuration, Entry, EntryKind, LogIndex, Term};
 pub(crate) struct Slot {
     pub(crate) term: Term,
     pub(crate) kind: EntryKind,
-    /// The number of a command, or of a configuration in the [`Book`].
+    /// The number of a command, or of a configuration in the [`Payloads`].
     pub(crate) content: u32,
 }
 
 /// Every configuration seen in a walk. Number 0 is the empty configuration.
 #[derive(Clone, Debug)]
-pub(crate) struct Book {
+pub(crate) struct Payloads {
     configurations: Vec<(Bytes, Configuration)>,
     /// The number of the most recent command.
     command: u32,
@@ -50,7 +50,7 @@ pub(crate) fn oversized() -> Bytes {
     Bytes::from_static(&NUMBERS)
 }
 
-impl Book {
+impl Payloads {
     pub(crate) fn new() -> Self {
         let empty = Configuration::default();
         Self {
@@ -69,7 +69,7 @@ impl Book {
     }
 
     /// Returns the number of a configuration, assigning one if it is new.
-    pub(crate) fn note(&mut self, configuration: &Configuration) -> u32 {
+    pub(crate) fn intern(&mut self, configuration: &Configuration) -> u32 {
         let known = self
             .configurations
             .iter()
@@ -91,13 +91,13 @@ impl Book {
         u32::try_from(known).ok()
     }
 
-    fn note_bytes(&mut self, payload: &Bytes) -> u32 {
+    fn intern_bytes(&mut self, payload: &Bytes) -> u32 {
         if let Some(number) = self.find(payload) {
             return number;
         }
         // Invalid bytes map to the empty configuration, so the next check reports a mismatch with
         // the core.
-        self.note(&Configuration::decode(payload).unwrap_or_default())
+        self.intern(&Configuration::decode(payload).unwrap_or_default())
     }
 
     pub(crate) fn configuration(&self, number: u32) -> &Configuration {
@@ -116,7 +116,7 @@ impl Book {
             EntryKind::Command => payload
                 .first_chunk()
                 .map_or(u32::MAX, |b| u32::from_be_bytes(*b)),
-            EntryKind::Configuration => self.note_bytes(payload),
+            EntryKind::Configuration => self.intern_bytes(payload),
         };
         Slot {
             term,

@@ -5,7 +5,7 @@ use dmq_raft::NodeId;
 use dmq_replica::{AlarmKind, DriverInput, Rival};
 
 use crate::membership::is_written;
-use crate::shell::Shell;
+use crate::runtime::Runtime;
 
 fn rival(node: u32) -> Rival {
     Rival {
@@ -19,33 +19,35 @@ fn rival(node: u32) -> Rival {
 
 /// Makes the controllers of two quorums call each other. Each is node 1 and sees the other as
 /// node 2.
-fn exchange_claims(one: &mut Shell, two: &mut Shell) {
+fn exchange_claims(one: &mut Runtime, two: &mut Runtime) {
     one.send_input(0, DriverInput::RivalCalled(rival(2)));
     two.send_input(0, DriverInput::RivalCalled(rival(2)));
-    let claims = [&*one, &*two].map(|shell| shell.status(0).claim.unwrap());
+    let claims = [&*one, &*two].map(|runtime| runtime.status(0).claim.unwrap());
     one.send_input(0, DriverInput::RivalReached(rival(2), claims[1]));
     two.send_input(0, DriverInput::RivalReached(rival(2), claims[0]));
 }
 
 /// Starts a sole voter and commits this many writes.
-fn sole_voter(writes: u32) -> Shell {
-    let mut shell = Shell::initialized(1, |_| ());
+fn sole_voter(writes: u32) -> Runtime {
+    let mut runtime = Runtime::initialized(1, |_| ());
     for broker in 1..=writes {
-        assert!(is_written(&mut shell, 0, broker));
+        assert!(is_written(&mut runtime, 0, broker));
     }
-    shell
+    runtime
 }
 
-fn check_superseded(shell: &mut Shell) {
-    let status = shell.status(0);
+fn check_superseded(runtime: &mut Runtime) {
+    let status = runtime.status(0);
     assert!(status.alarms.contains_key(&AlarmKind::Superseded));
     assert!(!status.is_leader() && !status.ready && !status.readable);
-    assert!(!is_written(shell, 0, 99));
+    assert!(!is_written(runtime, 0, 99));
 }
 
-fn wait_for_rivals_to_expire(shell: &mut Shell) {
-    shell.until("no rival is left", |shell| shell.status(0).claim.is_none());
-    assert!(!shell.nodes[0].has_alarm(AlarmKind::SplitBrain));
+fn wait_for_rivals_to_expire(runtime: &mut Runtime) {
+    runtime.until("no rival is left", |runtime| {
+        runtime.status(0).claim.is_none()
+    });
+    assert!(!runtime.nodes[0].has_alarm(AlarmKind::SplitBrain));
 }
 
 #[test]
@@ -70,7 +72,7 @@ fn sole_voter_with_the_shorter_log_loses_a_split_brain_permanently() {
 
 #[test]
 fn quorum_with_several_voters_never_loses_a_split_brain() {
-    let (mut grown, mut sole) = (Shell::initialized(3, |_| ()), sole_voter(9));
+    let (mut grown, mut sole) = (Runtime::initialized(3, |_| ()), sole_voter(9));
     exchange_claims(&mut grown, &mut sole);
     assert!(is_written(&mut grown, 0, 1));
     check_superseded(&mut sole);
@@ -78,24 +80,24 @@ fn quorum_with_several_voters_never_loses_a_split_brain() {
 
 #[test]
 fn later_writes_do_not_change_who_wins_a_split_brain() {
-    let mut shell = sole_voter(0);
-    shell.send_input(0, DriverInput::RivalCalled(rival(2)));
-    let claim = shell.status(0).claim.unwrap();
-    assert!(is_written(&mut shell, 0, 1));
-    shell.send_input(0, DriverInput::RivalCalled(rival(3)));
-    assert_eq!(shell.status(0).claim, Some(claim));
+    let mut runtime = sole_voter(0);
+    runtime.send_input(0, DriverInput::RivalCalled(rival(2)));
+    let claim = runtime.status(0).claim.unwrap();
+    assert!(is_written(&mut runtime, 0, 1));
+    runtime.send_input(0, DriverInput::RivalCalled(rival(3)));
+    assert_eq!(runtime.status(0).claim, Some(claim));
 }
 
 #[test]
 fn split_brain_is_reported_only_if_both_nodes_reach_each_other() {
-    let (mut shell, mut other) = (sole_voter(0), sole_voter(3));
+    let (mut runtime, mut other) = (sole_voter(0), sole_voter(3));
     other.send_input(0, DriverInput::RivalCalled(rival(2)));
     let better = other.status(0).claim.unwrap();
-    shell.send_input(0, DriverInput::RivalReached(rival(2), better));
+    runtime.send_input(0, DriverInput::RivalReached(rival(2), better));
     let mut third = rival(2);
     third.incarnation.nonce += 1;
-    shell.send_input(0, DriverInput::RivalCalled(third));
-    shell.send_input(0, DriverInput::RivalReached(rival(2), better));
-    assert!(shell.status(0).alarms.is_empty());
-    assert!(is_written(&mut shell, 0, 1));
+    runtime.send_input(0, DriverInput::RivalCalled(third));
+    runtime.send_input(0, DriverInput::RivalReached(rival(2), better));
+    assert!(runtime.status(0).alarms.is_empty());
+    assert!(is_written(&mut runtime, 0, 1));
 }

@@ -14,7 +14,7 @@ use crate::layout::RESTORED;
 impl<D: Disk> DataDir<D> {
     /// Durably records which backup this directory was restored from. This must be the last write
     /// before [`Self::take_free_place`].
-    pub fn note_backup(&self, sha256: &str) -> Result<(), DataDirError> {
+    pub fn record_backup(&self, sha256: &str) -> Result<(), DataDirError> {
         let path = self.path().join(RESTORED);
         let points = ["recover-origin-synced", "recover-origin-renamed"];
         disk::write_atomically(self.disk(), &path, sha256.as_bytes(), points)
@@ -30,7 +30,7 @@ impl<D: Disk> DataDir<D> {
     ) -> Result<Option<Self>, DataDirError> {
         match Self::check_free(disk, root) {
             Err(DataDirError::AlreadyFormatted { .. })
-                if read_note(disk, root)?.as_deref() == Some(sha256.as_bytes()) =>
+                if read_marker(disk, root)?.as_deref() == Some(sha256.as_bytes()) =>
             {
                 Self::open(disk, root).map(Some)
             }
@@ -39,7 +39,7 @@ impl<D: Disk> DataDir<D> {
     }
 }
 
-fn read_note<D: Disk>(disk: &D, root: &Path) -> Result<Option<Vec<u8>>, DataDirError> {
+fn read_marker<D: Disk>(disk: &D, root: &Path) -> Result<Option<Vec<u8>>, DataDirError> {
     let path = root.join(RESTORED);
     let read = || {
         if disk::exists(disk, &path)? {

@@ -6,12 +6,12 @@ use dmq_replica::{
     LogInput, LogOutput, PeerMessage, PinError, RequestError, Response, fill, write_snapshot,
 };
 
-use super::answer::RoutedResponse;
 use super::history::Violation;
-use super::mail::Delivery;
+use super::messages::Delivery;
 use super::node::{Part, Process};
 use super::params::MS;
-use super::story;
+use super::responses::RoutedResponse;
+use super::trace;
 use super::world::{Event, World};
 
 impl World {
@@ -74,7 +74,7 @@ impl World {
     /// a real one does after a long wait.
     fn batch_size(&mut self, node: usize, waiting: usize) -> usize {
         let rng = &mut self.nodes[node].rng;
-        if self.params.strained || rng.chance(500) {
+        if self.params.starved || rng.chance(500) {
             waiting
         } else {
             rng.below(waiting + 1)
@@ -105,11 +105,11 @@ impl World {
 
     /// Processes the fields of a `DriverOutput` in declaration order.
     fn execute(&mut self, node: usize, output: DriverOutput) -> Result<(), Violation> {
-        self.trace(node, || story::summary(&output));
+        self.trace(node, || trace::summary(&output));
         for input in output.log {
             if let LogInput::Persist(persist) = &input {
                 self.history.appended(&persist.entries);
-                self.note_configurations(&persist.entries);
+                self.record_configurations(&persist.entries);
             }
             self.queue_log(node, input);
         }
@@ -148,7 +148,7 @@ impl World {
             self.alarmed(node, &alarm)?;
         }
         if let Some(event) = output.event.filter(|event| event.role == Role::Leader) {
-            self.note_leader(node);
+            self.record_leader(node);
             self.history.leads(node, event.term)?;
         }
         output.responses.into_iter().for_each(Response::deliver);
@@ -263,7 +263,7 @@ impl World {
             return Ok(());
         };
         let Some(ApplierOutput {
-            note,
+            commit_hint,
             view,
             feed,
             driver,
@@ -272,8 +272,8 @@ impl World {
         else {
             return Ok(());
         };
-        if let Some(last) = note {
-            process.note.write(last);
+        if let Some(last) = commit_hint {
+            process.commit_hint.write(last);
         }
         if let Some(view) = view {
             process.view = view;

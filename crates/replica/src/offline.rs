@@ -15,7 +15,7 @@ use crate::recovery::{check_complete, contains_after};
 use crate::snapshot::load;
 
 /// The snapshot and log of a stopped member.
-pub struct Stopped<D: Disk> {
+pub struct OfflineMember<D: Disk> {
     pub identity: Identity,
     /// The highest known term.
     pub term: Term,
@@ -29,7 +29,7 @@ pub struct Stopped<D: Disk> {
 
 /// Why a data directory cannot be read as that of a stopped member.
 #[derive(Debug, thiserror::Error)]
-pub enum StoppedError {
+pub enum OfflineError {
     #[error("it is not the data directory of a node, which is `<log-dir>/node-<id>`")]
     NotFormatted,
     #[error("the node is still running; stop it first")]
@@ -40,12 +40,12 @@ pub enum StoppedError {
     Unreadable(Box<RecoveryError>),
 }
 
-impl<D: Disk> Stopped<D> {
+impl<D: Disk> OfflineMember<D> {
     /// Reads and verifies the latest intact snapshot and the whole log.
-    pub fn read(disk: &D, root: &Path) -> Result<Self, StoppedError> {
+    pub fn read(disk: &D, root: &Path) -> Result<Self, OfflineError> {
         let superseded = dmq_log::superseded(disk, root).map_err(unreadable)?;
         if let Some(reason) = superseded {
-            return Err(StoppedError::Superseded(reason));
+            return Err(OfflineError::Superseded(reason));
         }
         let files = dmq_log::snapshot_files(disk, root);
         let files = files.map_err(|error| unreadable(dmq_log::OpenError::from(error)))?;
@@ -64,11 +64,11 @@ impl<D: Disk> Stopped<D> {
             }
         })
         .map_err(|error| match error {
-            VerifyError::DataDir(DataDirError::NotFormatted { .. }) => StoppedError::NotFormatted,
+            VerifyError::DataDir(DataDirError::NotFormatted { .. }) => OfflineError::NotFormatted,
             other => unreadable(other),
         })?;
         if log.locked {
-            return Err(StoppedError::Running);
+            return Err(OfflineError::Running);
         }
         check_start(log.start, committed).map_err(unreadable)?;
         // As at startup, a snapshot whose install was interrupted replaces the log.
@@ -113,8 +113,8 @@ impl<D: Disk> Stopped<D> {
     }
 }
 
-fn unreadable(error: impl Into<RecoveryError>) -> StoppedError {
-    StoppedError::Unreadable(Box::new(error.into()))
+fn unreadable(error: impl Into<RecoveryError>) -> OfflineError {
+    OfflineError::Unreadable(Box::new(error.into()))
 }
 
 /// Opens the first of `files` that is not corrupt.

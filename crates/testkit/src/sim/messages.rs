@@ -4,7 +4,7 @@ use dmq_metadata::FeatureLevel;
 use dmq_raft::{MemberId, Message};
 use dmq_replica::{DriverInput, MemberReport, PinDigest, PinError};
 
-use super::answer::RoutedResponse;
+use super::responses::RoutedResponse;
 use super::world::{Event, World};
 
 /// A message from one node to another.

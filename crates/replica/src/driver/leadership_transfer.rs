@@ -3,26 +3,26 @@
 use dmq_raft::{AdminOutcome, AdminRejection, Input, NodeId};
 
 use super::Driver;
-use super::unfit::HandOverLimits;
-use crate::answer::nodes_of;
-use crate::{Reply, RequestError, TransferRequest, Transferred};
+use super::auto_transfer::TransferLimits;
+use crate::reply::nodes_of;
+use crate::{Reply, RequestError, TransferOutcome, TransferRequest};
 
 /// How often a resigned controller retries the transfer.
 const RETRY_TICKS: u64 = 5;
 
 /// The state of the current leadership transfer, if any.
 #[derive(Debug, Default)]
-pub(super) struct HandOver {
+pub(super) struct LeadershipTransfer {
     /// True until the next controller is known. Writes are held in the meantime.
     is_running: bool,
-    callers: Vec<Reply<Transferred>>,
+    callers: Vec<Reply<TransferOutcome>>,
     /// Set when this member has stepped down without a known successor. Callers wait until this
     /// tick.
     successor_until: Option<u64>,
-    pub(super) limits: HandOverLimits,
+    pub(super) limits: TransferLimits,
 }
 
-impl HandOver {
+impl LeadershipTransfer {
     pub(super) fn is_running(&self) -> bool {
         self.is_running
     }
@@ -31,7 +31,7 @@ impl HandOver {
 impl Driver {
     /// Handles `POST /quorum/leader:transfer`. The controller checks the expected term itself,
     /// because an election can happen between reading the published term and starting the transfer.
-    pub(super) fn transfer(&mut self, request: TransferRequest, reply: Reply<Transferred>) {
+    pub(super) fn transfer(&mut self, request: TransferRequest, reply: Reply<TransferOutcome>) {
         let TransferRequest { to, expected_term } = request;
         if !self.core.leads() {
             return self.out.fail(reply, self.core.not_controller());
@@ -43,7 +43,7 @@ impl Driver {
         }
         let own = self.identity.member.node;
         if to == Some(own) {
-            let done = Transferred { to: own, term };
+            let done = TransferOutcome { to: own, term };
             return self.out.respond_with_status(reply, done);
         }
         if let Some(error) = self.not_a_voter(to) {
@@ -64,7 +64,11 @@ impl Driver {
 
     /// Starts a transfer. If it is rejected, only `reply` gets the error, because other callers may
     /// be waiting for a transfer that is already in progress.
-    pub(super) fn start_transfer(&mut self, to: Option<NodeId>, reply: Option<Reply<Transferred>>) {
+    pub(super) fn start_transfer(
+        &mut self,
+        to: Option<NodeId>,
+        reply: Option<Reply<TransferOutcome>>,
+    ) {
         let to = to.or_else(|| self.best_successor());
         match self.step_admin(Input::Transfer { to }) {
             (_, Some(AdminOutcome::Refused(rejection))) => {
@@ -74,7 +78,7 @@ impl Driver {
                 }
             }
             (_, outcome) => {
-                self.hand_over.callers.extend(reply);
+                self.transfer.callers.extend(reply);
                 if let Some(outcome) = outcome {
                     self.admin_outcome(outcome);
                 }
@@ -100,30 +104,30 @@ impl Driver {
             | AdminOutcome::MembershipChanging { .. }
             | AdminOutcome::MembershipUnchanged { .. }
             | AdminOutcome::Refused(_) => {}
-            AdminOutcome::TransferStarted(_) => self.hand_over.is_running = true,
+            AdminOutcome::TransferStarted(_) => self.transfer.is_running = true,
             AdminOutcome::TransferDone => self.finish_transfer(),
             AdminOutcome::TransferAborted => {
-                self.hand_over.is_running = false;
-                self.hand_over.limits.aborted();
+                self.transfer.is_running = false;
+                self.transfer.limits.aborted();
                 if self.core.leads() {
                     self.fail_transfers(&self.transfer_aborted());
                 } else {
                     let until = self.now + self.settings.undecided_ticks;
-                    self.hand_over.successor_until = Some(until);
+                    self.transfer.successor_until = Some(until);
                 }
             }
         }
     }
 
     /// Fails any earlier transfer once this member is elected.
-    pub(super) fn end_hand_over(&mut self) {
-        self.hand_over.is_running = false;
+    pub(super) fn end_transfer(&mut self) {
+        self.transfer.is_running = false;
         self.fail_transfers(&self.transfer_aborted());
     }
 
     /// Fails the callers if no successor became known in time.
     pub(super) fn expire_transfers(&mut self) {
-        let until = self.hand_over.successor_until;
+        let until = self.transfer.successor_until;
         if until.is_some_and(|until| self.now >= until) {
             self.fail_transfers(&self.transfer_aborted());
         }
@@ -146,20 +150,20 @@ impl Driver {
 
     /// Responds to the callers as soon as the new leader is known.
     pub(super) fn finish_transfer(&mut self) {
-        self.hand_over.is_running = self.core.leader().is_none();
+        self.transfer.is_running = self.core.leader().is_none();
         if let Some(to) = self.core.leader_node().filter(|_| !self.core.leads()) {
             let term = self.core.term();
-            self.hand_over.successor_until = None;
-            for reply in std::mem::take(&mut self.hand_over.callers) {
+            self.transfer.successor_until = None;
+            for reply in std::mem::take(&mut self.transfer.callers) {
                 self.out
-                    .respond_with_status(reply, Transferred { to, term });
+                    .respond_with_status(reply, TransferOutcome { to, term });
             }
         }
     }
 
     pub(super) fn fail_transfers(&mut self, error: &RequestError) {
-        self.hand_over.successor_until = None;
-        for reply in std::mem::take(&mut self.hand_over.callers) {
+        self.transfer.successor_until = None;
+        for reply in std::mem::take(&mut self.transfer.callers) {
             self.out.fail(reply, error.clone());
         }
     }
@@ -174,10 +178,10 @@ impl Driver {
     }
 
     /// Retries the transfer for as long as a resigned controller is still the leader.
-    pub(super) fn retry_hand_over(&mut self) {
+    pub(super) fn retry_transfer(&mut self) {
         let due = self.now.is_multiple_of(RETRY_TICKS);
-        let resigned = self.ending.is_handing_over() || self.image.is_stopped();
-        if resigned && due && self.core.leads() && !self.hand_over.is_running {
+        let resigned = self.shutdown.is_transferring() || self.image.is_stopped();
+        if resigned && due && self.core.leads() && !self.transfer.is_running {
             self.start_transfer(None, None);
         }
     }

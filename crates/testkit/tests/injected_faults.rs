@@ -32,11 +32,11 @@ fn disk_that_ignores_syncs_is_detected_and_the_failure_is_minimised() {
     let short = shrink(&failure, Duration::from_mins(1));
     assert_eq!(short.kind(), failure.kind());
     assert!(
-        short.story.len() <= 5 && short.story.len() < failure.story.len(),
+        short.trace.len() <= 5 && short.trace.len() < failure.trace.len(),
         "{} of {} faults left: {:#?}",
-        short.story.len(),
-        failure.story.len(),
-        short.story
+        short.trace.len(),
+        failure.trace.len(),
+        short.trace
     );
     assert!(short.to_string().contains("DMQ_SIM_ONLY="));
     let again = run_with((*short.params).clone()).unwrap_err();

@@ -17,7 +17,7 @@ impl World {
     /// Drops the controller's connections to both followers, or to one follower that is also told
     /// that the controller has exited. The connections are restored immediately, so no heartbeats
     /// are lost. `before` is the number of terms that had a leader at the previous call.
-    pub(super) fn strain(&mut self, before: Option<usize>) -> Result<(), Violation> {
+    pub(super) fn starve(&mut self, before: Option<usize>) -> Result<(), Violation> {
         if !self.plan.chaos {
             return Ok(());
         }
@@ -40,7 +40,7 @@ impl World {
             self.queue_driver(follower, pid, DriverInput::Gone(leader));
         }
         let next = self.rng.between(GAP.0, GAP.1);
-        self.after(next, Event::Strain(Some(terms)));
+        self.after(next, Event::Starvation(Some(terms)));
         Ok(())
     }
 

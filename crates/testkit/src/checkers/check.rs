@@ -19,7 +19,7 @@ pub struct CheckReport {
 }
 
 /// Runs the witness check on the log up to `commit`, then the black-box check for at most `budget`.
-pub fn judge(
+pub fn check_history(
     history: &[Operation],
     log: &CommittedLog,
     cluster: &ClusterId,

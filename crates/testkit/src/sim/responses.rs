@@ -1,7 +1,9 @@
 //! Routes members' responses back to the simulated callers.
 
 use dmq_raft::LogIndex;
-use dmq_replica::{CommittedWrite, HeartbeatOutcome, Membership, Reply, RequestError, Transferred};
+use dmq_replica::{
+    CommittedWrite, HeartbeatOutcome, Membership, Reply, RequestError, TransferOutcome,
+};
 
 use super::world::World;
 
@@ -29,7 +31,7 @@ pub(super) enum RoutedResponse {
     /// For the administrator who changes the membership.
     Members(Result<Membership, RequestError>),
     /// For the administrator who transfers leadership.
-    Transfer(Result<Transferred, RequestError>),
+    Transfer(Result<TransferOutcome, RequestError>),
     /// For the node that requested a pin.
     Pin(usize, Result<(), RequestError>),
 }

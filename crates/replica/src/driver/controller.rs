@@ -9,15 +9,15 @@ use crate::RequestError;
 
 /// This member's responsibilities in the current term.
 #[derive(Debug)]
-pub(super) enum Duty {
+pub(super) enum ControllerState {
     Follower,
     /// Dropped when leadership is lost, so that each term starts with fresh state.
-    Controller(Box<ControllerDuties>),
+    Active(Box<ActiveController>),
 }
 
 /// The controller's state for one term.
 #[derive(Debug)]
-pub(super) struct ControllerDuties {
+pub(super) struct ActiveController {
     /// Whether an entry of this term has been applied, so that the image includes all earlier
     /// terms.
     is_confirmed: bool,
@@ -25,7 +25,7 @@ pub(super) struct ControllerDuties {
     pub(super) sessions: Sessions,
 }
 
-impl ControllerDuties {
+impl ActiveController {
     /// Records that an entry of this term has been applied.
     pub(super) fn confirm(&mut self) {
         self.is_confirmed = true;
@@ -45,8 +45,8 @@ impl Driver {
     pub(super) fn on_elected(&mut self) {
         self.out.counters.elected += 1;
         self.image.clock.restart(self.now);
-        self.end_hand_over();
-        self.duty = Duty::Controller(Box::new(ControllerDuties {
+        self.end_transfer();
+        self.controller = ControllerState::Active(Box::new(ActiveController {
             is_confirmed: false,
             level_proposed: false,
             sessions: Sessions::new(self.settings.session_ticks, self.image.brokers()),
@@ -55,42 +55,42 @@ impl Driver {
 
     /// Cleans up after this member loses leadership of `term`.
     pub(super) fn on_leadership_lost(&mut self, term: Term) {
-        self.duty = Duty::Follower;
+        self.controller = ControllerState::Follower;
         self.pacing.leadership_lost();
         self.requests.writes.orphan(self.now, term);
         let until = self.now + self.settings.undecided_ticks;
         self.requests.changes.orphan(until);
         self.snapshots.resends.forget();
-        let cooldown = self.settings.hand_over_cooldown_ticks;
-        self.hand_over.limits.leadership_lost(self.now, cooldown);
+        let cooldown = self.settings.transfer_cooldown_ticks;
+        self.transfer.limits.leadership_lost(self.now, cooldown);
     }
 
     /// Expires broker sessions, unless the image is far behind and may be missing new
     /// registrations, or heartbeats may have arrived that the driver has not seen.
     pub(super) fn tick_sessions(&mut self) {
-        if let Duty::Controller(duties) = &mut self.duty
-            && duties.is_confirmed
+        if let ControllerState::Active(active) = &mut self.controller
+            && active.is_confirmed
             && !self.image.backlog.is_long(self.now)
             && !self.requests.heartbeats.delayed
         {
-            self.out.counters.sessions_timed_out += duties.sessions.tick(self.image.brokers());
+            self.out.counters.sessions_timed_out += active.sessions.tick(self.image.brokers());
         }
     }
 
     /// Returns the commands that the controller proposes on its own. None is returned again while
     /// it is in flight.
     pub(super) fn own_commands(&mut self) -> Vec<Command> {
-        let Duty::Controller(duties) = &mut self.duty else {
+        let ControllerState::Active(active) = &mut self.controller else {
             return Vec::new();
         };
-        if !duties.is_confirmed || self.image.is_stopped() {
+        if !active.is_confirmed || self.image.is_stopped() {
             return Vec::new();
         }
-        let mut commands = duties.sessions.take_due(&self.image);
-        if self.image.feature_level().0 == 0 && !duties.level_proposed {
+        let mut commands = active.sessions.take_due(&self.image);
+        if self.image.feature_level().0 == 0 && !active.level_proposed {
             let level = self.reports.common_level(self.core.configuration());
             commands.extend(level.map(Command::SetFeatureLevel));
-            duties.level_proposed = level.is_some();
+            active.level_proposed = level.is_some();
         }
         commands
     }

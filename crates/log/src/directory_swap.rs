@@ -54,14 +54,14 @@ pub struct Origin {
 }
 
 /// The progress of a forced recovery.
-pub enum Succession<D: Disk> {
+pub enum DirectorySwap<D: Disk> {
     /// The old directory is still in place. Any staging directory will be recreated.
     Old(DataDir<D>),
     /// The old directory has been moved aside. The new one is complete but not yet in place.
     Between(DataDir<D>),
 }
 
-impl<D: Disk> Succession<D> {
+impl<D: Disk> DirectorySwap<D> {
     /// Opens and locks the directory from which a forced recovery of `root` should continue.
     pub fn open(disk: &D, root: &Path) -> Result<Self, DataDirError> {
         let staging = staging(root);

@@ -34,7 +34,7 @@ pub enum ApplierInput {
     Apply(CommittedEntries),
     /// Replace the image with the durable snapshot at this position.
     Install(EntryId),
-    /// The image now serves reads, so start recording its position in the commit note.
+    /// The image now serves reads, so start recording its position in the commit hint.
     Readable,
     /// Send the current image to the driver.
     HoldImage,
@@ -43,9 +43,9 @@ pub enum ApplierInput {
 /// The result of one bounded chunk of the applier's work.
 #[derive(Debug, Default)]
 pub struct ApplierOutput {
-    /// The position to write to the commit note before any response based on this output is sent,
+    /// The position to write to the commit hint before any response based on this output is sent,
     /// so that a restarted controller can serve what it has acknowledged.
-    pub note: Option<EntryId>,
+    pub commit_hint: Option<EntryId>,
     /// Must be published before the rest of this output is forwarded.
     pub view: Option<View>,
     pub feed: Option<FeedInput>,
@@ -85,7 +85,7 @@ pub struct AppliedBatch {
     /// The broker rows written, in order.
     pub broker_rows: Vec<Arc<Broker>>,
     /// The state hashes at indexes that are multiples of 1,024.
-    pub hashes: Vec<HashNote>,
+    pub hashes: Vec<StateHashAt>,
 }
 
 #[derive(Clone, Debug)]
@@ -97,7 +97,7 @@ pub struct AppliedEntry {
 
 /// The result of installing a snapshot.
 #[derive(Clone, Debug)]
-pub struct Installed {
+pub struct InstalledImage {
     pub view: View,
     /// The size of the snapshot file.
     pub size_bytes: u64,
@@ -105,7 +105,7 @@ pub struct Installed {
 
 /// A member's state hash at one index, used to detect divergence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct HashNote {
+pub struct StateHashAt {
     /// Always a multiple of 1,024.
     pub index: LogIndex,
     /// The hash after applying `index`.
@@ -128,7 +128,7 @@ pub struct MemberReport {
 pub struct ReportRow {
     pub member: MemberId,
     /// The last eight state hashes, oldest first.
-    pub hashes: Vec<HashNote>,
+    pub hashes: Vec<StateHashAt>,
     /// The lowest and highest feature level that the member's binary supports.
     pub features: (FeatureLevel, FeatureLevel),
     /// Whether the projection is healthy and keeping up.
