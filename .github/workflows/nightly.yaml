@@ -57,6 +57,28 @@ jobs:
             docker build --target "$image" --tag "$image" .
             docker run --rm "$image" --help
           done
+  walker-coverage:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    env:
+      RUSTFLAGS: -Cinstrument-coverage
+      # One thread and fixed seeds, so that reports are comparable.
+      DMQ_TEST_TRIES: "50000"
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: Report the Raft code that the walker does not reach
+        shell: bash
+        run: |
+          rustup component add llvm-tools
+          PATH="$(rustc --print target-libdir)/../bin:$PATH"
+          walker=$(cargo test --locked -p dmq-testkit --test walker --no-run --message-format=json |
+            jq -r 'select(.target.name == "walker") | .executable // empty')
+          LLVM_PROFILE_FILE=walker.profraw "$walker"
+          llvm-profdata merge walker.profraw -o walker.profdata
+          llvm-cov show "$walker" -instr-profile=walker.profdata -region-coverage-lt=100 crates/raft/src
+          llvm-cov report "$walker" -instr-profile=walker.profdata crates/raft/src
   libfuzzer:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

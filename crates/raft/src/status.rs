@@ -58,21 +58,6 @@ pub struct PeerStatus {
     pub caught_up: bool,
 }
 
-/// The flow control state of replication to a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Sending {
-    /// The point where the logs match is unknown, and one append may be sent.
-    Probing,
-    /// Probing is paused until a reply arrives or the next heartbeat is due.
-    Paused,
-    /// Appends are being pipelined.
-    Flowing,
-    /// The in-flight window is full.
-    Full,
-    /// A snapshot is in flight.
-    Snapshot,
-}
-
 impl Raft {
     pub fn status(&self) -> Status {
         let lead = self.role.leadership();
@@ -104,18 +89,10 @@ impl Raft {
         }
     }
 
-    /// Returns the peer's flow control state and match index, or `None` if this member is not the
-    /// leader or does not track the peer.
-    pub fn sending(&self, peer: &MemberId) -> Option<(Sending, LogIndex)> {
-        let progress = self.role.leadership()?.peers.get(peer)?;
-        let sending = match progress.state {
-            ProgressState::Probe { paused: false } => Sending::Probing,
-            ProgressState::Probe { paused: true } => Sending::Paused,
-            ProgressState::Replicate if progress.has_room(1, &self.config) => Sending::Flowing,
-            ProgressState::Replicate => Sending::Full,
-            ProgressState::Snapshot { .. } => Sending::Snapshot,
-        };
-        Some((sending, progress.matched))
+    /// Whether this member is the leader and has a snapshot in flight to `peer`.
+    pub fn is_sending_snapshot(&self, peer: &MemberId) -> bool {
+        let progress = self.role.leadership().and_then(|it| it.peers.get(peer));
+        progress.is_some_and(|it| matches!(it.state, ProgressState::Snapshot { .. }))
     }
 
     /// Returns the latest heartbeat round in this term, or 0 if this member is not the leader.

@@ -1,12 +1,46 @@
 //! Invariants that are checked after particular steps, such as the core's view of its log, the
 //! validity of its election and the durability of its commits.
 
-use dmq_raft::{Effects, MemberId, MessageBody, Raft, Role, Sending};
+use dmq_raft::{Effects, Input, LogIndex, MemberId, MessageBody, Raft, Role, Term};
 
-use super::branches::Before;
 use super::ids::place;
 use super::rules::decides;
 use super::world::World;
+
+/// What the checks need to know about a step's input, and about the member before the step.
+pub(crate) struct Before {
+    pub(crate) term: Term,
+    pub(crate) role: Role,
+    /// The expected index, if the input is a membership change.
+    pub(crate) expected: Option<LogIndex>,
+    /// The sender, if the input is a message from the member's current term.
+    heard: Option<MemberId>,
+    /// Whether the input is a vote request for a later term, outside a leadership transfer.
+    is_campaign: bool,
+    is_tick: bool,
+}
+
+impl Before {
+    #[inline]
+    pub(crate) fn of(raft: &Raft, role: Role, input: &Input) -> Self {
+        let term = raft.term();
+        let (message, expected) = match input {
+            Input::Message(message) => (Some(message), None),
+            Input::ChangeMembership { expected, .. } => (None, Some(*expected)),
+            _ => (None, None),
+        };
+        Self {
+            term,
+            role,
+            expected,
+            heard: message.filter(|it| it.term == term).map(|it| it.from),
+            is_campaign: message.is_some_and(|it| {
+                it.term > term && matches!(it.body, MessageBody::Vote { transfer, .. } if !transfer)
+            }),
+            is_tick: matches!(input, Input::Tick),
+        }
+    }
+}
 
 impl World {
     /// Checks that the core's view of its log and configuration matches the actual log.
@@ -92,10 +126,10 @@ impl World {
                 peer.silent_ticks = 0;
             }
         }
-        if let Some(from) = before.heard() {
+        if let Some(from) = before.heard {
             member.peers[place(from)].silent_ticks = 0;
         }
-        if before.is_campaign() {
+        if before.is_campaign {
             let term = member.raft.as_ref().map(Raft::term);
             assert!(
                 term == Some(before.term),
@@ -103,7 +137,7 @@ impl World {
                 member.config.id
             );
         }
-        if !before.is_tick() {
+        if !before.is_tick {
             return;
         }
         for peer in &mut member.peers {
@@ -139,9 +173,8 @@ impl World {
         );
         let offered = member.peers.iter().filter_map(|peer| peer.offered);
         for (peer, last) in offered {
-            let in_flight = matches!(raft.sending(&peer), Some((Sending::Snapshot, _)));
             assert!(
-                !in_flight || raft.purgeable() <= last,
+                !raft.is_sending_snapshot(&peer) || raft.purgeable() <= last,
                 "PurgeWaits: {} would purge beyond snapshot {last}, which is being sent to {peer}",
                 raft.id()
             );

@@ -8,7 +8,6 @@
 //! to find the shortest part that still fails.
 
 mod action;
-mod branches;
 mod checks;
 mod choice;
 mod coverage;

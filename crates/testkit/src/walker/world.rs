@@ -8,7 +8,7 @@ use dmq_raft::{
     Message, MessageBody, Persist, Proposed, Raft, Role, Term,
 };
 
-use super::branches::{Before, observe, observe_configuration};
+use super::checks::Before;
 use super::coverage::{Coverage, Event};
 use super::disk::Disk;
 use super::ghost::Ghost;
@@ -143,21 +143,8 @@ impl World {
         );
         self.coverage.hit(Event::Stepped);
         self.moves += 1;
-        observe(&before, raft, &effects, &mut self.coverage);
-        if let Some((index, configuration)) = &effects.configuration {
-            let (known, number) = member.memory.active();
-            let joint = self.payloads.configuration(number).is_joint();
-            let coverage = &mut self.coverage;
-            observe_configuration(
-                &before,
-                raft,
-                (known, joint),
-                (*index, configuration),
-                coverage,
-            );
-        }
         if let Some(AdminOutcome::MembershipChanging { .. }) = effects.admin
-            && let Some(expected) = before.expected()
+            && let Some(expected) = before.expected
         {
             self.check_expectation(at, expected);
         }
