@@ -9,7 +9,6 @@ mod fencing;
 pub mod history;
 mod kafka;
 mod matrix;
-mod model;
 mod schema;
 
 use async_trait::async_trait;
@@ -21,7 +20,6 @@ pub use self::fencing::*;
 use self::history::{History, owner};
 pub use self::kafka::*;
 pub use self::matrix::*;
-pub use self::model::*;
 pub use self::schema::*;
 use crate::{DatabaseState, LogView, Position, PrepareOutcome, StateStore, StoreError, prepare};
 
@@ -100,8 +98,8 @@ macro_rules! conformance_tests {
         $crate::conformance_tests! { $backend =>
             empty_database_is_rebuilt
             rows_match_the_image_for_any_batch_size
-            model_image_and_store_agree
             controller_rows_round_trip
+            offline_and_recovering_partitions_round_trip
             kafka_rows_round_trip
             empty_batch_advances_the_position
             rebuild_replaces_every_row

@@ -3,9 +3,9 @@
 use dmq_metadata::{
     AlterConfigs, AlterReassignment, BrokerFeatures, BrokerId, BrokerIncarnation, BrokerSession,
     Command, ConfigAction, ConfigEdit, ConfigResource, ControllerRegistration, CreateTopic,
-    DeleteGroup, DirectoryId, FeatureLevel, FindOrCreateGroup, Listener, NodeId, PartitionId,
-    RegisterBroker, RegisterController, Rejection, Scope, SetCordon, SetFlags, TopicConfigs,
-    TopicId, TopicLayout, TopicRef, preview,
+    DeleteGroup, DirectoryId, FeatureLevel, FindOrCreateGroup, LeaderRecovery, Listener, NodeId,
+    PartitionId, RegisterBroker, RegisterController, Rejection, Scope, SetCordon, SetFlags,
+    TopicConfigs, TopicId, TopicLayout, TopicRef, preview,
 };
 use uuid::Uuid;
 
@@ -108,6 +108,41 @@ fn min_isr_commands() -> Result<Vec<Command>, Rejection> {
 /// Writes the rows of [`controller_history`].
 pub async fn controller_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
     round_trip(backend, &controller_history()).await
+}
+
+/// Writes a partition that goes offline and then gets a leader in an unclean election.
+pub async fn offline_and_recovering_partitions_round_trip(
+    backend: &dyn Backend,
+) -> Result<(), StoreError> {
+    let history = history_of(unclean_election_commands().expect("valid names"));
+    let recovery: Vec<_> = history
+        .image()
+        .partitions()
+        .map(|row| row.recovery)
+        .collect();
+    assert_eq!(recovery, [LeaderRecovery::Recovering]);
+    round_trip(backend, &history).await
+}
+
+fn unclean_election_commands() -> Result<Vec<Command>, Rejection> {
+    Ok(vec![
+        Command::SetFeatureLevel(FeatureLevel::MAX),
+        Command::RegisterBroker(registration(1)?),
+        Command::RegisterBroker(registration(2)?),
+        Command::UnfenceBrokers([1, 2].map(session).into()),
+        Command::CreateTopic(CreateTopic {
+            topic_id: TopicId(Uuid::max()),
+            name: "orders".parse()?,
+            layout: TopicLayout::Assigned(vec![vec![BrokerId(1), BrokerId(2)]]),
+            configs: TopicConfigs::parse([
+                ("min.insync.replicas", "1"),
+                ("unclean.leader.election.enable", "true"),
+            ])?,
+        }),
+        Command::FenceBroker(session(2)),
+        Command::FenceBroker(session(1)),
+        Command::UnfenceBroker(session(2)),
+    ])
 }
 
 /// Writes each entry in a separate batch, then writes all rows again in a rebuild.
