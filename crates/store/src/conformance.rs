@@ -1,7 +1,8 @@
 //! The conformance suite that every [`StateStore`] implementation must pass.
 //!
 //! To run it, implement [`Backend`] and invoke [`conformance_tests!`](crate::conformance_tests).
-//! Each case gets its own database.
+//! A SQL database also implements [`SqlBackend`] and invokes
+//! [`sql_conformance_tests!`](crate::sql_conformance_tests). Each case gets its own database.
 
 mod apply;
 mod controller;
@@ -10,6 +11,7 @@ pub mod history;
 mod kafka;
 mod matrix;
 mod schema;
+mod views;
 
 use async_trait::async_trait;
 use dmq_metadata::LogIndex;
@@ -21,6 +23,7 @@ use self::history::{History, owner};
 pub use self::kafka::*;
 pub use self::matrix::*;
 pub use self::schema::*;
+pub use self::views::*;
 use crate::{DatabaseState, LogView, Position, PrepareOutcome, StateStore, StoreError, prepare};
 
 /// A database under test, supplied by the store implementation.
@@ -31,6 +34,13 @@ pub trait Backend: Send + Sync {
 
     /// Modifies the database directly, bypassing the store.
     async fn tamper(&self, tamper: Tamper);
+}
+
+/// A database under test that users can query.
+#[async_trait]
+pub trait SqlBackend: Backend {
+    /// Runs a query that returns one `bigint`.
+    async fn query_number(&self, sql: &'static str) -> i64;
 }
 
 /// A modification made directly to the database, bypassing the store.
@@ -139,6 +149,21 @@ macro_rules! conformance_tests {
             }
         }
     )*};
+}
+
+/// Like [`conformance_tests!`](crate::conformance_tests), for the cases that need a SQL database.
+#[macro_export]
+macro_rules! sql_conformance_tests {
+    ($backend:expr) => {
+        $crate::conformance_tests! { $backend =>
+            dropped_column_is_recreated_after_a_failed_write
+            dropped_column_is_recreated_after_an_idle_check
+            overview_views_match_the_image
+            views_show_reassignments_leaders_and_under_replication
+            under_min_isr_view_caps_the_minimum_and_includes_offline_partitions
+            views_show_acls_and_quotas_but_no_credentials
+        }
+    };
 }
 
 /// Claims the database and advances it to entry `last` of `history`, rebuilding it first if

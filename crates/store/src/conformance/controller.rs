@@ -14,7 +14,7 @@ use super::{Backend, assert_at, bring_to};
 use crate::StoreError;
 
 /// Queries against [`controller_history`] and their expected results.
-pub const VIEW_EXPECTATIONS: [(&str, i64); 11] = [
+pub(super) const VIEW_EXPECTATIONS: [(&str, i64); 11] = [
     (
         "SELECT partition_id FROM partition_overview WHERE last_known_leader IS NULL \
          AND CAST(eligible_leader_replicas AS text) IN ('[3]', '{3}')",
@@ -62,7 +62,7 @@ pub const VIEW_EXPECTATIONS: [(&str, i64); 11] = [
 /// Queries against [`min_isr_history`] and their expected results. Partition 0 has a single
 /// replica, which satisfies the capped minimum. Partition 1 is offline but retains its ISR, and
 /// partition 2 is gaining a replica, which raises the cap.
-pub const MIN_ISR_EXPECTATIONS: [(&str, i64); 3] = [
+pub(super) const MIN_ISR_EXPECTATIONS: [(&str, i64); 3] = [
     ("SELECT count(*) FROM under_min_isr_partitions", 2),
     (
         "SELECT min_insync_replicas FROM under_min_isr_partitions WHERE partition_id = 1 \
@@ -77,7 +77,7 @@ pub const MIN_ISR_EXPECTATIONS: [(&str, i64); 3] = [
 
 /// Builds a history in which `min.insync.replicas` is 3 and broker 2 is fenced. It uses level 5,
 /// at which an offline partition always retains an ISR.
-pub fn min_isr_history() -> History {
+pub(super) fn min_isr_history() -> History {
     history_of(min_isr_commands().expect("valid names"))
 }
 

@@ -22,8 +22,8 @@ use crate::StoreError;
 /// Text that needs escaping in a property's name, in JSON, in SQL and in `COPY`.
 const HOSTILE: &str = "o'b \"\\|%7C%\t\nü😀\\";
 
-/// Queries against [`kafka_history`] and their expected results.
-pub const KAFKA_VIEW_EXPECTATIONS: [(&str, i64); 8] = [
+/// Queries against `kafka_history` and their expected results.
+pub(super) const KAFKA_VIEW_EXPECTATIONS: [(&str, i64); 8] = [
     ("SELECT count(*) FROM acls", 2),
     (
         "SELECT count(*) FROM acls WHERE resource_type = 'TRANSACTIONAL_ID' \
@@ -64,7 +64,7 @@ pub async fn kafka_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreErr
 }
 
 /// Builds the history of a cluster that serves Kafka.
-pub fn kafka_history() -> History {
+pub(super) fn kafka_history() -> History {
     let mut history = history_of(commands().expect("valid names"));
     for command in acls().into_iter().chain(quotas_and_credential()) {
         let mut envelope = history.wrap(command);

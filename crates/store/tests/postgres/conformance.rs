@@ -3,7 +3,4 @@
 use crate::server::backend;
 
 dmq_store::conformance_tests!(backend());
-dmq_store::conformance_tests!(backend() =>
-    dropped_column_is_recreated_after_a_failed_write
-    dropped_column_is_recreated_after_an_idle_check
-);
+dmq_store::sql_conformance_tests!(backend());

@@ -11,7 +11,9 @@ mod manual;
 
 use async_trait::async_trait;
 use dmq_store::conformance::history::{History, owner};
-use dmq_store::conformance::{Backend, Tamper, assert_at, bring_to, position, prepare_with};
+use dmq_store::conformance::{
+    Backend, SqlBackend, Tamper, assert_at, bring_to, position, prepare_with,
+};
 use dmq_store::{
     DatabaseState, PrepareOutcome, RejectReason, SCHEMA_VERSION, SqliteStore, StateStore,
     StoreError,
@@ -55,11 +57,15 @@ impl Backend for Sqlite {
     }
 }
 
+#[async_trait]
+impl SqlBackend for Sqlite {
+    async fn query_number(&self, sql: &'static str) -> i64 {
+        self.number(sql)
+    }
+}
+
 dmq_store::conformance_tests!(async { Some(Sqlite::new()) });
-dmq_store::conformance_tests!(async { Some(Sqlite::new()) } =>
-    dropped_column_is_recreated_after_a_failed_write
-    dropped_column_is_recreated_after_an_idle_check
-);
+dmq_store::sql_conformance_tests!(async { Some(Sqlite::new()) });
 
 /// Asserts that `prepare` requests a rebuild, then rebuilds to the end of `history`.
 async fn assert_rebuilt(sqlite: &Sqlite, history: &History) {
@@ -346,71 +352,6 @@ async fn reader_sees_a_snapshot_and_does_not_block_writes() {
     let after = number(&reader, count);
     assert_eq!((before, before % 1_000_000), (after, 100));
     assert_eq!(position(&sqlite).await.unwrap().at.index.0, 300);
-}
-
-#[tokio::test]
-async fn overview_views_match_the_image() {
-    let sqlite = Sqlite::new();
-    let history = History::new(63, 300);
-    bring_to(&mut *sqlite.open(), &history, 300).await.unwrap();
-    let counts = history.image().counts();
-    let number = |sql| sqlite.number(sql);
-    let topics = number("SELECT count(*) FROM topic_overview");
-    let partitions = number("SELECT sum(partition_count) FROM topic_overview");
-    let offline = number("SELECT sum(offline_partitions) FROM topic_overview");
-    let offline_again = number("SELECT count(*) FROM partition_overview WHERE offline");
-    let replicas = number("SELECT sum(replicas) FROM broker_overview");
-    let held: usize = history
-        .image()
-        .partitions()
-        .map(|row| row.replicas.len())
-        .sum();
-    let expected = [
-        counts.topics,
-        counts.partitions,
-        counts.offline_partitions,
-        held,
-    ];
-    assert_eq!(
-        [topics, partitions, offline, replicas],
-        expected.map(|n| i64::try_from(n).unwrap())
-    );
-    assert_eq!(offline, offline_again);
-    let dated = number("SELECT count(*) FROM topic_overview WHERE created_at LIKE '2023-11-14 %'");
-    assert_eq!(dated, topics);
-}
-
-#[tokio::test]
-async fn views_show_reassignments_leaders_and_under_replication() {
-    let (database, history) = (Sqlite::new(), dmq_store::conformance::controller_history());
-    bring_to(&mut *database.open(), &history, history.last().0)
-        .await
-        .unwrap();
-    for (query, expected) in dmq_store::conformance::VIEW_EXPECTATIONS {
-        assert_eq!(database.number(query), expected, "{query}");
-    }
-}
-
-#[tokio::test]
-async fn under_min_isr_view_caps_the_minimum_and_includes_offline_partitions() {
-    let (database, history) = (Sqlite::new(), dmq_store::conformance::min_isr_history());
-    bring_to(&mut *database.open(), &history, history.last().0)
-        .await
-        .unwrap();
-    for (query, expected) in dmq_store::conformance::MIN_ISR_EXPECTATIONS {
-        assert_eq!(database.number(query), expected, "{query}");
-    }
-}
-
-#[tokio::test]
-async fn views_show_acls_and_quotas_but_no_credentials() {
-    let (database, history) = (Sqlite::new(), dmq_store::conformance::kafka_history());
-    bring_to(&mut *database.open(), &history, history.last().0)
-        .await
-        .unwrap();
-    for (query, expected) in dmq_store::conformance::KAFKA_VIEW_EXPECTATIONS {
-        assert_eq!(database.number(query), expected, "{query}");
-    }
 }
 
 /// A column missing from `columns.txt` could be dropped without being detected.

@@ -5,7 +5,7 @@ use std::sync::Once;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use async_trait::async_trait;
-use dmq_store::conformance::{Backend, Tamper};
+use dmq_store::conformance::{Backend, SqlBackend, Tamper};
 use dmq_store::local_postgres::{LocalPostgresError, PostgresServer};
 use dmq_store::{Credentials, PostgresStore, StateStore};
 use sqlx::postgres::PgConnectOptions;
@@ -47,6 +47,13 @@ impl Backend for Postgres {
 
     async fn tamper(&self, tamper: Tamper) {
         self.sql(tamper.sql()).await;
+    }
+}
+
+#[async_trait]
+impl SqlBackend for Postgres {
+    async fn query_number(&self, sql: &'static str) -> i64 {
+        self.number(sql).await
     }
 }
 
