@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
+use dmq_harness::checkout;
 use dmq_harness::local::server_binary;
-use dmq_testkit::checkout;
 
 const DATA_DIRECTORY: i32 = 3;
 const USAGE: i32 = 2;

@@ -9,8 +9,8 @@ use std::path::Path;
 use std::process::Command;
 
 use dmq_crd::{DmqMetadataBackup, DmqMetadataCluster};
+use dmq_harness::checkout;
 use dmq_harness::kube::chart;
-use dmq_testkit::checkout;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

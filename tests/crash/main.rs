@@ -571,7 +571,7 @@ fn production_binaries_have_no_crash_points() -> anyhow::Result<()> {
 fn features_with(packages: &[&str]) -> anyhow::Result<String> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
-        .current_dir(dmq_testkit::checkout())
+        .current_dir(dmq_harness::checkout())
         .args(["tree", "--edges", "normal,build", "--prefix", "none"])
         .args(["--format", "{f}"])
         .args(packages)

@@ -8,9 +8,9 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::checkout;
 use dmq_harness::kube::{Namespace, Operator, Quorum, kubectl};
 use dmq_harness::terminal::Shell;
-use dmq_testkit::checkout;
 use serde_json::Value;
 
 use Action::{Custom, DryRun, Prints, Run, Skip, Voters};

@@ -4,8 +4,8 @@
 use std::process::Command;
 
 use anyhow::{Context as _, bail};
+use dmq_harness::checkout;
 use dmq_harness::kube::{Operator, kubectl, until};
-use dmq_testkit::checkout;
 
 /// Returns the lines of the code block with this tag.
 fn lines(mark: &str) -> anyhow::Result<Vec<String>> {

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
+use dmq_harness::checkout;
 use dmq_harness::image::{Archive, Docker, path_of};
-use dmq_testkit::checkout;
 use serde_json::{Value, json};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");

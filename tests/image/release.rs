@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::checkout;
 use dmq_harness::image::{Archive, ImageEntry};
 use dmq_harness::local::{free_port, wait_until};
-use dmq_testkit::checkout;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use dmq_api::rest::topics::TopicList;
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 
 use crate::cluster::Cluster;
 use crate::faults;

@@ -5,8 +5,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use dmq_harness::checkout;
 use dmq_harness::kube::{Namespace, get, kubectl, until};
-use dmq_testkit::checkout;
 
 const CRDS: [&str; 2] = ["dmqmetadatabackups", "dmqmetadataclusters"];
 

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::checkout;
 use dmq_harness::kafka::FakeBroker;
 use dmq_harness::local::{Process, Quorum, QuorumOptions, Rest, free_port, wait_until};
 use dmq_harness::terminal::Shell;
 use dmq_operator::certificates::{issue, new_authority};
-use dmq_testkit::checkout;
 use k8s_openapi::jiff::Timestamp;
 use reqwest::{Method, Url};
 use serde_json::{Value, json};

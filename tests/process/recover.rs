@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
+use dmq_checkers::{History, Write};
 use dmq_harness::local::{
     Load, Quorum, QuorumOptions, Rest, check_exactly_once, check_exactly_once_before_recovery,
     server_binary, start_fake_brokers, wait_until,
 };
-use dmq_testkit::checkers::{History, Write};
 use serde_json::{Value, json};
 
 fn options() -> QuorumOptions {

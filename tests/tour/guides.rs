@@ -18,8 +18,8 @@ use std::process::{Command, Stdio};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use dmq_harness::checkout;
 use dmq_harness::local::{CodeBlock, code_blocks, free_port, server_binary};
-use dmq_testkit::checkout;
 
 /// The guides, in the order in which they are followed.
 const GUIDES: [&str; 11] = [

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::ensure;
+use dmq_harness::checkout;
 use dmq_harness::release::extract_latest;
-use dmq_testkit::checkout;
 
 use self::listing::{Kind, Listing};
 use self::sources::Sources;

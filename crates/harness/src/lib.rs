@@ -12,3 +12,16 @@ pub mod release;
 mod rest;
 pub mod terminal;
 mod wait;
+
+use std::path::{Path, PathBuf};
+
+/// Returns the root of the checkout in which the test is running. It is looked up at run time,
+/// because the build directory may be shared or copied.
+pub fn checkout() -> PathBuf {
+    let here = std::env::current_dir().unwrap_or_default();
+    let is_root = |dir: &&Path| dir.join("Cargo.lock").is_file();
+    here.ancestors()
+        .find(is_root)
+        .unwrap_or(&here)
+        .to_path_buf()
+}

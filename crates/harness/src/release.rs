@@ -4,7 +4,8 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::ensure;
-use dmq_testkit::checkout;
+
+use crate::checkout;
 
 const LATEST_COMMIT: &str = "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057";
 /// The version that the latest release's chart and binaries report.

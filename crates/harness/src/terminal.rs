@@ -96,7 +96,7 @@ pub fn save_picture(name: &str, content: &[u8]) -> anyhow::Result<()> {
     if std::env::var_os("DMQ_WRITE").is_none() {
         return Ok(());
     }
-    let dir = dmq_testkit::checkout().join("docs/pictures");
+    let dir = crate::checkout().join("docs/pictures");
     std::fs::create_dir_all(&dir)?;
     std::fs::write(dir.join(name), content).context(name.to_owned())
 }

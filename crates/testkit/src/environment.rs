@@ -1,17 +1,4 @@
-//! Helpers for reading environment variables and locating the source tree in tests.
-
-use std::path::{Path, PathBuf};
-
-/// Returns the root of the checkout in which the test is running. It is looked up at run time,
-/// because the build directory may be shared or copied.
-pub fn checkout() -> PathBuf {
-    let here = std::env::current_dir().unwrap_or_default();
-    let is_root = |dir: &&Path| dir.join("Cargo.lock").is_file();
-    here.ancestors()
-        .find(is_root)
-        .unwrap_or(&here)
-        .to_path_buf()
-}
+//! Reads the environment variables that control randomised tests.
 
 /// Reads a decimal or `0x`-prefixed integer from an environment variable. Returns `None` if the
 /// variable is not set.

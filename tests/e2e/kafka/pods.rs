@@ -4,11 +4,11 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use dmq_harness::checkout;
 use dmq_harness::kafka::first_fault;
 use dmq_harness::kube::{Quorum, apply, get, kubectl, until};
 use dmq_harness::local::page_blocks;
 use dmq_harness::terminal::Shell;
-use dmq_testkit::checkout;
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::runtime::Runtime;

@@ -9,7 +9,7 @@ use dmq_api::rest::topics::PartitionResponse;
 use dmq_harness::local::{
     HttpResponse, Quorum, QuorumOptions, Rest, WAIT_TIMEOUT, check_rows, wait_until,
 };
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use reqwest::Method;
 use serde_json::{Value, json};
 

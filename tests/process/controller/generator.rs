@@ -1,7 +1,7 @@
 //! Generates values from JSON schemas. Most are valid and refer to existing resources; a few are
 //! invalid.
 
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use serde_json::{Map, Value, json};
 
 use super::schema::{Document, fields, items, types};

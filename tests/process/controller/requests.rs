@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::local::{Quorum, Rest, WAIT_TIMEOUT};
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use reqwest::Method;
 use serde_json::{Value, json};
 

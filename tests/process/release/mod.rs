@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::checkout;
 use dmq_harness::local::{HttpResponse, Quorum, QuorumOptions, Rest, wait_until};
-use dmq_testkit::checkout;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 

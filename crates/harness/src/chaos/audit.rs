@@ -9,9 +9,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, ensure};
+use dmq_checkers::operation::Operation;
+use dmq_checkers::{SeenLogs, check_history};
 use dmq_metadata::ClusterId;
-use dmq_testkit::checkers::operation::Operation;
-use dmq_testkit::checkers::{SeenLogs, check_history};
 
 use super::environment::{CLUSTER, Environment};
 

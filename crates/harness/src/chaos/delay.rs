@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 
 use crate::local::Process;
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::ValueEnum as _;
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 
 use super::databases::StoreKind;
 use super::faults::FaultName;

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
-use dmq_testkit::checkers::SeenLogs;
-use dmq_testkit::checkers::operation::{Moment, Operation};
+use dmq_checkers::SeenLogs;
+use dmq_checkers::operation::{Moment, Operation};
 
 use super::audit::Auditor;
 use super::client::Clients;

@@ -25,7 +25,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use anyhow::{Context as _, bail};
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 
 use self::caller::Caller;
 pub use self::caller::SUPER_USERS;

@@ -70,7 +70,7 @@ pub fn evict(namespace: &str, pod: &str) -> anyhow::Result<()> {
 
 /// Returns the directory of a chart in this checkout.
 pub fn chart(name: &str) -> String {
-    let charts = dmq_testkit::checkout().join("charts");
+    let charts = crate::checkout().join("charts");
     charts.join(name).display().to_string()
 }
 

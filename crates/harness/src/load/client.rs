@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use dmq_api::problem::Problem;
 use dmq_api::rest::{PREFIX, header};
-use dmq_testkit::checkers::operation::{Moment, Outcome, UNREACHABLE};
+use dmq_checkers::operation::{Moment, Outcome, UNREACHABLE};
 use reqwest::Method;
 use serde_json::Value;
 use uuid::Uuid;

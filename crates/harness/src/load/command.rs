@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use dmq_api::client::{Client as PublicClient, ClientError, address, http_builder, trusting};
 use dmq_api::rest::topics::{CreateTopicRequest, PartitionResponse, TopicResponse};
-use dmq_testkit::checkers::operation::REPLICAS;
+use dmq_checkers::operation::REPLICAS;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;

@@ -3,7 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use dmq_testkit::checkers::operation::{Clock, Moment};
+use dmq_checkers::operation::{Clock, Moment};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Event {

@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use dmq_testkit::checkers::operation::Moment;
+use dmq_checkers::operation::Moment;
 use serde::{Deserialize, Serialize};
 
 use super::meter::{Event, Meter, millis};

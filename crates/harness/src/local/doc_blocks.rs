@@ -1,7 +1,8 @@
 //! Extracts code blocks from the documentation, so that tests can execute them.
 
 use anyhow::Context as _;
-use dmq_testkit::checkout;
+
+use crate::checkout;
 
 /// A fenced code block.
 #[derive(Debug)]

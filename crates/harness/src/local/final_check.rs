@@ -2,9 +2,9 @@
 
 use anyhow::ensure;
 use dmq_api::rest::topics::{TopicList, TopicResponse};
+use dmq_checkers::{FinalState, History, exactly_once};
 use dmq_metadata::PARTITION_EPOCH_GAP;
 use dmq_store::{Credentials, open_as};
-use dmq_testkit::checkers::{FinalState, History, exactly_once};
 
 use super::quorum::Quorum;
 use super::workload::CHAIN_TOPIC;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::topics::PartitionResponse;
-use dmq_testkit::checkers::operation::REPLICAS;
-use dmq_testkit::checkers::{History, Write};
+use dmq_checkers::operation::REPLICAS;
+use dmq_checkers::{History, Write};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use uuid::Uuid;

@@ -1,5 +1,6 @@
 //! Executes the choices of a walk.
 
+use dmq_ids::SeededRng;
 use dmq_raft::{EntryId, Input, LogIndex, Raft};
 
 use super::choice::Choice;
@@ -8,7 +9,6 @@ use super::disk::SnapshotFile;
 use super::membership::{change, wipe};
 use super::payloads::oversized;
 use super::world::{Member, World};
-use crate::rng::SeededRng;
 
 /// Executes one choice on a random member.
 pub(crate) fn act(world: &mut World, choice: Choice) {

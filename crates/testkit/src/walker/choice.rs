@@ -1,9 +1,10 @@
 //! The plan of a walk, generated up front from the seed. Any subsequence of a plan is also a valid
 //! plan, which is what allows `shrink` to shorten a failing walk.
 
+use dmq_ids::SeededRng;
+
 use super::STEPS;
 use super::coverage::Event;
-use crate::rng::SeededRng;
 
 /// One step of a walk: the kind of action, and a seed for the action's own random decisions.
 #[derive(Clone, Copy, Debug)]

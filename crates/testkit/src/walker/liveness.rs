@@ -1,13 +1,13 @@
 //! The liveness check at the end of a walk: once all faults are repaired, the quorum must make
 //! progress.
 
+use dmq_ids::SeededRng;
 use dmq_raft::{Input, LogIndex, MemberId, Raft, Role};
 
 use super::action::{exchange, initialize, proposal};
 use super::coverage::Event;
 use super::membership::majorities_survive_without;
 use super::world::{Member, World};
-use crate::rng::SeededRng;
 
 /// The maximum number of rounds, each of which syncs, ticks and delivers once. An election takes
 /// about ten rounds, and five members may need several elections.

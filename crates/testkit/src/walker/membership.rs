@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use dmq_ids::SeededRng;
 use dmq_raft::{
     Configuration, EntryKind, Input, LogIndex, MemberId, MembershipChange, MessageBody,
 };
@@ -11,7 +12,6 @@ use super::disk::{ConfigurationAt, Disk};
 use super::ids::{generation, member_id};
 use super::rules::decides;
 use super::world::World;
-use crate::rng::SeededRng;
 
 /// The maximum number of directories per node.
 const GENERATIONS_MAX: u8 = 12;

@@ -1,10 +1,10 @@
 //! Starts and crashes members, and completes their disk writes.
 
+use dmq_ids::SeededRng;
 use dmq_raft::{Input, Raft};
 
 use super::coverage::Event;
 use super::world::World;
-use crate::rng::SeededRng;
 
 impl World {
     /// Starts a member from its durable state.

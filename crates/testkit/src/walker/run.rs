@@ -7,13 +7,14 @@ use std::panic::catch_unwind;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use dmq_ids::SeededRng;
+
 use super::action::{act, drop_overflow};
 use super::choice::Plan;
 use super::coverage::Coverage;
 use super::liveness::heal_and_demand_progress;
 use super::setup::create;
 use super::world::World;
-use crate::rng::SeededRng;
 
 /// A violated property and the seed that reproduces it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,5 +1,6 @@
 //! Generates the initial state of a walk.
 
+use dmq_ids::SeededRng;
 use dmq_raft::{
     Config, Configuration, Entry, EntryId, EntryKind, HardState, IoSeq, LogIndex, MemberId,
     Persist, Term,
@@ -8,7 +9,6 @@ use dmq_raft::{
 use super::disk::Disk;
 use super::ids::member_id;
 use super::world::{Member, World};
-use crate::rng::SeededRng;
 
 /// The initial number of voters: usually three or five, occasionally one or seven.
 const VOTERS: [usize; 8] = [3, 3, 3, 3, 5, 5, 7, 1];

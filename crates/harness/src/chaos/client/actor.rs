@@ -6,10 +6,8 @@ use std::time::Duration;
 
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
-use dmq_testkit::checkers::operation::{
-    Call, EXTRA_BROKER, Freshness, Operation, Outcome, REPLICAS,
-};
-use dmq_testkit::rng::SeededRng;
+use dmq_checkers::operation::{Call, EXTRA_BROKER, Freshness, Operation, Outcome, REPLICAS};
+use dmq_ids::SeededRng;
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use dmq_testkit::checkers::operation::{Operation, Outcome};
+use dmq_checkers::operation::{Operation, Outcome};
 
 #[derive(Debug, Default)]
 pub(super) struct History {

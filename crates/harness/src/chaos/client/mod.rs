@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use dmq_testkit::checkers::operation::Operation;
+use dmq_checkers::operation::Operation;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 

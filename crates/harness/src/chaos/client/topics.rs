@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use dmq_api::rest::topics::PartitionResponse;
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 
 /// Number of topic names in use at once.
 const SLOTS: usize = 10;

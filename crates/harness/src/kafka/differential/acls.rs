@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use anyhow::ensure;
+use dmq_ids::SeededRng;
 use dmq_metadata::kafka::{AclOperation, CLUSTER_RESOURCE};
-use dmq_testkit::rng::SeededRng;
 use kafka_protocol::messages::create_acls_request::AclCreation;
 use kafka_protocol::messages::delete_acls_request::DeleteAclsFilter;
 use kafka_protocol::messages::{

@@ -1,6 +1,6 @@
 //! Registrations, heartbeats, controlled shutdowns and unregistering.
 
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use kafka_protocol::messages::broker_registration_request::Feature;
 use kafka_protocol::messages::{
     AllocateProducerIdsRequest, BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest,

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use anyhow::{Context as _, ensure};
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use kafka_protocol::messages::{
     DefaultPrincipalData, EnvelopeRequest, RequestHeader, ResponseHeader,
 };

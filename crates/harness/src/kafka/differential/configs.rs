@@ -1,7 +1,7 @@
 //! Configs and features.
 
 use anyhow::ensure;
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use kafka_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use kafka_protocol::messages::alter_partition_reassignments_request::{
     ReassignablePartition, ReassignableTopic,
 };

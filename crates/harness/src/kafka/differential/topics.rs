@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_testkit::rng::SeededRng;
+use dmq_ids::SeededRng;
 use kafka_protocol::messages::create_partitions_request::{
     CreatePartitionsAssignment, CreatePartitionsTopic,
 };

@@ -1,6 +1,6 @@
 //! Models a broker registration as a register that holds the most recently written rack.
 
-use crate::checkers::wgl::Model;
+use crate::wgl::Model;
 
 /// The model of one broker ID. The state is the latest mark, or `None` if the broker is not
 /// registered.

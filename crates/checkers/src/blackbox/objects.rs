@@ -8,8 +8,8 @@ use dmq_api::rest::topics::TopicList;
 use serde_json::Value;
 
 use super::{broker, topic};
-use crate::checkers::operation::{Call, Freshness, Operation, Outcome, PAGE};
-use crate::checkers::wgl::Event;
+use crate::operation::{Call, Freshness, Operation, Outcome, PAGE};
+use crate::wgl::Event;
 
 pub(super) type TopicEvent = Event<topic::Call, topic::Response>;
 pub(super) type BrokerEvent = Event<broker::Call, broker::Response>;

@@ -10,7 +10,7 @@ use dmq_api::rest::topics::{
 use dmq_metadata::{Broker, Image, LeaderRecovery, Partition, Reply, TopicName};
 use serde_json::Value;
 
-use crate::checkers::operation::PAGE;
+use crate::operation::PAGE;
 
 /// Returns the response to `GET /topics/{name}`, or `None` if the topic does not exist.
 pub fn topic(image: &Image, name: &str) -> Option<TopicResponse> {

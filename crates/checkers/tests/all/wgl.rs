@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use dmq_checkers::wgl::{Event, Linearizable, Model, search};
 use dmq_ids::Rng;
-use dmq_testkit::checkers::wgl::{Event, Linearizable, Model, search};
 
 use Call::{Read, Swap, Write};
 use Response::{Done, Failed, Value};

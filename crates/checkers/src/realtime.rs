@@ -1,6 +1,6 @@
 //! Derives lower bounds on indexes from the real-time order of operations.
 
-use crate::checkers::operation::{Moment, Operation};
+use crate::operation::{Moment, Operation};
 
 /// An index that is known to be committed, and the position in the history of the operation that
 /// reported it.

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use dmq_ids::Rng;
-use dmq_metadata::TopicName;
-use dmq_testkit::checkers::operation::{
+use dmq_checkers::operation::{
     Call, EXTRA_BROKER, Freshness, Operation, Outcome, REPLICAS, UNREACHABLE,
 };
+use dmq_ids::Rng;
+use dmq_metadata::TopicName;
 
 use crate::service::{Service, operation};
 

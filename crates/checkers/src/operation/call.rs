@@ -203,7 +203,7 @@ impl Call {
     }
 
     /// Whether `command` is the log command for this call.
-    pub(in crate::checkers) fn matches_command(&self, command: &Command) -> bool {
+    pub(crate) fn matches_command(&self, command: &Command) -> bool {
         let new_topic = match command {
             Command::CreateTopic(create) => create.topic_id,
             _ => TopicId(Uuid::nil()),

@@ -7,7 +7,7 @@ use dmq_metadata::ClusterId;
 
 use super::log::CommittedLog;
 use super::{blackbox, witness};
-use crate::checkers::operation::Operation;
+use crate::operation::Operation;
 
 /// The results of both checks.
 #[derive(Clone, Debug, Default)]

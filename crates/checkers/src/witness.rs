@@ -21,7 +21,7 @@ use serde_json::Value;
 use super::log::CommittedLog;
 use super::realtime::{Floor, floors};
 use super::responses;
-use crate::checkers::operation::{Freshness, Operation, Outcome};
+use crate::operation::{Freshness, Operation, Outcome};
 
 /// The maximum number of violations to report. Later ones usually follow from the first.
 const VIOLATIONS_MAX: usize = 50;

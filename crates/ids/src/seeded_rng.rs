@@ -1,6 +1,6 @@
 //! A seeded random number generator that makes walks, fault plans and clients reproducible.
 
-use dmq_ids::Rng;
+use crate::Rng;
 
 /// Wraps [`Rng`] with the helpers that walks and fault plans need.
 #[derive(Clone, Debug)]

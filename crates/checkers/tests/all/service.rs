@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
+use dmq_checkers::operation::{Call, Moment, Operation, Outcome, REPLICAS};
+use dmq_checkers::{CommittedLog, expected_responses};
 use dmq_metadata::{
     BrokerEpoch, BrokerId, BrokerSession, ClusterId, Command, Envelope, FeatureLevel, Fingerprint,
     Idempotency, IdempotencyKey, Image, LogIndex, LogTime, Principal, Reply, RequestId,
     TopicCreated, TopicId, WallTime,
 };
 use dmq_raft::{Entry, EntryKind, Term};
-use dmq_testkit::checkers::operation::{Call, Moment, Operation, Outcome, REPLICAS};
-use dmq_testkit::checkers::{CommittedLog, expected_responses};
 use serde_json::{Value, to_string};
 use uuid::Uuid;
 

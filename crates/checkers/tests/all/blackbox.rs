@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use dmq_checkers::blackbox::{Verdict, check};
+use dmq_checkers::operation::{Call, EXTRA_BROKER, Freshness, Operation, Outcome};
 use dmq_ids::Rng;
-use dmq_testkit::checkers::blackbox::{Verdict, check};
-use dmq_testkit::checkers::operation::{Call, EXTRA_BROKER, Freshness, Operation, Outcome};
 
 use crate::generated::{FAULTS, NO_FAULTS, run};
 

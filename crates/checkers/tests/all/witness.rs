@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use dmq_checkers::operation::{Call, Freshness, Operation, Outcome};
+use dmq_checkers::witness::{Verdict, check};
 use dmq_ids::Rng;
 use dmq_metadata::{LogIndex, LogTime};
-use dmq_testkit::checkers::operation::{Call, Freshness, Operation, Outcome};
-use dmq_testkit::checkers::witness::{Verdict, check};
 
 use crate::generated::{FAULTS, NO_FAULTS, Run, run};
 use crate::service::{Service, cluster, operation};

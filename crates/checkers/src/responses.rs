@@ -9,7 +9,7 @@ use serde_json::Value;
 use uuid::Uuid;
 
 use super::expected_responses;
-use crate::checkers::operation::{Call, Operation, Outcome};
+use crate::operation::{Call, Operation, Outcome};
 
 /// The index at which each topic was created, by topic ID.
 pub(super) type Created = HashMap<Uuid, u64>;

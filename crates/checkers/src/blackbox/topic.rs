@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 
-use crate::checkers::operation::REPLICAS;
-use crate::checkers::wgl::Model;
+use crate::operation::REPLICAS;
+use crate::wgl::Model;
 
 /// The model of one topic name.
 pub(super) struct Topics;

@@ -14,7 +14,7 @@ use std::collections::HashSet;
 use std::hash::Hash;
 use std::time::Instant;
 
-use crate::rng::SeededRng;
+use dmq_ids::SeededRng;
 
 /// The sequential specification of an object. It must be deterministic: a state, a call and a
 /// response lead to at most one next state.

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use self::objects::Objects;
 use super::wgl::{Event, Linearizable, Model, search};
-use crate::checkers::operation::Operation;
+use crate::operation::Operation;
 
 /// The result of the black-box check.
 #[derive(Clone, Debug, Default)]
