@@ -17,9 +17,9 @@ use tokio::sync::{Notify, oneshot};
 
 /// Captures the load client's output.
 #[derive(Clone, Default)]
-struct Printed(Arc<Mutex<Vec<u8>>>);
+struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
 
-impl Write for Printed {
+impl Write for CapturedOutput {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.lock().expect("not poisoned").write(bytes)
     }
@@ -29,7 +29,7 @@ impl Write for Printed {
     }
 }
 
-impl Printed {
+impl CapturedOutput {
     fn lines(&self) -> anyhow::Result<Vec<Value>> {
         let bytes = self.0.lock().expect("not poisoned").clone();
         let text = String::from_utf8(bytes)?;
@@ -69,7 +69,7 @@ async fn retrying_client_sees_no_failed_write_during_failover() -> anyhow::Resul
     let mut options =
         <Options as clap::Parser>::try_parse_from(["dmq-load", "--node=http://unused:1"])?;
     options.nodes = nodes.collect();
-    let (meter, printed) = (Arc::new(Meter::default()), Printed::default());
+    let (meter, printed) = (Arc::new(Meter::default()), CapturedOutput::default());
     let (stop, stopped) = oneshot::channel::<()>();
     let running = tokio::spawn({
         let (meter, printed) = (Arc::clone(&meter), printed.clone());
@@ -171,7 +171,7 @@ async fn brokers_stay_alive_when_their_node_freezes() -> anyhow::Result<()> {
     let freeze = Arc::new(Notify::new());
     tokio::spawn(relay(service, target, Arc::clone(&freeze)));
     let options = <Options as clap::Parser>::try_parse_from(["dmq-load", &node])?;
-    let printed = Printed::default();
+    let printed = CapturedOutput::default();
     let scenario = async {
         printed.progress(100).await?;
         freeze.notify_waiters();

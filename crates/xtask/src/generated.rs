@@ -8,14 +8,14 @@ use crate::process;
 use crate::workspace::{TEST_PROFILE, build_server, cargo, lock_binaries, output_dir, root};
 
 /// A committed file and the command that generates it.
-pub(crate) struct Generated {
+pub(crate) struct GeneratedFile {
     pub(crate) file: &'static str,
     pub(crate) command: &'static str,
     pub(crate) generate: fn() -> anyhow::Result<String>,
 }
 
 /// The server's OpenAPI document.
-pub(crate) const OPENAPI: Generated = Generated {
+pub(crate) const OPENAPI: GeneratedFile = GeneratedFile {
     file: "manifests/openapi.json",
     command: "openapi",
     generate: || {
@@ -28,13 +28,13 @@ pub(crate) const OPENAPI: Generated = Generated {
 
 /// The CRDs, generated from the types in `crates/crd`. These files are the source for `kubectl`,
 /// the chart and the manifests.
-pub(crate) const CRDS: [Generated; 2] = [
-    Generated {
+pub(crate) const CRDS: [GeneratedFile; 2] = [
+    GeneratedFile {
         file: "manifests/crds/dmqmetadatabackups.yaml",
         command: "crds",
         generate: || definition("dmqmetadatabackups"),
     },
-    Generated {
+    GeneratedFile {
         file: "manifests/crds/dmqmetadataclusters.yaml",
         command: "crds",
         generate: || definition("dmqmetadataclusters"),
@@ -62,20 +62,20 @@ fn definition(kind: &str) -> anyhow::Result<String> {
 }
 
 /// Protobuf code for peer messages, which use zero-copy byte fields, and for log entries.
-pub(crate) const MESSAGES: [Generated; 2] = [
-    Generated {
+pub(crate) const MESSAGES: [GeneratedFile; 2] = [
+    GeneratedFile {
         file: "crates/api/proto/peer.rs",
         command: "messages",
         generate: || messages("crates/api/proto/peer.proto", &["."]),
     },
-    Generated {
+    GeneratedFile {
         file: "crates/metadata/proto/log.rs",
         command: "messages",
         generate: || messages("crates/metadata/proto/log.proto", &[]),
     },
 ];
 
-pub(crate) fn all() -> impl Iterator<Item = Generated> {
+pub(crate) fn all() -> impl Iterator<Item = GeneratedFile> {
     std::iter::once(OPENAPI).chain(CRDS).chain(MESSAGES)
 }
 
@@ -94,7 +94,7 @@ fn example(name: &str) -> anyhow::Result<Command> {
     Ok(Command::new(binary))
 }
 
-impl Generated {
+impl GeneratedFile {
     /// Prints the generated text, or updates the checked-in file.
     pub(crate) fn run(&self, write: bool) -> anyhow::Result<()> {
         let text = (self.generate)()?;

@@ -19,7 +19,7 @@ const FILE: &str = "kafka.json";
 const PARTITION: &str = "0103";
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Served {
+pub(crate) struct ServedMetadata {
     /// The position of a broker that has everything in the nodes' snapshots.
     offset: i64,
     last_epoch: i32,
@@ -29,7 +29,7 @@ pub(crate) struct Served {
     snapshot: Vec<String>,
 }
 
-impl Served {
+impl ServedMetadata {
     pub(crate) async fn record(
         release: Release,
         quorum: &mut Quorum,

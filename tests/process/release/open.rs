@@ -8,7 +8,7 @@ use anyhow::ensure;
 use dmq_harness::local::{Postgres, Quorum, QuorumOptions, check_rows, server_binary};
 use serde_json::{Value, json};
 
-use super::kafka::Served;
+use super::kafka::ServedMetadata;
 use super::{BROKERS, NODES, Release, SNAPSHOT, keyed, options, projected, record, run};
 
 #[tokio::test]
@@ -70,7 +70,9 @@ async fn restore(release: Release) -> anyhow::Result<()> {
     );
     if release.serves_kafka() {
         quorum.serves_kafka(&[1]).await?;
-        Served::by(release)?.check_restored(&mut quorum).await?;
+        ServedMetadata::by(release)?
+            .check_restored(&mut quorum)
+            .await?;
     }
     assert_eq!(
         keyed(&rest).await?.json["topicId"],
@@ -103,7 +105,7 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     let now = release.responses(&rest).await?;
     ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
     if release.serves_kafka() {
-        Served::by(release)?.check(&mut quorum).await?;
+        ServedMetadata::by(release)?.check(&mut quorum).await?;
     }
 
     let heartbeat = json!({ "brokerEpoch": now[BROKERS][0]["brokerEpoch"] });

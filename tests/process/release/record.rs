@@ -10,7 +10,7 @@ use dmq_harness::local::{Postgres, Quorum, Rest, server_binary, start_fake_broke
 use reqwest::Method;
 use serde_json::json;
 
-use super::kafka::{Served, write_level_6};
+use super::kafka::{ServedMetadata, write_level_6};
 use super::{NODES, Release, keyed, options, projected, run};
 
 pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
@@ -53,7 +53,7 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     let text = serde_json::to_string_pretty(&release.responses(&rest).await?)? + "\n";
     fs::write(release.golden("answers.json"), text)?;
     if release.serves_kafka() {
-        Served::record(release, &mut quorum, after_snapshots).await?;
+        ServedMetadata::record(release, &mut quorum, after_snapshots).await?;
     }
     projected(&mut quorum, keyed(&rest).await?.index()?).await?;
     save_files(release, &mut quorum, server).await?;

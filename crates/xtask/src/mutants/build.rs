@@ -12,7 +12,7 @@ use anyhow::{Context as _, ensure};
 use cargo_metadata::{Package, Target};
 
 use super::mutant::{Mutant, Sources};
-use super::program::Program;
+use super::test_binary::TestBinary;
 use crate::process;
 use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, output_dir, write_wrapper};
 
@@ -23,7 +23,10 @@ const WRAPPER: &str = include_str!("rustc.sh");
 const SHARED_MODULE: &str = "crates/node/src/metrics/tests/page.rs";
 
 /// Compiles the test binaries and returns them, fastest first.
-pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Result<Vec<Program>> {
+pub(super) fn binaries(
+    mutants: &[Mutant],
+    mut sources: Sources,
+) -> anyhow::Result<Vec<TestBinary>> {
     let metadata = metadata()?;
     let directory = metadata.target_directory.join("mutants");
     let finders: BTreeSet<&str> = mutants.iter().map(|mutant| mutant.finder().0).collect();
@@ -55,14 +58,14 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
         "CARGO_TARGET_DIR",
         isolated_target_directory(directory.as_std_path())?,
     );
-    let mut programs = Vec::new();
+    let mut binaries = Vec::new();
     for artifact in artifacts(command, "the mutated tests")? {
         let package = &metadata[&artifact.package_id];
         let name = name(package, &artifact.target);
         let path = artifact.executable.filter(|_| finders.contains(&*name));
         if let (Some(path), Some(directory)) = (path, package.manifest_path.parent()) {
             let (path, directory) = (path.into_std_path_buf(), directory.into());
-            programs.push(Program {
+            binaries.push(TestBinary {
                 name,
                 path,
                 directory,
@@ -70,11 +73,11 @@ pub(super) fn programs(mutants: &[Mutant], mut sources: Sources) -> anyhow::Resu
         }
     }
     for finder in finders {
-        let is_built = programs.iter().any(|program| program.name == finder);
+        let is_built = binaries.iter().any(|binary| binary.name == finder);
         ensure!(is_built, "test binary `{finder}` was not built");
     }
-    programs.sort_by_key(Program::cost);
-    Ok(programs)
+    binaries.sort_by_key(TestBinary::cost);
+    Ok(binaries)
 }
 
 /// Creates a separate target directory, so that other suites can build concurrently. It is seeded

@@ -2,8 +2,8 @@
 //! the other tests are tried, so that the report can suggest one that catches it.
 
 use super::mutant::Mutant;
-use super::page;
-use super::program::{Finding, Program};
+use super::report;
+use super::test_binary::{Finding, TestBinary};
 use crate::process::say;
 use crate::workers;
 
@@ -41,48 +41,48 @@ impl Outcome<'_> {
 pub(super) fn run<'a>(
     chosen: &[&'a Mutant],
     all: &[Mutant],
-    programs: &[Program],
+    binaries: &[TestBinary],
     every: bool,
 ) -> anyhow::Result<Vec<Outcome<'a>>> {
     let with_each = chosen.iter().copied().map(Some);
     let runs: Vec<Option<&Mutant>> = std::iter::once(None).chain(with_each).collect();
     workers::share(&WORKERS, &runs, |(), &mutant| {
         let findings = match mutant {
-            Some(mutant) => search(mutant, programs, every)?,
-            None => check(all, programs)?,
+            Some(mutant) => search(mutant, binaries, every)?,
+            None => check(all, binaries)?,
         };
         let outcome = Outcome { mutant, findings };
-        say(&page::line(&outcome));
+        say(&report::line(&outcome));
         Ok(outcome)
     })
 }
 
 /// Runs test binaries until one catches the mutant, starting with just the designated test.
-fn search(mutant: &Mutant, programs: &[Program], every: bool) -> anyhow::Result<Vec<Finding>> {
+fn search(mutant: &Mutant, binaries: &[TestBinary], every: bool) -> anyhow::Result<Vec<Finding>> {
     let (finder, test) = mutant.finder();
-    let known = programs.iter().filter(|program| program.name == finder);
-    let known = known.map(|program| (program, test.as_slice()));
+    let known = binaries.iter().filter(|binary| binary.name == finder);
+    let known = known.map(|binary| (binary, test.as_slice()));
     let mut findings: Vec<Finding> = Vec::new();
-    for (program, tests) in known.chain(programs.iter().map(|program| (program, [].as_slice()))) {
+    for (binary, tests) in known.chain(binaries.iter().map(|binary| (binary, [].as_slice()))) {
         let mut found = findings.iter().filter(|finding| finding.found);
-        if found.any(|finding| !every || finding.program == program.name) {
+        if found.any(|finding| !every || finding.binary == binary.name) {
             continue;
         }
-        findings.push(program.run(&mutant.name, tests)?);
+        findings.push(binary.run(&mutant.name, tests)?);
     }
     Ok(findings)
 }
 
 /// Runs the designated tests without any mutant.
-fn check(all: &[Mutant], programs: &[Program]) -> anyhow::Result<Vec<Finding>> {
-    let check = |program: &Program| {
+fn check(all: &[Mutant], binaries: &[TestBinary]) -> anyhow::Result<Vec<Finding>> {
+    let check = |binary: &TestBinary| {
         let finders = all.iter().map(Mutant::finder);
-        let tests = finders.filter(|(finder, _)| *finder == program.name);
+        let tests = finders.filter(|(finder, _)| *finder == binary.name);
         // If a mutant names no specific test, the whole binary must run.
         let tests: Option<Vec<&str>> = tests.map(|(_, test)| test).collect();
-        program.run("", &tests.unwrap_or_default())
+        binary.run("", &tests.unwrap_or_default())
     };
-    programs.iter().map(check).collect()
+    binaries.iter().map(check).collect()
 }
 
 #[cfg(test)]
@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn mutant_missed_by_its_designated_test_is_a_failure() {
         let finding = |found: &bool| Finding {
-            program: String::new(),
+            binary: String::new(),
             found: *found,
             failures: String::new(),
             message: String::new(),

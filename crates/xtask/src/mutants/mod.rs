@@ -6,15 +6,15 @@
 //! |---|---|
 //! | `mutant` | parses the patches and applies them to the sources |
 //! | `build` | compiles the tests against the mutated sources |
-//! | `program` | runs one test binary with one mutant |
+//! | `test_binary` | runs one test binary with one mutant |
 //! | `gate` | runs all mutants, several at a time |
-//! | `page` | formats the results for the terminal and the documentation |
+//! | `report` | formats the results for the terminal and the documentation |
 
 mod build;
 mod gate;
 mod mutant;
-mod page;
-mod program;
+mod report;
+mod test_binary;
 
 use anyhow::ensure;
 use clap::Args;
@@ -57,10 +57,10 @@ pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
     }
     let wanted = |mutant: &&Mutant| options.only.is_empty() || options.only.contains(&mutant.name);
     let chosen: Vec<&Mutant> = mutants.iter().filter(wanted).collect();
-    let programs = build::programs(&mutants, sources)?;
-    let outcomes = gate::run(&chosen, &mutants, &programs, options.every)?;
+    let binaries = build::binaries(&mutants, sources)?;
+    let outcomes = gate::run(&chosen, &mutants, &binaries, options.every)?;
     if options.write {
-        generated::store(PAGE, &page::page(&outcomes))?;
+        generated::store(PAGE, &report::page(&outcomes))?;
     }
     let bad = outcomes.iter().filter(|outcome| !outcome.is_good()).count();
     say(&format!("{} mutants, {bad} failures", chosen.len()));
@@ -88,6 +88,6 @@ mod tests {
             .filter_map(|row| Some(row.split_once('`')?.0))
             .collect();
         assert_eq!(defined, listed, "run `cargo xtask mutants --write`");
-        assert!(!page.contains(page::SURVIVOR), "a mutant survived");
+        assert!(!page.contains(report::SURVIVOR), "a mutant survived");
     }
 }

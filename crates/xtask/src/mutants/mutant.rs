@@ -40,8 +40,8 @@ impl Mutant {
     /// Returns the designated test binary and, if specified, the name of the test.
     pub(super) fn finder(&self) -> (&str, Option<&str>) {
         let parts = self.found_by.split_once("::");
-        parts.map_or((&self.found_by, None), |(program, test)| {
-            (program, Some(test))
+        parts.map_or((&self.found_by, None), |(binary, test)| {
+            (binary, Some(test))
         })
     }
 }

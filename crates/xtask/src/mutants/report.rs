@@ -35,8 +35,8 @@ pub(super) fn line(outcome: &Outcome<'_>) -> String {
     let verdict = if outcome.is_good() { "ok" } else { "FAILED" };
     let times = outcome.findings.iter().map(|it| it.elapsed.as_secs_f64());
     let found = outcome.found().map(|finding| {
-        let (program, failures) = (&finding.program, &finding.failures);
-        format!(", {program}, {failures}: {}", short(&finding.message))
+        let (binary, failures) = (&finding.binary, &finding.failures);
+        format!(", {binary}, {failures}: {}", short(&finding.message))
     });
     let missed = outcome.mutant.filter(|_| !outcome.is_good());
     let missed = missed.map(|mutant| format!(", missed by {}", mutant.found_by));
@@ -44,7 +44,7 @@ pub(super) fn line(outcome: &Outcome<'_>) -> String {
     let missed = missed.unwrap_or_default();
     let mut text = format!("mutant {name}: {verdict}, {seconds:.1} s{missed}{found}");
     for other in outcome.findings.iter().filter(|it| it.found).skip(1) {
-        text.extend(["; also ", other.program.as_str()]);
+        text.extend(["; also ", other.binary.as_str()]);
     }
     text
 }

@@ -31,7 +31,7 @@ const QUICK_FIRST: [&str; 9] = [
 
 /// A test binary.
 #[derive(Debug)]
-pub(crate) struct Program {
+pub(crate) struct TestBinary {
     /// `package/target`, or the name of a randomised test.
     pub(super) name: String,
     pub(super) path: PathBuf,
@@ -42,7 +42,7 @@ pub(crate) struct Program {
 /// The result of running one test binary with one mutant.
 #[derive(Clone, Debug)]
 pub(super) struct Finding {
-    pub(super) program: String,
+    pub(super) binary: String,
     /// Whether the binary failed, and so caught the mutant.
     pub(super) found: bool,
     /// A summary of the failed tests.
@@ -52,7 +52,7 @@ pub(super) struct Finding {
     pub(super) elapsed: Duration,
 }
 
-impl Program {
+impl TestBinary {
     /// Returns a sort key that puts faster binaries first.
     pub(super) fn cost(&self) -> Option<usize> {
         let package = self.name.split('/').next()?;
@@ -85,7 +85,7 @@ impl Program {
         let text = String::from_utf8_lossy(&output.stdout);
         let was_killed = output.status.signal() == Some(9) || output.status.code() == Some(137);
         Finding {
-            program: self.name.clone(),
+            binary: self.name.clone(),
             found: !output.status.success(),
             failures: if was_killed {
                 "timed out".to_owned()
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn killed_binary_is_reported_as_timed_out() {
-        let program = Program {
+        let binary = TestBinary {
             name: "log/all".to_owned(),
             path: "/bin/sh".into(),
             directory: "/".into(),
@@ -168,7 +168,7 @@ mod tests {
                 stdout,
                 stderr,
             };
-            program.evaluate(&output, Duration::ZERO).failures
+            binary.evaluate(&output, Duration::ZERO).failures
         };
         assert_eq!(evaluated(9), "timed out");
         assert_eq!(evaluated(137 << 8), "timed out");
