@@ -16,6 +16,9 @@ use crate::progress;
 /// are compiled only once.
 pub const TEST_PROFILE: &str = "dev";
 
+/// The development tools. Only the `tools` suite compiles their tests.
+pub const TOOL_PACKAGES: [&str; 4] = ["dmq-bench", "dmq-harness", "dmq-testenv", "dmq-xtask"];
+
 /// The name of the server binary.
 pub const SERVER_BINARY: &str = "dmq-metadata";
 
@@ -75,6 +78,13 @@ pub fn dir(package: &Package) -> &str {
         .unwrap_or_default()
 }
 
+/// Returns the Cargo arguments that select every package except the development tools. Dependencies
+/// get the same features as with `--workspace`, so the two selections share their builds.
+pub fn without_tools() -> impl Iterator<Item = &'static str> {
+    let excluded = TOOL_PACKAGES.into_iter().flat_map(|it| ["--exclude", it]);
+    std::iter::once("--workspace").chain(excluded)
+}
+
 /// Builds binaries with `profile` and returns the output directory.
 pub fn build(profile: &str, binaries: &[&str]) -> anyhow::Result<PathBuf> {
     process::run(build_command(profile, binaries))?;
@@ -86,11 +96,9 @@ pub fn build(profile: &str, binaries: &[&str]) -> anyhow::Result<PathBuf> {
 pub fn build_command(profile: &str, binaries: &[&str]) -> Command {
     let mut command = cargo(&["build", "--workspace", "--profile", profile]);
     command.args(binaries.iter().flat_map(|binary| ["--bin", binary]));
-    if profile == TEST_PROFILE {
-        // Cargo only enables the features of dev-dependencies if it also builds a test or an
-        // example.
-        command.arg("--example=messages");
-    }
+    // Cargo only enables the features of dev-dependencies if it also builds a test. This one is
+    // small.
+    command.arg("--test=scenarios");
     command
 }
 

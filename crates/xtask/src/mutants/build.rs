@@ -14,7 +14,9 @@ use cargo_metadata::{Package, Target};
 use super::mutant::{Mutant, Sources};
 use super::test_binary::TestBinary;
 use crate::process;
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, output_dir, write_wrapper};
+use crate::workspace::{
+    TEST_PROFILE, artifacts, cargo, metadata, output_dir, without_tools, write_wrapper,
+};
 
 /// The compiler wrapper that Cargo invokes.
 const WRAPPER: &str = include_str!("rustc.sh");
@@ -31,8 +33,8 @@ pub(super) fn binaries(
     let directory = metadata.target_directory.join("mutants");
     let finders: BTreeSet<&str> = mutants.iter().map(|mutant| mutant.finder().0).collect();
     let wrapper = write_wrapper("rustc-mutants.sh", WRAPPER)?;
-    // `--workspace` gives shared dependencies the same features as in every other build.
-    let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
+    let mut command = cargo(&["test", "--no-run", "--profile", TEST_PROFILE]);
+    command.args(without_tools());
     let has_unit_tests = finders.iter().any(|finder| finder.ends_with("/lib"));
     command
         .args(has_unit_tests.then_some("--lib"))

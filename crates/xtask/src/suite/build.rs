@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use super::definition::Suite;
-use super::table::suite_of;
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
+use super::table::{TOOLS, suite_of};
+use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, without_tools};
 
 pub(super) struct TestBinary {
     pub(super) suite: &'static str,
@@ -16,8 +16,8 @@ pub(super) struct TestBinary {
     pub(super) directory: PathBuf,
 }
 
-/// Builds the test binaries for `suites`. `--workspace` keeps dependency features the same
-/// regardless of which suites are selected.
+/// Builds the test binaries for `suites`. It selects packages that have no tests in these suites
+/// too, so that dependencies always get the same features.
 pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
     let metadata = metadata()?;
     let wanted = |package: &str, target: &str| {
@@ -31,11 +31,11 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
     for package in metadata.workspace_packages() {
         let tested = package.targets.iter().filter(|target| target.test);
         for target in tested.filter(|target| wanted(&package.name, &target.name).is_some()) {
-            // Libraries and binaries are selected by kind, and integration tests by name.
+            // Cargo cannot select libraries by name.
             if target.is_lib() {
                 targets.insert("--lib".to_owned());
             } else if target.is_bin() {
-                targets.insert("--bins".to_owned());
+                targets.insert(format!("--bin={}", target.name));
             } else if target.is_test() {
                 targets.insert(format!("--test={}", target.name));
             }
@@ -44,7 +44,12 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut command = cargo(&["test", "--no-run", "--workspace", "--profile", TEST_PROFILE]);
+    let mut command = cargo(&["test", "--no-run", "--profile", TEST_PROFILE]);
+    if suites.iter().any(|suite| suite.name == TOOLS) {
+        command.arg("--workspace");
+    } else {
+        command.args(without_tools());
+    }
     command.args(targets);
     let mut binaries = Vec::new();
     for artifact in artifacts(command, "the tests")? {
@@ -65,4 +70,29 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
     // Keep the start order deterministic.
     binaries.sort_by(|a, b| a.target.cmp(&b.target));
     Ok(binaries)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns each crate that tests of the selected packages compile, with its features.
+    fn crates(selection: impl IntoIterator<Item = &'static str>) -> BTreeSet<String> {
+        let mut tree = cargo(&["tree", "--prefix=none", "--format={p} {f}"]);
+        tree.args(selection);
+        let text = crate::process::output(tree).unwrap();
+        let lines = text.lines().map(|line| line.replace(" (*)", ""));
+        lines.map(|line| line.trim().to_owned()).collect()
+    }
+
+    /// Otherwise the `tools` suite would compile the workspace a second time.
+    #[test]
+    fn tools_add_no_features_to_shared_dependencies() {
+        let (without, with) = (crates(without_tools()), crates(["--workspace"]));
+        let changed: Vec<_> = without.difference(&with).collect();
+        assert!(
+            changed.is_empty(),
+            "enable the tools' features of these crates in tests/Cargo.toml: {changed:?}"
+        );
+    }
 }

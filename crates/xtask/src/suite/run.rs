@@ -12,7 +12,7 @@ use super::report::Outcome;
 use super::{Options, search_time};
 use crate::process::{self, End, OutputMode};
 use crate::workers;
-use crate::workspace::{TEST_PROFILE, cargo};
+use crate::workspace::{TEST_PROFILE, cargo, without_tools};
 
 /// The doctest suite, which is run through `cargo test`.
 const DOC: &str = "doc";
@@ -181,7 +181,9 @@ fn xtask_command(name: &str) -> anyhow::Result<Command> {
 }
 
 fn doc_tests() -> Command {
-    cargo(&["test", "--doc", "--workspace", "--profile", TEST_PROFILE])
+    let mut command = cargo(&["test", "--doc", "--profile", TEST_PROFILE]);
+    command.args(without_tools());
+    command
 }
 
 #[cfg(test)]

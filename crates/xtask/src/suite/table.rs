@@ -5,6 +5,10 @@ use anyhow::bail;
 use super::Options;
 use super::definition::{Form, Need, Suite};
 use crate::release::Release;
+use crate::workspace::TOOL_PACKAGES;
+
+/// The suite that has the tests of [`TOOL_PACKAGES`].
+pub(super) const TOOLS: &str = "tools";
 
 /// Defaults for a CPU-bound suite with no prerequisites and no output.
 const PLAIN: Suite = Suite {
@@ -21,7 +25,7 @@ const PLAIN: Suite = Suite {
 };
 
 /// Within each lane, suites start in this order.
-pub(super) const SUITES: [Suite; 24] = [
+pub(super) const SUITES: [Suite; 25] = [
     Suite {
         name: "unit",
         about: "per-crate unit tests, scenario scripts and log crash tests",
@@ -75,6 +79,12 @@ pub(super) const SUITES: [Suite; 24] = [
         short: Some(Form::whole(20)),
         is_randomised: true,
         shows_output: true,
+        ..PLAIN
+    },
+    Suite {
+        name: TOOLS,
+        about: "unit tests of the development tools",
+        long: Form::whole(60),
         ..PLAIN
     },
     Suite {
@@ -312,15 +322,15 @@ pub(super) const SUITES: [Suite; 24] = [
     },
 ];
 
-/// Returns the suite that a test target belongs to. In the test packages, the prefix of the target
-/// name determines it. All other targets belong to `unit`, except for the operator's tests and the
-/// integration tests of `dmq-store`.
+/// Returns the suite that a test target belongs to. In the test packages, the first word of the
+/// target name determines it.
 pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
     let prefix = target.split('_').next().unwrap_or(target);
     let shared = ["dmq-tests", "dmq-testkit", "dmq-fuzz"].contains(&package);
     let named = SUITES.iter().find(|suite| shared && suite.name == prefix);
     match named {
         Some(suite) => suite.name,
+        None if TOOL_PACKAGES.contains(&package) => TOOLS,
         None if package == "dmq-store" && target != "dmq_store" => "store",
         None if ["dmq_operator", "dmq_operator_core"].contains(&target) => "operator",
         None => "unit",
@@ -361,7 +371,7 @@ mod tests {
         assert_eq!(suite_of("dmq-raft", "scenarios"), "unit");
         assert_eq!(suite_of("dmq-log", "crash"), "unit");
         assert_eq!(suite_of("dmq-tests", "crash"), "crash");
-        assert_eq!(suite_of("dmq-raft", "dmq_raft"), "unit");
+        assert_eq!(suite_of("dmq-harness", "dmq_harness"), "tools");
         assert_eq!(suite_of("dmq-store", "conformance"), "store");
         assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
         assert_eq!(suite_of("dmq-operator", "dmq_operator"), "operator");
