@@ -19,7 +19,7 @@ ARG VERSION=0.3.0
 LABEL org.opencontainers.image.title="A node of the DMQ metadata quorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=build /source/target/*/release/dmq-metadata /source/target/*/release/dmqctl /
+COPY --from=build /source/target/*/production/dmq-metadata /source/target/*/production/dmqctl /
 ENV PATH=/
 USER 65532:65532
 ENTRYPOINT ["/dmq-metadata"]
@@ -29,7 +29,7 @@ ARG VERSION=0.3.0
 LABEL org.opencontainers.image.title="The Kubernetes operator of DMQ Metadata" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=build /source/target/*/release/dmq-operator /
+COPY --from=build /source/target/*/production/dmq-operator /
 ENV PATH=/
 USER 65532:65532
 ENTRYPOINT ["/dmq-operator"]

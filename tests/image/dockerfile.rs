@@ -47,7 +47,7 @@ fn run(command: &mut Command) -> anyhow::Result<()> {
 /// Imports `rust:stub-bookworm`, which contains [`CARGO`] and the binaries that cargo would build.
 fn import_compiler_image(docker: &Docker, scratch: &Path) -> anyhow::Result<()> {
     let root = scratch.join("root");
-    let built = root.join("source/target/host/release");
+    let built = root.join("source/target/host/production");
     fs::create_dir_all(&built)?;
     fs::create_dir(root.join("bin"))?;
     for name in NAMES {

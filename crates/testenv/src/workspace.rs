@@ -12,9 +12,11 @@ use cargo_metadata::{Artifact, Message, Metadata, MetadataCommand, Package};
 use crate::process::{self, describe};
 use crate::progress;
 
-/// The profile for all test builds: optimised, with assertions. Sharing it means that dependencies
-/// are compiled only once.
-pub const TEST_PROFILE: &str = "dev";
+/// The profile of the quick run and of every short form. It compiles fast.
+pub const TEST_PROFILE: &str = "test";
+
+/// The profile of the long forms whose coverage depends on speed: optimised, with assertions.
+pub const LONG_PROFILE: &str = "long";
 
 /// The development tools. Only the `tools` suite compiles their tests.
 pub const TOOL_PACKAGES: [&str; 4] = ["dmq-bench", "dmq-harness", "dmq-testenv", "dmq-xtask"];
@@ -102,9 +104,9 @@ pub fn build_command(profile: &str, binaries: &[&str]) -> Command {
     command
 }
 
-/// Builds the server and `dmqctl` with the test profile, and returns the server's path.
-pub fn build_server() -> anyhow::Result<PathBuf> {
-    Ok(build(TEST_PROFILE, &[SERVER_BINARY, "dmqctl"])?.join(SERVER_BINARY))
+/// Builds the server and `dmqctl` with `profile`, and returns the server's path.
+pub fn build_server(profile: &str) -> anyhow::Result<PathBuf> {
+    Ok(build(profile, &[SERVER_BINARY, "dmqctl"])?.join(SERVER_BINARY))
 }
 
 /// Builds static binaries as the Dockerfile does, and returns their paths by name. `arguments` can
@@ -152,7 +154,11 @@ pub fn write_wrapper(name: &str, script: &str) -> anyhow::Result<PathBuf> {
 /// Returns cargo's output directory for `profile`.
 pub fn output_dir(profile: &str) -> anyhow::Result<PathBuf> {
     let dir = metadata()?.target_directory.into_std_path_buf();
-    Ok(dir.join(if profile == "dev" { "debug" } else { profile }))
+    Ok(dir.join(if profile == TEST_PROFILE {
+        "debug"
+    } else {
+        profile
+    }))
 }
 
 /// Runs a `cargo` build command with its progress visible, and returns the artifacts. `what`

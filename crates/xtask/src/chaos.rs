@@ -10,7 +10,7 @@ use clap::Args;
 
 use crate::apt;
 use crate::process;
-use crate::workspace::{SERVER_BINARY, TEST_PROFILE, build};
+use crate::workspace::{LONG_PROFILE, SERVER_BINARY, build};
 
 /// The harness binary that runs the chaos test.
 const BINARY: &str = "dmq-chaos";
@@ -53,7 +53,7 @@ pub(crate) struct Options {
 
 /// Sets up the prerequisites and runs `dmq-chaos`.
 pub(crate) fn chaos(options: &Options) -> anyhow::Result<()> {
-    let prerequisites = prerequisites()?;
+    let prerequisites = prerequisites(LONG_PROFILE)?;
     let (_, binary) = &prerequisites[0];
     let mut command = Command::new(binary);
     command.args(options.arguments()).envs(prerequisites);
@@ -80,14 +80,14 @@ impl Options {
 
 /// Sets up the prerequisites and returns the environment for `dmq-chaos` or a test that runs it.
 /// The first variable is the path of the binary.
-pub(crate) fn prerequisites() -> anyhow::Result<Vec<(&'static str, OsString)>> {
+pub(crate) fn prerequisites(profile: &str) -> anyhow::Result<Vec<(&'static str, OsString)>> {
     ensure!(
         cfg!(target_os = "linux") && rustix::process::geteuid().is_root(),
         "chaos tests require Linux and root for namespaces, nftables and mounts"
     );
     apt::provide(&TOOLS)?;
     let postgres = apt::postgres().context("PostgreSQL is not available")?;
-    let directory: PathBuf = build(TEST_PROFILE, &[SERVER_BINARY, BINARY])?;
+    let directory: PathBuf = build(profile, &[SERVER_BINARY, BINARY])?;
     Ok(vec![
         ("DMQ_CHAOS_BIN", directory.join(BINARY).into()),
         ("DMQ_METADATA_BIN", directory.join(SERVER_BINARY).into()),

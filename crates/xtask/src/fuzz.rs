@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::apt;
 use crate::process::{self, End, OutputMode};
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, root};
+use crate::workspace::{LONG_PROFILE, TEST_PROFILE, artifacts, cargo, root};
 
 /// Coverage instrumentation for libFuzzer. Unlike the sanitizers, it works on stable Rust.
 const RUSTFLAGS: &str = "-Cpasses=sancov-module \
@@ -85,7 +85,7 @@ fn build() -> anyhow::Result<PathBuf> {
     // With an explicit target, build scripts and macros are not instrumented, and the ordinary
     // build keeps its directory.
     command
-        .args(["--profile", TEST_PROFILE, "--target=host-tuple"])
+        .args(["--profile", LONG_PROFILE, "--target=host-tuple"])
         .env("RUSTFLAGS", RUSTFLAGS);
     let built = artifacts(command, "the fuzz targets")?;
     let binary = built.into_iter().find_map(|artifact| artifact.executable);

@@ -20,7 +20,7 @@ pub(crate) const OPENAPI: GeneratedFile = GeneratedFile {
     command: "openapi",
     generate: || {
         let _turn = lock_binaries()?;
-        let mut server = Command::new(build_server()?);
+        let mut server = Command::new(build_server(TEST_PROFILE)?);
         server.arg("openapi");
         process::output(server)
     },

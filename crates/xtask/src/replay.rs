@@ -19,6 +19,8 @@ pub(crate) struct Options {
 pub(crate) fn run(name: &str, options: &Options) -> anyhow::Result<()> {
     suite::test(&suite::Options {
         suites: vec![name.to_owned()],
+        // One seed is not worth an optimised build.
+        short: options.seed.is_some(),
         minutes: options.minutes,
         seed: options.seed.clone(),
         ..suite::Options::default()

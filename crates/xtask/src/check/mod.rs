@@ -12,7 +12,7 @@ mod tidy;
 use anyhow::bail;
 
 use crate::process::{self, say};
-use crate::workspace::{TEST_PROFILE, cargo, in_ci};
+use crate::workspace::{cargo, in_ci};
 
 /// An optional component of the Rust toolchain.
 #[derive(Clone, Copy)]
@@ -112,15 +112,9 @@ fn clippy() -> anyhow::Result<Verdict> {
     if !Component::Clippy.is_installed() {
         return Ok(Verdict::NotRun("clippy is not installed".into()));
     }
-    // Using the test profile avoids recompiling build scripts and proc macros.
-    let mut clippy = cargo(&[
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        crate::bench::SERVER_FEATURES,
-        "--profile",
-        TEST_PROFILE,
-    ]);
+    // Not the test profile, with which Cargo would check every target only as a test.
+    let mut clippy = cargo(&["clippy", "--workspace", "--all-targets"]);
+    clippy.arg(crate::bench::SERVER_FEATURES);
     clippy.args(["--", "-D", "warnings"]);
     process::run(clippy)?;
     Ok(Verdict::Passed)

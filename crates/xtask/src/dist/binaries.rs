@@ -55,7 +55,7 @@ pub(super) fn build(output: &Path) -> anyhow::Result<()> {
 }
 
 fn build_dynamic() -> anyhow::Result<BTreeMap<String, PathBuf>> {
-    let mut build = cargo(&["build", "--locked", "--release"]);
+    let mut build = cargo(&["build", "--locked", "--profile=production"]);
     build.args(["--package=dmq-node", "--package=dmq-ctl"]);
     build.arg("--features=dmq-node/jemalloc");
     // A developer's flags, such as `target-cpu`, must not end up in a release.

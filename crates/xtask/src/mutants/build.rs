@@ -14,9 +14,7 @@ use cargo_metadata::{Package, Target};
 use super::mutant::{Mutant, Sources};
 use super::test_binary::TestBinary;
 use crate::process;
-use crate::workspace::{
-    TEST_PROFILE, artifacts, cargo, metadata, output_dir, without_tools, write_wrapper,
-};
+use crate::workspace::{artifacts, cargo, metadata, output_dir, without_tools, write_wrapper};
 
 /// The compiler wrapper that Cargo invokes.
 const WRAPPER: &str = include_str!("rustc.sh");
@@ -28,12 +26,13 @@ const SHARED_MODULE: &str = "crates/node/src/metrics/tests/page.rs";
 pub(super) fn binaries(
     mutants: &[Mutant],
     mut sources: Sources,
+    profile: &str,
 ) -> anyhow::Result<Vec<TestBinary>> {
     let metadata = metadata()?;
     let directory = metadata.target_directory.join("mutants");
     let finders: BTreeSet<&str> = mutants.iter().map(|mutant| mutant.finder().0).collect();
     let wrapper = write_wrapper("rustc-mutants.sh", WRAPPER)?;
-    let mut command = cargo(&["test", "--no-run", "--profile", TEST_PROFILE]);
+    let mut command = cargo(&["test", "--no-run", "--profile", profile]);
     command.args(without_tools());
     let has_unit_tests = finders.iter().any(|finder| finder.ends_with("/lib"));
     command
@@ -58,7 +57,7 @@ pub(super) fn binaries(
     mirror(directory.as_std_path(), &sources)?;
     command.env(
         "CARGO_TARGET_DIR",
-        isolated_target_directory(directory.as_std_path())?,
+        isolated_target_directory(directory.as_std_path(), profile)?,
     );
     let mut binaries = Vec::new();
     for artifact in artifacts(command, "the mutated tests")? {
@@ -84,8 +83,8 @@ pub(super) fn binaries(
 
 /// Creates a separate target directory, so that other suites can build concurrently. It is seeded
 /// with hard links from the main one to reuse compiled dependencies.
-fn isolated_target_directory(directory: &Path) -> anyhow::Result<PathBuf> {
-    let (theirs, target) = (output_dir(TEST_PROFILE)?, directory.join("target"));
+fn isolated_target_directory(directory: &Path, profile: &str) -> anyhow::Result<PathBuf> {
+    let (theirs, target) = (output_dir(profile)?, directory.join("target"));
     let mine = target.join(theirs.file_name().unwrap_or_default());
     fs::create_dir_all(&mine)?;
     // Cargo modifies fingerprints in place, so copy them instead of linking.

@@ -21,6 +21,7 @@ use clap::Args;
 
 use crate::generated;
 use crate::process::say;
+use crate::workspace::{LONG_PROFILE, TEST_PROFILE};
 use mutant::Mutant;
 
 /// The generated results page.
@@ -32,8 +33,8 @@ pub(crate) struct Options {
     /// Run only this mutant. Can be repeated.
     #[arg(long)]
     only: Vec<String>,
-    /// Run only the mutants that this test catches, such as `raft/scenarios`, and compile no other
-    /// tests.
+    /// Run only the mutants that this test catches, such as `raft/scenarios`, and compile only
+    /// that test, without optimisation.
     #[arg(long, value_name = "TEST", conflicts_with = "write")]
     found_by: Option<String>,
     /// Run every test binary with every mutant, even after the mutant is caught.
@@ -57,7 +58,11 @@ pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
     }
     let wanted = |mutant: &&Mutant| options.only.is_empty() || options.only.contains(&mutant.name);
     let chosen: Vec<&Mutant> = mutants.iter().filter(wanted).collect();
-    let binaries = build::binaries(&mutants, sources)?;
+    let profile = match options.found_by {
+        Some(_) => TEST_PROFILE,
+        None => LONG_PROFILE,
+    };
+    let binaries = build::binaries(&mutants, sources, profile)?;
     let outcomes = gate::run(&chosen, &mutants, &binaries, options.every)?;
     if options.write {
         generated::store(PAGE, &report::page(&outcomes))?;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::definition::Suite;
 use super::table::{TOOLS, suite_of};
-use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata, without_tools};
+use crate::workspace::{artifacts, cargo, metadata, without_tools};
 
 pub(super) struct TestBinary {
     pub(super) suite: &'static str,
@@ -18,7 +18,7 @@ pub(super) struct TestBinary {
 
 /// Builds the test binaries for `suites`. It selects packages that have no tests in these suites
 /// too, so that dependencies always get the same features.
-pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
+pub(super) fn build(suites: &[&Suite], profile: &str) -> anyhow::Result<Vec<TestBinary>> {
     let metadata = metadata()?;
     let wanted = |package: &str, target: &str| {
         let name = suite_of(package, target);
@@ -44,7 +44,7 @@ pub(super) fn build(suites: &[&Suite]) -> anyhow::Result<Vec<TestBinary>> {
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut command = cargo(&["test", "--no-run", "--profile", TEST_PROFILE]);
+    let mut command = cargo(&["test", "--no-run", "--profile", profile]);
     if suites.iter().any(|suite| suite.name == TOOLS) {
         command.arg("--workspace");
     } else {

@@ -88,6 +88,7 @@ impl Form {
 
 /// A named group of tests that `cargo xtask test` can run.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the columns of a table")]
 pub(super) struct Suite {
     pub(super) name: &'static str,
     pub(super) about: &'static str,
@@ -101,6 +102,8 @@ pub(super) struct Suite {
     pub(super) short: Option<Form>,
     /// Whether it tries seeds until its time is up. `--minutes` and `--seed` apply to these suites.
     pub(super) is_randomised: bool,
+    /// Whether its long form needs an optimised build, as that of every randomised suite does.
+    pub(super) is_optimised: bool,
     /// Whether to show the output of passing tests.
     pub(super) shows_output: bool,
     /// The number of concurrent tests per binary. `None` uses the test runner's default.

@@ -109,7 +109,7 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
 pub(crate) fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
     let suites = table::chosen(options)?;
     let began = Instant::now();
-    let tests = build::build(&suites)?;
+    let tests = build::build(&suites, table::profile(&suites, options))?;
     let mut outcomes = vec![Outcome::step("build", began.elapsed())];
     outcomes.extend(Lanes::new(&suites, &tests, options).run()?);
     Ok(outcomes)

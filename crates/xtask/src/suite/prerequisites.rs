@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow};
 
 use super::definition::{Need, Suite};
-use super::{Options, memory};
+use super::{Options, memory, table};
 use crate::cluster::{self, Provider, RunningCluster};
 use crate::release::Release;
 use crate::{apt, chaos, image, process, s3, workspace};
@@ -23,6 +23,7 @@ const LOCAL_CLUSTERS: u8 = 2;
 /// The prerequisites set up so far. Dropping this value stops the clusters.
 pub(super) struct Prerequisites<'a> {
     options: &'a Options,
+    profile: &'static str,
     /// The same for all suites in a run, since they share the clusters.
     images: image::Contents,
     provider: Provider,
@@ -43,6 +44,7 @@ impl<'a> Prerequisites<'a> {
         };
         Self {
             options,
+            profile: table::profile(suites, options),
             images: image::Contents {
                 release: is_wanted(Need::ReleaseBuild),
                 // Without Git history, only the suites that need this release are skipped.
@@ -69,7 +71,8 @@ impl<'a> Prerequisites<'a> {
                 .iter()
                 .all(|(satisfied, _)| *satisfied != need)
             {
-                self.satisfied.push((need, satisfy(need, self.images)?));
+                self.satisfied
+                    .push((need, satisfy(need, self.images, self.profile)?));
             }
             let satisfied = self
                 .satisfied
@@ -126,7 +129,7 @@ impl Drop for Prerequisites<'_> {
 }
 
 /// Installs or builds a prerequisite, and returns the environment variables that point to it.
-fn satisfy(need: Need, images: image::Contents) -> anyhow::Result<Environment> {
+fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result<Environment> {
     let path = |name, path: PathBuf| vec![(name, path.into())];
     let install = |binaries| apt::provide(binaries).map(|()| Environment::new());
     Ok(match need {
@@ -134,7 +137,7 @@ fn satisfy(need: Need, images: image::Contents) -> anyhow::Result<Environment> {
             "DMQ_TEST_POSTGRES_BIN",
             apt::postgres().context("PostgreSQL is not available")?,
         ),
-        Need::Server => path("DMQ_METADATA_BIN", workspace::build_server()?),
+        Need::Server => path("DMQ_METADATA_BIN", workspace::build_server(profile)?),
         Need::Memory => {
             memory::directory().map_or_else(Vec::new, |directory| path("TMPDIR", directory))
         }
@@ -149,7 +152,7 @@ fn satisfy(need: Need, images: image::Contents) -> anyhow::Result<Environment> {
             let homes = dmq_testenv::kafka::distributions()?;
             homes.map(|(name, home)| path(name, home)).concat()
         }
-        Need::Chaos => chaos::prerequisites()?,
+        Need::Chaos => chaos::prerequisites(profile)?,
         Need::Curl => install(&[("curl", "curl")])?,
         Need::Jq => install(&[("jq", "jq")])?,
         Need::Openssl => install(&[("openssl", "openssl")])?,

@@ -5,7 +5,7 @@ use anyhow::bail;
 use super::Options;
 use super::definition::{Form, Need, Suite};
 use crate::release::Release;
-use crate::workspace::TOOL_PACKAGES;
+use crate::workspace::{LONG_PROFILE, TEST_PROFILE, TOOL_PACKAGES};
 
 /// The suite that has the tests of [`TOOL_PACKAGES`].
 pub(super) const TOOLS: &str = "tools";
@@ -19,6 +19,7 @@ const PLAIN: Suite = Suite {
     long: Form::whole(0),
     short: None,
     is_randomised: false,
+    is_optimised: false,
     shows_output: false,
     threads: None,
     longest: &[],
@@ -211,6 +212,7 @@ pub(super) const SUITES: [Suite; 25] = [
             ],
             ..Form::whole(180)
         }),
+        is_optimised: true,
         shows_output: true,
         threads: Some(1),
         ..PLAIN
@@ -240,6 +242,7 @@ pub(super) const SUITES: [Suite; 25] = [
             ..Form::whole(600)
         },
         short: Some(Form::whole(150)),
+        is_optimised: true,
         shows_output: true,
         threads: Some(1),
         ..PLAIN
@@ -259,6 +262,7 @@ pub(super) const SUITES: [Suite; 25] = [
             arguments: &["release_3::", "rust_api::"],
             ..Form::whole(120)
         }),
+        is_optimised: true,
         threads: Some(1),
         ..PLAIN
     },
@@ -306,6 +310,7 @@ pub(super) const SUITES: [Suite; 25] = [
             arguments: &["lifecycle::", "tour::", "replace::"],
             ..Form::whole(300)
         }),
+        is_optimised: true,
         shows_output: true,
         threads: Some(1),
         longest: &[
@@ -354,6 +359,16 @@ pub(super) fn chosen(options: &Options) -> anyhow::Result<Vec<&'static Suite>> {
         chosen && !has(&options.without, suite)
     };
     Ok(SUITES.iter().filter(wanted).collect())
+}
+
+/// Returns the Cargo profile of a run. Its suites share one, so that they are compiled once.
+pub(super) fn profile(suites: &[&Suite], options: &Options) -> &'static str {
+    let needs_speed = |suite: &&Suite| suite.is_randomised || suite.is_optimised;
+    if !options.is_short() && suites.iter().any(needs_speed) {
+        LONG_PROFILE
+    } else {
+        TEST_PROFILE
+    }
 }
 
 #[cfg(test)]
@@ -418,6 +433,16 @@ mod tests {
         ran.sort_unstable();
         all.sort_unstable();
         assert_eq!(ran, all);
+    }
+
+    #[test]
+    fn only_long_forms_that_need_speed_are_optimised() {
+        let profile = |options: Options| profile(&chosen(&options).unwrap(), &options);
+        assert_eq!(profile(options("", "")), "test");
+        assert_eq!(profile(options("", "").remaining_ci_suites()), "test");
+        assert_eq!(profile(options("unit process", "")), "test");
+        assert_eq!(profile(options("unit sim", "")), "long");
+        assert_eq!(profile(options("kafka", "")), "long");
     }
 
     #[test]
