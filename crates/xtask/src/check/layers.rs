@@ -1,11 +1,12 @@
-//! Checks `cargo metadata` against the table of allowed dependencies in crates/README.md.
+//! Checks `cargo metadata` against the table of allowed dependencies in crates/README.md, and
+//! the largest crates for import cycles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, bail};
 use cargo_metadata::Package;
 
-use super::{Verdict, verdict};
+use super::{Verdict, cycles, verdict};
 use crate::workspace::{dir, metadata, root};
 
 const BEGIN: &str = "<!-- layers:begin -->";
@@ -14,8 +15,6 @@ const END: &str = "<!-- layers:end -->";
 /// One row of the table: `| crate | may use | must not use |`.
 #[derive(Debug, PartialEq, Eq)]
 struct Rule {
-    /// The crate is planned but does not exist yet.
-    later: bool,
     may_use: BTreeSet<String>,
     /// Third-party crates that must not be direct dependencies.
     must_not_use: BTreeSet<String>,
@@ -33,7 +32,9 @@ pub(super) fn check() -> anyhow::Result<Verdict> {
     let path = root().join("crates/README.md");
     let text = std::fs::read_to_string(&path).context("crates/README.md")?;
     let rules = parse(&text)?;
-    Ok(verdict(&compare(&rules, &members()?)))
+    let mut findings = compare(&rules, &members()?);
+    findings.extend(cycles::findings()?);
+    Ok(verdict(&findings))
 }
 
 fn compare(rules: &BTreeMap<String, Rule>, members: &[Member]) -> Vec<String> {
@@ -52,20 +53,14 @@ fn compare(rules: &BTreeMap<String, Rule>, members: &[Member]) -> Vec<String> {
             )),
         }
     }
-    let missing = rules
-        .iter()
-        .filter(|(name, rule)| !rule.later && !members.iter().any(|member| &member.name == *name));
-    findings.extend(missing.map(|(name, _)| format!("{name}: listed, but not a workspace member")));
+    let is_missing = |name: &&String| members.iter().all(|member| member.name != **name);
+    let missing = rules.keys().filter(is_missing);
+    findings.extend(missing.map(|name| format!("{name}: listed, but not a workspace member")));
     findings
 }
 
 fn broken(name: &str, rule: &Rule, member: &Member) -> Vec<String> {
     let mut findings = Vec::new();
-    if rule.later {
-        findings.push(format!(
-            "{name}: the crate exists; remove `(later)` from the table"
-        ));
-    }
     for used in member.ours.difference(&rule.may_use) {
         findings.push(format!("{name} -> {used}: dependency is not allowed"));
     }
@@ -92,11 +87,10 @@ fn row(line: &str) -> anyhow::Result<(String, Rule)> {
         bail!("expected three cells: {line}");
     };
     let rule = Rule {
-        later: name.ends_with("(later)"),
         may_use: words(may_use),
         must_not_use: words(must_not_use),
     };
-    Ok((name.trim_end_matches("(later)").trim().to_owned(), rule))
+    Ok((name.to_owned(), rule))
 }
 
 /// Parses a comma-separated list of names. `-` means an empty list.
@@ -150,7 +144,6 @@ mod tests {
         | crate | may use | must not use |\n|---|---|---|\n\
         | raft | - | tokio, sqlx |\n\
         | log | `raft` | - |\n\
-        | ctl (later) | raft | - |\n\
         <!-- layers:end -->";
 
     fn member(name: &str, ours: &[&str], others: &[&str]) -> Member {
@@ -165,11 +158,10 @@ mod tests {
     #[test]
     fn table_is_parsed() {
         let rules = parse(TABLE).unwrap();
-        assert_eq!(rules.len(), 3);
+        assert_eq!(rules.len(), 2);
         assert!(rules["raft"].may_use.is_empty());
         assert!(rules["raft"].must_not_use.contains("sqlx"));
         assert!(rules["log"].may_use.contains("raft"));
-        assert!(rules["ctl"].later);
     }
 
     #[test]
@@ -188,7 +180,6 @@ mod tests {
         let members = [
             member("raft", &["log"], &["tokio"]),
             careless,
-            member("ctl", &[], &[]),
             member("extra", &[], &[]),
         ];
         let findings = compare(&parse(TABLE).unwrap(), &members).join("\n");
@@ -196,7 +187,6 @@ mod tests {
             "raft -> log: dependency is not allowed",
             "raft -> tokio: third-party dependency is banned",
             "log: Cargo.toml is missing",
-            "ctl: the crate exists",
             "extra: missing from the table",
         ] {
             assert!(findings.contains(expected), "{expected} not in {findings}");

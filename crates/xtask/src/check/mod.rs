@@ -2,6 +2,7 @@
 //! Clippy lints, generated files, the GitHub workflows and the dependencies. It reports every
 //! failure and never modifies files.
 
+mod cycles;
 mod drift;
 mod external;
 mod layers;

@@ -125,7 +125,7 @@ fn lines_before_tests(text: &str) -> usize {
         .unwrap_or_else(|| text.lines().count())
 }
 
-fn is_test(path: &str) -> bool {
+pub(super) fn is_test(path: &str) -> bool {
     path.ends_with("/tests.rs") || path.starts_with("tests/") || path.contains("/tests/")
 }
 
@@ -146,7 +146,7 @@ mod tests {
         assert!(source("crates/a/src/lib.rs", &long).is_empty());
         let longer = format!("//! A.\nx\n{}", &body[7..]);
         assert_eq!(source("crates/a/src/lib.rs", &longer).len(), 1);
-        assert!(source("tests/process_x.rs", &longer).is_empty());
+        assert!(source("tests/process/x.rs", &longer).is_empty());
         assert!(source("crates/a/src/b/tests.rs", &longer).is_empty());
         assert_eq!(source("crates/a/src/b_test.rs", &longer).len(), 1);
     }
