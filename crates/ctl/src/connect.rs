@@ -12,9 +12,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;
 
+use crate::address_check::{Survey, is_same_quorum, node_to_watch};
 use crate::options::Options;
 use crate::output::note;
-use crate::survey::{Survey, is_same_quorum, node_to_watch};
 
 /// Timeout for querying a single member's status.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);

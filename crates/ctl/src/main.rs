@@ -1,22 +1,22 @@
 //! `dmqctl`, the command-line client. When invoked as `kubectl-dmq`, the same binary acts as a
 //! `kubectl` plugin.
 //!
-//! Suggested reading order: `args` and `options`; `contexts`, `connect` and `survey`, which select
-//! the quorum; `commands`; `output` and `table`; `advice`; `plugin`.
+//! Suggested reading order: `args` and `options`; `contexts`, `connect` and `address_check`, which
+//! select the quorum; `commands`; `output` and `table`; `hints`; `plugin`.
 
-mod advice;
+mod address_check;
 mod args;
 mod commands;
 mod connect;
 mod contexts;
+mod escape;
 mod examples;
+mod hints;
 mod moves;
 mod options;
 mod output;
 mod plugin;
-mod printable;
 mod signals;
-mod survey;
 mod table;
 
 use std::path::PathBuf;
@@ -28,7 +28,7 @@ fn main() -> ExitCode {
         Err(error) if error.is::<output::StdoutClosed>() => ExitCode::SUCCESS,
         Err(error) if error.is::<commands::check::Unhealthy>() => ExitCode::FAILURE,
         Err(error) => {
-            output::note(&format!("error: {}", advice::explain(&error)));
+            output::note(&format!("error: {}", hints::explain(&error)));
             ExitCode::FAILURE
         }
     }

@@ -2,10 +2,11 @@
 //! `reassignments execute`.
 //!
 //! Nothing is stored locally. The quorum knows which partitions are moving and which throttles are
-//! ours, so running a command again resumes it. `wave`, `throttle`, `waits`, `file` and `resolve`
-//! make the decisions and do no I/O. `execution` drives them through `api`.
+//! ours, so running a command again resumes it. `wave`, `throttle`, `blockers`, `file` and
+//! `resolve` make the decisions and do no I/O. `execution` drives them through `api`.
 
 pub(crate) mod api;
+pub(crate) mod blockers;
 mod execution;
 pub(crate) mod file;
 pub(crate) mod progress;
@@ -14,7 +15,6 @@ pub(crate) mod replicas;
 mod report;
 mod resolve;
 mod throttle;
-pub(crate) mod waits;
 mod wave;
 
 use std::path::PathBuf;
@@ -26,8 +26,8 @@ use dmq_api::rest::plans::{BrokerLoad, PlanRequest, PlanResponse};
 use self::api::Api;
 use self::execution::{Execution, Source};
 use self::file::Assignment;
-use crate::advice::has_code;
 use crate::connect::Connection;
+use crate::hints::has_code;
 use crate::output::{Format, listed, note, suppress_notice};
 use crate::signals::until_signal;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::printable::printable;
+use crate::escape::printable;
 use crate::table::Table;
 
 const NOTICE_AFTER: Duration = Duration::from_secs(2);

@@ -2,7 +2,7 @@
 
 use console::{Style, measure_text_width, truncate_str};
 
-use crate::printable::printable;
+use crate::escape::printable;
 
 /// Number of spaces between columns.
 const GAP: usize = 2;

@@ -5,30 +5,29 @@
 //! Start with [`Desired`], then read:
 //!
 //! - `effective` (the spec with defaults applied) and `config` (the node config file)
-//! - `stateful_set`, which uses `pod`, `node`, `sidecar` and `security_context`, and `marked`
+//! - `stateful_set`, which uses `pod`, `node`, `sidecar` and `security_context`, and `digest`
 //! - `services`, `policy`, `security`, `monitoring`, `java` and `kafka`
-//! - `create_once` (immutable resources) and `kept` (resources that may outlive the custom
+//! - `create_once` (immutable resources) and `retention` (resources that may outlive the custom
 //!   resource)
 //! - `task`, `restore` and `backup` (one-off pods)
-//! - `invalid` (spec validation)
+//! - `validation` (spec validation)
 
 mod backup;
-mod child;
 mod config;
 mod create_once;
+mod digest;
 mod effective;
 mod format;
-mod invalid;
 mod java;
 mod kafka;
-mod kept;
-mod marked;
+mod manifest;
 mod meta;
 mod monitoring;
 mod node;
 mod pod;
 mod policy;
 mod restore;
+mod retention;
 mod security;
 mod security_context;
 mod services;
@@ -37,6 +36,7 @@ mod stateful_set;
 mod task;
 #[cfg(test)]
 mod tests;
+mod validation;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -49,20 +49,20 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use kube::core::ApiResource;
 
 pub use self::backup::BackupTask;
-pub use self::child::{Child, digest};
 pub use self::create_once::{
     cleanup_command, kept_settings, parse_identity, parse_recovery, parse_voters, restore_conflict,
 };
+pub use self::digest::{APPLIED, MarkedStatefulSet};
 pub use self::effective::{cluster_domain, cluster_id, image, rest_url, version};
-pub use self::invalid::invalid;
-pub use self::kept::first_uid;
-pub use self::marked::{APPLIED, MarkedStatefulSet};
+pub use self::manifest::{Child, digest};
 pub use self::meta::{Desired, FIRST_INCARNATION, Size};
 pub use self::monitoring::monitoring_kinds;
 pub use self::node::{FORMAT, NODE};
 pub use self::pod::KUBECTL_RESTARTED_AT;
+pub use self::retention::first_uid;
 pub use self::security::service_host;
 pub use self::task::{TASK_CONTAINERS, Task};
+pub use self::validation::invalid;
 pub use self::volumes::{DATA, LOG};
 
 impl Desired<'_> {

@@ -1,7 +1,7 @@
 //! The state of a quorum as observed by one reconcile. It comes from live reads, never from a
 //! cache, and is the only view of the cluster that planning and status reporting have.
 
-mod claims;
+mod pvcs;
 mod security;
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use dmq_api::rest::quorum::{
 use dmq_crd::{BackupFile, DmqMetadataCluster, DmqMetadataClusterStatus, Reason, names};
 use jiff::Timestamp;
 
-pub use self::claims::{Claim, Growth, Reach};
+pub use self::pvcs::{Claim, Growth, Reach};
 pub use self::security::{
     AccountSecrets, Bundle, Certificate, KafkaSecrets, PortSecrets, Protection, Security, Source,
     Unissued,

@@ -7,47 +7,48 @@
 //! The steps run in this order: deletion, `suspend`, the controller label, [`endpoints`], the
 //! running operation, [`secrets`], invalid specs and name conflicts ([`blocking_problems`]),
 //! [`hibernate`], identity (with [`restore`]), owned resources, [`addresses`], [`recover`],
-//! [`lost_data`], [`bootstrap`], [`no_leader`], [`drain`], [`replace`] (with [`damage`]), [`roll`]
-//! (with [`gates`], [`order`] and [`hand_over`]), [`scale`], [`spread`], [`volumes`]. While
-//! `suspend` is set, the operator only observes and reports; it does not even move the label.
+//! [`lost_data`], [`bootstrap`], [`no_leader`], [`drain`], [`replace`] (with [`unusable_data`]),
+//! [`rolling_update`] (with [`restart_checks`], [`order`] and [`leadership_transfer`]), [`scale`],
+//! [`spread`], [`volumes`]. While `suspend` is set, the operator only observes and reports; it does
+//! not even move the label.
 
 mod addresses;
 mod approval;
 mod blocked;
 mod bootstrap;
 mod builder;
-mod children;
-mod crashed;
-mod damage;
+mod crash_loop;
 mod drain;
 mod endpoints;
 mod features;
 mod forwarding;
-mod gates;
-mod hand_over;
 mod hibernate;
 mod hints;
 mod identity;
 mod kafka;
 mod label;
+mod leadership_transfer;
 mod lost_data;
 mod no_leader;
 mod operation;
 mod order;
+mod owned_resources;
 mod preview;
-mod protection;
 mod recover;
 mod recovery_state;
 mod replace;
+mod restart_checks;
 mod restore;
-mod roll;
+mod rolling_update;
 mod rotation;
 mod scale;
 mod secrets;
+mod security_mode;
 mod spread;
 #[cfg(test)]
 mod tests;
 mod types;
+mod unusable_data;
 mod upgrade;
 mod view;
 mod volume_sizes;
@@ -63,9 +64,9 @@ pub use self::forwarding::all_forward;
 pub use self::hints::pod_hint;
 pub use self::kafka::broker_restart_deadline;
 use self::operation::RunningOperation;
-pub use self::protection::{certificates, pod_without_tls, protection};
 pub use self::replace::replace_command;
 pub use self::rotation::{Rotation, renewal_time, rotation};
+pub use self::security_mode::{certificates, pod_without_tls, protection};
 pub use self::spread::{ColocatedVoters, Move, Remedy, colocated, pod_to_replace};
 pub use self::types::{Action, MemberChange, Plan, Report, Requeue, SecretChange, Stage};
 pub use self::upgrade::release;
@@ -106,7 +107,7 @@ fn next_steps(observed: &Observed) -> Plan {
     if let Some(stage) = blocking_problems(&view, &mut plan) {
         return plan.finish(stage, Requeue::Idle);
     }
-    children::apply_retention(&view, &mut plan);
+    owned_resources::apply_retention(&view, &mut plan);
     if let Some((stage, requeue)) = hibernate::advance(&view, &running, &mut plan) {
         volumes::grow_detached(&view, &mut plan);
         return plan.finish(stage, requeue);
@@ -115,7 +116,7 @@ fn next_steps(observed: &Observed) -> Plan {
         return plan.finish(stage, requeue);
     }
     restore::clean_up(&view, &mut plan);
-    children::apply(&view, &mut plan);
+    owned_resources::apply(&view, &mut plan);
     addresses::notify_pods(&view, &mut plan);
     let (stage, requeue) = if let Some(next) = recover::advance(&view, &mut plan) {
         next
@@ -125,7 +126,7 @@ fn next_steps(observed: &Observed) -> Plan {
     } else if !view.is_initialized() {
         bootstrap::advance(&view, &running, &mut plan)
     } else if let Some(leader) = &observed.leader {
-        roll::advance(&view, leader, &running, &mut plan)
+        rolling_update::advance(&view, leader, &running, &mut plan)
     } else {
         no_leader::advance(&view, &running, &mut plan)
     };

@@ -5,23 +5,23 @@
 //! such as the commit index, replication lag and reconcile time, are exposed as metrics instead, so
 //! the operator writes the status only when something has changed.
 //!
-//! Start with `members` and `facts` (counts, versions and revisions), then read `verdict` and
-//! `conditions`, `placement` (Kubernetes nodes), `certificates`, `advice` (troubleshooting hints),
-//! `phase` and `events`.
+//! Start with `members` and `inputs` (counts, versions and revisions), then read `condition_rules`
+//! and `conditions`, `placement` (Kubernetes nodes), `certificates`, `pod_problems`
+//! (troubleshooting hints), `phase` and `events`.
 
-mod advice;
 mod certificates;
+mod condition_rules;
 mod conditions;
 mod events;
-mod facts;
+mod inputs;
 mod members;
 mod phase;
 mod placement;
+mod pod_problems;
 mod projection;
 #[cfg(test)]
 mod tests;
 mod text;
-mod verdict;
 
 use dmq_api::rest::security::TlsMode;
 use dmq_crd::DmqMetadataClusterStatus;
@@ -30,7 +30,7 @@ use dmq_crd::status::{Leader, Replacement};
 
 pub use self::certificates::Dates;
 pub use self::events::{EventNote, NOTE_MAX, events};
-use self::facts::{Counts, Facts};
+use self::inputs::{Counts, Facts};
 pub use self::text::cut;
 use crate::desired;
 use crate::observed::{Observed, is_blank};

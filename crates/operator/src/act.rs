@@ -3,14 +3,14 @@
 //!
 //! Start with [`Actor`]. The submodules are `apply` (owned resources), `configs` (old config
 //! versions), `create` (create-once resources), `pods` (labels and deletion), `secrets`, `task`,
-//! `claims`, `volumes` (expansion), `quorum` (requests to nodes) and `status`.
+//! `pvcs`, `volumes` (expansion), `quorum` (requests to nodes) and `status`.
 
 pub mod applied;
 mod apply;
-mod claims;
 mod configs;
 mod create;
 mod pods;
+mod pvcs;
 mod quorum;
 mod restore;
 mod retention;

@@ -6,12 +6,11 @@
 //! to an hour. If the operator restarts midway, the backup starts over.
 //!
 //! Start with [`plan`] (pure scheduling, retention and health logic), then `scheduled` (executes
-//! that plan), `single` (runs one backup), `source` (picks a member), [`copy`] (streams the
-//! snapshot), [`store`] (destinations), `transport` (HTTP), `claim` and [`volume`] (PVC
-//! destinations) and [`fetch`] (downloads for a restore). `record`, [`origin`] and `files` keep
+//! that plan), `reconcile` (runs one backup), `source` (picks a member), [`copy`] (streams the
+//! snapshot), [`store`] (destinations), `transport` (HTTP), `pvc` and [`volume`] (PVC
+//! destinations) and [`fetch`] (downloads for a restore). `record`, [`ownership`] and `files` keep
 //! backups apart when resources are recreated under the same name.
 
-pub(crate) mod claim;
 pub mod copy;
 #[cfg(test)]
 mod fake_store;
@@ -19,11 +18,12 @@ pub mod fetch;
 mod files;
 #[cfg(test)]
 mod fixture;
-pub mod origin;
+pub mod ownership;
 pub mod plan;
+pub(crate) mod pvc;
+mod reconcile;
 pub(crate) mod record;
 mod scheduled;
-mod single;
 mod source;
 pub mod store;
 mod transport;
@@ -53,7 +53,7 @@ use crate::key::Key;
 use crate::report::{NOTE_MAX, cut};
 use crate::resources::{api, controller, is_served};
 use crate::settings::Settings;
-use crate::stop::Stop;
+use crate::shutdown::Stop;
 
 /// Maximum number of concurrent backups across all namespaces. Each buffers a few upload parts in
 /// memory.
@@ -130,7 +130,7 @@ impl Backups {
     async fn singles(self: &Arc<Self>, namespace: Option<&str>) {
         controller::<DmqMetadataBackup>(&self.client, namespace)
             .graceful_shutdown_on(self.stop.clone())
-            .run(single::reconcile, on_error, Arc::clone(self))
+            .run(reconcile::reconcile, on_error, Arc::clone(self))
             .for_each(async |_| {})
             .await;
     }

@@ -1,7 +1,7 @@
-//! Parses and validates the certificates in Secrets. The `authority` module issues new ones.
+//! Parses and validates the certificates in Secrets. The `ca` module issues new ones.
 
-mod authority;
 pub mod brokers;
+mod ca;
 #[cfg(test)]
 mod tests;
 
@@ -22,9 +22,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use x509_parser::extensions::GeneralName;
 
-pub use self::authority::{
-    Pair, authority_of, issue, issue_client, new_authority, signer_keys, signers,
-};
+pub use self::ca::{Pair, authority_of, issue, issue_client, new_authority, signer_keys, signers};
 use crate::observed::{Bundle, Certificate};
 
 /// DER-encoded CA certificates, keyed by fingerprint.

@@ -8,13 +8,13 @@ use tokio::sync::mpsc;
 
 use crate::act::applied::Applied;
 use crate::key::Key;
-use crate::nodes::Nodes;
-use crate::places::Placements;
-use crate::process::backoff::Backoff;
-use crate::process::failures::Failures;
-use crate::process::metrics::Metrics;
-use crate::process::ownership::Ownership;
-use crate::process::quiescent::Quiescent;
+use crate::member_client::Nodes;
+use crate::node_index::Placements;
+use crate::runtime::backoff::Backoff;
+use crate::runtime::failures::Failures;
+use crate::runtime::metrics::Metrics;
+use crate::runtime::ownership::Ownership;
+use crate::runtime::quiescent::Quiescent;
 use crate::settings::Settings;
 use crate::streams::Streams;
 

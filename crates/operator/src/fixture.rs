@@ -12,10 +12,10 @@ use tokio::sync::mpsc;
 use crate::context::Context;
 use crate::desired::Size;
 use crate::key::Key;
-use crate::nodes::Nodes;
+use crate::member_client::Nodes;
 use crate::observe::{Children, Observation, live_pods};
 use crate::observed::{CreateOnce, Observed, StatefulSet};
-use crate::process::metrics::Metrics;
+use crate::runtime::metrics::Metrics;
 use crate::settings::{Egress, Settings};
 
 /// A recorded request.

@@ -5,9 +5,9 @@
 //! disruptive action.
 //!
 //! The pure decision logic lives in `dmq-operator-core`: [`observed`], [`plan`], [`desired`] (owned
-//! resources) and [`report`]. This crate does the I/O: [`observe`], [`act`], [`nodes`] and
-//! [`access`] (the members' REST API), [`certificates`], [`streams`] (member events), [`places`]
-//! (pod placement) and [`process`] (leader election, health and metrics).
+//! resources) and [`report`]. This crate does the I/O: [`observe`], [`act`], [`member_client`] and
+//! [`access`] (the members' REST API), [`certificates`], [`streams`] (member events),
+//! [`node_index`] (pod placement) and [`runtime`] (leader election, health and metrics).
 //!
 //! [`backup`] runs its own independent controllers.
 
@@ -22,12 +22,12 @@ pub mod error;
 #[cfg(test)]
 mod fixture;
 pub mod key;
-pub mod nodes;
+pub mod member_client;
+pub mod node_index;
 pub mod observe;
-pub mod places;
-pub mod process;
 mod resources;
-mod stop;
+pub mod runtime;
+mod shutdown;
 pub mod streams;
 
 pub use dmq_operator_core::{desired, observed, plan, quiescence, report, settings};

@@ -6,5 +6,5 @@ use clap::Parser;
 use dmq_operator::args::Args;
 
 fn main() -> ExitCode {
-    dmq_operator::process::main(&Args::parse())
+    dmq_operator::runtime::main(&Args::parse())
 }

@@ -1,19 +1,19 @@
 //! Observes a quorum through concurrent live reads, never from a cache.
 //!
 //! Start with [`observe`]. The submodules are `reads` (Kubernetes API), `members` (node queries),
-//! `pods`, `tasks` and `problem` (conversion to `Observed`), `machines` (Kubernetes nodes),
-//! `volumes` (node affinity), `security` (certificates and accounts) and `causes` (why members are
+//! `pods`, `tasks` and `problem` (conversion to `Observed`), `k8s_nodes` (Kubernetes nodes),
+//! `volumes` (node affinity), `security` (certificates and accounts) and `events` (why members are
 //! missing).
 
 mod affinity;
 mod backup;
-mod causes;
-pub mod children;
-mod growth;
-mod issuance;
+mod cert_manager;
+mod events;
+mod expansion;
+mod k8s_nodes;
 mod kafka;
-mod machines;
 pub mod members;
+pub mod owned_resources;
 mod pods;
 mod problem;
 mod reads;
@@ -35,11 +35,11 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 
-use self::causes::EventQueries;
-pub use self::children::{Children, Fingerprint, instance};
+use self::events::EventQueries;
+pub(crate) use self::k8s_nodes::pods_share_a_machine;
 pub use self::kafka::broker_source_name;
-pub(crate) use self::machines::pods_share_a_machine;
 use self::members::{QueryOptions, Target};
+pub use self::owned_resources::{Children, Fingerprint, instance};
 pub use self::pods::pods as live_pods;
 use self::reads::{FirstReads, Reader};
 pub use self::security::{Secrets, source_name};
@@ -50,7 +50,7 @@ use crate::context::Context;
 use crate::desired::{self, Desired, MarkedStatefulSet, Size};
 use crate::error::{Doing as _, Error};
 use crate::key::Key;
-use crate::nodes::{self, Nodes};
+use crate::member_client::{self, Nodes};
 use crate::observed::{CreateOnce, Observed, Pod, Problem};
 use crate::plan;
 use crate::streams::Followed;
@@ -148,12 +148,12 @@ pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>
         cluster_id: has_identity.then_some(&*cluster_id),
         may_restart: may_restart(&seen.observed),
     };
-    let machines = machines::wanted(&seen.observed);
+    let machines = k8s_nodes::wanted(&seen.observed);
     let has_begun =
         seen.observed.identity != CreateOnce::Absent || seen.observed.stateful_set.is_some();
     let (responses, machines, children, claims, missing, restore_from) = tokio::join!(
         members::query_all(&seen.nodes, &targets, options),
-        machines::read(&context.client, machines),
+        k8s_nodes::read(&context.client, machines),
         reader.with_unlisted(seen.children, &wanted),
         reader.with_classes(seen.observed.claims, &cluster.spec),
         reader.missing_secrets(&cluster.spec),
@@ -166,7 +166,7 @@ pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>
     seen.observed.members = responses.members;
     seen.observed.leader = responses.leader;
     seen.size = plan::size(&seen.observed);
-    machines::note(&mut seen.observed, &machines);
+    k8s_nodes::note(&mut seen.observed, &machines);
     volumes::note(&context.client, &mut seen.observed).await;
     volumes::note_reach(&context.client, &mut seen.observed, &machines).await;
     note_foreign_nodes(&mut seen.observed, responses.foreign_nodes);
@@ -195,7 +195,8 @@ fn seen(
     let owner = set.and_then(ResourceExt::uid);
     let pods = pods::pods(&first.pods, owner.as_deref().unwrap_or_default());
     let with_tls = pods_with_tls(&first.pods);
-    let url = |pod: &Pod| nodes::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
+    let url =
+        |pod: &Pod| member_client::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
     let urls: BTreeMap<i32, String> = pods
         .iter()
         .filter_map(|(ordinal, pod)| Some((*ordinal, url(pod)?)))
@@ -280,10 +281,10 @@ fn retained_claims(live: Vec<PersistentVolumeClaim>, observed: &Observed) -> Vec
 /// Looks up why members are missing, if any are.
 async fn explain(reader: &Reader<'_>, seen: &mut Observation) {
     let replicas = seen.size.pods;
-    let event_queries = causes::event_queries(&seen.observed, replicas);
+    let event_queries = events::event_queries(&seen.observed, replicas);
     if event_queries != EventQueries::default() {
         let causes = reader.causes(&event_queries).await;
-        causes::note(&mut seen.observed, replicas, &causes);
+        events::note(&mut seen.observed, replicas, &causes);
     }
 }
 

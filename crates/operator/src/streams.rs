@@ -16,7 +16,7 @@ use tokio::task::JoinHandle;
 
 use crate::access::Access;
 use crate::key::Key;
-use crate::nodes::Nodes;
+use crate::member_client::Nodes;
 
 /// Capacity of the trigger channel. When it is full, the streams block instead of dropping
 /// triggers.

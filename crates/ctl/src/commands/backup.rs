@@ -8,10 +8,10 @@ use dmq_api::rest::quorum::QuorumResponse;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::json;
 
+use crate::address_check::is_same_quorum;
 use crate::connect::Connection;
 use crate::output::{Format, line, or_dash};
 use crate::signals::until_signal;
-use crate::survey::is_same_quorum;
 
 #[derive(clap::Args)]
 pub(crate) struct Command {

@@ -10,9 +10,9 @@ use dmq_settings::quorum::{CONTACT_MAX_MS, MemberState as State, alarm_problem, 
 use futures::future::join_all;
 use serde_json::json;
 
-use crate::advice::explain;
 use crate::commands::quorum::{percent_used, state};
 use crate::connect::Connection;
+use crate::hints::explain;
 use crate::output::{Format, line, note, or_dash, write};
 
 /// Maximum staleness of the quorum status that a node reports.

@@ -10,8 +10,8 @@ use dmq_api::client::ClientError;
 use dmq_api::rest::membership::{Membership, VotersRequest};
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse, VoterBody};
 
-use crate::advice;
 use crate::connect::{Connection, normalize_url};
+use crate::hints;
 use crate::output::{Format, joined, line, note};
 
 /// Adds the node at `url` as an observer. With `promote_within`, also makes it a voter, unless it
@@ -88,7 +88,7 @@ async fn identify(
 fn unidentified(url: &str, error: ClientError) -> anyhow::Error {
     let error = anyhow::Error::new(error).context(format!("cannot identify the node at {url}"));
     let hint = "Start that node, and give its REST port rather than its peer port.";
-    anyhow!(advice::explain(&error).replace(advice::WRONG_ADDRESS, hint))
+    anyhow!(hints::explain(&error).replace(hints::WRONG_ADDRESS, hint))
 }
 
 /// Reads the membership that a change is based on, which must not be stale even with `--local`.

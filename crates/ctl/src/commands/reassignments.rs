@@ -12,9 +12,9 @@ use serde::Serialize;
 use crate::commands::{partitions, topic_lookup};
 use crate::connect::Connection;
 use crate::moves::api::Api;
+use crate::moves::blockers::{self, Brokers, JAVA_HINT, Wait};
 use crate::moves::progress::Progress;
 use crate::moves::replicas::{Key, target, without};
-use crate::moves::waits::{self, Brokers, JAVA_HINT, Wait};
 use crate::moves::{self, file};
 use crate::output::{Format, counted, joined, line, listed, note, or_dash, suppress_notice};
 use crate::signals::until_signal;
@@ -92,7 +92,7 @@ async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
     let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
     let brokers: Brokers = brokers.into_iter().map(|it| (it.id, it)).collect();
     let explain = |status: PartitionStatus| Row {
-        waiting_for: waits::of(&status.row.partition, &brokers),
+        waiting_for: blockers::of(&status.row.partition, &brokers),
         status,
     };
     let rows: Vec<Row> = moving.into_iter().map(explain).collect();

@@ -8,11 +8,11 @@ use dmq_api::rest::quorum::{PostRestartResponse, QuorumResponse};
 use futures::future::join_all;
 use serde_json::json;
 
-use crate::advice::explain;
+use crate::address_check::is_same_quorum;
 use crate::connect::{Access, Connection};
+use crate::hints::explain;
 use crate::options::Options;
 use crate::output::{line, note, suppress_notice};
-use crate::survey::is_same_quorum;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Limits how often the reason is printed, because one that contains a duration always changes.

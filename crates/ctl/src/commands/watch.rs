@@ -13,8 +13,8 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use self::mirror::{Change, Mirror};
-use crate::advice::{explain, has_code};
 use crate::connect::Connection;
+use crate::hints::{explain, has_code};
 use crate::output::{Format, StdoutClosed, line, note, time, write, yaml};
 
 /// Interval between checks of the controller, and between attempts to resume.

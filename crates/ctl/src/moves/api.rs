@@ -25,12 +25,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
+use super::blockers::Brokers;
 use super::replicas::{Key, key};
 use super::throttle::{self, Change, Wanted};
-use super::waits::Brokers;
 use super::wave::BATCH_MAX;
-use crate::advice::has_code;
 use crate::connect::{Connection, Freshness};
+use crate::hints::has_code;
 
 const CONCURRENT_READS: usize = 16;
 /// Asks the controller to lower `min.insync.replicas` for as long as a copy would block writes.

@@ -8,8 +8,8 @@ use dmq_api::client::ClientError;
 use dmq_api::rest::topics::PartitionResponse;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
+use super::blockers::{self, Brokers, JAVA_HINT, Reason, Wait};
 use super::replicas::Key;
-use super::waits::{self, Brokers, JAVA_HINT, Reason, Wait};
 use crate::output::note;
 
 const TEMPLATE: &str = "{spinner} {bar:20} {pos}/{len} ({elapsed}) {wide_msg}";
@@ -59,7 +59,7 @@ impl Progress {
         let (mut waiting, mut count) = (BTreeMap::<Wait, Vec<&Key>>::new(), 0);
         for (key, partition) in moving {
             count += 1;
-            for wait in waits::of(partition, brokers) {
+            for wait in blockers::of(partition, brokers) {
                 waiting.entry(wait).or_default().push(key);
             }
         }

@@ -187,7 +187,7 @@ impl Forwarder<'_> {
 
 /// Formats an error without the hint, which refers to flags that only `dmqctl` has.
 fn in_one_line(error: &anyhow::Error) -> String {
-    crate::advice::explain(error)
+    crate::hints::explain(error)
         .lines()
         .next()
         .unwrap_or_default()

@@ -15,9 +15,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::child::Child;
 use super::effective;
 use super::kafka::is_for_kafka;
+use super::manifest::Child;
 use super::meta::Desired;
 use super::volumes::{
     CA_DIR, CA_FILE, CREDENTIALS_DIR, DATA_DIR, LOG_DIR, PASSWORD, SOCKET_DIR, TOKEN_DIR,

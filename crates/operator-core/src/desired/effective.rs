@@ -7,7 +7,7 @@ use dmq_crd::{DmqMetadataCluster, Sidecar, StorageRequest, StoreKind, names};
 use crate::settings::Settings;
 
 /// Returns the store type. The API server requires exactly one; a resource that predates that rule
-/// gets the default here and is reported by [`super::invalid`].
+/// gets the default here and is reported by [`super::validation`].
 pub(super) fn store(cluster: &DmqMetadataCluster) -> StoreKind<'_> {
     static DEFAULT: LazyLock<Sidecar> = LazyLock::new(Sidecar::default);
     let kind = cluster.spec.store.kind();

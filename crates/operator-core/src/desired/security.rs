@@ -14,8 +14,8 @@ use k8s_openapi::api::core::v1::{EnvVar, Secret, Volume, VolumeMount};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 
-use super::child::Child;
 use super::effective;
+use super::manifest::Child;
 use super::meta::Desired;
 use super::volumes::{mount_read_only, secret};
 
@@ -142,7 +142,7 @@ impl Desired<'_> {
         // cert-manager adds defaults to the spec, so use a digest to tell whether the live
         // Certificate is up to date.
         metadata.annotations =
-            Some([(super::marked::APPLIED.to_owned(), super::digest(wanted))].into());
+            Some([(super::digest::APPLIED.to_owned(), super::digest(wanted))].into());
         let body = json!({"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": wanted});
         Child {
             resource,

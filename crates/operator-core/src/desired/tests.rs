@@ -6,15 +6,15 @@ mod backup;
 mod certificate;
 mod create_once;
 mod golden;
-mod invalid;
 mod java;
 mod kafka;
-mod kept;
 mod restore;
+mod retention;
 mod rules;
 mod security_context;
 mod sidecar;
 mod task;
+mod validation;
 
 use std::path::PathBuf;
 

@@ -3,8 +3,8 @@
 use dmq_crd::{Reason, names};
 
 use super::builder::PlanBuilder;
-use super::children;
 use super::operation::{self, RunningOperation};
+use super::owned_resources;
 use super::types::{Action, Requeue, Stage};
 use super::view::View;
 use crate::observed::{CreateOnce, Identity, Pod, Problem, Voter};
@@ -25,7 +25,7 @@ pub(super) fn advance(
         return WAIT;
     };
     if !set.terminating
-        && children::is_template_settled(view, set)
+        && owned_resources::is_template_settled(view, set)
         && let Some(pod) = outdated_and_down(view, running)
     {
         let reason = "pod never became Ready and its template changed";

@@ -10,7 +10,7 @@ use super::builder::PlanBuilder;
 use super::operation::{self, RunningOperation};
 use super::types::{Requeue, Stage};
 use super::view::{Health, View};
-use super::{hand_over, replace};
+use super::{leadership_transfer, replace};
 use crate::observed::{Leader, Machine, Pod};
 
 /// Transfers leadership if the controller's Kubernetes node is unschedulable and a healthy voter
@@ -36,7 +36,7 @@ pub(super) fn advance(
     }
     let target = successor(view, leader, pod)?;
     let reason = "Kubernetes node is unschedulable; transferring leadership ahead of the drain";
-    hand_over::to(view, leader, pod, target, reason, plan);
+    leadership_transfer::to(view, leader, pod, target, reason, plan);
     Some((Stage::Steady, Requeue::Soon))
 }
 

@@ -8,7 +8,7 @@
 use dmq_crd::Reason;
 
 use super::builder::PlanBuilder;
-use super::hand_over;
+use super::leadership_transfer;
 use super::operation::RunningOperation;
 use super::types::{Action, Requeue, Stage};
 use super::view::View;
@@ -91,7 +91,7 @@ fn is_changing(view: &View<'_>, running: &RunningOperation<'_>, plan: &mut PlanB
         return false;
     }
     let reason = "hibernating; the controller must stop last";
-    hand_over::to_one_of(view, leader, 0..1, reason, plan).is_ok()
+    leadership_transfer::to_one_of(view, leader, 0..1, reason, plan).is_ok()
 }
 
 fn wait_for_pods(view: &View<'_>, plan: &mut PlanBuilder) {

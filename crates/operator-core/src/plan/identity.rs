@@ -7,7 +7,7 @@ use dmq_crd::{Reason, names};
 use super::builder::PlanBuilder;
 use super::types::{Action, Requeue, Stage};
 use super::view::View;
-use super::{children, restore};
+use super::{owned_resources, restore};
 use crate::desired;
 use crate::observed::{CreateOnce, Identity};
 
@@ -87,7 +87,7 @@ fn create(view: &View<'_>, plan: &mut PlanBuilder) -> End {
             None => missing(view, plan, "the StatefulSet already exists"),
         };
     }
-    if let Some(problem) = children::terminating_claim(view) {
+    if let Some(problem) = owned_resources::terminating_claim(view) {
         plan.wait_then_stall(view, problem);
         return (Stage::Bootstrapping, Requeue::Soon);
     }

@@ -1,6 +1,6 @@
 //! Handles a quorum with no confirmed controller. The operator reports the severity and deletes
 //! nothing, because the quorum may depend on any pod or volume. The only exception is a pod that
-//! cannot run and whose template has changed ([`crashed`]).
+//! cannot run and whose template has changed ([`crash_loop`]).
 
 use dmq_crd::condition::AVAILABLE;
 use dmq_crd::{Reason, names};
@@ -12,7 +12,7 @@ use super::operation::RunningOperation;
 use super::types::{Requeue, Stage};
 use super::view::View;
 use super::voters::{outgoing_voters, voters};
-use super::{crashed, recover};
+use super::{crash_loop, recover};
 use crate::observed::{Pod, Voter};
 
 /// Minimum time without a controller before the quorum is considered lost, regardless of the
@@ -25,7 +25,7 @@ pub(super) fn advance(
     running: &RunningOperation<'_>,
     plan: &mut PlanBuilder,
 ) -> (Stage, Requeue) {
-    if crashed::restart_next(view, running, plan) {
+    if crash_loop::restart_next(view, running, plan) {
         return (Stage::Rolling, Requeue::Soon);
     }
     let set = view.observed.stateful_set.as_ref();
@@ -117,7 +117,7 @@ fn outdated_pods(view: &View<'_>) -> String {
         return String::new();
     }
     let outdated = outdated.join(", ");
-    match crashed::awaited(view) {
+    match crash_loop::awaited(view) {
         Some(ordinal) => format!(
             ". The operator will update {outdated} once pod {} is running with the latest \
              template. If the template is not at fault, delete the outdated pods yourself",

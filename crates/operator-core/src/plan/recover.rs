@@ -18,7 +18,7 @@ use serde_json::json;
 
 pub(super) use self::request::{pending, recovery_hint};
 use super::builder::PlanBuilder;
-use super::crashed;
+use super::crash_loop;
 use super::operation::{self, RunningOperation};
 use super::recovery_state::{Step, recorded, step, unconfirmed};
 use super::types::{Action, Requeue, Stage};
@@ -77,7 +77,7 @@ pub(super) fn advance(view: &View<'_>, plan: &mut PlanBuilder) -> Option<(Stage,
             }
             let message = format!("waiting for pod {pod} to start with the recovered data");
             plan.wait(Reason::RecoveringQuorum, message);
-            crashed::restart_survivor(view, survivor, plan);
+            crash_loop::restart_survivor(view, survivor, plan);
             Requeue::Soon
         }
     };

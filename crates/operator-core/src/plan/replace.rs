@@ -1,6 +1,6 @@
 //! Rebuilds a member on an empty volume. This happens on request (the `dmq.io/replace` annotation)
 //! or, if `spec.recovery` allows it, automatically when a member has lost its disk or its data is
-//! unusable ([`damage`]).
+//! unusable ([`unusable_data`]).
 //!
 //! A lost disk needs a single voter change, in which the empty node takes the old voter's place.
 //! Any other member is first removed from the voters, then its PVCs and pod are deleted, and
@@ -15,12 +15,12 @@ use dmq_crd::{MemberReplacement, Reason};
 
 use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::damage;
-use super::gates;
-use super::hand_over;
+use super::leadership_transfer;
 use super::operation::RunningOperation;
+use super::restart_checks;
 use super::scale::{self, Difference};
 use super::types::{Action, MemberChange, Requeue, Stage};
+use super::unusable_data;
 use super::view::View;
 use crate::observed::{Claim, Leader, Observed, Problem, is_blank};
 
@@ -85,9 +85,9 @@ pub(super) fn current(view: &View<'_>, leader: &Leader) -> Option<i32> {
         let asked = asked(view).ok().flatten();
         asked.filter(|ordinal| is_pending(view, leader, *ordinal))
     };
-    lost.or_else(|| damage::begun(view, leader))
+    lost.or_else(|| unusable_data::begun(view, leader))
         .or_else(asked)
-        .or_else(|| damage::found(view, leader))
+        .or_else(|| unusable_data::found(view, leader))
 }
 
 /// Reports members that came back with an unknown data directory and are waiting for a replacement
@@ -191,7 +191,8 @@ fn is_new(view: &View<'_>) -> bool {
 
 /// Returns the record of the pod's old member, which is written before the replacement starts.
 fn noted<'a>(view: &View<'a>, ordinal: i32) -> Option<&'a Replacement> {
-    let automatic = damage::noted(view).filter(|noted| noted.pod_name == view.pod_name(ordinal));
+    let automatic =
+        unusable_data::noted(view).filter(|noted| noted.pod_name == view.pod_name(ordinal));
     automatic.or_else(|| request_record(view, ordinal))
 }
 
@@ -210,7 +211,7 @@ fn is_pending(view: &View<'_>, leader: &Leader, ordinal: i32) -> bool {
     if request_record(view, ordinal).is_some() {
         return leader.voter(ordinal).is_some() || ordinal < view.spec().replicas;
     }
-    all_pods_vote(view, leader) || damage::has_unusable_data(view, ordinal)
+    all_pods_vote(view, leader) || unusable_data::has_unusable_data(view, ordinal)
 }
 
 /// Whether every pod requested by the spec is a voter.
@@ -220,7 +221,7 @@ fn all_pods_vote(view: &View<'_>, leader: &Leader) -> bool {
 }
 
 fn must_note(view: &View<'_>, leader: &Leader, ordinal: i32) -> bool {
-    has_unrecorded_request(view, ordinal) || damage::found(view, leader) == Some(ordinal)
+    has_unrecorded_request(view, ordinal) || unusable_data::found(view, leader) == Some(ordinal)
 }
 
 fn has_unrecorded_request(view: &View<'_>, ordinal: i32) -> bool {
@@ -257,7 +258,7 @@ fn note(
         directory_id: leader.voter(ordinal)?.directory_id.to_string(),
         claim_uid: claim.map(|claim| claim.first_uid.clone()),
     };
-    if damage::found(view, leader) == Some(ordinal) {
+    if unusable_data::found(view, leader) == Some(ordinal) {
         plan.note_automatic_replacement(replacement.clone());
     }
     if is_requested(view, ordinal) {
@@ -283,10 +284,10 @@ fn remove_voter(
         );
         return Err(Blocked::wait(Reason::SecretMissing, message));
     }
-    gates::replaced_voter(view, leader, ordinal)?;
+    restart_checks::replaced_voter(view, leader, ordinal)?;
     if ordinal == leader.ordinal() && !matches!(running, RunningOperation::TransferFailed) {
         let reason = "transferring leadership before replacing the member";
-        hand_over::to_one_of(view, leader, view.ordinals(), reason, plan)?;
+        leadership_transfer::to_one_of(view, leader, view.ordinals(), reason, plan)?;
         return Ok(Requeue::Soon);
     }
     let difference = Difference {

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use super::builder::PlanBuilder;
 use super::types::{Action, Requeue, Stage};
 use super::view::View;
-use super::{children, identity};
+use super::{identity, owned_resources};
 use crate::desired;
 use crate::observed::{Problem, TaskPod};
 
@@ -108,7 +108,7 @@ fn begin(view: &View<'_>, plan: &mut PlanBuilder) -> (Stage, Requeue) {
         plan.stall(Reason::RestoreRejected, message);
         return (Stage::Blocked, Requeue::Soon);
     }
-    if let Some(problem) = children::missing_secrets(view) {
+    if let Some(problem) = owned_resources::missing_secrets(view) {
         plan.wait_then_stall(view, problem);
         return WAIT;
     }

@@ -14,12 +14,12 @@ use dmq_crd::{Reason, Retention, names};
 
 use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates;
 use super::operation::{self, RunningOperation};
+use super::restart_checks;
 use super::types::{Action, MemberChange, Requeue, Stage};
 use super::view::{Health, View};
 use super::voters::PODS_MAX;
-use super::{bootstrap, hand_over, recover, window};
+use super::{bootstrap, leadership_transfer, recover, window};
 use crate::observed::{CreateOnce, Leader, Pod, Problem, Voter};
 
 /// The difference between the current and the desired voters.
@@ -217,7 +217,7 @@ pub(super) fn change(
     }
     let joined = caught_up(view, leader, difference)?;
     if !leaving.is_empty() {
-        gates::staying_voters(view, leader, leaving)?;
+        restart_checks::staying_voters(view, leader, leaving)?;
     }
     let gave_up = matches!(running, RunningOperation::TransferFailed);
     // During a rolling update there may be no updated follower to transfer leadership to.
@@ -226,7 +226,7 @@ pub(super) fn change(
     if leaving.contains(&leader.ordinal()) && has_successor && !gave_up && !is_rolling {
         // A removed leader transfers leadership by itself, but writes would be blocked for longer.
         let reason = "transferring leadership before removing the member";
-        hand_over::to_one_of(view, leader, wanted(view), reason, plan)?;
+        leadership_transfer::to_one_of(view, leader, wanted(view), reason, plan)?;
         return Ok(Requeue::Soon);
     }
     let message = difference.reason(view, leader);

@@ -7,8 +7,8 @@ use jiff::SignedDuration;
 
 use super::builder::PlanBuilder;
 use super::kafka;
-use super::protection::{pod_without_tls, protection, wanted};
 use super::rotation::{Rotation, is_current, is_prepared, loaded, rotation};
+use super::security_mode::{pod_without_tls, protection, wanted};
 use super::types::{Action, Requeue, SecretChange};
 use super::view::View;
 use crate::observed::{AccountSecrets, CreateOnce, Observed, Problem, Security};

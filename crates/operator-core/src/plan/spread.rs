@@ -15,8 +15,8 @@ use dmq_settings::quorum::majority;
 
 use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates;
 use super::operation::{self, RunningOperation};
+use super::restart_checks;
 use super::scale::Difference;
 use super::types::{Requeue, Stage};
 use super::view::View;
@@ -169,9 +169,9 @@ pub(super) fn to_replace(view: &View<'_>, leader: &Leader) -> Option<i32> {
     let is_safe = view.pods().all(is_settled)
         && observed.missing.is_empty()
         && Difference::new(view, leader).operation().is_none()
-        && gates::all_pods(view, leader).is_ok()
-        && gates::one_pod(view, leader, ordinal).is_ok()
-        && gates::replaced_voter(view, leader, ordinal).is_ok();
+        && restart_checks::all_pods(view, leader).is_ok()
+        && restart_checks::one_pod(view, leader, ordinal).is_ok()
+        && restart_checks::replaced_voter(view, leader, ordinal).is_ok();
     is_safe.then_some(ordinal)
 }
 
@@ -202,7 +202,8 @@ pub(super) fn advance(
         }
         _ => return None,
     }
-    let gates = gates::all_pods(view, leader).and_then(|()| gates::one_pod(view, leader, ordinal));
+    let gates = restart_checks::all_pods(view, leader)
+        .and_then(|()| restart_checks::one_pod(view, leader, ordinal));
     if let Err(Blocked::Wait(why) | Blocked::Stop(why)) = gates {
         // The quorum is available, so this never stalls the plan.
         plan.wait(why.reason, why.message);

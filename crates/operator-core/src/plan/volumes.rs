@@ -1,7 +1,7 @@
 //! Expands volumes to the requested sizes, one PVC at a time. This also runs while the quorum is
 //! degraded, because it is how a full disk is fixed. If a file system can only be resized offline,
-//! its pod is treated as outdated and restarted by [`super::roll`]. A storage driver that expands
-//! only detached volumes needs the quorum to hibernate, because a restart is too short.
+//! its pod is treated as outdated and restarted by [`super::rolling_update`]. A storage driver that
+//! expands only detached volumes needs the quorum to hibernate, because a restart is too short.
 //!
 //! Volume claim templates are immutable, so the last step deletes the StatefulSet, orphaning its
 //! pods, and later reconciles recreate it with the new sizes. Progress is derived from the PVCs and

@@ -4,7 +4,7 @@ use dmq_crd::condition::CERTIFICATES_VALID;
 use dmq_crd::{CertificateSource, Reason, TlsPort, names};
 use jiff::{SignedDuration, Timestamp};
 
-use super::verdict::Verdict;
+use super::condition_rules::Verdict;
 use crate::observed::{Observed, PortSecrets};
 use crate::plan::{Rotation, broker_restart_deadline, pod_without_tls, renewal_time, rotation};
 

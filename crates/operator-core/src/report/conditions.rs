@@ -7,26 +7,26 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::certificates;
-use super::facts::Facts;
+use super::condition_rules::{self, Verdict};
+use super::inputs::Facts;
 use super::placement;
 use super::projection;
-use super::verdict::{self, Verdict};
 
 /// Returns all conditions in order. Tools that follow kstatus use whichever of `Stalled` and
 /// `Reconciling` comes first, so `Stalled` goes first to keep a problem from looking like progress.
 pub(super) fn conditions(facts: &Facts<'_>) -> Vec<Condition> {
-    let ready = verdict::ready(facts);
-    let reconciling = verdict::reconciling(facts, &ready);
+    let ready = condition_rules::ready(facts);
+    let reconciling = condition_rules::reconciling(facts, &ready);
     let verdicts = [
         Some(ready),
-        Some(verdict::available(facts)),
-        Some(verdict::quorum_healthy(facts)),
+        Some(condition_rules::available(facts)),
+        Some(condition_rules::quorum_healthy(facts)),
         Some(placement::spread(facts)),
-        Some(verdict::up_to_date(facts)),
+        Some(condition_rules::up_to_date(facts)),
         Some(projection::verdict(facts).unwrap_or_else(|| unchanged_projection(facts))),
         certificates::verdict(facts.observed),
-        Some(verdict::paused(facts)),
-        verdict::needs_human(facts),
+        Some(condition_rules::paused(facts)),
+        condition_rules::needs_human(facts),
         reconciling,
     ];
     let now = seconds(facts.observed.now);

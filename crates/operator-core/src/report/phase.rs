@@ -6,8 +6,8 @@
 
 use dmq_crd::status::Phase;
 
-use super::advice;
-use super::facts::Facts;
+use super::inputs::Facts;
+use super::pod_problems;
 use crate::observed::CreateOnce;
 use crate::plan::Stage;
 
@@ -32,7 +32,7 @@ pub(super) fn phase(facts: &Facts<'_>) -> Phase {
 
 fn during_bootstrap(facts: &Facts<'_>) -> Phase {
     let observed = facts.observed;
-    if !advice::stalled(facts).is_empty() {
+    if !pod_problems::stalled(facts).is_empty() {
         Phase::Failed
     } else if observed.identity == CreateOnce::Absent && observed.stateful_set.is_none() {
         Phase::Pending

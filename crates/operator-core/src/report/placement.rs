@@ -3,9 +3,9 @@
 use dmq_crd::status::{OperationType, Replacement};
 use dmq_crd::{DmqMetadataClusterStatus, MemberReplacement, Reason, condition, names};
 
-use super::facts::Facts;
+use super::condition_rules::Verdict;
+use super::inputs::Facts;
 use super::text::listed;
-use super::verdict::Verdict;
 use crate::observed::{Machine, Observed, Pod};
 use crate::plan::{self, ColocatedVoters, Move, Plan, Remedy, Stage};
 

@@ -4,9 +4,9 @@ use dmq_api::rest::quorum::ProjectionResponse;
 use dmq_crd::{Reason, condition};
 use jiff::SignedDuration;
 
-use super::facts::Facts;
+use super::condition_rules::Verdict;
+use super::inputs::Facts;
 use super::members::is_ready;
-use super::verdict::Verdict;
 
 /// A database that is more than this many log entries behind counts as lagging.
 const LAG_MAX: u64 = 10_000;

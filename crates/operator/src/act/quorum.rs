@@ -7,7 +7,7 @@ use dmq_api::client::Client;
 
 use super::Actor;
 use crate::error::{Doing as _, Error};
-use crate::nodes;
+use crate::member_client;
 use crate::observe::Token;
 use crate::observed::Voter;
 use crate::plan::MemberChange;
@@ -25,7 +25,7 @@ impl Actor<'_> {
         voters: &[Voter],
     ) -> Result<bool, Error> {
         let (client, url) = (self.admin(ordinal)?, self.url(ordinal)?);
-        nodes::initialize(client, url, cluster_id, incarnation, voters)
+        member_client::initialize(client, url, cluster_id, incarnation, voters)
             .await
             .doing(format!("initialising the quorum via pod {ordinal}"))?;
         Ok(true)
@@ -46,7 +46,7 @@ impl Actor<'_> {
             .raft
             .transfer_timeout_seconds;
         let within = Duration::from_secs(u64::try_from(seconds).unwrap_or(1)).min(TRANSFER_MAX);
-        let now = nodes::transfer(client, target, expected_term, within)
+        let now = member_client::transfer(client, target, expected_term, within)
             .await
             .doing(format!(
                 "transferring leadership from pod {from} to node {target}"
@@ -68,7 +68,7 @@ impl Actor<'_> {
         expected_index: u64,
     ) -> Result<bool, Error> {
         let client = self.admin(controller)?;
-        let changed = nodes::change_members(client, change, expected_index).await;
+        let changed = member_client::change_members(client, change, expected_index).await;
         if let Err(error) = &changed
             && let Some(problem) = error.problem()
             && [404, 409].contains(&problem.status)
@@ -90,7 +90,7 @@ impl Actor<'_> {
         level: u32,
     ) -> Result<bool, Error> {
         let client = self.admin(controller)?;
-        let raised = nodes::raise_feature_level(client, level).await;
+        let raised = member_client::raise_feature_level(client, level).await;
         if let Err(error) = &raised
             && let Some(problem) = error.problem()
             && [409, 503].contains(&problem.status)

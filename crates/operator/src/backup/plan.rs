@@ -10,7 +10,7 @@ use dmq_operator_core::schedule::Schedule;
 use jiff::Timestamp;
 use kube::ResourceExt as _;
 
-use super::origin::Origin;
+use super::ownership::Origin;
 
 /// A failing backup is retried for this long.
 const RETRY_TIMEOUT: Duration = Duration::from_mins(5);

@@ -17,7 +17,7 @@ pub(crate) struct Record {
     pub(crate) name: String,
     /// The backup's `spec.clusterName`. A copy that names another quorum is a new backup too.
     pub(crate) cluster: String,
-    /// The ID of the quorum's [`Origin`](super::origin::Origin), if known.
+    /// The ID of the quorum's [`Origin`](super::ownership::Origin), if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) quorum: Option<String>,
     /// The quorum's default destination, if the file was written there.

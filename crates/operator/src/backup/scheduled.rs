@@ -16,11 +16,11 @@ use kube::runtime::controller::Action as Next;
 use kube::{Resource as _, ResourceExt as _};
 use serde_json::json;
 
-use super::claim::OnClaim;
-use super::origin::Origin;
+use super::ownership::Origin;
 use super::plan::{Health, Plan, plan};
+use super::pvc::OnClaim;
+use super::reconcile::now;
 use super::record::with_recorded_status;
-use super::single::now;
 use super::store::{BackupTarget, catch_panic};
 use super::{Backups, REQUEUE_DELAY};
 use crate::error::{Doing as _, Error};

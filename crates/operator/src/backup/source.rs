@@ -9,7 +9,7 @@ use kube::{Api, Client, ResourceExt as _};
 
 use crate::access::{Access, pods_with_tls};
 use crate::error::{Doing as _, Error};
-use crate::nodes::url;
+use crate::member_client::url;
 use crate::observe::{Token, live_pods};
 
 /// Requests a fresh snapshot from each ready member in turn until one starts sending it.

@@ -9,7 +9,7 @@ use kube::ResourceExt as _;
 use super::reads::Reader;
 use super::secrets::problem;
 use crate::backup::record::{Record, with_recorded_status};
-use crate::backup::{claim, store};
+use crate::backup::{pvc, store};
 use crate::error::Error;
 
 impl Reader<'_> {
@@ -48,7 +48,7 @@ impl Reader<'_> {
         destination: &Destination,
     ) -> Result<Option<String>, Error> {
         if let Some(named) = &destination.claim {
-            return claim::missing(self.client, cluster.in_namespace(), named).await;
+            return pvc::missing(self.client, cluster.in_namespace(), named).await;
         }
         if destination.web_identity().is_some() {
             return Ok(None);

@@ -12,7 +12,7 @@ use futures::future::{OptionFuture, join_all};
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 
-use crate::nodes::{Nodes, REQUEST_TIMEOUT};
+use crate::member_client::{Nodes, REQUEST_TIMEOUT};
 use crate::observed::{Leader, Member};
 
 /// How long to wait for the other nodes once a leader is confirmed. Kept short so that a new leader

@@ -8,7 +8,7 @@ use k8s_openapi::api::apps::v1 as apps;
 use k8s_openapi::api::core::v1 as core;
 use kube::ResourceExt;
 
-use super::growth::growth;
+use super::expansion::growth;
 use super::problem::{last_crash, problem};
 use crate::desired::{KUBECTL_RESTARTED_AT, NODE, first_uid};
 use crate::observed::{Claim, Pod, StatefulSet};

@@ -15,8 +15,8 @@ use kube::core::{ApiResource, NamespaceResourceScope, PartialObjectMeta};
 use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
-use super::causes::{Causes, EventQueries};
-use super::children::{Children, instance, listed_kinds};
+use super::events::{Causes, EventQueries};
+use super::owned_resources::{Children, instance, listed_kinds};
 use super::secrets::{problem, wanted};
 use super::token::Token;
 use crate::desired::Child;

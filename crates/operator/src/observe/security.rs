@@ -16,7 +16,7 @@ use kube::ResourceExt;
 use kube::api::ListParams;
 use serde_json::json;
 
-use super::issuance::unissued;
+use super::cert_manager::unissued;
 use super::reads::Reader;
 use super::{Observation, Token, kafka};
 use crate::certificates::{authorities, authority_of, bundle, usable_bundle, value};

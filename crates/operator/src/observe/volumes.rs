@@ -9,7 +9,7 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use kube::{Api, Client};
 
 use super::affinity;
-use super::machines::Found;
+use super::k8s_nodes::Found;
 use crate::observed::{Claim, Observed, Reach};
 use crate::plan;
 

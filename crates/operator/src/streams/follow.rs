@@ -5,7 +5,7 @@ use std::time::Duration;
 use dmq_api::rest::quorum::QuorumEvent;
 use tokio::time::{Instant, sleep};
 
-use crate::nodes::Nodes;
+use crate::member_client::Nodes;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);

@@ -62,7 +62,7 @@ fn owned_resources_match_the_golden_files() {
             children.push(Child::of(&desired.stateful_set(cluster.spec.replicas)));
             let config = desired.config_map().data.unwrap_or_default();
             [
-                compare(case, "children.yaml", &documents(&children)),
+                compare(case, "resources.yaml", &documents(&children)),
                 compare(case, "node.yaml", &config["node.yaml"]),
             ]
         })

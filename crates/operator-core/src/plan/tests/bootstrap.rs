@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::observed::{Claim, CreateOnce, Growth, Identity, Voter};
 use crate::plan::{Action, Plan, Requeue, Stage};
 

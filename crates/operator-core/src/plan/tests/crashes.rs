@@ -2,10 +2,10 @@
 
 use dmq_crd::{Reason, UpdateType};
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
 use super::recovering::{lost, suggested_request};
 use super::scaling::settle;
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::observed::Problem;
 use crate::plan::{Plan, Stage};
 

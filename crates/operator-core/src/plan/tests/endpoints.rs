@@ -1,6 +1,6 @@
 //! Tests which pods the operator takes out of the client Services.
 
-use super::scene::{PlanExt as _, Scene};
+use super::fixture::{PlanExt as _, Scene};
 use crate::observed::Pod;
 use crate::plan::Action;
 use crate::report;

@@ -15,9 +15,9 @@ use self::choices::{
     rolling_events, scaling_events, supervised_events,
 };
 use super::events::{Event, apply_event};
+use super::fixture::{PlanExt as _, steady};
 use super::model::{Log, Recreation, World};
 use super::recovering::{lost, suggested_request};
-use super::scene::{PlanExt as _, steady};
 use super::walk::converge;
 
 /// Length of the event sequences.
@@ -328,7 +328,7 @@ fn spreading_voters_is_safe_after_a_drain_puts_them_on_one_node() {
 
 #[test]
 fn spreading_voters_is_safe_if_their_volumes_are_pinned() {
-    let mut world = super::pinned::pinned_together(dmq_crd::MemberReplacement::Automatic);
+    let mut world = super::local_volumes::pinned_together(dmq_crd::MemberReplacement::Automatic);
     world.cordoned.clear();
     check(&walk(world, machine_events, SCALING_DEPTH));
 }

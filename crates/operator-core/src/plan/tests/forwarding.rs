@@ -1,6 +1,6 @@
 //! Tests when the `<name>-controller` Service may route to any node.
 
-use super::scene::Scene;
+use super::fixture::Scene;
 use crate::plan::all_forward;
 
 /// Returns a running quorum whose nodes report these controller ports.

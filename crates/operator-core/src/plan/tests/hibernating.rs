@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use dmq_crd::condition::{AVAILABLE, READY, RECONCILING, STALLED};
 use dmq_crd::status::Phase;
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::plan::{Requeue, Stage};
 
 /// Hibernates the quorum and returns the steps taken until no pod is left. In two out of three

@@ -2,18 +2,18 @@
 //! controller, kubelets, volumes, elections and replication. It executes the operator's actions and
 //! flags harmful ones.
 
+mod invariants;
+mod k8s_nodes;
 mod kubernetes;
-mod machines;
 mod members;
+mod observe;
 mod operator;
 mod quorum;
 mod recovery;
 mod recreation;
 mod restore;
-mod seen;
 mod upgrades;
 mod volumes;
-mod watch;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,11 +21,11 @@ use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::annotation;
 use uuid::Uuid;
 
-pub(super) use self::machines::VolumeFault;
+pub(super) use self::invariants::Log;
+pub(super) use self::k8s_nodes::VolumeFault;
 use self::members::Config;
 pub(super) use self::recreation::Recreation;
 use self::volumes::Volume;
-pub(super) use self::watch::Log;
 use crate::observed::{Identity, Recovery, Voter};
 
 #[derive(Clone)]
@@ -86,7 +86,7 @@ pub(super) struct World {
     pub(super) commit: u64,
     pub(super) electing: i64,
     /// Counters and invariant checks for the operator's actions.
-    pub(super) watch: watch::Watch,
+    pub(super) watch: invariants::Watch,
     /// How many times the PVCs have been restored with new UIDs.
     pub(super) claim_restores: u32,
     names: u64,
@@ -212,7 +212,7 @@ impl World {
             term: 0,
             commit: 0,
             electing: 0,
-            watch: watch::Watch::default(),
+            watch: invariants::Watch::default(),
             claim_restores: 0,
             names: 100,
         }

@@ -3,7 +3,7 @@
 
 use dmq_crd::status::OperationType::{Restart, TransferLeadership};
 
-use super::scene::{PlanExt as _, Scene};
+use super::fixture::{PlanExt as _, Scene};
 use crate::plan::{Action, Plan, Requeue, Stage};
 
 fn ends(plan: &Plan) -> bool {

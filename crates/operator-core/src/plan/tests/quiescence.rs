@@ -3,8 +3,8 @@
 use dmq_crd::MaintenanceWindow;
 use jiff::SignedDuration;
 
+use super::fixture::{Scene, steady};
 use super::model::Log;
-use super::scene::{Scene, steady};
 use crate::observed::{Author, Conflict};
 use crate::quiescence::is_quiescent;
 use crate::report;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use dmq_crd::Reason;
 use dmq_crd::names::annotation::RECOVER_QUORUM;
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
-use super::scene::{PlanExt as _, Scene, steady};
 use super::walk::converge;
 use crate::observed::{Observed, Problem};
 use crate::plan::{Action, Plan, Stage};

@@ -3,10 +3,10 @@
 use dmq_crd::condition::READY;
 use dmq_crd::{MemberReplacement, Reason};
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, Recreation, World};
 use super::recovering::{lost, suggested_request};
 use super::scaling::{settle, steps};
-use super::scene::{PlanExt as _, Scene, steady};
 use super::walk::converge;
 use crate::plan::{Action, Stage, replicas};
 use crate::report;

@@ -6,9 +6,9 @@ use dmq_crd::condition::READY;
 use dmq_crd::names::annotation;
 use dmq_crd::{MemberReplacement, Reason};
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, Recreation, World};
 use super::scaling::{settle, steps};
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::plan::Stage;
 
 /// Requests the replacement of this pod's member and returns the steps taken.

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
 use super::scaling::settle;
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::observed::{CreateOnce, TaskPod};
 use crate::plan::{Action, Plan, Stage};
 

@@ -7,8 +7,8 @@ use dmq_crd::status::OperationType::{Restart, ScaleIn, ScaleOut};
 use dmq_crd::{Reason, Retention};
 use uuid::Uuid;
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::plan::{Action, MemberChange, Plan, Stage};
 
 /// Summarises the actions that change members, pods or data.

@@ -13,9 +13,9 @@ use proptest::collection::vec;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use self::model::Secured;
-use super::scene::{PlanExt as _, Scene};
+use super::fixture::{PlanExt as _, Scene};
 use crate::observed::{AccountSecrets, Author, Conflict, Source, Unissued};
-use crate::plan::protection::wanted;
+use crate::plan::security_mode::wanted;
 use crate::plan::{
     Action, Requeue, Rotation, SecretChange, certificates, plan, protection, rotation,
 };

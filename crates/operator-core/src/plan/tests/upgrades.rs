@@ -4,8 +4,8 @@
 use dmq_crd::names::annotation;
 use dmq_crd::{FeatureLevelRaise, MaintenanceWindow, MemberReplacement, Reason, UpdateType};
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::Log;
-use super::scene::{PlanExt as _, Scene, steady};
 use crate::observed::Author;
 use crate::plan::{Action, Plan, Requeue, Stage};
 

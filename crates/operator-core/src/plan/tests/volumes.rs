@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 
 use super::events::{Event, apply_event};
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
-use super::scene::{PlanExt as _, Scene, steady};
 use super::walk::converge;
 use crate::observed::CreateOnce;
 use crate::plan::{Action, Plan, Requeue, Stage};

@@ -10,9 +10,9 @@ use proptest::prelude::*;
 use proptest::test_runner::{Config, RngAlgorithm, TestCaseError, TestRng, TestRunner};
 
 use super::events::{Event, apply_event, event};
+use super::fixture::steady;
 use super::model::{Log, World};
 use super::recovering::suggested_request;
-use super::scene::steady;
 use super::table_of_operations;
 use crate::observed::Problem;
 use crate::plan::{Plan, Stage};

@@ -1,8 +1,8 @@
 //! Tests for the status and events.
 
-mod always;
 mod conditions;
 mod events;
 mod fixture;
 mod members;
+mod properties;
 mod upgrades;

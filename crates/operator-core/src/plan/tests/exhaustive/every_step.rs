@@ -6,9 +6,9 @@ use std::collections::{BTreeSet, HashSet};
 use dmq_crd::{MemberReplacement, Retention};
 
 use super::super::events::{Event, apply_event};
+use super::super::fixture::{PlanExt as _, steady};
 use super::super::model::{Log, Recreation, World};
 use super::super::recovering::{lost, suggested_request};
-use super::super::scene::{PlanExt as _, steady};
 use super::super::walk::converge;
 use super::fingerprint;
 use crate::plan::{Requeue, plan};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_crd::status::{Operation, OperationType};
 
+use super::invariants::Log;
 use super::members::Config;
-use super::watch::Log;
 use super::{Set, World};
 use crate::observed::{CreateOnce, Identity, Observed, Voter};
 use crate::plan::{Action, Plan, Requeue, Stage, plan, size};

@@ -112,7 +112,7 @@ impl World {
         let Some(target) = set.update else {
             return;
         };
-        let revision = super::seen::revision(target);
+        let revision = super::observe::revision(target);
         let status = self.cluster.status.as_ref();
         let before = status.and_then(|status| status.current_revision.as_ref());
         let approved = self.cluster.annotation(annotation::APPROVED_REVISION);

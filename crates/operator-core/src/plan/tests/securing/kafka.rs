@@ -11,7 +11,7 @@ use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use super::condition;
 use super::model::Secured;
 use crate::observed::{Bundle, Protection, Source};
-use crate::plan::tests::scene::{PlanExt as _, Scene};
+use crate::plan::tests::fixture::{PlanExt as _, Scene};
 use crate::plan::{Action, broker_restart_deadline, plan};
 
 fn with_kafka(spec: &str) -> Secured {

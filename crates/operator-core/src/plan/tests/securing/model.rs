@@ -9,7 +9,7 @@ use dmq_crd::{Tls, TlsPort};
 use jiff::SignedDuration;
 
 use crate::observed::{Bundle, Certificate, Observed, PortSecrets, Protection, Source};
-use crate::plan::tests::scene::Scene;
+use crate::plan::tests::fixture::Scene;
 use crate::plan::{Action, SecretChange, certificates, plan, protection};
 
 /// The ports on which nodes connect to each other.

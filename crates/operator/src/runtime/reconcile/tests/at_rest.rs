@@ -16,9 +16,9 @@ use crate::key::Key;
 use crate::observe::Observation;
 use crate::observed::{PortSecrets, Source};
 use crate::plan::plan;
-use crate::process::quiescent::check_all;
-use crate::process::reconcile::{Guarded, IDLE, RESYNC, reconcile};
 use crate::report;
+use crate::runtime::quiescent::check_all;
+use crate::runtime::reconcile::{Guarded, IDLE, RESYNC, reconcile};
 
 fn list(items: &[Value]) -> (u16, Value) {
     let list = json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items});

@@ -8,7 +8,7 @@ use dmq_crd::names::annotation;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
-use super::child::{Child, digest};
+use super::manifest::{Child, digest};
 use super::meta::Desired;
 use crate::observed::Author;
 

@@ -7,7 +7,7 @@ use dmq_crd::names::annotation;
 
 use super::World;
 use crate::observed::{Identity, Observed};
-use crate::plan::tests::scene::PlanExt as _;
+use crate::plan::tests::fixture::PlanExt as _;
 use crate::plan::{Action, Plan, Requeue, Stage, plan};
 
 /// A record of the operator's behaviour in one world.

@@ -2,7 +2,7 @@
 
 use dmq_crd::Reason;
 
-use super::facts::Facts;
+use super::inputs::Facts;
 use super::members::pod_problem;
 use super::text::{capitalized, sentences};
 use crate::observed::Problem;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use dmq_crd::condition::SPREAD;
 use dmq_crd::{DmqMetadataClusterStatus, MemberReplacement};
 
+use super::fixture::{PlanExt as _, Scene, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
-use super::scene::{PlanExt as _, Scene, steady};
 use super::walk::converge;
 use crate::observed::Machine;
 use crate::plan::{Stage, size};

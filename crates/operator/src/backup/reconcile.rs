@@ -16,10 +16,10 @@ use kube::runtime::controller::Action as Next;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::claim::OnClaim;
 use super::files::{Saved, earlier_in_store};
-use super::origin::Origin;
+use super::ownership::Origin;
 use super::plan::{Step, step, time_left, timed_out};
+use super::pvc::OnClaim;
 use super::record::Record;
 use super::store::{BackupTarget, catch_panic, path_in};
 use super::{Backups, REQUEUE_DELAY, copy, source};

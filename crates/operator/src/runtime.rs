@@ -8,7 +8,7 @@ pub mod backoff;
 mod check;
 mod client;
 mod controller;
-mod definition;
+mod crd;
 mod events;
 pub mod failures;
 pub mod health;
@@ -40,9 +40,9 @@ use crate::args::{Args, Command, Task};
 use crate::backup;
 use crate::context::Context;
 use crate::error::Error;
-use crate::nodes::Nodes;
+use crate::member_client::Nodes;
 use crate::settings::Settings;
-use crate::stop::{Stop, stop_signal};
+use crate::shutdown::{Stop, stop_signal};
 
 /// Grace period for running reconciles at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -136,7 +136,7 @@ async fn run(args: &Args) -> anyhow::Result<()> {
 impl Process<'_> {
     /// Waits until the CRD exists and this replica holds the Lease.
     async fn stand_by(&self) -> anyhow::Result<Option<Lease>> {
-        definition::wait(&self.client, &self.readiness).await;
+        crd::wait(&self.client, &self.readiness).await;
         if !self.args.leader_elect {
             return Ok(None);
         }

@@ -21,7 +21,7 @@ use tokio::time::sleep;
 use super::reconcile::{Guarded, IDLE};
 use crate::context::Context;
 use crate::key::Key;
-use crate::nodes::Nodes;
+use crate::member_client::Nodes;
 use crate::observe::Observation;
 use crate::observe::members::{QueryOptions, Target, query_all};
 use crate::observed::Observed;

@@ -20,7 +20,7 @@ use crate::error::{Doing as _, Error};
 use crate::key::Key;
 use crate::observe::Fingerprint;
 use crate::resources::controller;
-use crate::stop::Stop;
+use crate::shutdown::Stop;
 
 /// Resync interval, after which any drift is reverted.
 const RESYNC_INTERVAL: Duration = Duration::from_mins(1);

@@ -9,7 +9,7 @@ use dmq_api::rest::quorum::{
 };
 use dmq_crd::Reason;
 
-use super::machines::name;
+use super::k8s_nodes::name;
 use super::members::Config;
 use super::quorum::CAUGHT_UP;
 use super::{Disk, PodSim, Set, World};
@@ -17,7 +17,7 @@ use crate::observed::{
     Claim, Conflict, CreateOnce, Growth, Identity, Leader, Member, Observed, Pod, Problem, Refused,
     StatefulSet, Voter,
 };
-use crate::plan::tests::scene::{settings, time};
+use crate::plan::tests::fixture::{settings, time};
 
 impl World {
     /// Returns what a reconcile observes when the `silent` nodes do not respond.

@@ -2,9 +2,9 @@
 
 use dmq_crd::{FeatureLevelRaise, Reason, condition};
 
-use super::advice::{pods_not_ready, stalled};
-use super::facts::{Counts, Facts};
+use super::inputs::{Counts, Facts};
 use super::members::{is_ready, is_voter};
+use super::pod_problems::{pods_not_ready, stalled};
 use super::text::{sentences, tidy};
 use crate::observed::CreateOnce;
 use crate::plan::Stage;

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use dmq_crd::MemberReplacement;
 use dmq_crd::condition::SPREAD;
 
+use super::fixture::{Scene, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
-use super::scene::{Scene, steady};
 use crate::observed::{Machine, Observed};
 use crate::report;
 

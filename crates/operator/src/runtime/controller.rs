@@ -25,11 +25,11 @@ use super::reconcile::{Guarded, on_error, reconcile};
 use super::{monitoring, quiescent};
 use crate::context::Context;
 use crate::key::Key;
+use crate::node_index::NodeChanges;
 use crate::observe::instance;
 use crate::observe::secrets::is_used_by;
-use crate::places::NodeChanges;
 use crate::resources::api;
-use crate::stop::Stop;
+use crate::shutdown::Stop;
 use crate::streams;
 
 /// Changes within this window are coalesced into one reconcile. Kept short so that a new leader

@@ -2,7 +2,7 @@
 
 use dmq_crd::status::OperationType;
 
-use super::scene::{PlanExt as _, Scene};
+use super::fixture::{PlanExt as _, Scene};
 use crate::plan::{Action, Requeue, Stage};
 
 #[test]
@@ -364,7 +364,7 @@ fn operator_waits_for_transfer_in_progress() {
 
 #[test]
 fn old_leader_restarts_once_leadership_has_moved() {
-    let mut world = super::scene::steady(3);
+    let mut world = super::fixture::steady(3);
     world.lead(1);
     for _ in 0..6 {
         world.tick();

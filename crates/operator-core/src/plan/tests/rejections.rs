@@ -2,7 +2,7 @@
 
 use dmq_crd::names::annotation;
 
-use super::scene::{PlanExt as _, Scene};
+use super::fixture::{PlanExt as _, Scene};
 use crate::observed::{Conflict, CreateOnce};
 use crate::plan::{Action, Plan, Requeue, Stage};
 

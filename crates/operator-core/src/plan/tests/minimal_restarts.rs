@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use super::fixture::steady;
 use super::model::{Log, World};
-use super::scene::steady;
 use crate::plan::Stage;
 
 /// Rolls out a new config. In two out of three reconciles, the operator crashes after `writes`

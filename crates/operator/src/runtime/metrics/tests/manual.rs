@@ -15,7 +15,7 @@ use serde_json::json;
 
 use crate::key::Key;
 use crate::observed::{Bundle, Certificate, PortSecrets, Security, Source};
-use crate::process::metrics::Metrics;
+use crate::runtime::metrics::Metrics;
 
 /// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]

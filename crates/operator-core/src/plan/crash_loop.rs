@@ -12,7 +12,7 @@ use super::builder::PlanBuilder;
 use super::operation::{self, RunningOperation};
 use super::view::View;
 use super::voters::{outgoing_voters, voters};
-use super::{children, secrets};
+use super::{owned_resources, secrets};
 use crate::observed::Pod;
 
 const REASON: &str = "pod is not running and its template changed";
@@ -87,7 +87,7 @@ fn restartable<'a>(view: &View<'a>, ordinal: i32) -> Option<&'a Pod> {
         return None;
     }
     let comes_back = !set.terminating
-        && children::is_template_settled(view, set)
+        && owned_resources::is_template_settled(view, set)
         && observed.missing.is_empty()
         && !secrets::is_mount_missing(&observed.security)
         && !observed.has_doomed_log(ordinal);

@@ -4,7 +4,7 @@
 use dmq_api::rest::quorum::PostRestartResponse;
 use jiff::SignedDuration;
 
-use super::scene::{PlanExt as _, Scene};
+use super::fixture::{PlanExt as _, Scene};
 use crate::report;
 
 /// Asserts that two reconciles, two seconds apart, produce the same status. Returns their messages.

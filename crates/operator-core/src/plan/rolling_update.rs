@@ -8,12 +8,15 @@ use dmq_crd::{Reason, names};
 
 use super::blocked::Blocked;
 use super::builder::PlanBuilder;
-use super::gates;
 use super::operation::{self, RunningOperation};
 use super::order::{self, Next};
+use super::restart_checks;
 use super::types::{Requeue, Stage};
 use super::view::{Health, View};
-use super::{approval, bootstrap, children, damage, drain, features, hand_over, replace, scale};
+use super::{
+    approval, bootstrap, drain, features, leadership_transfer, owned_resources, replace, scale,
+    unusable_data,
+};
 use super::{spread, upgrade, volumes};
 use crate::observed::{Leader, Pod, Problem};
 
@@ -27,7 +30,7 @@ pub(super) fn advance(
     if let Some(message) = replace::members_without_data(view, leader) {
         plan.stall(Reason::MemberDataLost, message);
     }
-    damage::report(view, leader, plan);
+    unusable_data::report(view, leader, plan);
     if let Some(next) = drain::advance(view, leader, running, plan) {
         return next;
     }
@@ -121,7 +124,7 @@ fn unsettled_template(view: &View<'_>) -> Option<(Reason, &'static str)> {
         let message = "the StatefulSet is terminating";
         return Some((Reason::StatefulSetTerminating, message));
     }
-    if !children::is_template_settled(view, set) {
+    if !owned_resources::is_template_settled(view, set) {
         let message = "updating the StatefulSet";
         return Some((Reason::ApplyingTemplate, message));
     }
@@ -222,14 +225,14 @@ fn replace_next(
     running: &RunningOperation<'_>,
     plan: &mut PlanBuilder,
 ) -> Result<(), Blocked> {
-    gates::all_pods(view, leader)?;
+    restart_checks::all_pods(view, leader)?;
     upgrade::check_reported_version(view, leader)?;
     approval::check(view)?;
     let Some(next) = order::next(view, leader) else {
         return Ok(());
     };
     let (Next::Pod(ordinal, pod, _) | Next::Leader(ordinal, pod)) = next;
-    gates::one_pod(view, leader, ordinal)?;
+    restart_checks::one_pod(view, leader, ordinal)?;
     let cause = order::cause(view, pod);
     let reason = match next {
         Next::Pod(_, _, reason) => reason.to_owned(),
@@ -241,7 +244,7 @@ fn replace_next(
         Next::Leader(..) => {
             // Choose an updated follower, so that leadership moves only once per rolling update.
             let reason = format!("{cause}; transferring leadership before the restart");
-            return hand_over::to_one_of(view, leader, view.ordinals(), &reason, plan);
+            return leadership_transfer::to_one_of(view, leader, view.ordinals(), &reason, plan);
         }
     };
     operation::restart(view, pod, &reason, plan);

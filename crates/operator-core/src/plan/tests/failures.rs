@@ -6,7 +6,7 @@ use dmq_crd::condition::{AVAILABLE, STALLED};
 use dmq_crd::status::OperationType;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use super::scene::{PlanExt as _, Scene, time};
+use super::fixture::{PlanExt as _, Scene, time};
 use crate::observed::Problem;
 use crate::plan::{Requeue, Stage};
 use crate::report;
