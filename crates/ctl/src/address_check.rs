@@ -9,16 +9,16 @@ use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt as _};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::output::note;
+use crate::output::print_stderr;
 
 /// The responses from the given addresses, in order of arrival.
 #[derive(Default)]
-pub(crate) struct Survey {
+pub(crate) struct AddressCheck {
     pub(crate) views: Vec<(String, QuorumResponse)>,
     errors: Vec<(String, ClientError)>,
 }
 
-impl Survey {
+impl AddressCheck {
     /// Queries all addresses concurrently with a timeout of `limit`. After the first response, the
     /// others only get a `grace` period.
     pub(crate) async fn take(
@@ -35,7 +35,7 @@ impl Survey {
         let pending: FuturesUnordered<_> = urls.iter().map(String::as_str).map(ask).collect();
         let survey = Self::collect(pending, grace).await;
         for url in urls.iter().filter(|url| !survey.has_result(url)) {
-            note(&format!("Ignoring {url}: it did not respond in time."));
+            print_stderr(&format!("Ignoring {url}: it did not respond in time."));
         }
         survey
     }
@@ -154,7 +154,7 @@ mod tests {
             ("b", Ok(other)),
         ];
         let pending = stream::iter(responses).chain(stream::pending());
-        let survey = Survey::collect(pending, Duration::from_millis(1)).await;
+        let survey = AddressCheck::collect(pending, Duration::from_millis(1)).await;
         Ok(survey.first_of_one_quorum()?.0)
     }
 

@@ -12,9 +12,9 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use crate::address_check::{Survey, is_same_quorum, node_to_watch};
+use crate::address_check::{AddressCheck, is_same_quorum, node_to_watch};
 use crate::options::Options;
-use crate::output::note;
+use crate::output::print_stderr;
 
 /// Timeout for querying a single member's status.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -74,14 +74,14 @@ impl Connection {
     ) -> anyhow::Result<Self> {
         let limit = Duration::from_secs(options.timeout);
         let client = client(access)?.with_deadline(limit);
-        let survey = Survey::take(&client, &access.urls, limit, grace).await;
+        let survey = AddressCheck::take(&client, &access.urls, limit, grace).await;
         // Never use an address that has not responded: it may belong to another quorum.
         let mut usable: Vec<String> = survey.views.iter().map(|(url, _)| url.clone()).collect();
         let (url, first) = survey.first_of_one_quorum()?;
         let mut known = access.urls.clone();
         let is_removed = first.alarms.iter().any(|alarm| alarm == "REMOVED");
         if is_removed {
-            note(&format!(
+            print_stderr(&format!(
                 "Node {} at {url} was removed from the quorum. Use the address of a current \
                  member.",
                 first.node_id
@@ -111,7 +111,7 @@ impl Connection {
         let views = self.known_views().await;
         if let Some((url, first)) = node_to_watch(&self.first, views) {
             if !is_same_quorum(&first, &self.first) {
-                note(&format!(
+                print_stderr(&format!(
                     "The quorum was recovered or restored; now watching incarnation {} at {url}.",
                     first.incarnation
                 ));

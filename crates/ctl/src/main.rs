@@ -28,7 +28,7 @@ fn main() -> ExitCode {
         Err(error) if error.is::<output::StdoutClosed>() => ExitCode::SUCCESS,
         Err(error) if error.is::<commands::check::Unhealthy>() => ExitCode::FAILURE,
         Err(error) => {
-            output::note(&format!("error: {}", hints::explain(&error)));
+            output::print_stderr(&format!("error: {}", hints::explain(&error)));
             ExitCode::FAILURE
         }
     }

@@ -28,7 +28,7 @@ use self::execution::{Execution, Source};
 use self::file::Assignment;
 use crate::connect::Connection;
 use crate::hints::has_code;
-use crate::output::{Format, listed, note, suppress_notice};
+use crate::output::{Format, listed, print_stderr, suppress_notice};
 use crate::signals::until_signal;
 
 /// The options of every command that moves replicas.
@@ -117,7 +117,7 @@ async fn start(
     }
     report::save(plan, flags)?;
     for warning in &plan.warnings {
-        note(&format!("warning: {warning}"));
+        print_stderr(&format!("warning: {warning}"));
     }
     if flags.dry_run {
         return report::dry_run(plan, format);
@@ -134,7 +134,7 @@ async fn start(
     let (completed, advice) = (execution.completed(), execution.how_to_continue());
     // Clear the progress bar before printing.
     drop(execution);
-    outcome.inspect_err(|_| note(&advice))?;
+    outcome.inspect_err(|_| print_stderr(&advice))?;
     report::finished(plan, completed, source.drained(), format)
 }
 

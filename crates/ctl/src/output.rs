@@ -45,7 +45,7 @@ impl Format {
         }
         self.one(value, "", || {
             if table.is_empty() {
-                note(&format!("No {nouns} found."));
+                print_stderr(&format!("No {nouns} found."));
             }
             self.table(table)
         })
@@ -102,7 +102,7 @@ pub(crate) fn write(text: &str) -> anyhow::Result<()> {
     }
 }
 
-pub(crate) fn note(text: &str) {
+pub(crate) fn print_stderr(text: &str) {
     for line in text.lines() {
         let _ = writeln!(io::stderr(), "{}", printable(line));
     }
@@ -115,7 +115,7 @@ pub(crate) async fn with_notice<T>(timeout: u64, command: impl Future<Output = T
         return done;
     }
     if console::user_attended_stderr() && !IS_NOTICE_SUPPRESSED.load(Ordering::Relaxed) {
-        note(&format!(
+        print_stderr(&format!(
             "Waiting for the quorum (timeout: {timeout} s per request)..."
         ));
     }

@@ -47,13 +47,13 @@ pub(crate) struct Args {
 #[derive(Subcommand)]
 enum Command {
     /// Show the controller, members, current problems and recent events.
-    Status(Named),
+    Status(QuorumName),
     #[command(flatten)]
     Metadata(Metadata),
     /// Print the logs of the nodes.
     Logs(Logs),
     /// Request a rolling restart. The controller is restarted last.
-    Restart(Named),
+    Restart(QuorumName),
     /// Transfer leadership to a pod.
     Promote {
         /// Pod ordinal (the number at the end of its name).
@@ -62,7 +62,7 @@ enum Command {
     /// Collect a diagnostic archive for a bug report. Secrets are excluded.
     Report {
         #[command(flatten)]
-        named: Named,
+        named: QuorumName,
         /// Output file. Defaults to NAME-report-TIME.tar.gz.
         #[arg(long)]
         file: Option<PathBuf>,
@@ -70,7 +70,7 @@ enum Command {
 }
 
 #[derive(clap::Args)]
-struct Named {
+struct QuorumName {
     /// Quorum name. Optional if the namespace has only one quorum.
     name: Option<String>,
 }
@@ -78,7 +78,7 @@ struct Named {
 #[derive(clap::Args)]
 struct Logs {
     #[command(flatten)]
-    named: Named,
+    named: QuorumName,
     /// Show only the pod with this ordinal.
     #[arg(long)]
     ordinal: Option<u8>,

@@ -54,7 +54,7 @@ pub use self::create_once::{
 };
 pub use self::digest::{APPLIED, MarkedStatefulSet};
 pub use self::effective::{cluster_domain, cluster_id, image, rest_url, version};
-pub use self::manifest::{Child, digest};
+pub use self::manifest::{OwnedResource, digest};
 pub use self::meta::{Desired, FIRST_INCARNATION, Size};
 pub use self::monitoring::monitoring_kinds;
 pub use self::node::{FORMAT, NODE};
@@ -68,20 +68,25 @@ pub use self::volumes::{DATA, LOG};
 impl Desired<'_> {
     /// Returns the resources that every reconcile applies, except the StatefulSet. The ConfigMap
     /// comes first, so that it exists before any pod is created from a template that refers to it.
-    pub fn children(&self) -> Vec<Child> {
-        let mut children = vec![
-            Child::of(&self.config_map()),
-            Child::of(&self.service_account()),
-            Child::of(&self.raft_service()),
-            Child::of(&self.client_service()),
-            Child::of(&self.controller_service()),
+    pub fn owned_resources(&self) -> Vec<OwnedResource> {
+        let mut resources = vec![
+            OwnedResource::of(&self.config_map()),
+            OwnedResource::of(&self.service_account()),
+            OwnedResource::of(&self.raft_service()),
+            OwnedResource::of(&self.client_service()),
+            OwnedResource::of(&self.controller_service()),
         ];
-        children.extend(self.java_services().as_ref().map(Child::of));
-        children.extend(self.kafka_service().as_ref().map(Child::of));
-        children.extend(self.kafka_config_map().as_ref().map(Child::of));
-        children.extend(self.pod_disruption_budget().as_ref().map(Child::of));
-        children.extend(self.network_policies().iter().flatten().map(Child::of));
-        children
+        resources.extend(self.java_services().as_ref().map(OwnedResource::of));
+        resources.extend(self.kafka_service().as_ref().map(OwnedResource::of));
+        resources.extend(self.kafka_config_map().as_ref().map(OwnedResource::of));
+        resources.extend(self.pod_disruption_budget().as_ref().map(OwnedResource::of));
+        resources.extend(
+            self.network_policies()
+                .iter()
+                .flatten()
+                .map(OwnedResource::of),
+        );
+        resources
     }
 
     /// Returns the resources that the spec disables. The operator deletes them if this quorum owns

@@ -17,8 +17,8 @@ use jiff::Timestamp;
 
 pub use self::pvcs::{Claim, Growth, Reach};
 pub use self::security::{
-    AccountSecrets, Bundle, Certificate, KafkaSecrets, PortSecrets, Protection, Security, Source,
-    Unissued,
+    AccountSecrets, Bundle, Certificate, KafkaSecrets, PendingCertificate, PortSecrets, Protection,
+    Security, Source,
 };
 use crate::settings::Settings;
 
@@ -44,11 +44,11 @@ pub struct Observed {
     pub pods: BTreeMap<i32, Pod>,
     /// The pods' Kubernetes nodes, by name. If pods share a Kubernetes node, other schedulable ones
     /// are included too. Nodes that could not be read are omitted.
-    pub machines: BTreeMap<String, Machine>,
+    pub k8s_nodes: BTreeMap<String, K8sNodeState>,
     /// Task pods, by name.
     pub tasks: BTreeMap<String, TaskPod>,
     /// Pods that Kubernetes failed to create, by ordinal.
-    pub refused: BTreeMap<i32, Refused>,
+    pub refused: BTreeMap<i32, PodCreationFailure>,
     /// The pods' PVCs, by `(template, ordinal)`.
     pub claims: BTreeMap<(String, i32), Claim>,
     /// The backup file to restore, or why it is unavailable. Looked up only until the quorum has
@@ -85,7 +85,7 @@ impl Observed {
     /// Returns the name of a pod's Kubernetes node. If the pod is missing or unscheduled, returns
     /// the one its member last ran on or, if the status does not say, the one its volume was
     /// provisioned for.
-    pub fn machine_name(&self, ordinal: i32) -> Option<&str> {
+    pub fn k8s_node_name(&self, ordinal: i32) -> Option<&str> {
         let pod = self.pods.get(&ordinal);
         if let Some(node) = pod.and_then(|pod| pod.node.as_deref()) {
             return Some(node);
@@ -102,8 +102,8 @@ impl Observed {
     }
 
     /// Returns the state of a pod's Kubernetes node, if known.
-    pub fn machine(&self, ordinal: i32) -> Option<Machine> {
-        self.machines.get(self.machine_name(ordinal)?).copied()
+    pub fn k8s_node(&self, ordinal: i32) -> Option<K8sNodeState> {
+        self.k8s_nodes.get(self.k8s_node_name(ordinal)?).copied()
     }
 }
 
@@ -117,11 +117,11 @@ pub(crate) fn is_blank(status: Option<&DmqMetadataClusterStatus>) -> bool {
 
 /// The state of a Kubernetes node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Machine {
+pub enum K8sNodeState {
     /// Running and schedulable.
-    Open,
+    Schedulable,
     /// Running, but cordoned or with a taint that the pods do not tolerate.
-    Closed,
+    Unschedulable,
     /// Not reporting to Kubernetes, although it may still be running.
     Unreachable,
     /// Definitely gone: the Node was deleted or has the `out-of-service` taint.
@@ -288,7 +288,7 @@ pub struct TaskPod {
 
 /// A pod that Kubernetes failed to create.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refused {
+pub struct PodCreationFailure {
     /// Time of the first failure.
     pub since: Timestamp,
     /// The error from Kubernetes, such as an exceeded quota, an unknown `PriorityClass` or a Pod

@@ -36,7 +36,7 @@ fn has_problem(observed: &Observed, report: &Report) -> bool {
 fn is_done(observed: &Observed, action: &Action) -> bool {
     let set = observed.stateful_set.as_ref();
     match action {
-        Action::ApplyChildren => true,
+        Action::ApplyOwnedResources => true,
         Action::ApplyStatefulSet { replicas, .. } => {
             set.is_some_and(|set| set.applied && set.replicas == *replicas)
         }

@@ -30,7 +30,7 @@ use dmq_crd::status::{Leader, Replacement};
 
 pub use self::certificates::Dates;
 pub use self::events::{EventNote, NOTE_MAX, events};
-use self::inputs::{Counts, Facts};
+use self::inputs::{Counts, Inputs};
 pub use self::text::cut;
 use crate::desired;
 use crate::observed::{Observed, is_blank};
@@ -44,37 +44,37 @@ pub fn status(
     plan: &Plan,
     last_status: Option<&DmqMetadataClusterStatus>,
 ) -> DmqMetadataClusterStatus {
-    let facts = Facts::new(observed, plan, last_status);
-    let (current_revision, update_revision) = facts.revisions();
-    let quorum = facts.counts();
+    let inputs = Inputs::new(observed, plan, last_status);
+    let (current_revision, update_revision) = inputs.revisions();
+    let quorum = inputs.counts();
     DmqMetadataClusterStatus {
         observed_generation: observed.cluster.metadata.generation,
-        phase: Some(phase::phase(&facts)),
-        cluster_id: facts.cluster_id(),
-        leader: leader(&facts),
-        term: facts.term(),
-        membership_index: facts.membership_index(),
+        phase: Some(phase::phase(&inputs)),
+        cluster_id: inputs.cluster_id(),
+        leader: leader(&inputs),
+        term: inputs.term(),
+        membership_index: inputs.membership_index(),
         voters: quorum.map(|counts| counts.voters),
         learners: quorum.map(|counts| counts.learners),
         quorum_size: quorum.map(Counts::quorum_size),
         healthy_voters: quorum.map(|counts| counts.healthy),
-        failures_tolerated: quorum.map(|counts| counts.failures_tolerated(facts.has_leader())),
-        replicas: facts.pods(),
-        ready_replicas: facts.ready_pods(),
-        updated_replicas: facts.updated_pods(),
+        failures_tolerated: quorum.map(|counts| counts.failures_tolerated(inputs.has_leader())),
+        replicas: inputs.pods(),
+        ready_replicas: inputs.ready_pods(),
+        updated_replicas: inputs.updated_pods(),
         selector: Some(names::selector(observed.cluster.instance())),
-        version: facts.version(),
-        target_version: facts.target_version(),
+        version: inputs.version(),
+        target_version: inputs.target_version(),
         current_revision,
         update_revision,
-        conditions: conditions::conditions(&facts),
+        conditions: conditions::conditions(&inputs),
         operation: last_status.and_then(|last| last.operation.clone()),
         replacement: replacement(observed, plan, last_status),
         automatic_replacement: placement::automatic_replacement(observed, plan, last_status),
         spread_pod_uid: placement::spread_pod_uid(observed, plan, last_status),
         recovery_request: recovery_request(observed, last_status),
         operator: last_status.and_then(|last| last.operator.clone()),
-        members: facts.members,
+        members: inputs.members,
     }
 }
 
@@ -113,13 +113,13 @@ fn recovery_request(
 }
 
 /// Returns the confirmed leader. `since` is preserved while the node ID and term are unchanged.
-fn leader(facts: &Facts<'_>) -> Option<Leader> {
-    let observed = facts.observed;
+fn leader(inputs: &Inputs<'_>) -> Option<Leader> {
+    let observed = inputs.observed;
     let leader = observed.leader.as_ref()?;
     let id = i32::try_from(leader.id).ok()?;
-    let since = facts.last_status.and_then(|last| {
+    let since = inputs.last_status.and_then(|last| {
         let before = last.leader.as_ref()?;
-        (before.id == id && last.term == facts.term()).then(|| before.since.clone())
+        (before.id == id && last.term == inputs.term()).then(|| before.since.clone())
     });
     let mut endpoint = desired::rest_url(&observed.cluster, &observed.settings, leader.ordinal());
     let pod = observed.security.pods.get(&leader.ordinal());
@@ -129,7 +129,7 @@ fn leader(facts: &Facts<'_>) -> Option<Leader> {
     Some(Leader {
         id,
         endpoint,
-        pod_name: facts.pod_name(leader.ordinal()),
+        pod_name: inputs.pod_name(leader.ordinal()),
         since: since.unwrap_or_else(|| conditions::seconds(observed.now)),
     })
 }

@@ -19,7 +19,7 @@ use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
 
 use crate::certificates::{certificates, store, verify, verify_host};
 use crate::desired::service_host;
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::Token;
 use crate::observed::Protection;
 

@@ -37,7 +37,7 @@ use crate::plan::{Action, MemberChange};
 pub struct Actor<'a> {
     context: &'a Context,
     key: &'a Key,
-    seen: &'a Observation,
+    observation: &'a Observation,
     desired: Desired<'a>,
     /// The custom resource's `resourceVersion` after the operator's last write. The next status
     /// write fails if the resource has changed since.
@@ -50,20 +50,20 @@ impl<'a> Actor<'a> {
     pub fn new(
         context: &'a Context,
         key: &'a Key,
-        seen: &'a Observation,
+        observation: &'a Observation,
         cluster_id: &'a str,
         version: String,
     ) -> Self {
-        let observed = &seen.observed;
+        let observed = &observation.state;
         let desired = Desired::new(&observed.cluster, &observed.settings, cluster_id)
-            .with_incarnation(seen.incarnation())
-            .with_size(seen.size)
-            .with_forwarding(seen.all_forward)
+            .with_incarnation(observation.incarnation())
+            .with_size(observation.size)
+            .with_forwarding(observation.all_forward)
             .with_protection(crate::plan::protection(observed));
         Self {
             context,
             key,
-            seen,
+            observation,
             desired,
             version,
         }
@@ -82,7 +82,7 @@ impl<'a> Actor<'a> {
             }
             match self.act_once(action).await {
                 Ok(true) => {
-                    self.note(action);
+                    self.record(action);
                     done.push(action.clone());
                 }
                 Ok(false) => {}
@@ -112,11 +112,11 @@ impl<'a> Actor<'a> {
                 self.change_members(*controller, change, *expected_index)
                     .await
             }
-            Action::TellAddresses { pods, value } => {
+            Action::RefreshAddresses { pods, value } => {
                 self.annotate_pods(pods, annotation::ADDRESSES, value).await
             }
-            Action::TellSecrets { pods } => {
-                let now = self.seen.observed.now.to_string();
+            Action::RefreshSecrets { pods } => {
+                let now = self.observation.state.now.to_string();
                 self.annotate_pods(pods, annotation::CHANGED_AT, &now).await
             }
             Action::ChangeSecret(change) => self.change_secret(change).await,
@@ -124,7 +124,7 @@ impl<'a> Actor<'a> {
             Action::GrowClaim { claim, uid, size } => self.grow_claim(claim, uid, size).await,
             Action::DeleteStatefulSet { uid } => self.delete_stateful_set(uid).await,
             Action::ScaleStatefulSet { replicas } => self.scale_stateful_set(*replicas).await,
-            Action::ApplyChildren => self.apply_children().await,
+            Action::ApplyOwnedResources => self.apply_owned_resources().await,
             Action::ApplyRetention => self.apply_retention().await,
             Action::ApplyStatefulSet {
                 replicas,
@@ -174,11 +174,11 @@ impl<'a> Actor<'a> {
 
     async fn end(&mut self) -> Result<bool, Error> {
         self.version = status::set_operation(self.context, self.key, &self.version, None).await?;
-        let stored = self.seen.observed.cluster.status.as_ref();
+        let stored = self.observation.state.cluster.status.as_ref();
         if let Some(operation) = stored.and_then(|status| status.operation.as_ref()) {
             let took = self
-                .seen
-                .observed
+                .observation
+                .state
                 .now
                 .duration_since(operation.started_at.0);
             let took = Duration::try_from(took).unwrap_or_default();
@@ -187,7 +187,7 @@ impl<'a> Actor<'a> {
         Ok(true)
     }
 
-    fn note(&self, action: &Action) {
+    fn record(&self, action: &Action) {
         let (namespace, name) = (self.key.namespace.as_str(), self.key.name.as_str());
         let (action, detail) = described(action);
         self.context.metrics.record_action(action);
@@ -211,22 +211,23 @@ fn needs_fresh_plan(action: &Action) -> bool {
 fn is_apply(action: &Action) -> bool {
     matches!(
         action,
-        Action::ApplyChildren
+        Action::ApplyOwnedResources
             | Action::ApplyStatefulSet { .. }
-            | Action::TellAddresses { .. }
-            | Action::TellSecrets { .. }
+            | Action::RefreshAddresses { .. }
+            | Action::RefreshSecrets { .. }
     )
 }
 
-/// Returns the action's name and details for logs and metrics.
+/// Returns the action's name and details for logs and metrics. The names are released metric
+/// labels, so they do not follow the variants.
 fn described(action: &Action) -> (&'static str, String) {
     match action {
         Action::CreateIdentity(identity) => ("CreateIdentity", identity.cluster_id.clone()),
         Action::BeginIncarnation(identity, _) => ("BeginIncarnation", identity.incarnation.clone()),
         Action::CreateToken => ("CreateToken", String::new()),
         Action::ChangeSecret(change) => ("ChangeSecret", change.to_string()),
-        Action::TellSecrets { pods } => ("TellSecrets", pods.join(", ")),
-        Action::ApplyChildren => ("ApplyChildren", String::new()),
+        Action::RefreshSecrets { pods } => ("TellSecrets", pods.join(", ")),
+        Action::ApplyOwnedResources => ("ApplyChildren", String::new()),
         Action::ApplyRetention => ("ApplyRetention", String::new()),
         Action::ApplyStatefulSet { replicas, .. } => {
             ("ApplyStatefulSet", format!("{replicas} pods"))
@@ -234,7 +235,7 @@ fn described(action: &Action) -> (&'static str, String) {
         Action::CreateVoters(voters) => ("CreateVoters", format!("{} voters", voters.len())),
         Action::EndRecovery { survivor, .. } => ("EndRecovery", format!("from pod {survivor}")),
         Action::Initialize { ordinal, .. } => ("Initialize", format!("via pod {ordinal}")),
-        Action::TellAddresses { pods, .. } => ("TellAddresses", pods.join(", ")),
+        Action::RefreshAddresses { pods, .. } => ("TellAddresses", pods.join(", ")),
         Action::ChangeMembers { change, .. } => match change {
             MemberChange::AddObserver(member) => ("AddObserver", format!("node {}", member.id)),
             MemberChange::RemoveObserver(id) => ("RemoveObserver", format!("node {id}")),

@@ -53,7 +53,7 @@ use crate::key::Key;
 use crate::report::{NOTE_MAX, cut};
 use crate::resources::{api, controller, is_served};
 use crate::settings::Settings;
-use crate::shutdown::Stop;
+use crate::shutdown::Shutdown;
 
 /// Maximum number of concurrent backups across all namespaces. Each buffers a few upload parts in
 /// memory.
@@ -69,7 +69,7 @@ pub(crate) struct Backups {
     settings: Arc<Settings>,
     /// Identifies this operator in `status.operator`.
     release: String,
-    stop: Stop,
+    stop: Shutdown,
     /// Limits concurrency to [`BACKUPS_MAX`].
     permits: Semaphore,
 }
@@ -80,7 +80,7 @@ pub(crate) async fn run(
     settings: Arc<Settings>,
     namespaces: Vec<String>,
     release: String,
-    stop: Stop,
+    stop: Shutdown,
 ) {
     let backups = Arc::new(Backups::new(client, settings, release, stop.clone()));
     let scopes: Vec<Option<&str>> = match namespaces.as_slice() {
@@ -103,7 +103,7 @@ pub(crate) async fn run(
 }
 
 impl Backups {
-    fn new(client: Client, settings: Arc<Settings>, release: String, stop: Stop) -> Self {
+    fn new(client: Client, settings: Arc<Settings>, release: String, stop: Shutdown) -> Self {
         Self {
             client,
             settings,

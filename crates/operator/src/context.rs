@@ -6,9 +6,9 @@ use kube::Client;
 use kube::runtime::events::{Recorder, Reporter};
 use tokio::sync::mpsc;
 
-use crate::act::applied::Applied;
+use crate::act::applied::AppliedManifests;
 use crate::key::Key;
-use crate::member_client::Nodes;
+use crate::member_client::MemberClient;
 use crate::node_index::Placements;
 use crate::runtime::backoff::Backoff;
 use crate::runtime::failures::Failures;
@@ -27,13 +27,13 @@ pub struct Context {
     /// Defaults for fields that a spec omits.
     pub settings: Arc<Settings>,
     /// Client for the nodes' REST API.
-    pub nodes: Arc<Nodes>,
+    pub member_client: Arc<MemberClient>,
     /// Event streams from the nodes.
     pub streams: Streams,
     /// The Kubernetes nodes that each quorum runs on.
     pub places: Arc<Placements>,
     /// Cache of the last applied manifests.
-    pub applied: Applied,
+    pub applied: AppliedManifests,
     /// Publishes Kubernetes Events.
     pub recorder: Recorder,
     pub metrics: Arc<Metrics>,
@@ -55,20 +55,20 @@ impl Context {
     pub fn new(
         client: Client,
         settings: Arc<Settings>,
-        nodes: Arc<Nodes>,
+        member_client: Arc<MemberClient>,
         metrics: Arc<Metrics>,
         instance: &str,
         release: String,
     ) -> (Self, mpsc::Receiver<Key>) {
-        let (streams, triggers) = Streams::new(Arc::clone(&nodes), metrics.streams());
+        let (streams, triggers) = Streams::new(Arc::clone(&member_client), metrics.streams());
         let context = Self {
             recorder: Recorder::new(client.clone(), reporter(instance)),
             client,
             settings,
-            nodes,
+            member_client,
             streams,
             places: Arc::default(),
-            applied: Applied::default(),
+            applied: AppliedManifests::default(),
             metrics,
             release,
             ownership: Ownership::default(),

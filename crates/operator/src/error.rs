@@ -107,12 +107,12 @@ fn has_changed(status: &Status) -> bool {
 }
 
 /// Attaches the failed operation to an error.
-pub trait Doing<T> {
+pub trait ErrorContext<T> {
     /// `what` completes the phrase "error ...", for example "reading Secret x".
     fn doing(self, what: impl Into<String>) -> Result<T, Error>;
 }
 
-impl<T> Doing<T> for Result<T, kube::Error> {
+impl<T> ErrorContext<T> for Result<T, kube::Error> {
     fn doing(self, what: impl Into<String>) -> Result<T, Error> {
         self.map_err(|source| Error::Kube {
             what: what.into(),
@@ -121,7 +121,7 @@ impl<T> Doing<T> for Result<T, kube::Error> {
     }
 }
 
-impl<T> Doing<T> for Result<T, ClientError> {
+impl<T> ErrorContext<T> for Result<T, ClientError> {
     fn doing(self, what: impl Into<String>) -> Result<T, Error> {
         self.map_err(|source| Error::Node {
             what: what.into(),

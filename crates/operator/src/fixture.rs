@@ -12,22 +12,22 @@ use tokio::sync::mpsc;
 use crate::context::Context;
 use crate::desired::Size;
 use crate::key::Key;
-use crate::member_client::Nodes;
-use crate::observe::{Children, Observation, live_pods};
+use crate::member_client::MemberClient;
+use crate::observe::{Observation, OwnedResources, live_pods};
 use crate::observed::{CreateOnce, Observed, StatefulSet};
 use crate::runtime::metrics::Metrics;
 use crate::settings::{Egress, Settings};
 
 /// A recorded request.
 #[derive(Clone, Debug)]
-pub(crate) struct Sent {
+pub(crate) struct ApiRequest {
     pub(crate) method: String,
     pub(crate) path: String,
     pub(crate) query: String,
     pub(crate) body: Value,
 }
 
-impl Sent {
+impl ApiRequest {
     pub(crate) fn is(&self, method: &str, path: &str) -> bool {
         self.method == method && self.path == path
     }
@@ -39,16 +39,18 @@ impl Sent {
     }
 }
 
-type Handler = dyn Fn(&Sent) -> (u16, Value) + Send + Sync;
+type Handler = dyn Fn(&ApiRequest) -> (u16, Value) + Send + Sync;
 
 /// A fake API server that records each request and responds through a closure.
 pub(crate) struct Api {
     handler: Arc<Handler>,
-    sent: Arc<Mutex<Vec<Sent>>>,
+    sent: Arc<Mutex<Vec<ApiRequest>>>,
 }
 
 impl Api {
-    pub(crate) fn new(handler: impl Fn(&Sent) -> (u16, Value) + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(
+        handler: impl Fn(&ApiRequest) -> (u16, Value) + Send + Sync + 'static,
+    ) -> Self {
         Self {
             handler: Arc::new(handler),
             sent: Arc::default(),
@@ -56,7 +58,7 @@ impl Api {
     }
 
     /// Returns the requests received since the last call.
-    pub(crate) fn sent(&self) -> Vec<Sent> {
+    pub(crate) fn sent(&self) -> Vec<ApiRequest> {
         std::mem::take(&mut self.sent.lock().unwrap())
     }
 
@@ -67,7 +69,7 @@ impl Api {
             async move {
                 let (head, body) = request.into_parts();
                 let bytes = body.collect().await.unwrap().to_bytes();
-                let arrived = Sent {
+                let arrived = ApiRequest {
                     method: head.method.to_string(),
                     path: head.uri.path().to_owned(),
                     query: head.uri.query().unwrap_or_default().to_owned(),
@@ -82,7 +84,7 @@ impl Api {
         Context::new(
             kube::Client::new(service, "n"),
             Arc::new(settings()),
-            Arc::new(Nodes::new().unwrap()),
+            Arc::new(MemberClient::new().unwrap()),
             Arc::new(Metrics::default()),
             "operator-0",
             "dmq-system/dmq-operator".to_owned(),
@@ -136,7 +138,7 @@ fn settings() -> Settings {
 }
 
 /// Builds an observation of a three-pod quorum with the given pod readiness.
-pub(crate) fn seen(ready: [bool; 3]) -> Observation {
+pub(crate) fn observation(ready: [bool; 3]) -> Observation {
     let cluster = serde_json::from_value(json!({
         "apiVersion": "dmq.io/v1alpha1", "kind": "DmqMetadataCluster",
         "metadata": {
@@ -168,7 +170,7 @@ pub(crate) fn seen(ready: [bool; 3]) -> Observation {
             template_change: None,
         }),
         pods: live_pods(&pods, "set"),
-        machines: BTreeMap::new(),
+        k8s_nodes: BTreeMap::new(),
         tasks: BTreeMap::new(),
         refused: BTreeMap::new(),
         claims: BTreeMap::new(),
@@ -182,8 +184,8 @@ pub(crate) fn seen(ready: [bool; 3]) -> Observation {
     };
     Observation {
         size: Size::of_voters(3),
-        observed,
-        children: Children::default(),
+        state: observed,
+        resources: OwnedResources::default(),
         claims: Vec::new(),
         mounted: std::collections::BTreeSet::new(),
         lost_restart_annotation: None,
@@ -191,7 +193,7 @@ pub(crate) fn seen(ready: [bool; 3]) -> Observation {
         token: None,
         secrets: crate::observe::Secrets::default(),
         access: crate::access::Access::default(),
-        nodes: Arc::new(Nodes::new().unwrap()),
+        member_client: Arc::new(MemberClient::new().unwrap()),
         urls: BTreeMap::new(),
     }
 }

@@ -33,7 +33,7 @@ const RAISE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Queries nodes over a shared connection pool.
 #[derive(Debug)]
-pub struct Nodes {
+pub struct MemberClient {
     http: Client,
 }
 
@@ -47,7 +47,7 @@ pub enum RequestError {
     Timeout,
 }
 
-impl Nodes {
+impl MemberClient {
     /// Creates a client with no TLS or token.
     ///
     /// # Errors

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::desired::digest;
 use crate::key::Key;
-use crate::observed::Machine;
+use crate::observed::K8sNodeState;
 
 /// The Kubernetes nodes of each quorum, as of its last reconcile. `None` stands for all of them.
 #[derive(Debug, Default)]
@@ -20,8 +20,13 @@ pub struct Placements(Mutex<HashMap<Key, Option<Vec<String>>>>);
 impl Placements {
     /// Replaces the Kubernetes nodes recorded for a quorum. If its pods share one, any other
     /// Kubernetes node could make room, including one that does not exist yet.
-    pub fn note(&self, key: &Key, machines: &BTreeMap<String, Machine>, is_crowded: bool) {
-        let names = (!is_crowded).then(|| machines.keys().cloned().collect());
+    pub fn record(
+        &self,
+        key: &Key,
+        k8s_nodes: &BTreeMap<String, K8sNodeState>,
+        is_colocated: bool,
+    ) {
+        let names = (!is_colocated).then(|| k8s_nodes.keys().cloned().collect());
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.insert(key.clone(), names);
     }
@@ -32,12 +37,12 @@ impl Placements {
     }
 
     /// Returns the quorums that a change to this Kubernetes node affects.
-    pub fn on(&self, machine: &str) -> Vec<Key> {
+    pub fn on(&self, k8s_node: &str) -> Vec<Key> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let has_pods = |machines: &Vec<String>| machines.iter().any(|one| one == machine);
+        let has_pods = |k8s_nodes: &Vec<String>| k8s_nodes.iter().any(|one| one == k8s_node);
         let found = all
             .iter()
-            .filter(|(_, machines)| machines.as_ref().is_none_or(has_pods));
+            .filter(|(_, k8s_nodes)| k8s_nodes.as_ref().is_none_or(has_pods));
         found.map(|(key, _)| key.clone()).collect()
     }
 }
@@ -87,18 +92,20 @@ mod tests {
             namespace: "n".to_owned(),
             name: name.to_owned(),
         };
-        let machines = |names: &[&str]| {
-            let open = names.iter().map(|name| ((*name).to_owned(), Machine::Open));
+        let k8s_nodes = |names: &[&str]| {
+            let open = names
+                .iter()
+                .map(|name| ((*name).to_owned(), K8sNodeState::Schedulable));
             open.collect()
         };
-        places.note(&key("a"), &machines(&["one", "two"]), false);
-        places.note(&key("b"), &machines(&["two"]), false);
+        places.record(&key("a"), &k8s_nodes(&["one", "two"]), false);
+        places.record(&key("b"), &k8s_nodes(&["two"]), false);
         assert_eq!(places.on("one"), [key("a")]);
         assert_eq!(places.on("two").len(), 2);
-        places.note(&key("a"), &machines(&["three"]), false);
+        places.record(&key("a"), &k8s_nodes(&["three"]), false);
         places.forget(&key("b"));
         assert!(places.on("one").is_empty() && places.on("two").is_empty());
-        places.note(&key("crowded"), &machines(&["one"]), true);
+        places.record(&key("crowded"), &k8s_nodes(&["one"]), true);
         assert_eq!(places.on("new"), [key("crowded")]);
     }
 

@@ -36,10 +36,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 
 use self::events::EventQueries;
-pub(crate) use self::k8s_nodes::pods_share_a_machine;
+pub(crate) use self::k8s_nodes::has_colocated_pods;
 pub use self::kafka::broker_source_name;
 use self::members::{QueryOptions, Target};
-pub use self::owned_resources::{Children, Fingerprint, instance};
+pub use self::owned_resources::{Fingerprint, OwnedResources, instance};
 pub use self::pods::pods as live_pods;
 use self::reads::{FirstReads, Reader};
 pub use self::security::{Secrets, source_name};
@@ -48,20 +48,20 @@ pub use self::token::Token;
 use crate::access::{Access, pods_with_tls};
 use crate::context::Context;
 use crate::desired::{self, Desired, MarkedStatefulSet, Size};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
-use crate::member_client::{self, Nodes};
+use crate::member_client::{self, MemberClient};
 use crate::observed::{CreateOnce, Observed, Pod, Problem};
 use crate::plan;
-use crate::streams::Followed;
+use crate::streams::FollowedPod;
 
 /// The observed state of a quorum, plus everything needed to execute a plan.
 #[derive(Debug)]
 pub struct Observation {
     /// Input to the plan and the status.
-    pub observed: Observed,
+    pub state: Observed,
     /// Metadata of the live owned resources.
-    pub children: Children,
+    pub resources: OwnedResources,
     /// The PVCs that are not being deleted.
     pub claims: Vec<ObjectMeta>,
     /// ConfigMaps referenced by a pod or by the pod template.
@@ -78,7 +78,7 @@ pub struct Observation {
     /// TLS settings and credentials for the nodes.
     pub access: Access,
     /// A client configured with `access`.
-    pub nodes: Arc<Nodes>,
+    pub member_client: Arc<MemberClient>,
     /// Each pod's REST URL, by ordinal.
     pub urls: BTreeMap<i32, String>,
     /// The current pod and member counts, which may differ from the spec.
@@ -88,26 +88,26 @@ pub struct Observation {
 impl Observation {
     /// Returns the cluster ID from the identity ConfigMap, falling back to the spec.
     pub fn cluster_id(&self) -> String {
-        match &self.observed.identity {
+        match &self.state.identity {
             CreateOnce::Set(identity) => identity.cluster_id.clone(),
-            _ => desired::cluster_id(&self.observed.cluster),
+            _ => desired::cluster_id(&self.state.cluster),
         }
     }
 
     /// Returns the incarnation from the identity ConfigMap, or the first incarnation if there is
     /// none.
     pub fn incarnation(&self) -> &str {
-        match &self.observed.identity {
+        match &self.state.identity {
             CreateOnce::Set(identity) => &identity.incarnation,
             _ => desired::FIRST_INCARNATION,
         }
     }
 
     /// Returns the pods whose event streams the operator should follow.
-    pub fn followed(&self) -> Vec<Followed> {
-        let pods = self.observed.pods.iter();
+    pub fn followed(&self) -> Vec<FollowedPod> {
+        let pods = self.state.pods.iter();
         pods.filter_map(|(ordinal, pod)| {
-            Some(Followed {
+            Some(FollowedPod {
                 pod_uid: pod.uid.clone(),
                 access: self.access.clone(),
                 url: self.urls.get(ordinal)?.clone(),
@@ -130,64 +130,72 @@ pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>
         first.token.as_ref(),
     )
     .await?;
-    let nodes = context
-        .nodes
+    let member_client = context
+        .member_client
         .with(&access)
         .doing("building the node client")?;
-    let (mut seen, targets) = seen(first, context, access, nodes);
-    let (cluster, cluster_id) = (Arc::clone(&seen.observed.cluster), seen.cluster_id());
-    let incarnation = seen.incarnation().to_owned();
-    let settings = Arc::clone(&seen.observed.settings);
+    let (mut observation, targets) = partial_observation(first, context, access, member_client);
+    let (cluster, cluster_id) = (
+        Arc::clone(&observation.state.cluster),
+        observation.cluster_id(),
+    );
+    let incarnation = observation.incarnation().to_owned();
+    let settings = Arc::clone(&observation.state.settings);
     let desired = Desired::new(&cluster, &settings, &cluster_id).with_incarnation(&incarnation);
-    let wanted = desired.children();
-    let has_identity = matches!(seen.observed.identity, CreateOnce::Set(_));
+    let wanted = desired.owned_resources();
+    let has_identity = matches!(observation.state.identity, CreateOnce::Set(_));
     if has_identity {
-        security::note(&reader, &mut seen, &desired).await?;
+        security::record(&reader, &mut observation, &desired).await?;
     }
     let options = QueryOptions {
         cluster_id: has_identity.then_some(&*cluster_id),
-        may_restart: may_restart(&seen.observed),
+        may_restart: may_restart(&observation.state),
     };
-    let machines = k8s_nodes::wanted(&seen.observed);
-    let has_begun =
-        seen.observed.identity != CreateOnce::Absent || seen.observed.stateful_set.is_some();
-    let (responses, machines, children, claims, missing, restore_from) = tokio::join!(
-        members::query_all(&seen.nodes, &targets, options),
-        k8s_nodes::read(&context.client, machines),
-        reader.with_unlisted(seen.children, &wanted),
-        reader.with_classes(seen.observed.claims, &cluster.spec),
+    let k8s_nodes = k8s_nodes::wanted(&observation.state);
+    let has_begun = observation.state.identity != CreateOnce::Absent
+        || observation.state.stateful_set.is_some();
+    let (responses, k8s_nodes, resources, claims, missing, restore_from) = tokio::join!(
+        members::query_all(&observation.member_client, &targets, options),
+        k8s_nodes::read(&context.client, k8s_nodes),
+        reader.with_unlisted(observation.resources, &wanted),
+        reader.with_classes(observation.state.claims, &cluster.spec),
         reader.missing_secrets(&cluster.spec),
         restore_from(&reader, &cluster, has_begun),
     );
-    seen.observed.restore_from = restore_from?;
-    seen.children = children?;
-    seen.observed.claims = claims;
-    seen.observed.missing = missing?;
-    seen.observed.members = responses.members;
-    seen.observed.leader = responses.leader;
-    seen.size = plan::size(&seen.observed);
-    k8s_nodes::note(&mut seen.observed, &machines);
-    volumes::note(&context.client, &mut seen.observed).await;
-    volumes::note_reach(&context.client, &mut seen.observed, &machines).await;
-    note_foreign_nodes(&mut seen.observed, responses.foreign_nodes);
-    explain(&reader, &mut seen).await;
-    seen.observed.conflicts = seen.children.conflicts(&key.name, cluster.object_uid());
-    seen.all_forward = plan::all_forward(&seen.observed, forwarded_before(&seen.children, key));
+    observation.state.restore_from = restore_from?;
+    observation.resources = resources?;
+    observation.state.claims = claims;
+    observation.state.missing = missing?;
+    observation.state.members = responses.members;
+    observation.state.leader = responses.leader;
+    observation.size = plan::size(&observation.state);
+    k8s_nodes::record(&mut observation.state, &k8s_nodes);
+    volumes::record(&context.client, &mut observation.state).await;
+    volumes::record_reach(&context.client, &mut observation.state, &k8s_nodes).await;
+    record_foreign_nodes(&mut observation.state, responses.foreign_nodes);
+    explain(&reader, &mut observation).await;
+    observation.state.conflicts = observation
+        .resources
+        .conflicts(&key.name, cluster.object_uid());
+    observation.all_forward = plan::all_forward(
+        &observation.state,
+        forwarded_before(&observation.resources, key),
+    );
     let desired = desired
-        .with_size(seen.size)
-        .with_forwarding(seen.all_forward)
-        .with_protection(plan::protection(&seen.observed));
-    note_applied(&mut seen, &desired);
-    seen.observed.needs_retention = seen.needs_retention(&desired);
-    Ok(Some(seen))
+        .with_size(observation.size)
+        .with_forwarding(observation.all_forward)
+        .with_protection(plan::protection(&observation.state));
+    record_applied(&mut observation, &desired);
+    observation.state.needs_retention = observation.needs_retention(&desired);
+    Ok(Some(observation))
 }
 
 /// Builds a partial observation from the first round of reads, and lists the nodes to query.
-fn seen(
+fn partial_observation(
     first: FirstReads,
     context: &Context,
     access: Access,
-    nodes: Arc<Nodes>,
+    member_client: Arc<MemberClient>,
 ) -> (Observation, Vec<Target>) {
     let cluster = Arc::new(first.cluster);
     let port = cluster.spec.service.rest_port;
@@ -230,7 +238,7 @@ fn seen(
         claims,
         tasks: tasks::tasks(&first.tasks, cluster.object_uid()),
         pods,
-        machines: BTreeMap::new(),
+        k8s_nodes: BTreeMap::new(),
         refused: BTreeMap::new(),
         restore_from: None,
         needs_retention: false,
@@ -240,21 +248,21 @@ fn seen(
         leader: None,
         cluster,
     };
-    let seen = Observation {
+    let observation = Observation {
         size: plan::size(&observed),
         mounted,
         lost_restart_annotation,
         claims: retained_claims(first.claims, &observed),
         all_forward: false,
-        observed,
-        children: first.children,
+        state: observed,
+        resources: first.resources,
         token: first.token,
         secrets: Secrets::default(),
         access,
-        nodes,
+        member_client,
         urls,
     };
-    (seen, targets)
+    (observation, targets)
 }
 
 /// Resolves the backup to restore from, unless the quorum has already been created.
@@ -279,16 +287,16 @@ fn retained_claims(live: Vec<PersistentVolumeClaim>, observed: &Observed) -> Vec
 }
 
 /// Looks up why members are missing, if any are.
-async fn explain(reader: &Reader<'_>, seen: &mut Observation) {
-    let replicas = seen.size.pods;
-    let event_queries = events::event_queries(&seen.observed, replicas);
+async fn explain(reader: &Reader<'_>, observation: &mut Observation) {
+    let replicas = observation.size.pods;
+    let event_queries = events::event_queries(&observation.state, replicas);
     if event_queries != EventQueries::default() {
         let causes = reader.causes(&event_queries).await;
-        events::note(&mut seen.observed, replicas, &causes);
+        events::record(&mut observation.state, replicas, &causes);
     }
 }
 
-fn note_foreign_nodes(observed: &mut Observed, foreign_nodes: BTreeMap<i32, String>) {
+fn record_foreign_nodes(observed: &mut Observed, foreign_nodes: BTreeMap<i32, String>) {
     for (ordinal, message) in foreign_nodes {
         tracing::warn!(ordinal, message, "unexpected node at pod IP");
         if let Some(pod) = observed.pods.get_mut(&ordinal) {
@@ -314,7 +322,7 @@ fn may_restart(observed: &Observed) -> bool {
         || observed.cluster.spec.hibernate
         || observed.pods.values().any(is_outdated)
         || is_automatic && observed.pods.values().any(|pod| !pod.ready)
-        || pods_share_a_machine(observed)
+        || has_colocated_pods(observed)
         || observed.cluster.spec.replicas < plan::size(observed).voters
         || observed.cluster.annotation(annotation::REPLACE).is_some()
         || observed
@@ -324,20 +332,20 @@ fn may_restart(observed: &Observed) -> bool {
 }
 
 /// Whether the `<name>-controller` Service already routes to every node.
-fn forwarded_before(children: &Children, key: &Key) -> bool {
-    let service = children.get("Service", &names::controller_service(&key.name));
+fn forwarded_before(resources: &OwnedResources, key: &Key) -> bool {
+    let service = resources.get("Service", &names::controller_service(&key.name));
     let annotations = service.and_then(|service| service.annotations.as_ref());
     annotations.is_some_and(|all| all.contains_key(annotation::CONTROLLER_PORT))
 }
 
 /// Records whether the live StatefulSet matches the desired one.
-fn note_applied(seen: &mut Observation, desired: &Desired<'_>) {
-    let name = names::stateful_set(seen.observed.cluster.instance());
-    let Some(set) = &mut seen.observed.stateful_set else {
+fn record_applied(observation: &mut Observation, desired: &Desired<'_>) {
+    let name = names::stateful_set(observation.state.cluster.instance());
+    let Some(set) = &mut observation.state.stateful_set else {
         return;
     };
-    let wanted = MarkedStatefulSet::new(desired, seen.size.pods, &set.claim_sizes);
-    let live = seen.children.get("StatefulSet", &name);
+    let wanted = MarkedStatefulSet::new(desired, observation.size.pods, &set.claim_sizes);
+    let live = observation.resources.get("StatefulSet", &name);
     set.applied = live.is_some_and(|live| wanted.is_applied(live));
     set.template_change = live.and_then(|live| wanted.template_change(live));
 }

@@ -32,7 +32,7 @@ use kube::runtime::reflector::Store;
 use tokio::time::sleep;
 use uuid::Uuid;
 
-use self::controller::Scoped;
+use self::controller::ScopedController;
 use self::health::Readiness;
 use self::lease::Lease;
 use self::metrics::Metrics;
@@ -40,9 +40,9 @@ use crate::args::{Args, Command, Task};
 use crate::backup;
 use crate::context::Context;
 use crate::error::Error;
-use crate::member_client::Nodes;
+use crate::member_client::MemberClient;
 use crate::settings::Settings;
-use crate::shutdown::{Stop, stop_signal};
+use crate::shutdown::{Shutdown, shutdown_signal};
 
 /// Grace period for running reconciles at shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -110,7 +110,7 @@ struct Process<'a> {
 }
 
 async fn run(args: &Args) -> anyhow::Result<()> {
-    let stop = stop_signal()?;
+    let stop = shutdown_signal()?;
     let metrics = Arc::new(Metrics::default());
     let readiness = Arc::new(Readiness::default());
     health::serve(
@@ -154,13 +154,13 @@ impl Process<'_> {
 
     /// Runs the controllers until shutdown. Exits the process immediately if the Lease is lost,
     /// because running reconciles must not continue.
-    async fn lead(&self, lease: Option<Lease>, stop: Stop) -> anyhow::Result<()> {
+    async fn lead(&self, lease: Option<Lease>, stop: Shutdown) -> anyhow::Result<()> {
         tracing::info!("starting controllers");
         self.metrics.lead(true);
         let resolver = tokio::fs::read_to_string(RESOLV_CONF).await;
         let settings = Arc::new(self.args.settings(&resolver.unwrap_or_default()));
         let controllers = self.controllers(&settings)?;
-        let stores: Vec<_> = controllers.iter().map(Scoped::store).collect();
+        let stores: Vec<_> = controllers.iter().map(ScopedController::store).collect();
         let working = join_all(
             controllers
                 .into_iter()
@@ -210,18 +210,19 @@ impl Process<'_> {
     }
 
     /// Builds one controller per watched namespace, or a single cluster-wide one.
-    fn controllers(&self, settings: &Arc<Settings>) -> anyhow::Result<Vec<Scoped>> {
-        let nodes = Arc::new(Nodes::new().context("failed to build the HTTP client")?);
+    fn controllers(&self, settings: &Arc<Settings>) -> anyhow::Result<Vec<ScopedController>> {
+        let member_client =
+            Arc::new(MemberClient::new().context("failed to build the HTTP client")?);
         let scoped = |namespace: Option<&str>| {
             let (context, triggers) = Context::new(
                 self.client.clone(),
                 Arc::clone(settings),
-                Arc::clone(&nodes),
+                Arc::clone(&member_client),
                 Arc::clone(&self.metrics),
                 &self.args.pod_name,
                 self.args.release(),
             );
-            Scoped::new(context, triggers, namespace, self.args.concurrency)
+            ScopedController::new(context, triggers, namespace, self.args.concurrency)
         };
         let namespaces = self.args.namespaces();
         if namespaces.is_empty() {

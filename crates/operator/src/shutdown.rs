@@ -5,9 +5,9 @@ use futures::future::{FutureExt as _, Shared};
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Completes when the process receives SIGTERM or SIGINT.
-pub(crate) type Stop = Shared<futures::future::BoxFuture<'static, ()>>;
+pub(crate) type Shutdown = Shared<futures::future::BoxFuture<'static, ()>>;
 
-pub(crate) fn stop_signal() -> anyhow::Result<Stop> {
+pub(crate) fn shutdown_signal() -> anyhow::Result<Shutdown> {
     let mut terminate =
         signal(SignalKind::terminate()).context("failed to install the SIGTERM handler")?;
     let mut interrupt =

@@ -16,7 +16,7 @@ use tokio::task::JoinHandle;
 
 use crate::access::Access;
 use crate::key::Key;
-use crate::member_client::Nodes;
+use crate::member_client::MemberClient;
 
 /// Capacity of the trigger channel. When it is full, the streams block instead of dropping
 /// triggers.
@@ -24,7 +24,7 @@ const TRIGGERS_MAX: usize = 256;
 
 /// A pod whose event stream is followed. A recreated pod has a new UID and gets a new stream.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Followed {
+pub struct FollowedPod {
     pub pod_uid: String,
     /// The node's REST URL.
     pub url: String,
@@ -34,9 +34,9 @@ pub struct Followed {
 /// The event streams of all quorums.
 #[derive(Debug)]
 pub struct Streams {
-    nodes: Arc<Nodes>,
+    client: Arc<MemberClient>,
     triggers: mpsc::Sender<Key>,
-    followers: Mutex<HashMap<Key, HashMap<Followed, Follower>>>,
+    followers: Mutex<HashMap<Key, HashMap<FollowedPod, Follower>>>,
     running: Gauge,
 }
 
@@ -63,10 +63,10 @@ impl Drop for Follower {
 
 impl Streams {
     /// Creates an empty set of streams and its trigger channel. `running` counts the streams.
-    pub fn new(nodes: Arc<Nodes>, running: Gauge) -> (Self, mpsc::Receiver<Key>) {
+    pub fn new(client: Arc<MemberClient>, running: Gauge) -> (Self, mpsc::Receiver<Key>) {
         let (triggers, receiver) = mpsc::channel(TRIGGERS_MAX);
         let streams = Self {
-            nodes,
+            client,
             triggers,
             followers: Mutex::default(),
             running,
@@ -75,7 +75,7 @@ impl Streams {
     }
 
     /// Follows exactly these pods for a quorum, starting and stopping streams as needed.
-    pub fn follow(&self, key: &Key, pods: &[Followed]) {
+    pub fn follow(&self, key: &Key, pods: &[FollowedPod]) {
         let mut all = self
             .followers
             .lock()
@@ -103,13 +103,13 @@ impl Streams {
         let _ = self.triggers.send(key).await;
     }
 
-    fn start(&self, key: &Key, pod: &Followed) -> Follower {
-        let (nodes, triggers) = (self.nodes.with(&pod.access), self.triggers.clone());
+    fn start(&self, key: &Key, pod: &FollowedPod) -> Follower {
+        let (client, triggers) = (self.client.with(&pod.access), self.triggers.clone());
         let (key, url) = (key.clone(), pod.url.clone());
         let task = tokio::spawn(async move {
             // The reconcile that requested this stream has already built the same client
             // successfully.
-            let Ok(nodes) = nodes else { return };
+            let Ok(client) = client else { return };
             let changed = || {
                 let (triggers, key) = (triggers.clone(), key.clone());
                 async move {
@@ -117,7 +117,7 @@ impl Streams {
                     let _ = triggers.send(key).await;
                 }
             };
-            follow::follow(&nodes, &url, changed).await;
+            follow::follow(&client, &url, changed).await;
         });
         Follower::new(task, self.running.clone())
     }

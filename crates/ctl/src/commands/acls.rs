@@ -12,7 +12,7 @@ use self::entries::Entries;
 use self::lists::Names;
 use self::resources::Resources;
 use crate::connect::{Connection, Freshness};
-use crate::output::{Format, counted, note};
+use crate::output::{Format, counted, print_stderr};
 use crate::table::Table;
 
 #[derive(Subcommand)]
@@ -81,7 +81,7 @@ impl Change {
         let existing = acls.len().saturating_sub(usize::try_from(added)?);
         show(&acls, format)?;
         let verb = if self.dry_run { "Would add" } else { "Added" };
-        note(&format!(
+        print_stderr(&format!(
             "{verb} {}; {existing} already existed.",
             counted(added, "ACL")
         ));
@@ -98,7 +98,7 @@ impl Change {
         let acls = read(connection, Freshness::Latest, is_selected).await?;
         if acls.is_empty() {
             show(&acls, format)?;
-            note(
+            print_stderr(
                 "Nothing was removed. The operation, host and pattern type must match too, and \
                  default to ALL, * and literal; see `acls list`.",
             );
@@ -132,9 +132,9 @@ impl Change {
         } else {
             "Removed"
         };
-        note(&format!("{verb} {}.", counted(response.changed, "ACL")));
+        print_stderr(&format!("{verb} {}.", counted(response.changed, "ACL")));
         if !response.authorizer_enabled {
-            note("warning: without ACLs, the authorizer is off and allows everything.");
+            print_stderr("warning: without ACLs, the authorizer is off and allows everything.");
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::connect::Connection;
 use crate::moves;
 use crate::moves::api::Api;
-use crate::output::{Format, counted, line, note, or_dash, time};
+use crate::output::{Format, counted, line, or_dash, print_stderr, time};
 use crate::table::Table;
 
 #[derive(Subcommand)]
@@ -163,7 +163,7 @@ async fn unregister(
     let unregistered = connection.client.unregister_broker(id).await;
     unregistered.with_context(|| format!("failed to unregister broker {id}"))?;
     if broker.replicas > 0 {
-        note(&format!(
+        print_stderr(&format!(
             "warning: broker {id} is still assigned {}. Run `brokers drain {id}` to \
              replace them. Do not give its ID to an empty broker while `partitions list --broker \
              {id} --offline` lists a partition: it could become the leader without the data.",
@@ -171,7 +171,7 @@ async fn unregister(
         ));
     }
     if !broker.fenced {
-        note(&format!(
+        print_stderr(&format!(
             "warning: broker {id} is still running. Stop it, or it may register again."
         ));
     }

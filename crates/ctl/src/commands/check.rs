@@ -13,7 +13,7 @@ use serde_json::json;
 use crate::commands::quorum::{percent_used, state};
 use crate::connect::Connection;
 use crate::hints::explain;
-use crate::output::{Format, line, note, or_dash, write};
+use crate::output::{Format, line, or_dash, print_stderr, write};
 
 /// Maximum staleness of the quorum status that a node reports.
 const STATUS_AGE_MAX: Duration = Duration::from_millis(500);
@@ -29,7 +29,7 @@ pub(crate) async fn run(
     let found = async { reasons(&connection?).await }.await;
     let (reasons, unchecked) = found.unwrap_or_else(|error| (vec![explain(&error)], Vec::new()));
     for id in &unchecked {
-        note(&format!(
+        print_stderr(&format!(
             "Node {id} is not reachable from here. Its disk and database were not checked, and \
              only the alarms known to the controller are shown."
         ));

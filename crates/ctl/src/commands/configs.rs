@@ -19,7 +19,7 @@ use http::Method;
 
 use self::resource::{Kind, Resource};
 use crate::connect::{Connection, Freshness};
-use crate::output::{Format, counted, joined, line, note};
+use crate::output::{Format, counted, joined, line, print_stderr};
 use crate::table::Table;
 
 /// The size limit of a request, which no value can exceed.
@@ -103,7 +103,7 @@ impl Command {
         };
         let response = alter(connection, &resource, edits, flags).await?;
         if resource.kind == Kind::User {
-            note(
+            print_stderr(
                 "This limits an account of the REST API. For Kafka clients, use `quotas` instead.",
             );
         }

@@ -7,7 +7,7 @@ use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
 use http::Method;
 
 use crate::connect::Connection;
-use crate::output::{Format, key_values, note, or_dash};
+use crate::output::{Format, key_values, or_dash, print_stderr};
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -72,7 +72,7 @@ async fn set(connection: &Connection, args: Set) -> anyhow::Result<FeaturesRespo
         .write(Method::PUT, &path, Some(&request))
         .await?;
     if args.dry_run {
-        note("Nothing was changed. The result would be:");
+        print_stderr("Nothing was changed. The result would be:");
     }
     Ok(response.body)
 }

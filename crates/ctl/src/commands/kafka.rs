@@ -7,7 +7,7 @@ use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse};
 use dmq_api::rest::quorum::QuorumResponse;
 
 use crate::connect::Connection;
-use crate::output::{Format, joined, key_values, line, note};
+use crate::output::{Format, joined, key_values, line, print_stderr};
 use crate::table::Table;
 
 #[derive(Subcommand)]
@@ -60,7 +60,7 @@ async fn status(connection: &Connection, quorum: &QuorumResponse) -> anyhow::Res
         status = theirs;
     }
     if status.enabled && !status.is_controller {
-        note("The controller is not reachable from here, so the held brokers are unknown.");
+        print_stderr("The controller is not reachable from here, so the held brokers are unknown.");
     }
     Ok(status)
 }

@@ -12,7 +12,7 @@ use dmq_api::rest::quorum::{MemberResponse, QuorumResponse, VoterBody};
 
 use crate::connect::{Connection, normalize_url};
 use crate::hints;
-use crate::output::{Format, joined, line, note};
+use crate::output::{Format, joined, line, print_stderr};
 
 /// Adds the node at `url` as an observer. With `promote_within`, also makes it a voter, unless it
 /// makes no progress for that long.
@@ -68,17 +68,17 @@ async fn identify(
     url: &str,
     timeout: Duration,
 ) -> Result<QuorumResponse, ClientError> {
-    let (started, mut has_noted) = (Instant::now(), false);
+    let (started, mut has_reported) = (Instant::now(), false);
     loop {
         match connection.client.ask(url, "/quorum").await {
             Err(error @ ClientError::Transport(_))
                 if explain(&error).is_none() && started.elapsed() < timeout => {}
             result => return result.map(|response| response.body),
         }
-        if !has_noted {
-            has_noted = true;
+        if !has_reported {
+            has_reported = true;
             let seconds = timeout.as_secs();
-            note(&format!("Waiting up to {seconds} s for {url} to respond."));
+            print_stderr(&format!("Waiting up to {seconds} s for {url} to respond."));
         }
         tokio::time::sleep(promotion::POLL_INTERVAL).await;
     }

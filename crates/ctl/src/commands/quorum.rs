@@ -16,20 +16,20 @@ use serde::Serialize;
 use crate::commands::{certificates, wait};
 use crate::connect::{Access, Connection};
 use crate::options::Options;
-use crate::output::{Format, joined, key_values, line, note, or_dash};
+use crate::output::{Format, joined, key_values, line, or_dash, print_stderr};
 use crate::table::Table;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
     #[command(flatten)]
-    Connected(Connected),
+    Connected(ConnectedCommand),
     /// Wait until a node is safe to restart, or has caught up after a restart.
     Wait(wait::Command),
 }
 
 // The subcommands that fail unless a node responds.
 #[derive(Subcommand)]
-pub(crate) enum Connected {
+pub(crate) enum ConnectedCommand {
     /// Show the controller, the term and the number of failures tolerated.
     #[command(alias = "describe")]
     Status,
@@ -88,7 +88,7 @@ impl Command {
     }
 }
 
-impl Connected {
+impl ConnectedCommand {
     async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         match self {
             Self::Status => {
@@ -164,7 +164,7 @@ async fn best_view(connection: &Connection) -> QuorumResponse {
         .controller_view(&connection.first)
         .await
         .unwrap_or_else(|| {
-            note(&format!(
+            print_stderr(&format!(
                 "No controller is reachable; showing the view of node {}.",
                 connection.first.node_id
             ));

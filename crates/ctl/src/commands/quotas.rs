@@ -9,7 +9,7 @@ use dmq_api::rest::topics::ConfigValue;
 
 use crate::commands::configs::{changed, setting};
 use crate::connect::{Connection, Freshness};
-use crate::output::{Format, line, note};
+use crate::output::{Format, line, print_stderr};
 use crate::table::Table;
 
 const MUTATION_RATE: &str = "controller_mutation_rate";
@@ -105,7 +105,7 @@ impl Command {
              --client-defaults or --ip-defaults"
         );
         for warning in warnings(&request) {
-            note(warning);
+            print_stderr(warning);
         }
         let sent = connection.client.alter_kafka_quotas(&request, dry_run);
         let response = sent.await?.body;
@@ -147,7 +147,7 @@ async fn list(connection: &Connection, entity: Entity, format: Format) -> anyhow
         .read_pages("/kafka/quotas?limit=1000", Freshness::AsRequested, take)
         .await?;
     if quotas.iter().any(|quota| quota.name == MUTATION_RATE) {
-        note(NOT_ENFORCED);
+        print_stderr(NOT_ENFORCED);
     }
     let rows = quotas.iter().map(|quota| {
         let part = |kind: &str| match quota.entity.get(kind) {

@@ -16,7 +16,9 @@ use crate::moves::blockers::{self, Brokers, JAVA_HINT, Wait};
 use crate::moves::progress::Progress;
 use crate::moves::replicas::{Key, target, without};
 use crate::moves::{self, file};
-use crate::output::{Format, counted, joined, line, listed, note, or_dash, suppress_notice};
+use crate::output::{
+    Format, counted, joined, line, listed, or_dash, print_stderr, suppress_notice,
+};
 use crate::signals::until_signal;
 use crate::table::Table;
 
@@ -99,7 +101,7 @@ async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
     format.list(&rows, &table(&rows), "reassignments")?;
     let mut waits = rows.iter().flat_map(|row| &row.waiting_for);
     if waits.any(|wait| wait.may_need_rejoin(&brokers)) {
-        note(JAVA_HINT);
+        print_stderr(JAVA_HINT);
     }
     Ok(())
 }
@@ -129,7 +131,7 @@ async fn wait(api: Api<'_>, format: Format) -> anyhow::Result<()> {
     suppress_notice();
     let outcome = until_signal(Box::pin(until_none_moves(api))).await;
     if outcome.is_err() {
-        note(
+        print_stderr(
             "The moves continue. Run `reassignments list` to see them, `reassignments wait` to \
              wait again, or `reassignments cancel --all` to revert them.",
         );
@@ -192,13 +194,13 @@ impl Cancel {
         }
         api.release_throttles().await?;
         if cancelled.is_empty() && failures.is_empty() {
-            note(
+            print_stderr(
                 "No such move is in progress. A dmqctl that is between two moves keeps running, so \
                  stop it with Ctrl-C.",
             );
         }
         if reverting > 0 {
-            note(
+            print_stderr(
                 "Some partitions keep a new replica until their original ones are in sync. Run \
                  `reassignments wait` to wait for that.",
             );

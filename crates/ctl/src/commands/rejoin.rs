@@ -15,7 +15,7 @@ use http::Method;
 
 use crate::commands::{partitions, topic_lookup};
 use crate::connect::Connection;
-use crate::output::{Format, note};
+use crate::output::{Format, print_stderr};
 
 /// Maximum number of partitions per request.
 const BATCH_SIZE: usize = 1000;
@@ -79,7 +79,7 @@ impl Rejoin {
         }
         rejoined.sort_by_cached_key(|row| (row.topic_name.clone(), row.partition.partition_id));
         if self.dry_run {
-            note("Nothing was changed. The result would be:");
+            print_stderr("Nothing was changed. The result would be:");
         }
         if failures.is_empty() || !rejoined.is_empty() {
             let statuses = partitions::with_states(connection, self.broker, &rejoined).await?;

@@ -12,7 +12,7 @@ use crate::address_check::is_same_quorum;
 use crate::connect::{Access, Connection};
 use crate::hints::explain;
 use crate::options::Options;
-use crate::output::{line, note, suppress_notice};
+use crate::output::{line, print_stderr, suppress_notice};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Limits how often the reason is printed, because one that contains a duration always changes.
@@ -79,7 +79,7 @@ impl Command {
                 .as_ref()
                 .is_none_or(|(last, at)| *last != reason && at.elapsed() >= REPORT_INTERVAL);
             if is_due {
-                note(&format!("Waiting until node {node} is {goal}: {reason}"));
+                print_stderr(&format!("Waiting until node {node} is {goal}: {reason}"));
                 reported = Some((reason, Instant::now()));
             }
             tokio::time::sleep(POLL_INTERVAL).await;

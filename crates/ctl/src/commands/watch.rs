@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use self::mirror::{Change, Mirror};
 use crate::connect::Connection;
 use crate::hints::{explain, has_code};
-use crate::output::{Format, StdoutClosed, line, note, time, write, yaml};
+use crate::output::{Format, StdoutClosed, line, print_stderr, time, write, yaml};
 
 /// Interval between checks of the controller, and between attempts to resume.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -49,7 +49,7 @@ pub(crate) async fn run(mut connection: Connection, format: Format) -> anyhow::R
     loop {
         let ended = Box::pin(follower.follow(&connection, &mut controller)).await;
         if let Err(error) = ended {
-            follower.note_failure(&connection.url, error)?;
+            follower.report_failure(&connection.url, error)?;
             sleep(INTERVAL).await;
         }
         connection = connection.reopen().await;
@@ -85,7 +85,7 @@ impl Follower {
         while let Some(event) = stream.next().await? {
             if std::mem::take(&mut self.is_lost) {
                 let index = self.position.index;
-                note(&format!("Resumed at {url}, after index {index}."));
+                print_stderr(&format!("Resumed at {url}, after index {index}."));
             }
             for change in self.mirror.apply(event.changes) {
                 print(self.format, &change)?;
@@ -99,7 +99,7 @@ impl Follower {
     async fn resynchronise(&mut self, connection: &Connection, cause: &str) -> anyhow::Result<()> {
         // A lagging node's own state could be older than the changes that have been printed.
         let (mirror, position) = read_snapshot(connection, "linearizable").await?;
-        note(&format!(
+        print_stderr(&format!(
             "Resynchronised at index {}, because {cause}. Showing the differences; changes that \
              were reverted in the meantime are missing.",
             position.index
@@ -113,7 +113,7 @@ impl Follower {
     }
 
     /// Reports the first of a series of failures. Returns the error if stdout is unusable.
-    fn note_failure(&mut self, url: &str, error: anyhow::Error) -> anyhow::Result<()> {
+    fn report_failure(&mut self, url: &str, error: anyhow::Error) -> anyhow::Result<()> {
         if error.is::<StdoutClosed>() || error.is::<std::io::Error>() {
             return Err(error);
         }
@@ -122,7 +122,7 @@ impl Follower {
         } else if !std::mem::replace(&mut self.is_lost, true) {
             let why = explain(&error);
             let why = why.lines().next().unwrap_or_default();
-            note(&format!("{url}: {why}; trying all members"));
+            print_stderr(&format!("{url}: {why}; trying all members"));
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ use uuid::Uuid;
 
 use super::blockers::Brokers;
 use super::replicas::{Key, key};
-use super::throttle::{self, Change, Wanted};
+use super::throttle::{self, Change, ThrottleRequest};
 use super::wave::BATCH_MAX;
 use crate::connect::{Connection, Freshness};
 use crate::hints::has_code;
@@ -238,7 +238,7 @@ impl<'a> Api<'a> {
     /// Throttles the wanted moves, and names the settings of users that were left as they are.
     pub(super) async fn throttle(
         self,
-        wanted: &Wanted<'_>,
+        wanted: &ThrottleRequest<'_>,
         moving: &Partitions,
     ) -> anyhow::Result<Vec<String>> {
         let current = self.throttles().await?;

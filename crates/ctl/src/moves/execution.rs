@@ -211,7 +211,7 @@ impl<'a> Execution<'a> {
             match partition {
                 Some(partition) if target(&partition) == step.to => self.track(step, &partition),
                 Some(_) => cancelled.push(key(&step).to_string()),
-                None => self.note_deleted(&step),
+                None => self.record_deleted(&step),
             }
         }
         ensure!(
@@ -265,16 +265,16 @@ impl<'a> Execution<'a> {
         }
     }
 
-    fn note_deleted(&mut self, step: &PlannedMove) {
+    fn record_deleted(&mut self, step: &PlannedMove) {
         let text = format!("Skipping topic {}, which was deleted.", step.topic_name);
-        self.progress.note_once(text);
+        self.progress.print_once(text);
     }
 
     async fn elect(&mut self) -> anyhow::Result<()> {
         if self.api.elect(&self.elections).await? > 0 {
             let text = "warning: some preferred leaders could not be elected; run `partitions \
                         elect` once their brokers are in sync.";
-            self.progress.note_once(text.to_owned());
+            self.progress.print_once(text.to_owned());
         }
         self.elections.clear();
         Ok(())
@@ -322,13 +322,13 @@ impl<'a> Execution<'a> {
         if !plan.moves.is_empty() {
             let left = counted(plan.moves.len(), "partition");
             self.progress
-                .note(&format!("Planned again: {left} left to reassign."));
+                .print(&format!("Planned again: {left} left to reassign."));
             for warning in plan
                 .warnings
                 .iter()
                 .filter(|it| !self.warnings.contains(*it))
             {
-                self.progress.note(&format!("warning: {warning}"));
+                self.progress.print(&format!("warning: {warning}"));
             }
         }
         (self.pending, self.skipped, self.warnings) = (plan.moves, plan.skipped, plan.warnings);

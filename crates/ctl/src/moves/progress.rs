@@ -10,7 +10,7 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::blockers::{self, Brokers, JAVA_HINT, Reason, Wait};
 use super::replicas::Key;
-use crate::output::note;
+use crate::output::print_stderr;
 
 const TEMPLATE: &str = "{spinner} {bar:20} {pos}/{len} ({elapsed}) {wide_msg}";
 const POLL_MIN: Duration = Duration::from_millis(50);
@@ -28,7 +28,7 @@ pub(crate) struct Progress {
     last_line: Option<Instant>,
     /// The waits that have been reported and still apply.
     reported: BTreeSet<Wait>,
-    noted: BTreeSet<String>,
+    printed: BTreeSet<String>,
     failing_since: Option<Instant>,
 }
 
@@ -44,7 +44,7 @@ impl Progress {
             counts: (0, 0),
             last_line: None,
             reported: BTreeSet::new(),
-            noted: BTreeSet::new(),
+            printed: BTreeSet::new(),
             failing_since: None,
         }
     }
@@ -82,7 +82,7 @@ impl Progress {
             None => count > 0 || self.bar.elapsed() >= LINE_INTERVAL,
         };
         if is_due && self.bar.is_hidden() {
-            note(&format!(
+            print_stderr(&format!(
                 "{done} of {total} moves done, {count} in progress"
             ));
             self.last_line = Some(Instant::now());
@@ -92,23 +92,23 @@ impl Progress {
         self.reported.retain(|wait| waiting.contains_key(wait));
         for (wait, keys) in &waiting {
             if (is_stalled || wait.reason != Reason::CatchingUp) && self.reported.insert(*wait) {
-                self.note(&describe(*wait, keys));
+                self.print(&describe(*wait, keys));
             }
             if is_stalled && wait.may_need_rejoin(brokers) {
-                self.note_once(JAVA_HINT.to_owned());
+                self.print_once(JAVA_HINT.to_owned());
             }
         }
     }
 
     /// Prints a line above the bar.
-    pub(crate) fn note(&self, text: &str) {
-        self.bar.suspend(|| note(text));
+    pub(crate) fn print(&self, text: &str) {
+        self.bar.suspend(|| print_stderr(text));
     }
 
-    pub(crate) fn note_once(&mut self, text: String) {
-        if !self.noted.contains(&text) {
-            self.note(&text);
-            self.noted.insert(text);
+    pub(crate) fn print_once(&mut self, text: String) {
+        if !self.printed.contains(&text) {
+            self.print(&text);
+            self.printed.insert(text);
         }
     }
 
@@ -133,7 +133,7 @@ impl Progress {
         }
         if is_first {
             let text = format!("A request timed out ({}); retrying.", error.root_cause());
-            self.note(&text);
+            self.print(&text);
         }
         Ok(None)
     }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::Flags;
 use super::file::{self, Assignment};
 use super::replicas::{added, key};
-use crate::output::{Format, counted, joined, line, note, or_dash, write};
+use crate::output::{Format, counted, joined, line, or_dash, print_stderr, write};
 use crate::table::Table;
 
 /// With more brokers than this, the table omits those whose load does not change.
@@ -38,7 +38,7 @@ pub(super) fn save(plan: &PlanResponse, flags: &Flags) -> anyhow::Result<()> {
     if let Some(path) = &flags.save_rollback {
         // A resumed run plans only the remaining moves, so its rollback would be incomplete.
         if path.exists() {
-            note(&format!(
+            print_stderr(&format!(
                 "warning: {} exists already, so the rollback plan was not written.",
                 path.display()
             ));
@@ -69,7 +69,7 @@ pub(super) fn dry_run(plan: &PlanResponse, format: Format) -> anyhow::Result<()>
 /// command with exit code 0.
 pub(super) fn announce(plan: &PlanResponse) {
     if !plan.moves.is_empty() {
-        note(&(loads(plan, false).render(false, None) + &summary(plan)));
+        print_stderr(&(loads(plan, false).render(false, None) + &summary(plan)));
     }
 }
 

@@ -21,7 +21,7 @@ const MARKER: u32 = 0x7fff_ffff;
 type Pairs = BTreeSet<(u32, u32)>;
 
 /// The moves to throttle.
-pub(super) struct Wanted<'a> {
+pub(super) struct ThrottleRequest<'a> {
     pub(super) rate: u64,
     /// Whether to replace the rate of an earlier run. Each run does so only once, so that two runs
     /// with different rates do not fight.
@@ -60,7 +60,7 @@ pub(super) fn conflicts(current: &ThrottlesResponse, moves: &[PlannedMove]) -> V
 pub(super) fn changes(
     current: &ThrottlesResponse,
     is_moving: impl Fn(&Key) -> bool,
-    wanted: Option<&Wanted<'_>>,
+    wanted: Option<&ThrottleRequest<'_>>,
 ) -> Vec<Change> {
     let mut needed = needed_lists(wanted.map(|wanted| wanted.moves).unwrap_or_default());
     let mut is_in_use = !needed.is_empty();
@@ -95,7 +95,7 @@ pub(super) fn changes(
     changes
 }
 
-fn set_rates(current: &[BrokerThrottle], wanted: &Wanted<'_>) -> Vec<Change> {
+fn set_rates(current: &[BrokerThrottle], wanted: &ThrottleRequest<'_>) -> Vec<Change> {
     let mut brokers = involved(wanted.moves);
     for broker in current {
         if wanted.replaces_rate && own_rate(broker).is_some_and(|rate| rate != wanted.rate) {
@@ -174,8 +174,8 @@ mod tests {
     use crate::moves::replicas::key;
     use crate::moves::tests::{seeded, step};
 
-    fn wanted(rate: u64, replaces_rate: bool, moves: &[PlannedMove]) -> Wanted<'_> {
-        Wanted {
+    fn wanted(rate: u64, replaces_rate: bool, moves: &[PlannedMove]) -> ThrottleRequest<'_> {
+        ThrottleRequest {
             rate,
             replaces_rate,
             moves,

@@ -29,12 +29,15 @@ pub(super) struct Forwarder<'a> {
 }
 
 /// A connection and its port-forward process, which is killed on drop.
-type Forwarded = (Connection, Child);
+type ForwardedConnection = (Connection, Child);
 
 impl Forwarder<'_> {
     /// Connects to a node's controller port, which forwards every request to the controller. With
     /// `--local`, connects to the node's REST port instead.
-    pub(super) async fn to_controller(&self, as_admin: bool) -> anyhow::Result<Forwarded> {
+    pub(super) async fn to_controller(
+        &self,
+        as_admin: bool,
+    ) -> anyhow::Result<ForwardedConnection> {
         let mut pods = self.kubectl.pods(self.cluster).await?;
         pods.retain(|pod| pod["status"]["phase"] == "Running");
         pods.sort_by_key(|pod| {
@@ -77,7 +80,7 @@ impl Forwarder<'_> {
 
     /// Connects through `pod`. Falls back to the REST port for nodes of the first release, which
     /// have no controller port.
-    async fn through(&self, pod: &Value, as_admin: bool) -> anyhow::Result<Forwarded> {
+    async fn through(&self, pod: &Value, as_admin: bool) -> anyhow::Result<ForwardedConnection> {
         let direct = self
             .open(pod, self.cluster.spec.service.rest_port, as_admin)
             .await?;
@@ -87,7 +90,12 @@ impl Forwarder<'_> {
         }
     }
 
-    async fn open(&self, pod: &Value, port: u16, as_admin: bool) -> anyhow::Result<Forwarded> {
+    async fn open(
+        &self,
+        pod: &Value,
+        port: u16,
+        as_admin: bool,
+    ) -> anyhow::Result<ForwardedConnection> {
         let protection = pod["metadata"]["annotations"][annotation::PROTECTION].as_str();
         let protection: Value = serde_json::from_str(protection.unwrap_or("{}"))?;
         let has_tls = protection["clients"]

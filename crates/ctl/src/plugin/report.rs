@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::forward::Forwarder;
 use super::kubectl::{KIND, Kubectl, name_of};
-use crate::output::{line, note, yaml};
+use crate::output::{line, print_stderr, yaml};
 
 const OWNED_KINDS: &str =
     "statefulsets,pods,services,persistentvolumeclaims,poddisruptionbudgets,networkpolicies";
@@ -60,7 +60,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>, file: Option<PathBuf>) -> any
 
 fn step(what: &str) {
     if console::user_attended_stderr() {
-        note(what);
+        print_stderr(what);
     }
 }
 
@@ -213,7 +213,7 @@ fn pack(file: &Path, directory: &str, parts: Vec<Part>) -> anyhow::Result<()> {
     ));
     for (name, content) in parts {
         let content = content.unwrap_or_else(|error| {
-            note(&format!("failed to collect {name}: {error:#}"));
+            print_stderr(&format!("failed to collect {name}: {error:#}"));
             format!("# missing: {error:#}\n")
         });
         let mut header = tar::Header::new_gnu();

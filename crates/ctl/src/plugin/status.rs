@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::forward::Forwarder;
 use super::problems::{is_hibernated, problems, unstated};
 use crate::commands::quorum::disk_cell;
-use crate::output::{key_values, line, note, or_dash};
+use crate::output::{key_values, line, or_dash, print_stderr};
 use crate::table::Table;
 
 const EVENTS_SHOWN: usize = 5;
@@ -54,16 +54,15 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
 /// Queries the nodes. Failures only produce a warning, because `status` is needed most during an
 /// outage.
 async fn views(forwarder: &Forwarder<'_>) -> Views {
-    let all = forwarder
-        .views()
-        .await
-        .inspect_err(|error| note(&format!("Cannot determine lag and disk usage: {error:#}")));
+    let all = forwarder.views().await.inspect_err(|error| {
+        print_stderr(&format!("Cannot determine lag and disk usage: {error:#}"));
+    });
     let responses = all
         .unwrap_or_default()
         .into_iter()
         .filter_map(|(pod, view)| {
             let view = view
-                .inspect_err(|why| note(&format!("Cannot query {pod}: {why}")))
+                .inspect_err(|why| print_stderr(&format!("Cannot query {pod}: {why}")))
                 .ok()?;
             Some((pod, view))
         });
@@ -77,7 +76,7 @@ async fn events(forwarder: &Forwarder<'_>) -> Vec<Value> {
     );
     let events = forwarder.kubectl.list(&["events", &ours]).await;
     let mut events = events
-        .inspect_err(|error| note(&format!("Cannot list events: {error:#}")))
+        .inspect_err(|error| print_stderr(&format!("Cannot list events: {error:#}")))
         .unwrap_or_default();
     events.sort_by_key(last_seen);
     events.split_off(events.len().saturating_sub(EVENTS_SHOWN))

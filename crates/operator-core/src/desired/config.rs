@@ -17,7 +17,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::effective;
 use super::kafka::is_for_kafka;
-use super::manifest::Child;
+use super::manifest::OwnedResource;
 use super::meta::Desired;
 use super::volumes::{
     CA_DIR, CA_FILE, CREDENTIALS_DIR, DATA_DIR, LOG_DIR, PASSWORD, SOCKET_DIR, TOKEN_DIR,
@@ -33,10 +33,10 @@ type Keys = BTreeMap<String, Value>;
 
 impl Desired<'_> {
     /// Builds the current ConfigMap under the name of an earlier one.
-    pub fn config_named(&self, name: &str) -> Child {
+    pub fn config_named(&self, name: &str) -> OwnedResource {
         let mut earlier = self.config_map();
         earlier.metadata.name = Some(name.to_owned());
-        Child::of(&earlier)
+        OwnedResource::of(&earlier)
     }
 
     /// Builds the ConfigMap that holds the node config file.

@@ -8,7 +8,7 @@ use dmq_crd::names::annotation;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Value, json};
 
-use super::manifest::{Child, digest};
+use super::manifest::{OwnedResource, digest};
 use super::meta::Desired;
 use crate::observed::Author;
 
@@ -21,7 +21,7 @@ const TEMPLATE: &str = "dmq.io/template";
 /// The StatefulSet manifest with its digest annotations.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MarkedStatefulSet {
-    pub child: Child,
+    pub manifest: OwnedResource,
     /// The value of the [`APPLIED`] annotation.
     pub mark: String,
 }
@@ -34,20 +34,20 @@ impl MarkedStatefulSet {
         replicas: i32,
         claim_sizes: &BTreeMap<String, String>,
     ) -> Self {
-        let mut child = Child::of(&desired.stateful_set_keeping(replicas, claim_sizes));
+        let mut manifest = OwnedResource::of(&desired.stateful_set_keeping(replicas, claim_sizes));
         // The StatefulSet is applied last, so its annotation also covers the other resources.
         let others: Vec<Value> = desired
-            .children()
+            .owned_resources()
             .into_iter()
-            .map(|child| child.body)
+            .map(|manifest| manifest.body)
             .collect();
-        let mark = digest(&json!([others, child.body]));
-        let template = digest(&child.body["spec"]["template"]);
+        let mark = digest(&json!([others, manifest.body]));
+        let template = digest(&manifest.body["spec"]["template"]);
         let template = format!("{template}/{}", request(desired.cluster));
-        let annotations = &mut child.body["metadata"]["annotations"];
+        let annotations = &mut manifest.body["metadata"]["annotations"];
         annotations[APPLIED] = json!(mark);
         annotations[TEMPLATE] = json!(template);
-        Self { child, mark }
+        Self { manifest, mark }
     }
 
     /// Whether the live StatefulSet's annotation shows that this manifest was the last one applied.
@@ -62,8 +62,8 @@ impl MarkedStatefulSet {
     /// resource orphaned, because generations start again at 1.
     pub fn template_change(&self, live: &ObjectMeta) -> Option<Author> {
         let (template, request) =
-            parts(self.child.body["metadata"]["annotations"][TEMPLATE].as_str());
-        let owner = &self.child.body["metadata"]["ownerReferences"][0]["uid"];
+            parts(self.manifest.body["metadata"]["annotations"][TEMPLATE].as_str());
+        let owner = &self.manifest.body["metadata"]["ownerReferences"][0]["uid"];
         let mut owners = live.owner_references.iter().flatten();
         let is_owned = owners.any(|live| owner.as_str() == Some(live.uid.as_str()));
         let annotations = live.annotations.as_ref();
@@ -113,7 +113,7 @@ mod tests {
             MarkedStatefulSet::new(&desired, replicas, &sizes.iter().map(own).collect())
         };
         let three = marked(3, &[]);
-        let live = serde_json::from_value(three.child.body["metadata"].clone()).unwrap();
+        let live = serde_json::from_value(three.manifest.body["metadata"].clone()).unwrap();
         assert!(three.is_applied(&live));
         assert_eq!(three, marked(3, &[]));
         for other in [marked(5, &[]), marked(3, &[("log", "1Gi")])] {
@@ -133,7 +133,7 @@ mod tests {
         cluster.metadata.generation = Some(4);
         let before = made(&cluster, &settings);
         let live: ObjectMeta =
-            serde_json::from_value(before.child.body["metadata"].clone()).unwrap();
+            serde_json::from_value(before.manifest.body["metadata"].clone()).unwrap();
         assert_eq!(before.template_change(&live), None);
         settings.version = "0.2.0".to_owned();
         assert_eq!(made(&cluster, &settings).template_change(&live), operator);

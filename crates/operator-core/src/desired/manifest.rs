@@ -7,14 +7,14 @@ use sha2::{Digest as _, Sha256};
 
 /// A complete manifest for server-side apply, with the API resource to send it to.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Child {
+pub struct OwnedResource {
     pub resource: ApiResource,
     pub name: String,
     /// The manifest, including `apiVersion`, `kind` and `metadata`.
     pub body: Value,
 }
 
-impl Child {
+impl OwnedResource {
     /// Serialises a typed Kubernetes object.
     pub fn of<K>(object: &K) -> Self
     where

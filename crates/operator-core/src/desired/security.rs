@@ -15,7 +15,7 @@ use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 
 use super::effective;
-use super::manifest::Child;
+use super::manifest::OwnedResource;
 use super::meta::Desired;
 use super::volumes::{mount_read_only, secret};
 
@@ -99,7 +99,7 @@ impl Desired<'_> {
 
     /// Builds a port's cert-manager Certificates: one for the nodes, followed by one for the
     /// brokers if it is the Kafka listener.
-    pub fn certificate_requests(&self, port: TlsPort, spec: &Certificates) -> Vec<Child> {
+    pub fn certificate_requests(&self, port: TlsPort, spec: &Certificates) -> Vec<OwnedResource> {
         let mut all = vec![self.certificate_request(port, spec)];
         if port == TlsPort::Kafka {
             let name = names::kafka_broker_issued(self.name());
@@ -115,7 +115,7 @@ impl Desired<'_> {
 
     /// Builds the nodes' cert-manager Certificate, which cert-manager renews after two thirds of
     /// its lifetime.
-    pub(super) fn certificate_request(&self, port: TlsPort, spec: &Certificates) -> Child {
+    pub(super) fn certificate_request(&self, port: TlsPort, spec: &Certificates) -> OwnedResource {
         let name = port.issued_name(self.name());
         let all = self.certificate_names(port).into_iter();
         let (uris, hosts): (Vec<_>, Vec<_>) = all.partition(|name| name.contains(':'));
@@ -132,7 +132,7 @@ impl Desired<'_> {
         self.certificate(name, &wanted)
     }
 
-    fn certificate(&self, name: String, wanted: &Value) -> Child {
+    fn certificate(&self, name: String, wanted: &Value) -> OwnedResource {
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(
             "cert-manager.io",
             "v1",
@@ -144,7 +144,7 @@ impl Desired<'_> {
         metadata.annotations =
             Some([(super::digest::APPLIED.to_owned(), super::digest(wanted))].into());
         let body = json!({"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": wanted});
-        Child {
+        OwnedResource {
             resource,
             name,
             body,

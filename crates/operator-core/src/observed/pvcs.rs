@@ -52,10 +52,10 @@ pub struct Claim {
 impl Claim {
     /// Whether the volume is local to this Kubernetes node. The affinity may use the short hostname
     /// instead of the full name.
-    pub fn is_tied_to(&self, machine: &str) -> bool {
-        let short = machine.split('.').next();
+    pub fn is_tied_to(&self, k8s_node: &str) -> bool {
+        let short = k8s_node.split('.').next();
         let mut places = self.tied_to.iter().map(String::as_str);
-        places.any(|place| place == machine || Some(place) == short)
+        places.any(|place| place == k8s_node || Some(place) == short)
     }
 }
 

@@ -87,7 +87,7 @@ pub struct PortSecrets {
     /// Whether the cert-manager Certificate is missing or outdated.
     pub needs_request: bool,
     /// Set while cert-manager reports that it has not issued the requested certificate.
-    pub unissued: Option<Unissued>,
+    pub unissued: Option<PendingCertificate>,
     /// The Secret that the pods mount, or `None` if it is missing or unusable.
     pub mounted: Option<Bundle>,
     /// The CAs in `<name>-client-ca` and when they were published. Set only for the REST port.
@@ -113,7 +113,7 @@ pub struct KafkaSecrets {
 
 /// A certificate that cert-manager has yet to issue, or has failed to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unissued {
+pub struct PendingCertificate {
     pub since: Timestamp,
     /// The cause as reported by cert-manager, and what to check.
     pub why: String,

@@ -35,7 +35,7 @@ pub(super) fn notify_pods(view: &View<'_>, plan: &mut PlanBuilder) {
     let pods: Vec<String> = pods.map(|(_, pod)| pod.name.clone()).collect();
     if !pods.is_empty() {
         let value = format!("{book}-{}", observed.now.as_second());
-        plan.act(Action::TellAddresses { pods, value });
+        plan.act(Action::RefreshAddresses { pods, value });
     }
 }
 

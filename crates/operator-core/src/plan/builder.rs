@@ -89,7 +89,7 @@ impl PlanBuilder {
     }
 
     /// Records the member that the user asked to replace.
-    pub(super) fn note_replacement(&mut self, replacement: Replacement) {
+    pub(super) fn record_replacement(&mut self, replacement: Replacement) {
         self.report.replacement = Some(replacement);
     }
 
@@ -99,7 +99,7 @@ impl PlanBuilder {
     }
 
     /// Records the member that the operator is replacing automatically.
-    pub(super) fn note_automatic_replacement(&mut self, replacement: Replacement) {
+    pub(super) fn record_automatic_replacement(&mut self, replacement: Replacement) {
         self.report.automatic_replacement = Some(replacement);
     }
 

@@ -59,7 +59,7 @@ pub(super) fn awaited(view: &View<'_>) -> Option<i32> {
     }
     // A pod that is missing or terminating comes back with the latest template.
     let is_trying =
-        |pod: &Pod| (pod.terminating || !view.is_outdated(pod)) && !is_on_failed_machine(pod);
+        |pod: &Pod| (pod.terminating || !view.is_outdated(pod)) && !is_on_failed_k8s_node(pod);
     electors(view).find(|ordinal| view.pod(*ordinal).is_none_or(is_trying))
 }
 
@@ -82,7 +82,7 @@ fn restartable<'a>(view: &View<'a>, ordinal: i32) -> Option<&'a Pod> {
     // A node that the operator cannot reach may still be voting or replaying its log, so Kubernetes
     // must confirm that it is not running. A single pod has no majority to take away.
     let is_stopped =
-        pod.running_since.is_none() && pod.problem.is_some() && !is_on_failed_machine(pod);
+        pod.running_since.is_none() && pod.problem.is_some() && !is_on_failed_k8s_node(pod);
     if !view.is_outdated(pod) || !is_failing || !is_stopped && view.size.pods > 1 {
         return None;
     }
@@ -95,7 +95,7 @@ fn restartable<'a>(view: &View<'a>, ordinal: i32) -> Option<&'a Pod> {
 }
 
 /// Whether the pod's Kubernetes node has failed, which makes the pod's status unreliable.
-fn is_on_failed_machine(pod: &Pod) -> bool {
+fn is_on_failed_k8s_node(pod: &Pod) -> bool {
     let reason = pod.problem.as_ref().map(|problem| &problem.reason);
     matches!(reason, Some(Reason::NodeNotReady | Reason::NodeGone))
 }

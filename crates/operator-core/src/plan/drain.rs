@@ -11,7 +11,7 @@ use super::operation::{self, RunningOperation};
 use super::types::{Requeue, Stage};
 use super::view::{Health, View};
 use super::{leadership_transfer, replace};
-use crate::observed::{Leader, Machine, Pod};
+use crate::observed::{K8sNodeState, Leader, Pod};
 
 /// Transfers leadership if the controller's Kubernetes node is unschedulable and a healthy voter
 /// runs on a schedulable one. Returns `None` if there is nothing to do. A failed transfer is not
@@ -42,8 +42,8 @@ pub(super) fn advance(
 
 /// Whether the pod may soon be evicted from its Kubernetes node.
 pub(super) fn is_leaving(view: &View<'_>, ordinal: i32) -> bool {
-    let machine = view.observed.machine(ordinal);
-    machine.is_some_and(|machine| machine != Machine::Open)
+    let k8s_node = view.observed.k8s_node(ordinal);
+    k8s_node.is_some_and(|k8s_node| k8s_node != K8sNodeState::Schedulable)
 }
 
 /// Picks a healthy voter on a schedulable Kubernetes node, preferring the latest template and then
@@ -63,13 +63,13 @@ fn successor(view: &View<'_>, leader: &Leader, from: &Pod) -> Option<u32> {
     let pods = voters.filter_map(|voter| {
         let ordinal = names::ordinal(voter.id);
         let pod = view.pod(ordinal).filter(|pod| !pod.terminating)?;
-        let is_open = view.observed.machine(ordinal) == Some(Machine::Open);
+        let is_schedulable = view.observed.k8s_node(ordinal) == Some(K8sNodeState::Schedulable);
         let is_healthy = view.health(ordinal, pod) == Health::Healthy;
         let stays = ordinal < view.spec().replicas
             && replaced != Some(ordinal)
             && (view.is_outdated(from) || !view.is_outdated(pod));
         let rank = (view.is_outdated(pod), voter.lag, voter.id);
-        (is_open && is_healthy && stays).then_some(rank)
+        (is_schedulable && is_healthy && stays).then_some(rank)
     });
     pods.min().map(|(_, _, id)| id)
 }

@@ -80,7 +80,7 @@ pub(super) fn advance(
 struct Electorate {
     voters: usize,
     majority: usize,
-    down: Vec<Down>,
+    down: Vec<DownVoter>,
 }
 
 /// Returns the voter set that is furthest from a majority. During a joint change, both the old and
@@ -132,8 +132,8 @@ fn outdated_pods(view: &View<'_>) -> String {
 
 /// Lists the voters that are down. If several fail in the same way, the cause and its fix are given
 /// once.
-fn describe(view: &View<'_>, down: &[Down]) -> String {
-    let problem = |down: &Down| view.pod(down.ordinal).and_then(Pod::cause);
+fn describe(view: &View<'_>, down: &[DownVoter]) -> String {
+    let problem = |down: &DownVoter| view.pod(down.ordinal).and_then(Pod::cause);
     let groups = down.chunk_by(|one, next| problem(one).is_some() && problem(one) == problem(next));
     let each = groups.filter_map(|group| {
         let (first, others) = group.split_first()?;
@@ -150,7 +150,7 @@ fn describe(view: &View<'_>, down: &[Down]) -> String {
     each.collect::<Vec<_>>().join("; ")
 }
 
-struct Down {
+struct DownVoter {
     ordinal: i32,
     /// Names the pod, the cause and the fix.
     why: String,
@@ -160,7 +160,7 @@ struct Down {
 
 /// Returns why a voter is down, if it is: its pod is missing, is terminating, has lost its data, or
 /// is neither Ready nor responding.
-fn down(view: &View<'_>, voter: &Voter) -> Option<Down> {
+fn down(view: &View<'_>, voter: &Voter) -> Option<DownVoter> {
     let ordinal = names::ordinal(voter.id);
     let name = view.pod_name(ordinal);
     let (why, is_starting) = match (view.pod(ordinal), view.member(ordinal)) {
@@ -179,7 +179,7 @@ fn down(view: &View<'_>, voter: &Voter) -> Option<Down> {
         (Some(pod), None) if pod.ready => return None,
         (Some(pod), None) => (view.not_ready(pod).message, view.failure(pod).is_none()),
     };
-    Some(Down {
+    Some(DownVoter {
         ordinal,
         why,
         is_starting,

@@ -12,7 +12,7 @@ const DOWN_AND_CHANGED: &str = "pod is not running and its template changed";
 
 /// The next pod to restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Next<'a> {
+pub(super) enum NextRestart<'a> {
     /// A pod other than the leader, with the reason for restarting it.
     Pod(i32, &'a Pod, &'static str),
     /// The leader, once all other pods are up to date.
@@ -20,7 +20,7 @@ pub(super) enum Next<'a> {
 }
 
 /// Returns the next pod to restart, or `None` if all pods are up to date.
-pub(super) fn next<'a>(view: &View<'a>, leader: &Leader) -> Option<Next<'a>> {
+pub(super) fn next<'a>(view: &View<'a>, leader: &Leader) -> Option<NextRestart<'a>> {
     let (leads, others): (Vec<_>, Vec<_>) = view
         .pods()
         .filter(|(_, pod)| view.is_outdated(pod))
@@ -30,16 +30,16 @@ pub(super) fn next<'a>(view: &View<'a>, leader: &Leader) -> Option<Next<'a>> {
     if let Some((ordinal, pod)) =
         down.max_by_key(|(ordinal, pod)| certainly_down(view, *ordinal, pod))
     {
-        return Some(Next::Pod(ordinal, pod, DOWN_AND_CHANGED));
+        return Some(NextRestart::Pod(ordinal, pod, DOWN_AND_CHANGED));
     }
     let without_vote = others().rfind(|(ordinal, _)| leader.voter(*ordinal).is_none());
     let next = without_vote
         .or_else(|| others().max_by_key(|(ordinal, _)| (lag(leader, *ordinal), *ordinal)));
     if let Some((ordinal, pod)) = next {
-        return Some(Next::Pod(ordinal, pod, cause(view, pod)));
+        return Some(NextRestart::Pod(ordinal, pod, cause(view, pod)));
     }
     let (ordinal, pod) = leads.first()?;
-    Some(Next::Leader(*ordinal, pod))
+    Some(NextRestart::Leader(*ordinal, pod))
 }
 
 /// Returns the reason for restarting a running pod.

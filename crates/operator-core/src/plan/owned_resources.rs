@@ -16,7 +16,7 @@ pub(super) fn apply(view: &View<'_>, plan: &mut PlanBuilder) {
     if !observed.token {
         plan.act(Action::CreateToken);
     }
-    plan.act(Action::ApplyChildren);
+    plan.act(Action::ApplyOwnedResources);
     if let Some(problem) = volume_sizes::rejected(view) {
         plan.reject(problem);
     }

@@ -50,7 +50,7 @@ fn step(observed: &Observed, action: &Action) -> Option<String> {
         pods.join(", ")
     };
     Some(match action {
-        Action::ApplyChildren
+        Action::ApplyOwnedResources
         | Action::ApplyRetention
         | Action::BeginOperation(_)
         | Action::EndOperation(_)
@@ -59,8 +59,8 @@ fn step(observed: &Observed, action: &Action) -> Option<String> {
         | Action::EndRecovery { .. }
         | Action::StopTask { .. }
         | Action::DeleteTask { .. }
-        | Action::TellAddresses { .. }
-        | Action::TellSecrets { .. }
+        | Action::RefreshAddresses { .. }
+        | Action::RefreshSecrets { .. }
         | Action::LabelController { .. }
         | Action::MarkUnready { .. }
         | Action::UnlabelController { .. } => return None,

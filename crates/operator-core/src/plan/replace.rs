@@ -53,7 +53,9 @@ pub(super) fn advance(
         return Some((Stage::Replacing, requeue));
     }
     let next = match leader.voter(ordinal) {
-        Some(_) if must_note(view, leader, ordinal) => note(view, leader, ordinal, plan)?,
+        Some(_) if must_record(view, leader, ordinal) => {
+            record_request(view, leader, ordinal, plan)?
+        }
         Some(_) if is_lost => join(view, leader, running, ordinal, plan),
         Some(_) => {
             let taken = remove_voter(view, leader, running, ordinal, plan);
@@ -171,7 +173,7 @@ fn asked(view: &View<'_>) -> Result<Option<i32>, String> {
     match text.parse::<i32>().ok() {
         Some(ordinal) if view.ordinals().contains(&ordinal) => Ok(Some(ordinal)),
         // The pod has since been removed by a scale-in.
-        Some(ordinal) if noted(view, ordinal).is_some() || is_new(view) => Ok(None),
+        Some(ordinal) if recorded(view, ordinal).is_some() || is_new(view) => Ok(None),
         _ => {
             let text: String = text.chars().take(40).collect();
             Err(format!(
@@ -190,9 +192,9 @@ fn is_new(view: &View<'_>) -> bool {
 }
 
 /// Returns the record of the pod's old member, which is written before the replacement starts.
-fn noted<'a>(view: &View<'a>, ordinal: i32) -> Option<&'a Replacement> {
-    let automatic =
-        unusable_data::noted(view).filter(|noted| noted.pod_name == view.pod_name(ordinal));
+fn recorded<'a>(view: &View<'a>, ordinal: i32) -> Option<&'a Replacement> {
+    let automatic = unusable_data::recorded(view)
+        .filter(|recorded| recorded.pod_name == view.pod_name(ordinal));
     automatic.or_else(|| request_record(view, ordinal))
 }
 
@@ -220,7 +222,7 @@ fn all_pods_vote(view: &View<'_>, leader: &Leader) -> bool {
     wanted.all(|ordinal| leader.voter(ordinal).is_some())
 }
 
-fn must_note(view: &View<'_>, leader: &Leader, ordinal: i32) -> bool {
+fn must_record(view: &View<'_>, leader: &Leader, ordinal: i32) -> bool {
     has_unrecorded_request(view, ordinal) || unusable_data::found(view, leader) == Some(ordinal)
 }
 
@@ -230,7 +232,7 @@ fn has_unrecorded_request(view: &View<'_>, ordinal: i32) -> bool {
 
 /// Records which member will be replaced. The next step waits until a reconcile has read the record
 /// back.
-fn note(
+fn record_request(
     view: &View<'_>,
     leader: &Leader,
     ordinal: i32,
@@ -259,10 +261,10 @@ fn note(
         claim_uid: claim.map(|claim| claim.first_uid.clone()),
     };
     if unusable_data::found(view, leader) == Some(ordinal) {
-        plan.note_automatic_replacement(replacement.clone());
+        plan.record_automatic_replacement(replacement.clone());
     }
     if is_requested(view, ordinal) {
-        plan.note_replacement(replacement);
+        plan.record_replacement(replacement);
     }
     Some(Ok(Requeue::Soon))
 }
@@ -312,15 +314,15 @@ fn empty(
     ordinal: i32,
     plan: &mut PlanBuilder,
 ) -> Option<Result<Requeue, Blocked>> {
-    let (noted, pod) = (noted(view, ordinal)?, view.pod_name(ordinal));
+    let (recorded, pod) = (recorded(view, ordinal)?, view.pod_name(ordinal));
     // An automatic replacement that is already in progress also fulfils the request.
     if has_unrecorded_request(view, ordinal) {
-        plan.note_replacement(noted.clone());
+        plan.record_replacement(recorded.clone());
     }
     let id = names::node_id(ordinal);
     let known = leader.observer(id).map(|known| known.directory_id);
     // Withdrawing and repeating the request may have brought the old member back as an observer.
-    if known.is_some_and(|known| known.to_string() == noted.directory_id) {
+    if known.is_some_and(|known| known.to_string() == recorded.directory_id) {
         plan.wait(
             Reason::ReplacingMember,
             format!("removing the old member in pod {pod}"),
@@ -331,7 +333,7 @@ fn empty(
     }
     let log = view.log_claim(ordinal);
     let is_doomed = log.is_some_and(|log| log.terminating);
-    let is_old = |log: &&Claim| noted.claim_uid.as_ref() == Some(&log.first_uid);
+    let is_old = |log: &&Claim| recorded.claim_uid.as_ref() == Some(&log.first_uid);
     if log.is_some_and(|log| is_old(&log)) && !is_doomed {
         plan.wait(
             Reason::ReplacingMember,

@@ -19,7 +19,7 @@ const WAIT: (Stage, Requeue) = (Stage::Bootstrapping, Requeue::Soon);
 /// The output of `dmq-metadata restore --identity-file`.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Restored {
+struct RestoredIdentity {
     cluster_id: String,
     incarnation: String,
 }
@@ -77,7 +77,7 @@ fn delete(view: &View<'_>, plan: &mut PlanBuilder) {
     }
 }
 
-fn restored(task: &TaskPod) -> Option<Restored> {
+fn restored(task: &TaskPod) -> Option<RestoredIdentity> {
     let output = task.message.as_ref().filter(|_| task.succeeded)?;
     serde_json::from_str(output).ok()
 }
@@ -117,7 +117,7 @@ fn begin(view: &View<'_>, plan: &mut PlanBuilder) -> (Stage, Requeue) {
             if !observed.token {
                 plan.act(Action::CreateToken);
             }
-            plan.act(Action::ApplyChildren);
+            plan.act(Action::ApplyOwnedResources);
             plan.act(Action::RestoreBackup(Box::new(file.clone())));
             let message = format!("restoring backup {}", file.location);
             plan.wait(Reason::RestoringBackup, message);

@@ -9,7 +9,7 @@ use dmq_crd::{Reason, names};
 use super::blocked::Blocked;
 use super::builder::PlanBuilder;
 use super::operation::{self, RunningOperation};
-use super::order::{self, Next};
+use super::order::{self, NextRestart};
 use super::restart_checks;
 use super::types::{Requeue, Stage};
 use super::view::{Health, View};
@@ -231,17 +231,17 @@ fn replace_next(
     let Some(next) = order::next(view, leader) else {
         return Ok(());
     };
-    let (Next::Pod(ordinal, pod, _) | Next::Leader(ordinal, pod)) = next;
+    let (NextRestart::Pod(ordinal, pod, _) | NextRestart::Leader(ordinal, pod)) = next;
     restart_checks::one_pod(view, leader, ordinal)?;
     let cause = order::cause(view, pod);
     let reason = match next {
-        Next::Pod(_, _, reason) => reason.to_owned(),
-        Next::Leader(..) if leader.quorum.voters.len() == 1 => cause.to_owned(),
+        NextRestart::Pod(_, _, reason) => reason.to_owned(),
+        NextRestart::Leader(..) if leader.quorum.voters.len() == 1 => cause.to_owned(),
         // The controller also tries to transfer leadership when it shuts down.
-        Next::Leader(..) if matches!(running, RunningOperation::TransferFailed) => {
+        NextRestart::Leader(..) if matches!(running, RunningOperation::TransferFailed) => {
             format!("{cause}; leadership transfer failed")
         }
-        Next::Leader(..) => {
+        NextRestart::Leader(..) => {
             // Choose an updated follower, so that leadership moves only once per rolling update.
             let reason = format!("{cause}; transferring leadership before the restart");
             return leadership_transfer::to_one_of(view, leader, view.ordinals(), &reason, plan);

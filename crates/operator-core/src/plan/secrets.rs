@@ -151,11 +151,11 @@ pub(super) fn is_cluster_id_certain(observed: &Observed) -> bool {
 /// Whether the change would write or use a resource that has a different owner.
 fn is_taken(observed: &Observed, change: &SecretChange) -> bool {
     let name = observed.cluster.instance();
-    let is_taken = |child: String| {
+    let is_taken = |object: String| {
         observed
             .conflicts
             .iter()
-            .any(|taken| taken.object.ends_with(&format!("/{child}")))
+            .any(|taken| taken.object.ends_with(&format!("/{object}")))
     };
     match change {
         SecretChange::Trust(TlsPort::Kafka, _)
@@ -201,7 +201,7 @@ fn notify_pods(view: &View<'_>, plan: &mut PlanBuilder) {
         }
     }
     if !pods.is_empty() {
-        plan.act(Action::TellSecrets { pods });
+        plan.act(Action::RefreshSecrets { pods });
     }
 }
 

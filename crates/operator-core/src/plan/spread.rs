@@ -21,13 +21,13 @@ use super::scale::Difference;
 use super::types::{Requeue, Stage};
 use super::view::View;
 use super::voters::voters;
-use crate::observed::{Leader, Machine, Observed, Pod, Reach};
+use crate::observed::{K8sNodeState, Leader, Observed, Pod, Reach};
 
 /// Voters that share a Kubernetes node, in greater number than the quorum can afford to lose.
 #[derive(Debug, PartialEq, Eq)]
 pub struct ColocatedVoters<'a> {
     /// The name of the Kubernetes node.
-    pub machine: &'a str,
+    pub k8s_node: &'a str,
     /// The voters' pods, by ordinal.
     pub pods: BTreeMap<i32, &'a Pod>,
     /// Whether any of their volumes has a node affinity.
@@ -63,22 +63,22 @@ pub enum Remedy {
 pub fn colocated(observed: &Observed) -> Option<ColocatedVoters<'_>> {
     let voters = voters(observed);
     let tolerated = voters.len().saturating_sub(majority(voters.len()));
-    let mut machines: BTreeMap<&str, BTreeMap<i32, &Pod>> = BTreeMap::new();
+    let mut k8s_nodes: BTreeMap<&str, BTreeMap<i32, &Pod>> = BTreeMap::new();
     for voter in &voters {
         let ordinal = names::ordinal(voter.id);
         let pod = observed.pods.get(&ordinal);
         if let Some((pod, node)) = pod.and_then(|pod| Some((pod, pod.node.as_deref()?))) {
-            machines.entry(node).or_default().insert(ordinal, pod);
+            k8s_nodes.entry(node).or_default().insert(ordinal, pod);
         }
     }
-    let (machine, pods) = machines
+    let (k8s_node, pods) = k8s_nodes
         .into_iter()
         .find(|(_, pods)| pods.len() > tolerated.max(1))?;
     // The pod may fit nowhere else after all, so its Kubernetes node must be able to take it back.
-    let may_return = observed.machines.get(machine) == Some(&Machine::Open);
+    let may_return = observed.k8s_nodes.get(k8s_node) == Some(&K8sNodeState::Schedulable);
     let is_tied = |ordinal: &i32| reaches(observed, *ordinal).next().is_some();
     Some(ColocatedVoters {
-        machine,
+        k8s_node,
         has_tied_volumes: pods.keys().any(is_tied),
         next: next_move(observed, &pods).filter(|_| may_return),
         pods,
@@ -91,8 +91,9 @@ fn next_move<'a>(observed: &'a Observed, pods: &BTreeMap<i32, &'a Pod>) -> Optio
         let mut all = observed.pods.values();
         all.any(|pod| pod.node.as_ref() == Some(name))
     };
-    let all = observed.machines.iter();
-    let available = all.filter(|(name, state)| **state == Machine::Open && !is_taken(name));
+    let all = observed.k8s_nodes.iter();
+    let available =
+        all.filter(|(name, state)| **state == K8sNodeState::Schedulable && !is_taken(name));
     let leader = observed.leader.as_ref().map(Leader::ordinal);
     let moves = available.flat_map(|(free, _)| {
         pods.iter().map(move |(&ordinal, &pod)| {
@@ -192,7 +193,7 @@ pub(super) fn advance(
     let Move {
         ordinal, pod, free, ..
     } = untried(view.observed, Remedy::Restart)?;
-    let machine = pod.node.as_deref()?;
+    let k8s_node = pod.node.as_deref()?;
     match running {
         RunningOperation::None | RunningOperation::Recorded => {}
         RunningOperation::Ended(_) => {
@@ -210,7 +211,7 @@ pub(super) fn advance(
         return Some((Stage::Steady, Requeue::Soon));
     }
     let reason =
-        format!("it shares Kubernetes node {machine} with other voters, and {free} is available");
+        format!("it shares Kubernetes node {k8s_node} with other voters, and {free} is available");
     operation::recreate_pod(view, OperationType::Spread, pod, &reason, plan);
     Some((Stage::Rolling, Requeue::Soon))
 }

@@ -33,9 +33,9 @@ pub enum Action {
     /// Write a Secret for TLS or accounts. Fails if that Secret has changed since it was read.
     ChangeSecret(SecretChange),
     /// Notify running pods that one of their Secrets has changed.
-    TellSecrets { pods: Vec<String> },
+    RefreshSecrets { pods: Vec<String> },
     /// Server-side apply all owned resources except the StatefulSet.
-    ApplyChildren,
+    ApplyOwnedResources,
     /// Update the owner and metadata of the PVCs, ConfigMaps and Secrets that may outlive the
     /// custom resource.
     ApplyRetention,
@@ -93,7 +93,7 @@ pub enum Action {
     },
     /// Notify running pods that the address book has changed. Updating a pod makes the kubelet
     /// refresh its mounted files.
-    TellAddresses {
+    RefreshAddresses {
         pods: Vec<String>,
         /// New value of the `dmq.io/addresses` annotation.
         value: String,

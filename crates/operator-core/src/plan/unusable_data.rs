@@ -12,27 +12,27 @@ use jiff::SignedDuration;
 use super::builder::PlanBuilder;
 use super::view::View;
 use super::{replace, spread};
-use crate::observed::{Leader, Machine};
+use crate::observed::{K8sNodeState, Leader};
 
 /// Why a member's data is unusable.
 struct Cause {
     /// The opening clause of the status message.
     why: String,
     /// The volume is on a lost Kubernetes node, which may still come back.
-    is_machine: bool,
+    is_node_gone: bool,
 }
 
 /// Returns the member whose automatic replacement is in progress.
 pub(super) fn begun(view: &View<'_>, leader: &Leader) -> Option<i32> {
-    let noted = noted(view)?;
+    let recorded = recorded(view)?;
     let mut ordinals = 0..view.spec().replicas;
-    let ordinal = ordinals.find(|ordinal| view.pod_name(*ordinal) == noted.pod_name)?;
+    let ordinal = ordinals.find(|ordinal| view.pod_name(*ordinal) == recorded.pod_name)?;
     if !replace::may_act(view, ordinal) {
         return None;
     }
     let is_pending = match leader.voter(ordinal) {
         Some(voter) => {
-            voter.directory_id.to_string() == noted.directory_id
+            voter.directory_id.to_string() == recorded.directory_id
                 && (cause(view, ordinal).is_some()
                     || spread::to_replace(view, leader) == Some(ordinal))
         }
@@ -57,7 +57,7 @@ pub(super) fn report(view: &View<'_>, leader: &Leader, plan: &mut PlanBuilder) {
     let found = view
         .ordinals()
         .find_map(|ordinal| Some((ordinal, cause(view, ordinal)?)));
-    let Some((ordinal, Cause { why, is_machine })) = found else {
+    let Some((ordinal, Cause { why, is_node_gone })) = found else {
         return;
     };
     if replace::current(view, leader) == Some(ordinal) {
@@ -71,7 +71,7 @@ pub(super) fn report(view: &View<'_>, leader: &Leader, plan: &mut PlanBuilder) {
         plan.stall(Reason::PodStuck, message);
         return;
     }
-    if is_machine && replace::may_act(view, ordinal) {
+    if is_node_gone && replace::may_act(view, ordinal) {
         let seconds = view.spec().recovery.replace_after_seconds;
         let message = format!(
             "{why}. The member will be replaced after it has been down for {seconds} s. To \
@@ -118,21 +118,21 @@ fn cause(view: &View<'_>, ordinal: i32) -> Option<Cause> {
         let why = format!("the data of pod {name} is damaged: {}", problem.message);
         return Some(Cause {
             why,
-            is_machine: false,
+            is_node_gone: false,
         });
     }
     // A network-attached disk outlives the Kubernetes node and just waits for another one in its
     // zone.
-    let machine = view.observed.machine_name(ordinal)?;
+    let k8s_node = view.observed.k8s_node_name(ordinal)?;
     let mut claims = view.observed.claims.iter();
-    let is_tied = claims.any(|((_, of), claim)| *of == ordinal && claim.is_tied_to(machine));
+    let is_tied = claims.any(|((_, of), claim)| *of == ordinal && claim.is_tied_to(k8s_node));
     let is_bound = problem.reason == Reason::Unschedulable && is_tied;
-    let is_gone = view.observed.machine(ordinal) == Some(Machine::Gone);
+    let is_gone = view.observed.k8s_node(ordinal) == Some(K8sNodeState::Gone);
     (is_bound && is_gone).then(|| Cause {
         why: format!(
-            "the volume of pod {name} is on Kubernetes node {machine}, which no longer exists"
+            "the volume of pod {name} is on Kubernetes node {k8s_node}, which no longer exists"
         ),
-        is_machine: true,
+        is_node_gone: true,
     })
 }
 
@@ -143,7 +143,7 @@ fn is_due(view: &View<'_>, ordinal: i32, cause: &Cause) -> bool {
     if replace::is_requested(view, ordinal) {
         return true;
     }
-    if !cause.is_machine {
+    if !cause.is_node_gone {
         return !view.pods().any(|(_, pod)| view.is_outdated(pod));
     }
     let limit = i64::from(view.spec().recovery.replace_after_seconds);
@@ -152,7 +152,7 @@ fn is_due(view: &View<'_>, ordinal: i32, cause: &Cause) -> bool {
 }
 
 /// Returns `status.automaticReplacement`.
-pub(super) fn noted<'a>(view: &View<'a>) -> Option<&'a Replacement> {
+pub(super) fn recorded<'a>(view: &View<'a>) -> Option<&'a Replacement> {
     let status = view.observed.cluster.status.as_ref()?;
     status.automatic_replacement.as_ref()
 }

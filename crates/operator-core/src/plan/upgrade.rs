@@ -79,8 +79,8 @@ fn wanted<'a>(view: &View<'a>) -> Option<&'a str> {
             return None;
         }
     }
-    let told = release_of_name(view);
-    told.or_else(|| Some(desired::version(cluster, settings)))
+    let tagged = release_of_name(view);
+    tagged.or_else(|| Some(desired::version(cluster, settings)))
 }
 
 /// Returns the release in the image name: either `spec.version` or a tag that parses as a release.

@@ -2,7 +2,7 @@
 
 use dmq_crd::{FeatureLevelRaise, Reason, condition};
 
-use super::inputs::{Counts, Facts};
+use super::inputs::{Counts, Inputs};
 use super::members::{is_ready, is_voter};
 use super::pod_problems::{pods_not_ready, stalled};
 use super::text::{sentences, tidy};
@@ -49,11 +49,11 @@ impl Verdict {
 
 /// Evaluates `Ready`: whether the current spec is fully applied, all voters are healthy and all
 /// pods are Ready.
-pub(super) fn ready(facts: &Facts<'_>) -> Verdict {
-    if let Some((reason, message)) = obstacle(facts) {
+pub(super) fn ready(inputs: &Inputs<'_>) -> Verdict {
+    if let Some((reason, message)) = obstacle(inputs) {
         return Verdict::new(condition::READY, "False", reason, &message);
     }
-    let message = match facts.wanted_pods() {
+    let message = match inputs.wanted_pods() {
         1 => "The member is Ready.".to_owned(),
         wanted => format!("All {wanted} members are Ready."),
     };
@@ -61,42 +61,42 @@ pub(super) fn ready(facts: &Facts<'_>) -> Verdict {
 }
 
 /// Returns the first reason why the resource is not `Ready`.
-fn obstacle(facts: &Facts<'_>) -> Option<(Reason, String)> {
-    if let Some(stalled) = stalled_as_one(facts) {
+fn obstacle(inputs: &Inputs<'_>) -> Option<(Reason, String)> {
+    if let Some(stalled) = stalled_as_one(inputs) {
         return Some(stalled);
     }
-    match facts.stage() {
+    match inputs.stage() {
         Stage::Deleting => {
             let message = "The resource is being deleted.".to_owned();
             return Some((Reason::Deleting, message));
         }
         Stage::Hibernated => return Some((Reason::Hibernated, HIBERNATED.to_owned())),
-        Stage::Bootstrapping => return Some((Reason::Bootstrapping, bootstrapping(facts))),
-        Stage::Recovering | Stage::Scaling | Stage::Replacing => return Some(scaling(facts)),
-        _ if !facts.has_leader() => return Some((Reason::NoLeader, no_leader(facts))),
+        Stage::Bootstrapping => return Some((Reason::Bootstrapping, bootstrapping(inputs))),
+        Stage::Recovering | Stage::Scaling | Stage::Replacing => return Some(scaling(inputs)),
+        _ if !inputs.has_leader() => return Some((Reason::NoLeader, no_leader(inputs))),
         _ => {}
     }
-    if let Some(outdated) = outdated(facts) {
+    if let Some(outdated) = outdated(inputs) {
         return Some(outdated);
     }
-    let (ready, wanted) = (facts.ready_pods(), facts.wanted_pods());
+    let (ready, wanted) = (inputs.ready_pods(), inputs.wanted_pods());
     if ready < wanted {
         let message = format!(
             "{ready} of {wanted} pods are Ready. {}",
-            pods_not_ready(facts)
+            pods_not_ready(inputs)
         );
         return Some((Reason::PodsNotReady, message));
     }
-    if !facts.counts().is_some_and(Counts::all_healthy) {
-        return Some((Reason::MembersUnhealthy, unhealthy_voters(facts)));
+    if !inputs.counts().is_some_and(Counts::all_healthy) {
+        return Some((Reason::MembersUnhealthy, unhealthy_voters(inputs)));
     }
-    let progress = facts.plan.report.progress.clone()?;
+    let progress = inputs.plan.report.progress.clone()?;
     Some((progress.reason, progress.message))
 }
 
 /// Merges all blocking problems into one message, using the reason of the first.
-fn stalled_as_one(facts: &Facts<'_>) -> Option<(Reason, String)> {
-    let problems = stalled(facts);
+fn stalled_as_one(inputs: &Inputs<'_>) -> Option<(Reason, String)> {
+    let problems = stalled(inputs);
     let messages = problems.iter().map(|one| one.message.as_str());
     let message = sentences(messages);
     let first = problems.into_iter().next()?;
@@ -104,25 +104,25 @@ fn stalled_as_one(facts: &Facts<'_>) -> Option<(Reason, String)> {
 }
 
 /// Evaluates `Available`: whether a majority has confirmed a leader.
-pub(super) fn available(facts: &Facts<'_>) -> Verdict {
-    let Some(leader) = &facts.observed.leader else {
-        return without_leader(facts, condition::AVAILABLE);
+pub(super) fn available(inputs: &Inputs<'_>) -> Verdict {
+    let Some(leader) = &inputs.observed.leader else {
+        return without_leader(inputs, condition::AVAILABLE);
     };
-    let pod = facts.pod_name(leader.ordinal());
+    let pod = inputs.pod_name(leader.ordinal());
     let message = format!("{pod} is the leader in term {}.", leader.term);
     let reason = Reason::LeaderConfirmed;
     Verdict::new(condition::AVAILABLE, "True", reason, &message)
 }
 
 /// Evaluates `QuorumHealthy`: whether every voter is up and has caught up.
-pub(super) fn quorum_healthy(facts: &Facts<'_>) -> Verdict {
+pub(super) fn quorum_healthy(inputs: &Inputs<'_>) -> Verdict {
     let type_ = condition::QUORUM_HEALTHY;
-    let is_up = facts.has_leader() && facts.stage() != Stage::Hibernated;
-    let Some(counts) = facts.counts().filter(|_| is_up) else {
-        return without_leader(facts, type_);
+    let is_up = inputs.has_leader() && inputs.stage() != Stage::Hibernated;
+    let Some(counts) = inputs.counts().filter(|_| is_up) else {
+        return without_leader(inputs, type_);
     };
     if !counts.all_healthy() {
-        let message = unhealthy_voters(facts);
+        let message = unhealthy_voters(inputs);
         return Verdict::new(type_, "False", Reason::MembersUnhealthy, &message);
     }
     let message = match counts.failures_tolerated(true) {
@@ -141,67 +141,67 @@ pub(super) fn quorum_healthy(facts: &Facts<'_>) -> Verdict {
     Verdict::healthy(type_, &message)
 }
 
-fn without_leader(facts: &Facts<'_>, type_: &'static str) -> Verdict {
-    let is_lost = matches!(facts.stage(), Stage::QuorumLost | Stage::DataLost);
-    let first = stalled(facts).into_iter().next();
+fn without_leader(inputs: &Inputs<'_>, type_: &'static str) -> Verdict {
+    let is_lost = matches!(inputs.stage(), Stage::QuorumLost | Stage::DataLost);
+    let first = stalled(inputs).into_iter().next();
     let (reason, message) = match first.filter(|_| is_lost) {
         Some(problem) => (problem.reason, problem.message),
-        None if facts.stage() == Stage::Hibernated => (Reason::Hibernated, HIBERNATED.to_owned()),
-        None if facts.stage() == Stage::Bootstrapping => {
-            let message = match facts.observed.voters {
+        None if inputs.stage() == Stage::Hibernated => (Reason::Hibernated, HIBERNATED.to_owned()),
+        None if inputs.stage() == Stage::Bootstrapping => {
+            let message = match inputs.observed.voters {
                 CreateOnce::Absent => "The quorum has not been created yet.",
                 _ => "The nodes are starting.",
             };
             (Reason::Bootstrapping, message.to_owned())
         }
-        None => (Reason::NoLeader, no_leader(facts)),
+        None => (Reason::NoLeader, no_leader(inputs)),
     };
     Verdict::new(type_, "False", reason, &message)
 }
 
 /// Evaluates `UpToDate`: whether every pod is on the latest revision.
-pub(super) fn up_to_date(facts: &Facts<'_>) -> Verdict {
+pub(super) fn up_to_date(inputs: &Inputs<'_>) -> Verdict {
     let not = |reason: Reason, message: &str| {
         Verdict::new(condition::UP_TO_DATE, "False", reason, message)
     };
-    let (pods, wanted) = (facts.pods(), facts.wanted_pods());
-    if facts.stage() == Stage::Hibernated {
+    let (pods, wanted) = (inputs.pods(), inputs.wanted_pods());
+    if inputs.stage() == Stage::Hibernated {
         return not(Reason::Hibernated, HIBERNATED);
     }
-    if let Some(later) = &facts.plan.report.postponed {
+    if let Some(later) = &inputs.plan.report.postponed {
         return not(later.reason.clone(), &later.message);
     }
-    if facts.stage() == Stage::RollPaused {
-        return not(Reason::RollPaused, &rolling(facts));
+    if inputs.stage() == Stage::RollPaused {
+        return not(Reason::RollPaused, &rolling(inputs));
     }
-    if facts.stage() == Stage::Bootstrapping && !(facts.is_updated() && pods >= wanted) {
+    if inputs.stage() == Stage::Bootstrapping && !(inputs.is_updated() && pods >= wanted) {
         return not(Reason::Bootstrapping, "The pods are being created.");
     }
-    if let Some((reason, message)) = outdated(facts) {
+    if let Some((reason, message)) = outdated(inputs) {
         return not(reason, &message);
     }
     if pods == 0 {
-        let why = format!("No pods are running. {}", pods_not_ready(facts));
+        let why = format!("No pods are running. {}", pods_not_ready(inputs));
         return not(Reason::PodsNotReady, &why);
     }
-    let revision = facts.target_revision().unwrap_or_default();
-    let other_version = facts.target_version().map_or(String::new(), |wanted| {
-        let version = facts.version().unwrap_or_default();
+    let revision = inputs.target_revision().unwrap_or_default();
+    let other_version = inputs.target_version().map_or(String::new(), |wanted| {
+        let version = inputs.version().unwrap_or_default();
         format!(
             " However, the nodes report version {version}, not {wanted}: the image does not \
              match spec.version."
         )
     });
-    let level = feature_level(facts).unwrap_or_default();
+    let level = feature_level(inputs).unwrap_or_default();
     let message = format!("All pods are on revision {revision}.{other_version}{level}");
     Verdict::healthy(condition::UP_TO_DATE, &message)
 }
 
 /// Returns a hint if the feature level is being held back by the `Manual` setting.
-fn feature_level(facts: &Facts<'_>) -> Option<String> {
-    let features = facts.observed.leader.as_ref()?.features.as_ref()?;
+fn feature_level(inputs: &Inputs<'_>) -> Option<String> {
+    let features = inputs.observed.leader.as_ref()?.features.as_ref()?;
     let (now, newest) = (features.feature_level, features.supported_max);
-    let strategy = &facts.observed.cluster.spec.update_strategy;
+    let strategy = &inputs.observed.cluster.spec.update_strategy;
     let is_held = strategy.feature_level == FeatureLevelRaise::Manual;
     (is_held && now < newest).then(|| {
         format!(
@@ -212,15 +212,15 @@ fn feature_level(facts: &Facts<'_>) -> Option<String> {
 }
 
 /// Evaluates `Paused`: whether the operator has been told not to make changes.
-pub(super) fn paused(facts: &Facts<'_>) -> Verdict {
-    if let Some(preview) = &facts.plan.report.preview {
+pub(super) fn paused(inputs: &Inputs<'_>) -> Verdict {
+    if let Some(preview) = &inputs.plan.report.preview {
         let message = format!(
             "The dmq.io/plan-only annotation is set, so the operator is making no changes. \
              {preview}."
         );
         return Verdict::new(condition::PAUSED, "True", Reason::PlanOnly, &message);
     }
-    let (status, reason, message) = if facts.observed.cluster.spec.suspend {
+    let (status, reason, message) = if inputs.observed.cluster.spec.suspend {
         let message = "spec.suspend is set, so the operator only updates the status.";
         ("True", Reason::Suspended, message)
     } else {
@@ -231,14 +231,14 @@ pub(super) fn paused(facts: &Facts<'_>) -> Verdict {
 
 /// Evaluates `Reconciling`, which is present while the operator is working or waiting and needs no
 /// intervention.
-pub(super) fn reconciling(facts: &Facts<'_>, ready: &Verdict) -> Option<Verdict> {
-    if facts.stage() == Stage::Suspended || ready.is_true() {
+pub(super) fn reconciling(inputs: &Inputs<'_>, ready: &Verdict) -> Option<Verdict> {
+    if inputs.stage() == Stage::Suspended || ready.is_true() {
         return None;
     }
-    let (reason, message) = match &facts.plan.report.progress {
+    let (reason, message) = match &inputs.plan.report.progress {
         Some(progress) => (&progress.reason, &progress.message),
-        None if facts.stage() == Stage::Hibernated => return None,
-        None if stalled(facts).is_empty() => (&ready.reason, &ready.message),
+        None if inputs.stage() == Stage::Hibernated => return None,
+        None if stalled(inputs).is_empty() => (&ready.reason, &ready.message),
         None => return None,
     };
     let type_ = condition::RECONCILING;
@@ -246,15 +246,15 @@ pub(super) fn reconciling(facts: &Facts<'_>, ready: &Verdict) -> Option<Verdict>
 }
 
 /// Evaluates `Stalled`, which is present while manual intervention is required.
-pub(super) fn needs_human(facts: &Facts<'_>) -> Option<Verdict> {
-    let (reason, message) = stalled_as_one(facts)?;
+pub(super) fn needs_human(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let (reason, message) = stalled_as_one(inputs)?;
     Some(Verdict::new(condition::STALLED, "True", reason, &message))
 }
 
-fn bootstrapping(facts: &Facts<'_>) -> String {
-    let progress = facts.plan.report.progress.as_ref();
+fn bootstrapping(inputs: &Inputs<'_>) -> String {
+    let progress = inputs.plan.report.progress.as_ref();
     let what = progress.map_or("The quorum is being created.", |progress| &progress.message);
-    let observed = facts.observed;
+    let observed = inputs.observed;
     let pods = observed.pods.values();
     let failing = pods
         .filter(|pod| !is_ready(pod) && pod.cause().is_some())
@@ -262,16 +262,16 @@ fn bootstrapping(facts: &Facts<'_>) -> String {
     // If every pod is failing, saying that the operator waits for them would only bury the cause.
     let is_waiting = progress.is_some_and(|progress| progress.reason == Reason::WaitingForPods);
     if is_waiting && failing > 0 && failing == observed.pods.len() {
-        return pods_not_ready(facts);
+        return pods_not_ready(inputs);
     }
     if !observed.refused.is_empty() || failing > 0 {
-        return sentences([what, &pods_not_ready(facts)].into_iter());
+        return sentences([what, &pods_not_ready(inputs)].into_iter());
     }
     what.to_owned()
 }
 
-fn scaling(facts: &Facts<'_>) -> (Reason, String) {
-    let progress = facts.plan.report.progress.clone();
+fn scaling(inputs: &Inputs<'_>) -> (Reason, String) {
+    let progress = inputs.plan.report.progress.clone();
     let progress = progress.map(|progress| (progress.reason, progress.message));
     progress.unwrap_or_else(|| {
         let message = "The quorum is being scaled.".to_owned();
@@ -279,8 +279,8 @@ fn scaling(facts: &Facts<'_>) -> (Reason, String) {
     })
 }
 
-fn no_leader(facts: &Facts<'_>) -> String {
-    let numbers = facts.counts().map_or(String::new(), |counts| {
+fn no_leader(inputs: &Inputs<'_>) -> String {
+    let numbers = inputs.counts().map_or(String::new(), |counts| {
         format!(
             "{} of {} voters are up; electing a leader requires {}.",
             counts.healthy,
@@ -290,16 +290,16 @@ fn no_leader(facts: &Facts<'_>) -> String {
     });
     format!(
         "The quorum has no leader. {numbers} {}",
-        pods_not_ready(facts)
+        pods_not_ready(inputs)
     )
 }
 
 /// Explains why some pods do not match the spec, if any.
-fn outdated(facts: &Facts<'_>) -> Option<(Reason, String)> {
-    if facts.is_applied() {
-        return (!facts.is_updated()).then(|| (Reason::RollingUpdate, rolling(facts)));
+fn outdated(inputs: &Inputs<'_>) -> Option<(Reason, String)> {
+    if inputs.is_applied() {
+        return (!inputs.is_updated()).then(|| (Reason::RollingUpdate, rolling(inputs)));
     }
-    let cluster = &facts.observed.cluster;
+    let cluster = &inputs.observed.cluster;
     let generation = cluster.spec_generation();
     Some(if cluster.spec.suspend {
         let message = format!(
@@ -307,7 +307,7 @@ fn outdated(facts: &Facts<'_>) -> Option<(Reason, String)> {
                  is set."
         );
         (Reason::Suspended, message)
-    } else if facts.plan.report.preview.is_some() {
+    } else if inputs.plan.report.preview.is_some() {
         let message = format!(
             "Generation {generation} of the spec has not been applied because the \
              dmq.io/plan-only annotation is set."
@@ -319,17 +319,17 @@ fn outdated(facts: &Facts<'_>) -> Option<(Reason, String)> {
     })
 }
 
-fn rolling(facts: &Facts<'_>) -> String {
-    let (updated, wanted) = (facts.updated_pods(), facts.wanted_pods());
+fn rolling(inputs: &Inputs<'_>) -> String {
+    let (updated, wanted) = (inputs.updated_pods(), inputs.wanted_pods());
     let numbers = format!("{updated} of {wanted} pods are on the latest revision.");
-    match &facts.plan.report.progress {
+    match &inputs.plan.report.progress {
         Some(progress) => sentences([numbers.as_str(), &progress.message].into_iter()),
-        None => format!("{numbers} {}", pods_not_ready(facts)),
+        None => format!("{numbers} {}", pods_not_ready(inputs)),
     }
 }
 
-fn unhealthy_voters(facts: &Facts<'_>) -> String {
-    let unhealthy = facts
+fn unhealthy_voters(inputs: &Inputs<'_>) -> String {
+    let unhealthy = inputs
         .members
         .iter()
         .filter(|member| is_voter(member.role) && !member.healthy);
@@ -339,8 +339,8 @@ fn unhealthy_voters(facts: &Facts<'_>) -> String {
             None => format!("{} is not healthy.", member.pod_name),
         })
         .collect();
-    let numbers = facts.counts().map_or(String::new(), |counts| {
-        let more = match counts.failures_tolerated(facts.has_leader()) {
+    let numbers = inputs.counts().map_or(String::new(), |counts| {
+        let more = match counts.failures_tolerated(inputs.has_leader()) {
             _ if counts.healthy < counts.quorum_size() => String::new(),
             0 => "; the quorum cannot tolerate another failure".to_owned(),
             more => format!("; the quorum can tolerate losing {more} more"),

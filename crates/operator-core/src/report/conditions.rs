@@ -8,49 +8,49 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::certificates;
 use super::condition_rules::{self, Verdict};
-use super::inputs::Facts;
+use super::inputs::Inputs;
 use super::placement;
 use super::projection;
 
 /// Returns all conditions in order. Tools that follow kstatus use whichever of `Stalled` and
 /// `Reconciling` comes first, so `Stalled` goes first to keep a problem from looking like progress.
-pub(super) fn conditions(facts: &Facts<'_>) -> Vec<Condition> {
-    let ready = condition_rules::ready(facts);
-    let reconciling = condition_rules::reconciling(facts, &ready);
+pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
+    let ready = condition_rules::ready(inputs);
+    let reconciling = condition_rules::reconciling(inputs, &ready);
     let verdicts = [
         Some(ready),
-        Some(condition_rules::available(facts)),
-        Some(condition_rules::quorum_healthy(facts)),
-        Some(placement::spread(facts)),
-        Some(condition_rules::up_to_date(facts)),
-        Some(projection::verdict(facts).unwrap_or_else(|| unchanged_projection(facts))),
-        certificates::verdict(facts.observed),
-        Some(condition_rules::paused(facts)),
-        condition_rules::needs_human(facts),
+        Some(condition_rules::available(inputs)),
+        Some(condition_rules::quorum_healthy(inputs)),
+        Some(placement::spread(inputs)),
+        Some(condition_rules::up_to_date(inputs)),
+        Some(projection::verdict(inputs).unwrap_or_else(|| unchanged_projection(inputs))),
+        certificates::verdict(inputs.observed),
+        Some(condition_rules::paused(inputs)),
+        condition_rules::needs_human(inputs),
         reconciling,
     ];
-    let now = seconds(facts.observed.now);
+    let now = seconds(inputs.observed.now);
     verdicts
         .into_iter()
         .flatten()
-        .map(|verdict| with_times(facts, verdict, &now))
-        .chain(backups(facts))
+        .map(|verdict| with_times(inputs, verdict, &now))
+        .chain(backups(inputs))
         .collect()
 }
 
 /// Returns the stored `BackupHealthy` condition unchanged, because the backup reconciler owns it.
-fn backups(facts: &Facts<'_>) -> Option<Condition> {
-    last(facts, condition::BACKUP_HEALTHY).cloned()
+fn backups(inputs: &Inputs<'_>) -> Option<Condition> {
+    last(inputs, condition::BACKUP_HEALTHY).cloned()
 }
 
 /// Returns the stored condition of the given type.
-fn last<'a>(facts: &Facts<'a>, type_: &str) -> Option<&'a Condition> {
-    facts.last_status?.condition(type_)
+fn last<'a>(inputs: &Inputs<'a>, type_: &str) -> Option<&'a Condition> {
+    inputs.last_status?.condition(type_)
 }
 
-fn with_times(facts: &Facts<'_>, verdict: Verdict, now: &Time) -> Condition {
+fn with_times(inputs: &Inputs<'_>, verdict: Verdict, now: &Time) -> Condition {
     let is_hibernated = |reason: &str| reason == Reason::Hibernated.as_str();
-    let last = last(facts, verdict.type_).filter(|last| {
+    let last = last(inputs, verdict.type_).filter(|last| {
         last.status == verdict.status
             && is_hibernated(&last.reason) == is_hibernated(verdict.reason.as_str())
     });
@@ -59,7 +59,7 @@ fn with_times(facts: &Facts<'_>, verdict: Verdict, now: &Time) -> Condition {
         status: verdict.status.to_owned(),
         reason: word(verdict.reason.as_str()),
         message: verdict.message,
-        observed_generation: facts.observed.cluster.metadata.generation,
+        observed_generation: inputs.observed.cluster.metadata.generation,
         last_transition_time: last
             .map_or_else(|| now.clone(), |last| last.last_transition_time.clone()),
     }
@@ -67,9 +67,9 @@ fn with_times(facts: &Facts<'_>, verdict: Verdict, now: &Time) -> Condition {
 
 /// Carries over the stored `ProjectionHealthy` condition when a member did not respond or has only
 /// just started.
-fn unchanged_projection(facts: &Facts<'_>) -> Verdict {
+fn unchanged_projection(inputs: &Inputs<'_>) -> Verdict {
     let type_ = condition::PROJECTION_HEALTHY;
-    if let Some(last) = last(facts, type_)
+    if let Some(last) = last(inputs, type_)
         && let Some(status) = ["True", "False"]
             .into_iter()
             .find(|one| *one == last.status)

@@ -355,11 +355,11 @@ fn of_projection(last: &Status, next: &Status) -> Option<EventNote> {
 }
 
 fn of_spread(last: &Status, next: &Status) -> Option<EventNote> {
-    let is_crowded = |of: &Status| {
+    let is_colocated = |of: &Status| {
         of.condition(SPREAD)
             .is_some_and(|one| one.status == "False")
     };
-    let is_new = is_crowded(next) && !is_crowded(last);
+    let is_new = is_colocated(next) && !is_colocated(last);
     is_new.then(|| EventNote::warning(Reason::SharedMachine, message(next, SPREAD)))
 }
 

@@ -10,7 +10,7 @@ use crate::observed::{CreateOnce, Observed, Pod};
 use crate::plan::{self, Plan, Stage};
 
 /// The inputs to the status, with helpers for the values derived from them.
-pub(super) struct Facts<'a> {
+pub(super) struct Inputs<'a> {
     pub(super) observed: &'a Observed,
     pub(super) plan: &'a Plan,
     pub(super) last_status: Option<&'a DmqMetadataClusterStatus>,
@@ -48,7 +48,7 @@ impl Counts {
     }
 }
 
-impl<'a> Facts<'a> {
+impl<'a> Inputs<'a> {
     pub(super) fn new(
         observed: &'a Observed,
         plan: &'a Plan,

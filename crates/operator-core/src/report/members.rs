@@ -11,7 +11,7 @@ use crate::observed::{self, Observed, Pod};
 use crate::plan::is_unresponsive_to_leader;
 
 /// A member as recorded in the quorum's configuration.
-struct Known {
+struct ConfiguredMember {
     ordinal: i32,
     directory_id: String,
     role: Role,
@@ -36,14 +36,14 @@ pub(super) fn members(
 
 /// Returns the members according to the confirmed leader, or else the stored status. Other nodes'
 /// views are ignored, because they may be partitioned or belong to another incarnation.
-fn known_members(observed: &Observed, last: &[Member]) -> Vec<Known> {
+fn known_members(observed: &Observed, last: &[Member]) -> Vec<ConfiguredMember> {
     let Some(leader) = &observed.leader else {
         return members_of_status(last);
     };
     let view = &leader.quorum;
     let known = |member: &MemberResponse, role: Role| {
         let leads = leader.id == member.id && view.directory_id == member.directory_id;
-        Known {
+        ConfiguredMember {
             ordinal: names::ordinal(member.id),
             directory_id: member.directory_id.to_string(),
             role: if leads { Role::Leader } else { role },
@@ -57,9 +57,9 @@ fn known_members(observed: &Observed, last: &[Member]) -> Vec<Known> {
         .collect()
 }
 
-fn members_of_status(last: &[Member]) -> Vec<Known> {
+fn members_of_status(last: &[Member]) -> Vec<ConfiguredMember> {
     let members = last.iter().filter(|row| is_member(row.role));
-    let known = members.map(|row| Known {
+    let known = members.map(|row| ConfiguredMember {
         ordinal: row.id - 1,
         directory_id: row.directory_id.clone(),
         role: match row.role {
@@ -79,7 +79,7 @@ pub(super) fn is_voter(role: Role) -> bool {
     matches!(role, Role::Leader | Role::Follower)
 }
 
-fn member_row(observed: &Observed, known: &Known, last: &[Member]) -> Member {
+fn member_row(observed: &Observed, known: &ConfiguredMember, last: &[Member]) -> Member {
     let (ordinal, id) = (known.ordinal, known.ordinal + 1);
     let pod = observed.pods.get(&ordinal);
     let response = observed.members.get(&ordinal);
@@ -185,7 +185,11 @@ pub(super) fn pod_problem(observed: &Observed, ordinal: i32) -> Option<String> {
 
 /// Describes any problem that the leader reports for a member whose pod is Ready. If the operator
 /// cannot reach the leader directly, no voter has a last-contact time, not even the leader.
-fn problem_seen_by_leader(observed: &Observed, known: &Known, responds: bool) -> Option<String> {
+fn problem_seen_by_leader(
+    observed: &Observed,
+    known: &ConfiguredMember,
+    responds: bool,
+) -> Option<String> {
     let view = &observed.leader.as_ref()?.quorum;
     let mut voters = view.voters.iter();
     if voters.all(|voter| voter.last_contact_ms.is_none()) {
@@ -220,12 +224,12 @@ fn describe_unresponsive(observed: &Observed, ordinal: i32) -> String {
     if let Some(problem) = pod.and_then(|pod| pod.problem.as_ref()) {
         return text::one_line(problem);
     }
-    let machine = pod
+    let k8s_node = pod
         .and_then(|pod| pod.node.as_ref())
         .map(|node| format!(" (on Kubernetes node {node})"));
     format!(
         "not responding to the controller or the operator{}",
-        machine.unwrap_or_default()
+        k8s_node.unwrap_or_default()
     )
 }
 

@@ -6,33 +6,33 @@
 
 use dmq_crd::status::Phase;
 
-use super::inputs::Facts;
+use super::inputs::Inputs;
 use super::pod_problems;
 use crate::observed::CreateOnce;
 use crate::plan::Stage;
 
-pub(super) fn phase(facts: &Facts<'_>) -> Phase {
-    match facts.stage() {
+pub(super) fn phase(inputs: &Inputs<'_>) -> Phase {
+    match inputs.stage() {
         Stage::Deleting => Phase::Deleting,
         Stage::Suspended => Phase::Suspended,
         Stage::Hibernated => Phase::Hibernated,
         Stage::DataLost => Phase::Failed,
         Stage::QuorumLost => Phase::QuorumLost,
         Stage::Recovering => Phase::Recovering,
-        Stage::Bootstrapping | Stage::Invalid | Stage::Blocked if !facts.has_leader() => {
-            during_bootstrap(facts)
+        Stage::Bootstrapping | Stage::Invalid | Stage::Blocked if !inputs.has_leader() => {
+            during_bootstrap(inputs)
         }
-        _ if !facts.has_leader() => Phase::NoLeader,
+        _ if !inputs.has_leader() => Phase::NoLeader,
         Stage::Rolling | Stage::Replacing => Phase::Updating,
         Stage::Scaling => Phase::Scaling,
-        _ if is_degraded(facts) => Phase::Degraded,
+        _ if is_degraded(inputs) => Phase::Degraded,
         _ => Phase::Running,
     }
 }
 
-fn during_bootstrap(facts: &Facts<'_>) -> Phase {
-    let observed = facts.observed;
-    if !pod_problems::stalled(facts).is_empty() {
+fn during_bootstrap(inputs: &Inputs<'_>) -> Phase {
+    let observed = inputs.observed;
+    if !pod_problems::stalled(inputs).is_empty() {
         Phase::Failed
     } else if observed.identity == CreateOnce::Absent && observed.stateful_set.is_none() {
         Phase::Pending
@@ -41,7 +41,7 @@ fn during_bootstrap(facts: &Facts<'_>) -> Phase {
     }
 }
 
-fn is_degraded(facts: &Facts<'_>) -> bool {
-    let counts = facts.counts();
-    counts.is_none_or(|counts| facts.ready_pods() < counts.voters || !counts.all_healthy())
+fn is_degraded(inputs: &Inputs<'_>) -> bool {
+    let counts = inputs.counts();
+    counts.is_none_or(|counts| inputs.ready_pods() < counts.voters || !counts.all_healthy())
 }

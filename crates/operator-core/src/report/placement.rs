@@ -4,20 +4,20 @@ use dmq_crd::status::{OperationType, Replacement};
 use dmq_crd::{DmqMetadataClusterStatus, MemberReplacement, Reason, condition, names};
 
 use super::condition_rules::Verdict;
-use super::inputs::Facts;
+use super::inputs::Inputs;
 use super::text::listed;
-use crate::observed::{Machine, Observed, Pod};
+use crate::observed::{K8sNodeState, Observed, Pod};
 use crate::plan::{self, ColocatedVoters, Move, Plan, Remedy, Stage};
 
 /// Evaluates `Spread`: whether a healthy quorum would survive the loss of any one Kubernetes node.
-pub(super) fn spread(facts: &Facts<'_>) -> Verdict {
+pub(super) fn spread(inputs: &Inputs<'_>) -> Verdict {
     let type_ = condition::SPREAD;
-    if facts.stage() == Stage::Hibernated {
+    if inputs.stage() == Stage::Hibernated {
         let message = "spec.hibernate is set; the pods are scheduled when the quorum resumes.";
         return Verdict::new(type_, "Unknown", Reason::Hibernated, message);
     }
-    let Some(colocated) = plan::colocated(facts.observed) else {
-        let message = match facts.counts() {
+    let Some(colocated) = plan::colocated(inputs.observed) else {
+        let message = match inputs.counts() {
             Some(counts) if counts.voters > 1 => {
                 "The quorum can survive the loss of any one Kubernetes node."
             }
@@ -28,22 +28,22 @@ pub(super) fn spread(facts: &Facts<'_>) -> Verdict {
     let pods = colocated.pods.values();
     let pods: Vec<&str> = pods.map(|pod| pod.name.as_str()).collect();
     let fix = match &colocated.next {
-        None => make_room(facts.observed, &colocated),
-        Some(next) if next.remedy == Remedy::Restart => restart_advice(facts, next),
-        Some(next) => replacement_advice(facts.observed, next),
+        None => make_room(inputs.observed, &colocated),
+        Some(next) if next.remedy == Remedy::Restart => restart_advice(inputs, next),
+        Some(next) => replacement_advice(inputs.observed, next),
     };
     let message = format!(
         "{} run on the same Kubernetes node, {}; losing it would make the quorum unavailable. \
          {fix}",
         listed(&pods),
-        colocated.machine
+        colocated.k8s_node
     );
     Verdict::new(type_, "False", Reason::SharedMachine, &message)
 }
 
 /// Advises on voters that have nowhere to go yet.
 fn make_room(observed: &Observed, colocated: &ColocatedVoters<'_>) -> String {
-    let first = if observed.machines.get(colocated.machine) == Some(&Machine::Open) {
+    let first = if observed.k8s_nodes.get(colocated.k8s_node) == Some(&K8sNodeState::Schedulable) {
         "Add or uncordon a Kubernetes node"
     } else {
         "Uncordon that node and make sure that a second one is schedulable"
@@ -62,7 +62,7 @@ fn make_room(observed: &Observed, colocated: &ColocatedVoters<'_>) -> String {
     )
 }
 
-fn restart_advice(facts: &Facts<'_>, next: &Move<'_>) -> String {
+fn restart_advice(inputs: &Inputs<'_>, next: &Move<'_>) -> String {
     if !next.was_tried {
         return "The operator will spread the pods.".to_owned();
     }
@@ -70,7 +70,7 @@ fn restart_advice(facts: &Facts<'_>, next: &Move<'_>) -> String {
         "Kubernetes scheduled one of them on the same node again, although {} is schedulable. \
          Check that the pod fits there, and retry with:\nkubectl -n {} delete pod {}",
         next.free,
-        facts.namespace(),
+        inputs.namespace(),
         next.pod.name,
     )
 }
@@ -109,26 +109,26 @@ pub(super) fn automatic_replacement(
 ) -> Option<Replacement> {
     let next = plan.report.automatic_replacement.clone();
     next.or_else(|| {
-        let noted = last_status?.automatic_replacement.as_ref()?;
-        is_in_progress(observed, noted).then(|| noted.clone())
+        let recorded = last_status?.automatic_replacement.as_ref()?;
+        is_in_progress(observed, recorded).then(|| recorded.clone())
     })
 }
 
-fn is_in_progress(observed: &Observed, noted: &Replacement) -> bool {
+fn is_in_progress(observed: &Observed, recorded: &Replacement) -> bool {
     let Some(leader) = &observed.leader else {
         return true;
     };
     let name = observed.cluster.instance();
     let mut ordinals = 0..observed.cluster.spec.replicas;
-    let Some(ordinal) = ordinals.find(|ordinal| names::pod(name, *ordinal) == noted.pod_name)
+    let Some(ordinal) = ordinals.find(|ordinal| names::pod(name, *ordinal) == recorded.pod_name)
     else {
         return false;
     };
     let runs = observed.pods.get(&ordinal).is_some_and(|pod| pod.ready);
-    let is_due = !runs || moved_by(observed, noted).is_some();
+    let is_due = !runs || moved_by(observed, recorded).is_some();
     leader
         .voter(ordinal)
-        .is_none_or(|voter| voter.directory_id.to_string() == noted.directory_id && is_due)
+        .is_none_or(|voter| voter.directory_id.to_string() == recorded.directory_id && is_due)
 }
 
 /// Returns the pod if the purpose of the replacement is to spread the voters.

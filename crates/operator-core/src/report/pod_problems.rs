@@ -2,17 +2,17 @@
 
 use dmq_crd::Reason;
 
-use super::inputs::Facts;
+use super::inputs::Inputs;
 use super::members::pod_problem;
 use super::text::{capitalized, sentences};
 use crate::observed::Problem;
 use crate::plan::pod_hint;
 
 /// Returns all problems that need manual intervention, most severe first.
-pub(super) fn stalled(facts: &Facts<'_>) -> Vec<Problem> {
-    let report = &facts.plan.report;
+pub(super) fn stalled(inputs: &Inputs<'_>) -> Vec<Problem> {
+    let report = &inputs.plan.report;
     let stalled = report.stalled.iter();
-    let mut problems: Vec<Problem> = stalled.map(|one| with_advice(facts, one)).collect();
+    let mut problems: Vec<Problem> = stalled.map(|one| with_advice(inputs, one)).collect();
     for rejected in &report.rejected {
         if !problems.contains(rejected) {
             problems.push(rejected.clone());
@@ -22,7 +22,7 @@ pub(super) fn stalled(facts: &Facts<'_>) -> Vec<Problem> {
 }
 
 /// If the problem concerns pods, appends the hints that its message does not contain yet.
-fn with_advice(facts: &Facts<'_>, problem: &Problem) -> Problem {
+fn with_advice(inputs: &Inputs<'_>, problem: &Problem) -> Problem {
     let is_about_pods = matches!(
         problem.reason,
         Reason::PodStuck | Reason::RollPaused | Reason::QuorumLost
@@ -30,7 +30,7 @@ fn with_advice(facts: &Facts<'_>, problem: &Problem) -> Problem {
     if !is_about_pods {
         return problem.clone();
     }
-    let (observed, namespace) = (facts.observed, facts.namespace());
+    let (observed, namespace) = (inputs.observed, inputs.namespace());
     let refused = observed.refused.values();
     let refused = refused.map(|refused| creation_hint(&refused.why, namespace));
     let down = observed.pods.values();
@@ -47,34 +47,34 @@ fn with_advice(facts: &Facts<'_>, problem: &Problem) -> Problem {
 
 /// Describes each pod that is not Ready and how to fix it. If several fail in the same way, the
 /// cause and its fix are given once. Returns an empty string if all pods are Ready.
-pub(super) fn pods_not_ready(facts: &Facts<'_>) -> String {
-    let observed = facts.observed;
-    let (refused, others): (Vec<i32>, Vec<i32>) =
-        (0..facts.wanted_pods().max(0)).partition(|ordinal| observed.refused.contains_key(ordinal));
+pub(super) fn pods_not_ready(inputs: &Inputs<'_>) -> String {
+    let observed = inputs.observed;
+    let (refused, others): (Vec<i32>, Vec<i32>) = (0..inputs.wanted_pods().max(0))
+        .partition(|ordinal| observed.refused.contains_key(ordinal));
     let down: Vec<(i32, String)> = others
         .into_iter()
         .filter_map(|ordinal| Some((ordinal, pod_problem(observed, ordinal)?)))
         .collect();
     let groups = down.chunk_by(|one, next| one.1 == next.1);
-    let each = refused_pods(facts, &refused)
+    let each = refused_pods(inputs, &refused)
         .into_iter()
-        .chain(groups.filter_map(|group| failing_alike(facts, group)));
+        .chain(groups.filter_map(|group| failing_alike(inputs, group)));
     each.collect::<Vec<_>>().join(" ")
 }
 
 /// Describes pods that have the same problem, given as `(ordinal, problem)`.
-fn failing_alike(facts: &Facts<'_>, group: &[(i32, String)]) -> Option<String> {
+fn failing_alike(inputs: &Inputs<'_>, group: &[(i32, String)]) -> Option<String> {
     let ((ordinal, problem), others) = group.split_first()?;
-    let name = facts.pod_name(*ordinal);
+    let name = inputs.pod_name(*ordinal);
     let mut all = vec![if problem.contains(&name) {
         capitalized(problem)
     } else {
         format!("Pod {name}: {problem}")
     }];
-    let pod = facts.observed.pods.get(ordinal);
-    all.extend(pod.and_then(|pod| pod_hint(pod, facts.namespace())));
+    let pod = inputs.observed.pods.get(ordinal);
+    all.extend(pod.and_then(|pod| pod_hint(pod, inputs.namespace())));
     if !others.is_empty() {
-        let names: Vec<String> = others.iter().map(|one| facts.pod_name(one.0)).collect();
+        let names: Vec<String> = others.iter().map(|one| inputs.pod_name(one.0)).collect();
         all.push(format!("The same applies to {}", names.join(", ")));
     }
     Some(sentences(all.iter().map(String::as_str)))
@@ -82,14 +82,14 @@ fn failing_alike(facts: &Facts<'_>, group: &[(i32, String)]) -> Option<String> {
 
 /// Describes the pods that Kubernetes failed to create. They share a template and fail for the same
 /// reason, so it is given only once.
-fn refused_pods(facts: &Facts<'_>, refused: &[i32]) -> Option<String> {
-    let why = &facts.observed.refused.get(refused.first()?)?.why;
+fn refused_pods(inputs: &Inputs<'_>, refused: &[i32]) -> Option<String> {
+    let why = &inputs.observed.refused.get(refused.first()?)?.why;
     let names: Vec<String> = refused
         .iter()
-        .map(|ordinal| facts.pod_name(*ordinal))
+        .map(|ordinal| inputs.pod_name(*ordinal))
         .collect();
     let what = format!("Kubernetes failed to create {}: {why}", names.join(", "));
-    let advice = creation_hint(why, facts.namespace());
+    let advice = creation_hint(why, inputs.namespace());
     Some(sentences([what.as_str(), &advice].into_iter()))
 }
 

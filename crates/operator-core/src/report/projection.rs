@@ -5,7 +5,7 @@ use dmq_crd::{Reason, condition};
 use jiff::SignedDuration;
 
 use super::condition_rules::Verdict;
-use super::inputs::Facts;
+use super::inputs::Inputs;
 use super::members::is_ready;
 
 /// A database that is more than this many log entries behind counts as lagging.
@@ -28,27 +28,27 @@ const CERTIFICATE_ERRORS: [(&str, &str); 2] = [
 
 /// Evaluates the condition. Returns `None` to keep the stored one, if a member did not respond or
 /// has only just started.
-pub(super) fn verdict(facts: &Facts<'_>) -> Option<Verdict> {
-    let observed = facts.observed;
+pub(super) fn verdict(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let observed = inputs.observed;
     let type_ = condition::PROJECTION_HEALTHY;
-    let behind = databases_behind(facts);
+    let behind = databases_behind(inputs);
     if let Some((pod, _)) = behind.first() {
         let sentences: Vec<&str> = behind.iter().map(|(_, what)| what.as_str()).collect();
         let message = format!(
             "{} The quorum is still serving metadata, but SQL readers see stale data. Check the \
              logs: kubectl -n {} logs {pod} -c dmq-metadata.",
             sentences.join(" "),
-            facts.namespace(),
+            inputs.namespace(),
         );
         let reason = Reason::ProjectionBehind;
         return Some(Verdict::new(type_, "False", reason, &message));
     }
     let is_up = |ordinal: &i32| observed.pods.get(ordinal).is_some_and(is_ready);
-    let (up, down): (Vec<i32>, Vec<i32>) = (0..facts.wanted_pods()).partition(is_up);
+    let (up, down): (Vec<i32>, Vec<i32>) = (0..inputs.wanted_pods()).partition(is_up);
     if !down.is_empty() {
         let pods: Vec<String> = down
             .iter()
-            .map(|ordinal| facts.pod_name(*ordinal))
+            .map(|ordinal| inputs.pod_name(*ordinal))
             .collect();
         let message = format!("The database state is unknown for {}.", pods.join(", "));
         return Some(Verdict::new(type_, "Unknown", Reason::Unknown, &message));
@@ -63,15 +63,15 @@ pub(super) fn verdict(facts: &Facts<'_>) -> Option<Verdict> {
 
 /// Returns the pod name and a description for each unhealthy database, ignoring delays during
 /// startup.
-fn databases_behind(facts: &Facts<'_>) -> Vec<(String, String)> {
-    let observed = facts.observed;
+fn databases_behind(inputs: &Inputs<'_>) -> Vec<(String, String)> {
+    let observed = inputs.observed;
     let sentences = observed.members.iter().filter_map(|(&ordinal, member)| {
         let projection = &member.quorum.projection;
         let what = problem(projection)?;
         let pod = observed.pods.get(&ordinal).filter(|pod| is_ready(pod));
         let since = pod.and_then(|pod| pod.ready_since);
         let has_started = since.is_some_and(|since| observed.now - GRACE >= since);
-        let pod = facts.pod_name(ordinal);
+        let pod = inputs.pod_name(ordinal);
         let sentence = format!("The database of {pod} {what}.");
         (projection.stopped || has_started).then_some((pod, sentence))
     });

@@ -16,9 +16,9 @@ const REFRESH: Duration = Duration::from_mins(10);
 
 /// Digests of the last applied manifests. The cache is not persisted across restarts.
 #[derive(Debug, Default)]
-pub struct Applied(Mutex<HashMap<Key, HashMap<ChildKey, Entry>>>);
+pub struct AppliedManifests(Mutex<HashMap<Key, HashMap<ResourceKey, Entry>>>);
 
-type ChildKey = (String, String);
+type ResourceKey = (String, String);
 
 #[derive(Debug)]
 struct Entry {
@@ -27,7 +27,7 @@ struct Entry {
     at: Instant,
 }
 
-impl Applied {
+impl AppliedManifests {
     /// Whether this manifest was applied to the live resource and neither has changed since.
     pub fn is_current(
         &self,
@@ -38,8 +38,8 @@ impl Applied {
         live: Option<&Fingerprint>,
     ) -> bool {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let child = (kind.to_owned(), name.to_owned());
-        let Some(entry) = all.get(key).and_then(|own| own.get(&child)) else {
+        let resource = (kind.to_owned(), name.to_owned());
+        let Some(entry) = all.get(key).and_then(|own| own.get(&resource)) else {
             return false;
         };
         entry.at.elapsed() < REFRESH
@@ -48,7 +48,7 @@ impl Applied {
     }
 
     /// Records an applied manifest and the fingerprint of the resulting resource.
-    pub fn note(&self, key: &Key, kind: &str, name: &str, document: &Value, live: Fingerprint) {
+    pub fn record(&self, key: &Key, kind: &str, name: &str, document: &Value, live: Fingerprint) {
         let entry = Entry {
             document: digest(document),
             live,
@@ -88,13 +88,13 @@ mod tests {
 
     #[test]
     fn cached_apply_is_valid_until_the_resource_or_manifest_changes() {
-        let applied = Applied::default();
+        let applied = AppliedManifests::default();
         let document = json!({"a": 1});
         let current = |document: &Value, version: &str| {
             applied.is_current(&key(), "Service", "meta", document, Some(&live(version)))
         };
         assert!(!current(&document, "1"));
-        applied.note(&key(), "Service", "meta", &document, live("1"));
+        applied.record(&key(), "Service", "meta", &document, live("1"));
         assert!(current(&document, "1"));
         assert!(!current(&document, "2"), "the live resource changed");
         assert!(!current(&json!({"a": 2}), "1"), "the spec changed");

@@ -10,16 +10,16 @@ use kube::core::ApiResource;
 use serde_json::json;
 
 use super::{Actor, delete_params, patch_params};
-use crate::desired::{Child, KUBECTL_RESTARTED_AT, MarkedStatefulSet};
-use crate::error::{Doing as _, Error};
+use crate::desired::{KUBECTL_RESTARTED_AT, MarkedStatefulSet, OwnedResource};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::Fingerprint;
 
 impl Actor<'_> {
     /// Applies all owned resources except the StatefulSet.
-    pub(super) async fn apply_children(&self) -> Result<bool, Error> {
+    pub(super) async fn apply_owned_resources(&self) -> Result<bool, Error> {
         let mut changed = false;
-        for child in self.desired.children() {
-            changed |= self.apply(&child).await?;
+        for manifest in self.desired.owned_resources() {
+            changed |= self.apply(&manifest).await?;
         }
         for (kind, name) in self.desired.absent() {
             changed |= self.remove(&kind, &name).await?;
@@ -32,7 +32,7 @@ impl Actor<'_> {
         replicas: i32,
         claim_sizes: &BTreeMap<String, String>,
     ) -> Result<bool, Error> {
-        let before = self.seen.observed.stateful_set.as_ref();
+        let before = self.observation.state.stateful_set.as_ref();
         let before = before.map_or(0, |set| set.replicas);
         if replicas > before {
             self.create_claims(replicas, claim_sizes).await?;
@@ -41,17 +41,20 @@ impl Actor<'_> {
         }
         let set = MarkedStatefulSet::new(&self.desired, replicas, claim_sizes);
         // A replica count computed from a stale StatefulSet could stop voters.
-        let live = self.seen.children.get("StatefulSet", &set.child.name);
+        let live = self
+            .observation
+            .resources
+            .get("StatefulSet", &set.manifest.name);
         let version = live.and_then(|live| live.resource_version.as_deref());
-        let changed = self.apply_to(&set.child, version).await?;
-        Ok(changed | self.restore_restart_annotation(&set.child.name).await?)
+        let changed = self.apply_to(&set.manifest, version).await?;
+        Ok(changed | self.restore_restart_annotation(&set.manifest.name).await?)
     }
 
     /// Restores the `kubectl rollout restart` annotation on a recreated StatefulSet. The pods still
     /// carry it, so without it they would all restart. It is patched separately, because including
     /// it in the apply would revert the user's next restart.
     async fn restore_restart_annotation(&self, name: &str) -> Result<bool, Error> {
-        let Some(at) = &self.seen.lost_restart_annotation else {
+        let Some(at) = &self.observation.lost_restart_annotation else {
             return Ok(false);
         };
         let annotations = json!({KUBECTL_RESTARTED_AT: at});
@@ -65,40 +68,44 @@ impl Actor<'_> {
     }
 
     /// Applies an owned resource unless it is up to date. Returns whether it changed.
-    pub(super) async fn apply(&self, child: &Child) -> Result<bool, Error> {
-        self.apply_to(child, None).await
+    pub(super) async fn apply(&self, manifest: &OwnedResource) -> Result<bool, Error> {
+        self.apply_to(manifest, None).await
     }
 
     /// Like `apply`, but fails with a conflict if the live `resourceVersion` differs from
     /// `version`.
-    async fn apply_to(&self, child: &Child, version: Option<&str>) -> Result<bool, Error> {
-        let (kind, name) = (&child.resource.kind, &child.name);
-        let before = self.seen.children.fingerprint(kind, name);
+    async fn apply_to(
+        &self,
+        manifest: &OwnedResource,
+        version: Option<&str>,
+    ) -> Result<bool, Error> {
+        let (kind, name) = (&manifest.resource.kind, &manifest.name);
+        let before = self.observation.resources.fingerprint(kind, name);
         let memory = &self.context.applied;
-        if memory.is_current(self.key, kind, name, &child.body, before.as_ref()) {
+        if memory.is_current(self.key, kind, name, &manifest.body, before.as_ref()) {
             return Ok(false);
         }
         let params = PatchParams::apply(FIELD_MANAGER).force();
-        let mut body = child.body.clone();
+        let mut body = manifest.body.clone();
         if let Some(version) = version {
             body["metadata"]["resourceVersion"] = version.into();
         }
         let patch = Patch::Apply(&body);
         let after = self
-            .dynamic(&child.resource)
+            .dynamic(&manifest.resource)
             .patch(name, &params, &patch)
             .await;
         let after = after.doing(format!("applying {kind} {name}"))?;
         let after = Fingerprint::of(&after.metadata);
         let changed = before.as_ref() != Some(&after);
-        memory.note(self.key, kind, name, &child.body, after);
+        memory.record(self.key, kind, name, &manifest.body, after);
         Ok(changed)
     }
 
     /// Deletes an owned resource that the spec disables. No ownership check is needed: a resource
     /// with another owner is reported as a conflict, and the next plan omits this action.
     pub(super) async fn remove(&self, kind: &ApiResource, name: &str) -> Result<bool, Error> {
-        let Some(live) = self.seen.children.get(&kind.kind, name) else {
+        let Some(live) = self.observation.resources.get(&kind.kind, name) else {
             return Ok(false);
         };
         if live.deletion_timestamp.is_some() {

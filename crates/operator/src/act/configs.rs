@@ -9,7 +9,7 @@ use kube::api::Patch;
 use kube::core::ApiResource;
 
 use super::{Actor, patch_params};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 
 /// The update that an old ConfigMap needs.
 #[derive(Clone, Copy, Debug)]
@@ -39,12 +39,12 @@ impl Actor<'_> {
     /// Returns the old ConfigMaps that exist or are still mounted, and the update that each one
     /// needs.
     fn earlier_configs(&self) -> Vec<(&str, Need)> {
-        let (seen, current) = (self.seen, self.desired.config_name());
-        let existing: BTreeSet<&str> = seen.children.names("ConfigMap").collect();
-        let mounted: BTreeSet<&str> = seen.mounted.iter().map(String::as_str).collect();
+        let (observation, current) = (self.observation, self.desired.config_name());
+        let existing: BTreeSet<&str> = observation.resources.names("ConfigMap").collect();
+        let mounted: BTreeSet<&str> = observation.mounted.iter().map(String::as_str).collect();
         // Until the target revision is known, Kubernetes may still create a pod from an older
         // template.
-        let set = seen.observed.stateful_set.as_ref();
+        let set = observation.state.stateful_set.as_ref();
         let is_template_known = set.is_some_and(|set| set.target_revision().is_some());
         let need = |name: &str| match mounted.contains(name) {
             true if !existing.contains(name) => Some(Need::Content),
@@ -61,7 +61,7 @@ impl Actor<'_> {
 
     /// Whether the ConfigMap already has the current addresses.
     fn has_addresses(&self, name: &str) -> bool {
-        let live = self.seen.children.get("ConfigMap", name);
+        let live = self.observation.resources.get("ConfigMap", name);
         let known = live.and_then(|live| live.annotations.as_ref()?.get(annotation::ADDRESSES));
         known == Some(&self.desired.addresses())
     }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::{Actor, post_params};
 use crate::desired::{parse_identity, parse_voters};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::Token;
 use crate::observed::{CreateOnce, Identity, Recovery, Voter};
 
@@ -33,7 +33,7 @@ impl Actor<'_> {
     }
 
     pub(super) async fn create_voters(&self, voters: &[Voter]) -> Result<bool, Error> {
-        let number = self.seen.observed.incarnation_number();
+        let number = self.observation.state.incarnation_number();
         let wanted = self.desired.voters_config_map(number, voters);
         let found = self.create_or_read(&wanted).await?;
         same_content(&found, &parse_voters(Some(&found)), &voters.to_vec())
@@ -63,7 +63,7 @@ impl Actor<'_> {
         let api: Api<PersistentVolumeClaim> =
             Api::namespaced(self.context.client.clone(), &self.key.namespace);
         let exists = |claim: &PersistentVolumeClaim| {
-            let live = &self.seen.claims;
+            let live = &self.observation.claims;
             live.iter().any(|live| live.name == claim.metadata.name)
         };
         let claims = self.desired.claims(replicas, sizes);

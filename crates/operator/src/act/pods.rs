@@ -10,7 +10,7 @@ use kube::api::{Api, DeleteParams, ListParams, Patch, Preconditions};
 use serde_json::{Value, json};
 
 use super::{Actor, patch_params};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::live_pods;
 use crate::observed;
 
@@ -42,7 +42,7 @@ impl Actor<'_> {
             "status": "False",
             "reason": observed::Pod::NOT_RESPONDING,
             "message": "the member is not responding to the controller or the operator",
-            "lastTransitionTime": Time(self.seen.observed.now),
+            "lastTransitionTime": Time(self.observation.state.now),
         });
         // A strategic merge patch keeps the other conditions.
         let patch = Patch::Strategic(json!({
@@ -82,7 +82,7 @@ impl Actor<'_> {
     /// Adds the custom resource as an owner of the pod, so that the pod is garbage-collected even
     /// while it has no StatefulSet.
     pub(super) async fn own_pod(&self, pod: &str) -> Result<(), Error> {
-        let Some(owner) = self.seen.observed.cluster.owner_ref(&()) else {
+        let Some(owner) = self.observation.state.cluster.owner_ref(&()) else {
             return Ok(());
         };
         // A strategic merge patch keeps the other owners.
@@ -105,8 +105,8 @@ impl Actor<'_> {
     /// Sets the replica count, provided that the StatefulSet has not changed since it was observed.
     pub(super) async fn scale_stateful_set(&self, replicas: i32) -> Result<bool, Error> {
         let name = names::stateful_set(&self.key.name);
-        let seen = self.seen.children.get("StatefulSet", &name);
-        let version = seen.and_then(|seen| seen.resource_version.as_deref());
+        let set = self.observation.resources.get("StatefulSet", &name);
+        let version = set.and_then(|set| set.resource_version.as_deref());
         let patch =
             json!({"metadata": {"resourceVersion": version}, "spec": {"replicas": replicas}});
         let params = patch_params();
@@ -147,19 +147,19 @@ impl Actor<'_> {
     /// Checks that the pod has not become the leader since planning. If it has, leadership must be
     /// transferred first.
     async fn is_no_new_leader(&self, candidate: &str) -> Result<(), Error> {
-        let seen = &self.seen.observed;
-        let ordinal = seen.pods.iter().find(|(_, pod)| pod.name == candidate);
+        let state = &self.observation.state;
+        let ordinal = state.pods.iter().find(|(_, pod)| pod.name == candidate);
         let Some((ordinal, _)) = ordinal else {
             return Ok(());
         };
-        let planned = seen
+        let planned = state
             .leader
             .as_ref()
             .is_some_and(|leader| leader.ordinal() == *ordinal);
-        let Some(url) = self.seen.urls.get(ordinal).filter(|_| !planned) else {
+        let Some(url) = self.observation.urls.get(ordinal).filter(|_| !planned) else {
             return Ok(());
         };
-        match self.seen.nodes.quorum(url).await {
+        match self.observation.member_client.quorum(url).await {
             Ok(quorum) if quorum.state == NodeState::Leader => Err(Error::Changed(format!(
                 "pod {candidate} became the leader after its deletion was planned"
             ))),
@@ -169,8 +169,8 @@ impl Actor<'_> {
 
     /// Checks that every other pod that was Ready at planning time is still Ready.
     async fn others_are_still_ready(&self, candidate: &str) -> Result<(), Error> {
-        let seen = &self.seen.observed;
-        let Some(set) = &seen.stateful_set else {
+        let state = &self.observation.state;
+        let Some(set) = &state.stateful_set else {
             return Err(Error::Changed(
                 "the StatefulSet no longer exists".to_owned(),
             ));
@@ -178,7 +178,7 @@ impl Actor<'_> {
         let ours = ListParams::default().labels(&names::selector(&self.key.name));
         let live = self.pods().list(&ours).await;
         let live = live_pods(&live.doing("listing pods before deletion")?.items, &set.uid);
-        for (ordinal, before) in &seen.pods {
+        for (ordinal, before) in &state.pods {
             if before.name == candidate || !before.ready || before.terminating {
                 continue;
             }

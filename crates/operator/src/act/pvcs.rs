@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use kube::Api;
 
 use super::{Actor, delete_params};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 
 impl Actor<'_> {
     /// Deletes the PVCs in order, provided that neither the membership nor the replica count has
@@ -18,7 +18,7 @@ impl Actor<'_> {
         let (client, namespace) = (self.context.client.clone(), &self.key.namespace);
         let api: Api<PersistentVolumeClaim> = Api::namespaced(client, namespace);
         for name in claims {
-            let mut live = self.seen.claims.iter();
+            let mut live = self.observation.claims.iter();
             let Some(claim) = live.find(|live| live.name.as_ref() == Some(name)) else {
                 continue;
             };
@@ -36,7 +36,7 @@ impl Actor<'_> {
         let name = names::stateful_set(&self.key.name);
         let live = api.get_metadata_opt(&name).await;
         let live = live.doing(format!("reading StatefulSet {name}"))?;
-        let planned = self.seen.observed.stateful_set.as_ref();
+        let planned = self.observation.state.stateful_set.as_ref();
         let planned = planned.map(|set| (set.uid.as_str(), set.generation));
         let now = live.as_ref().map(|live| &live.metadata);
         let now = now.and_then(|now| Some((now.uid.as_deref()?, now.generation?)));

@@ -6,7 +6,7 @@ use std::time::Duration;
 use dmq_api::client::Client;
 
 use super::Actor;
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::member_client;
 use crate::observe::Token;
 use crate::observed::Voter;
@@ -39,8 +39,8 @@ impl Actor<'_> {
     ) -> Result<bool, Error> {
         let client = self.admin(from)?;
         let seconds = self
-            .seen
-            .observed
+            .observation
+            .state
             .cluster
             .spec
             .raft
@@ -107,12 +107,12 @@ impl Actor<'_> {
     /// Checks that the membership has not changed since planning, so that a pod or PVC that is
     /// about to be removed still belongs to no member.
     pub(super) async fn members_are_unchanged(&self) -> Result<(), Error> {
-        let Some(planned) = &self.seen.observed.leader else {
+        let Some(planned) = &self.observation.state.leader else {
             return Ok(());
         };
         let url = self.url(planned.ordinal())?;
         let index = planned.quorum.committed_membership_index;
-        match self.seen.nodes.confirmed_quorum(url).await {
+        match self.observation.member_client.confirmed_quorum(url).await {
             Ok(now) if now.membership_index == index && now.committed_membership_index == index => {
                 Ok(())
             }
@@ -127,7 +127,7 @@ impl Actor<'_> {
     fn admin(&self, ordinal: i32) -> Result<Client, Error> {
         let (url, token) = (self.url(ordinal)?, self.token()?);
         let client = self
-            .seen
+            .observation
             .access
             .client(url)
             .and_then(|client| client.with_token(token));
@@ -135,13 +135,13 @@ impl Actor<'_> {
     }
 
     fn url(&self, ordinal: i32) -> Result<&str, Error> {
-        let url = self.seen.urls.get(&ordinal);
+        let url = self.observation.urls.get(&ordinal);
         url.map(String::as_str)
             .ok_or_else(|| Error::Changed(format!("pod {ordinal} no longer has an IP address")))
     }
 
     fn token(&self) -> Result<&str, Error> {
-        let token = self.seen.token.as_ref().map(Token::reveal);
+        let token = self.observation.token.as_ref().map(Token::reveal);
         token.ok_or_else(|| {
             let name = dmq_crd::names::operator_token(&self.key.name);
             Error::Unusable(format!("Secret {name} has no token"))

@@ -13,7 +13,7 @@ use crate::certificates::brokers::keystore;
 use crate::certificates::{
     Pair, authorities, issue, issue_client, new_authority, pem_text, signer_keys, signers, to_pem,
 };
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::{broker_source_name, source_name};
 use crate::observed::{Certificate, PortSecrets, Source};
 use crate::plan::SecretChange;
@@ -56,7 +56,7 @@ impl Actor<'_> {
 
     fn authority(&self, port: TlsPort) -> Result<Secret, Failure> {
         let (name, days) = (&self.key.name, self.port(port)?.spec.authority_days);
-        let pair = new_authority(&format!("{name} {port}"), days, self.seen.observed.now)?;
+        let pair = new_authority(&format!("{name} {port}"), days, self.observation.state.now)?;
         Ok(self
             .desired
             .secret(port.authority_name(name), &pair.with(&pair.certificate)))
@@ -64,7 +64,7 @@ impl Actor<'_> {
 
     fn current_pair(&self, port: TlsPort) -> Result<Pair, Failure> {
         let name = port.mounted_name(&self.key.name);
-        Ok(Pair::of(self.seen.secrets.get(&name)?)?)
+        Ok(Pair::of(self.observation.secrets.get(&name)?)?)
     }
 
     fn next_pair(&self, port: TlsPort) -> Result<Pair, Failure> {
@@ -74,14 +74,14 @@ impl Actor<'_> {
             source,
             ..
         } = self.port(port)?;
-        let (days, now) = (spec.certificate_days, self.seen.observed.now);
+        let (days, now) = (spec.certificate_days, self.observation.state.now);
         if port == TlsPort::Kafka
             && let Some((_, oldest)) = self.kafka_signers().first()
         {
             return Ok(issue(oldest, names, days, now)?);
         }
         let from = source_name(&self.key.name, port, spec);
-        let pair = Pair::of(self.seen.secrets.get(&from)?)?;
+        let pair = Pair::of(self.observation.secrets.get(&from)?)?;
         match source {
             Source::Given(_) => Ok(pair),
             Source::Own(_) => Ok(issue(&pair, names, days, now)?),
@@ -114,10 +114,10 @@ impl Actor<'_> {
         trusted: &BTreeSet<String>,
     ) -> Result<String, Failure> {
         let source = source_name(&self.key.name, port, &self.port(port)?.spec);
-        let mut known = authorities(self.seen.secrets.get(&source)?)?;
+        let mut known = authorities(self.observation.secrets.get(&source)?)?;
         for earlier in others {
             known.extend(
-                self.seen
+                self.observation
                     .secrets
                     .get(earlier)
                     .and_then(authorities)
@@ -129,7 +129,10 @@ impl Actor<'_> {
     }
 
     fn kafka_signers(&self) -> Vec<(Certificate, Pair)> {
-        let trust = self.seen.secrets.get(&names::kafka_trust(&self.key.name));
+        let trust = self
+            .observation
+            .secrets
+            .get(&names::kafka_trust(&self.key.name));
         trust.map(signers).unwrap_or_default()
     }
 
@@ -141,12 +144,12 @@ impl Actor<'_> {
     ) -> Result<Secret, Failure> {
         let (port, name) = (TlsPort::Kafka, names::kafka_trust(&self.key.name));
         let mut others = vec![name.clone()];
-        others.extend(broker_source_name(&self.seen.observed.cluster));
+        others.extend(broker_source_name(&self.observation.state.cluster));
         let trusted = self.trusted_pem(port, &others, trusted)?;
         let mut known = self.kafka_signers();
         if let Source::Own(Some(own)) = &self.port(port)?.source {
             let newest = self
-                .seen
+                .observation
                 .secrets
                 .get(&port.authority_name(&self.key.name))?;
             known.push((own.clone(), Pair::of(newest)?));
@@ -165,7 +168,11 @@ impl Actor<'_> {
     /// Builds `<name>-kafka`. A certificate that the operator issues lasts as long as its CA,
     /// because brokers do not reload it.
     fn kafka_brokers(&self) -> Result<Secret, Failure> {
-        let (name, observed, secrets) = (&self.key.name, &self.seen.observed, &self.seen.secrets);
+        let (name, observed, secrets) = (
+            &self.key.name,
+            &self.observation.state,
+            &self.observation.secrets,
+        );
         let pair = if let Source::Own(Some(own)) = &self.port(TlsPort::Kafka)?.source {
             let authority = Pair::of(secrets.get(&TlsPort::Kafka.authority_name(name))?)?;
             let common_name = names::kafka_broker(name);
@@ -183,7 +190,7 @@ impl Actor<'_> {
     fn client_ca(&self) -> Result<Secret, Failure> {
         let name = &self.key.name;
         let mounted = self
-            .seen
+            .observation
             .secrets
             .get(&TlsPort::Clients.mounted_name(name))?;
         let trusted = pem_text(mounted, key::AUTHORITIES)?;
@@ -195,10 +202,10 @@ impl Actor<'_> {
     fn accounts(&self) -> Result<Secret, Failure> {
         let (name, auth) = (
             &self.key.name,
-            self.seen.observed.cluster.spec.auth.as_ref(),
+            self.observation.state.cluster.spec.auth.as_ref(),
         );
         let file = self
-            .seen
+            .observation
             .secrets
             .accounts_file(name, auth.ok_or("spec.auth is not set")?)?;
         Ok(self
@@ -207,7 +214,7 @@ impl Actor<'_> {
     }
 
     fn port(&self, port: TlsPort) -> Result<&PortSecrets, Failure> {
-        let ports = &self.seen.observed.security.ports;
+        let ports = &self.observation.state.security.ports;
         Ok(ports.get(&port).ok_or("TLS is not enabled on this port")?)
     }
 
@@ -215,8 +222,8 @@ impl Actor<'_> {
     /// first.
     async fn write_secret(&self, mut secret: Secret) -> Result<bool, Error> {
         let api: Api<Secret> = Api::namespaced(self.context.client.clone(), &self.key.namespace);
-        let (name, now) = (secret.name_any(), self.seen.observed.now.to_string());
-        let live = self.seen.secrets.get(&name).ok();
+        let (name, now) = (secret.name_any(), self.observation.state.now.to_string());
+        let live = self.observation.secrets.get(&name).ok();
         if let Some(live) = live {
             // Preserve labels and annotations added by other tools.
             secret = Secret {

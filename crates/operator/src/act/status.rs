@@ -8,7 +8,7 @@ use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
 use crate::context::Context;
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 
 /// Writes the status if it has changed. Returns the resulting `resourceVersion`.

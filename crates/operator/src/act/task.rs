@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{Actor, delete_params, patch_params, post_params};
 use crate::desired::{self, Task};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 
 impl Actor<'_> {
     /// Creates a task pod. An existing pod with an outdated spec is deleted, and a later reconcile
@@ -30,7 +30,7 @@ impl Actor<'_> {
         }
         let live = pods.get_metadata(name).await;
         let live = live.doing(format!("reading existing pod {name}"))?;
-        let ours = self.seen.observed.cluster.object_uid();
+        let ours = self.observation.state.cluster.object_uid();
         let mut owners = live.owner_references().iter();
         if owners.any(|owner| owner.uid == ours) {
             let is_same = live.annotations().get(annotation::TASK) == Some(&digest);

@@ -13,7 +13,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::fixture::{Api, Sent, failure, pod, seen};
+use crate::fixture::{Api, ApiRequest, failure, observation, pod};
 use crate::observed::{Identity, Voter};
 
 fn key() -> Key {
@@ -25,12 +25,12 @@ fn key() -> Key {
 
 async fn act(
     api: &Api,
-    seen: &Observation,
+    observation: &Observation,
     actions: &[Action],
 ) -> (Vec<Action>, Result<(), Error>) {
     let (context, _triggers) = api.context();
     let key = key();
-    let mut actor = Actor::new(&context, &key, seen, "c", "100".to_owned());
+    let mut actor = Actor::new(&context, &key, observation, "c", "100".to_owned());
     actor.act(actions).await
 }
 
@@ -54,7 +54,7 @@ async fn pod_deletion_rechecks_other_pods_and_sets_preconditions() {
         "GET" => (200, pods_are([true; 3])),
         _ => (200, pod(1, true)),
     });
-    let (done, result) = act(&api, &seen([true; 3]), &[deletion()]).await;
+    let (done, result) = act(&api, &observation([true; 3]), &[deletion()]).await;
     result.unwrap();
     assert_eq!(done, [deletion()]);
     let sent = api.sent();
@@ -70,7 +70,7 @@ async fn pod_deletion_rechecks_other_pods_and_sets_preconditions() {
 #[tokio::test]
 async fn pod_is_not_deleted_if_another_pod_became_unready() {
     let api = Api::new(|_| (200, pods_are([false, true, true])));
-    let (done, result) = act(&api, &seen([true; 3]), &[deletion()]).await;
+    let (done, result) = act(&api, &observation([true; 3]), &[deletion()]).await;
     assert!(matches!(result, Err(Error::Changed(_))), "{result:?}");
     assert!(done.is_empty());
     assert!(api.sent().iter().all(|sent| sent.method == "GET"));
@@ -82,7 +82,7 @@ async fn already_unready_pod_does_not_block_deletion() {
         "GET" => (200, pods_are([false, true, true])),
         _ => (200, pod(1, true)),
     });
-    let (_, result) = act(&api, &seen([false, true, true]), &[deletion()]).await;
+    let (_, result) = act(&api, &observation([false, true, true]), &[deletion()]).await;
     result.unwrap();
 }
 
@@ -93,7 +93,7 @@ async fn deleting_a_changed_pod_is_a_conflict() {
             "GET" => (200, pods_are([true; 3])),
             _ => failure(code, reason),
         });
-        let (_, result) = act(&api, &seen([true; 3]), &[deletion()]).await;
+        let (_, result) = act(&api, &observation([true; 3]), &[deletion()]).await;
         let error = result.unwrap_err();
         assert!(
             matches!(error, Error::Changed(_)) && error.is_conflict(),
@@ -118,7 +118,7 @@ async fn disruptive_actions_are_deferred_after_an_apply() {
         Action::BeginOperation(operation()),
         deletion(),
     ];
-    let (done, result) = act(&api, &seen([true; 3]), &actions).await;
+    let (done, result) = act(&api, &observation([true; 3]), &actions).await;
     assert!(matches!(result, Err(Error::Changed(_))), "{result:?}");
     assert_eq!(done, [apply]);
     assert_eq!(api.sent().len(), 1);
@@ -142,7 +142,12 @@ fn config_map(data: &Value) -> Value {
 #[tokio::test]
 async fn write_once_config_map_is_created_as_immutable() {
     let api = Api::new(|sent| (201, sent.body.clone()));
-    let (_, result) = act(&api, &seen([true; 3]), &[Action::CreateVoters(voters())]).await;
+    let (_, result) = act(
+        &api,
+        &observation([true; 3]),
+        &[Action::CreateVoters(voters())],
+    )
+    .await;
     result.unwrap();
     let sent = api.sent();
     assert_eq!(sent.len(), 1);
@@ -158,7 +163,12 @@ async fn existing_write_once_config_map_must_have_the_same_content() {
             "POST" => failure(409, "AlreadyExists"),
             _ => (200, config_map(&data)),
         });
-        let (_, result) = act(&api, &seen([true; 3]), &[Action::CreateVoters(voters())]).await;
+        let (_, result) = act(
+            &api,
+            &observation([true; 3]),
+            &[Action::CreateVoters(voters())],
+        )
+        .await;
         match result {
             Ok(()) => assert!(fits),
             Err(error) => assert!(!fits && matches!(error, Error::CreateOnce(_)), "{error}"),
@@ -182,8 +192,11 @@ async fn identity_mismatch_aborts_the_reconcile() {
         incarnation: "1".to_owned(),
         cluster_uid: "u".to_owned(),
     };
-    let actions = [Action::CreateIdentity(identity), Action::ApplyChildren];
-    let (done, result) = act(&api, &seen([true; 3]), &actions).await;
+    let actions = [
+        Action::CreateIdentity(identity),
+        Action::ApplyOwnedResources,
+    ];
+    let (done, result) = act(&api, &observation([true; 3]), &actions).await;
     assert!(matches!(result, Err(Error::CreateOnce(_))));
     assert!(done.is_empty());
     assert_eq!(api.sent().len(), 2);
@@ -199,7 +212,7 @@ async fn existing_token_is_kept_and_empty_token_is_an_error() {
             "POST" => failure(409, "AlreadyExists"),
             _ => (200, secret.clone()),
         });
-        let (_, result) = act(&api, &seen([true; 3]), &[Action::CreateToken]).await;
+        let (_, result) = act(&api, &observation([true; 3]), &[Action::CreateToken]).await;
         assert_eq!(result.is_ok(), fits, "{result:?}");
     }
 }
@@ -216,7 +229,10 @@ async fn controller_label_is_removed_before_it_is_reassigned() {
             uid: "uid-2".to_owned(),
         },
     ];
-    act(&api, &seen([true; 3]), &actions).await.1.unwrap();
+    act(&api, &observation([true; 3]), &actions)
+        .await
+        .1
+        .unwrap();
     let sent = api.sent();
     assert!(sent[0].is("PATCH", "/api/v1/namespaces/n/pods/meta-0"));
     assert_eq!(
@@ -273,7 +289,7 @@ async fn status_write_drops_fields_unknown_to_an_older_crd() {
         ))
     });
     let (context, _triggers) = api.context();
-    let stored = seen([true; 3]).observed.cluster.clone();
+    let stored = observation([true; 3]).state.cluster.clone();
     let member = |machine: Option<&str>| Member {
         machine: machine.map(str::to_owned),
         ..serde_json::from_value(
@@ -310,7 +326,10 @@ async fn operation_status_is_written_with_the_latest_resource_version() {
         Action::EndOperation("done"),
         Action::BeginOperation(operation()),
     ];
-    act(&api, &seen([true; 3]), &actions).await.1.unwrap();
+    act(&api, &observation([true; 3]), &actions)
+        .await
+        .1
+        .unwrap();
     let sent = api.sent();
     let path = "/apis/dmq.io/v1alpha1/namespaces/n/dmqmetadataclusters/meta/status";
     assert!(sent.iter().all(|sent| sent.is("PATCH", path)));
@@ -326,7 +345,7 @@ async fn operation_status_is_written_with_the_latest_resource_version() {
 async fn pod_is_not_deleted_if_recording_the_operation_fails() {
     let api = Api::new(|_| failure(409, "Conflict"));
     let actions = [Action::BeginOperation(operation()), deletion()];
-    let (done, result) = act(&api, &seen([true; 3]), &actions).await;
+    let (done, result) = act(&api, &observation([true; 3]), &actions).await;
     assert!(result.unwrap_err().is_conflict());
     assert!(done.is_empty());
     assert_eq!(api.sent().len(), 1);
@@ -341,32 +360,37 @@ async fn owned_resources_are_reapplied_only_after_a_change() {
     });
     let (context, _triggers) = api.context();
     let key = key();
-    let mut seen = seen([true; 3]);
-    let (_, result) = Actor::new(&context, &key, &seen, "c", String::new())
-        .act(&[Action::ApplyChildren])
+    let mut observation = observation([true; 3]);
+    let (_, result) = Actor::new(&context, &key, &observation, "c", String::new())
+        .act(&[Action::ApplyOwnedResources])
         .await;
     result.unwrap();
     let first = api.sent();
-    assert!(first.iter().all(Sent::is_forced_apply), "{first:?}");
+    assert!(first.iter().all(ApiRequest::is_forced_apply), "{first:?}");
     assert!(first.len() >= 6, "{}", first.len());
     for sent in &first {
         let meta = serde_json::from_value(sent.body["metadata"].clone()).unwrap();
         let mut meta: k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta = meta;
         meta.resource_version = Some("7".to_owned());
-        seen.children
+        observation
+            .resources
             .insert(sent.body["kind"].as_str().unwrap(), meta);
     }
-    let again = async |seen: &Observation| {
-        let mut actor = Actor::new(&context, &key, seen, "c", String::new());
-        let (done, result) = actor.act(&[Action::ApplyChildren]).await;
+    let again = async |observation: &Observation| {
+        let mut actor = Actor::new(&context, &key, observation, "c", String::new());
+        let (done, result) = actor.act(&[Action::ApplyOwnedResources]).await;
         result.unwrap();
         (done.len(), api.sent().len())
     };
-    assert_eq!(again(&seen).await, (0, 0));
-    let mut touched = seen.children.get("Service", "meta").unwrap().clone();
+    assert_eq!(again(&observation).await, (0, 0));
+    let mut touched = observation
+        .resources
+        .get("Service", "meta")
+        .unwrap()
+        .clone();
     touched.resource_version = Some("8".to_owned());
-    seen.children.insert("Service", touched);
-    assert_eq!(again(&seen).await, (1, 1));
+    observation.resources.insert("Service", touched);
+    assert_eq!(again(&observation).await, (1, 1));
 }
 
 #[tokio::test]
@@ -375,15 +399,15 @@ async fn missing_pvcs_are_created_before_the_stateful_set() {
         Some("data-meta-1") => failure(409, "AlreadyExists"),
         _ => (201, sent.body.clone()),
     });
-    let mut seen = seen([true; 3]);
-    seen.observed.stateful_set = None;
+    let mut observation = observation([true; 3]);
+    observation.state.stateful_set = None;
     let kept = json!({"name": "log-meta-0"});
-    seen.claims = vec![serde_json::from_value(kept).unwrap()];
+    observation.claims = vec![serde_json::from_value(kept).unwrap()];
     let apply = Action::ApplyStatefulSet {
         replicas: 3,
         claim_sizes: std::collections::BTreeMap::new(),
     };
-    act(&api, &seen, &[apply]).await.1.unwrap();
+    act(&api, &observation, &[apply]).await.1.unwrap();
     let sent = api.sent();
     let (set, claims) = sent.split_last().unwrap();
     assert!(set.is("PATCH", "/apis/apps/v1/namespaces/n/statefulsets/meta"));
@@ -404,12 +428,12 @@ async fn pvc_is_labelled_only_once() {
         (200, sent.body.clone())
     });
     let (context, _triggers) = api.context();
-    let (key, mut seen) = (key(), seen([true; 3]));
+    let (key, mut observation) = (key(), observation([true; 3]));
     let claim = json!({
         "name": "log-meta-0", "resourceVersion": "7", "labels": {"app.kubernetes.io/instance": "meta"},
     });
-    seen.claims = vec![serde_json::from_value(claim).unwrap()];
-    let mut actor = Actor::new(&context, &key, &seen, "orders", String::new());
+    observation.claims = vec![serde_json::from_value(claim).unwrap()];
+    let mut actor = Actor::new(&context, &key, &observation, "orders", String::new());
     actor.act(&[Action::ApplyRetention]).await.1.unwrap();
     let path = "/api/v1/namespaces/n/persistentvolumeclaims/log-meta-0";
     let mut sent = api.sent();
@@ -417,7 +441,7 @@ async fn pvc_is_labelled_only_once() {
     assert_eq!(sent.len(), 1);
     let metadata = &sent[0].body["metadata"];
     assert_eq!(metadata["annotations"]["dmq.io/cluster-id"], "orders");
-    seen.claims[0].labels = Some(
+    observation.claims[0].labels = Some(
         [
             ("app.kubernetes.io/name", "dmq-metadata"),
             ("app.kubernetes.io/component", "metadata"),
@@ -428,8 +452,8 @@ async fn pvc_is_labelled_only_once() {
         .into(),
     );
     let id = ("dmq.io/cluster-id".to_owned(), "orders".to_owned());
-    seen.claims[0].annotations = Some([id].into());
-    let mut actor = Actor::new(&context, &key, &seen, "orders", String::new());
+    observation.claims[0].annotations = Some([id].into());
+    let mut actor = Actor::new(&context, &key, &observation, "orders", String::new());
     actor.act(&[Action::ApplyRetention]).await.1.unwrap();
     assert!(!api.sent().iter().any(|sent| sent.is("PATCH", path)));
 }
@@ -440,13 +464,13 @@ async fn rejected_secret_write_does_not_block_later_actions() {
         "POST" => failure(403, "Forbidden"),
         _ => (200, pod(0, true)),
     });
-    let ((context, _triggers), seen) = (api.context(), seen([true; 3]));
+    let ((context, _triggers), observation) = (api.context(), observation([true; 3]));
     let key = key();
     let token = crate::plan::SecretChange::CreateToken(dmq_crd::TokenRole::Reader);
     let next = Action::UnlabelController {
         pods: vec!["meta-0".to_owned()],
     };
-    let mut actor = Actor::new(&context, &key, &seen, "orders", "100".to_owned());
+    let mut actor = Actor::new(&context, &key, &observation, "orders", "100".to_owned());
     let (done, outcome) = actor
         .act(&[Action::ChangeSecret(token), next.clone()])
         .await;

@@ -11,7 +11,7 @@ use kube::api::{DeleteParams, Patch, PropagationPolicy};
 use serde_json::json;
 
 use super::{Actor, delete_params, patch_params};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 
 impl Actor<'_> {
     /// Requests a new size for a PVC. Fails if the PVC has been recreated with another UID.
@@ -29,7 +29,7 @@ impl Actor<'_> {
         let claims: Api<PersistentVolumeClaim> =
             Api::namespaced(self.context.client.clone(), &self.key.namespace);
         let grown = claims.patch(claim, &params, &Patch::Merge(&patch)).await;
-        let is_lowered = self.seen.observed.claims.values().any(|known| {
+        let is_lowered = self.observation.state.claims.values().any(|known| {
             known.name == claim && quantity::compare(size, &known.size) == Some(Ordering::Less)
         });
         grown.doing(if is_lowered {
@@ -43,7 +43,7 @@ impl Actor<'_> {
     /// Deletes the StatefulSet and orphans its pods, which its replacement adopts. If the custom
     /// resource is deleted in between, the pods are deleted with it.
     pub(super) async fn delete_stateful_set(&self, uid: &str) -> Result<bool, Error> {
-        for pod in self.seen.observed.pods.values() {
+        for pod in self.observation.state.pods.values() {
             self.own_pod(&pod.name).await?;
         }
         let params = DeleteParams {

@@ -64,24 +64,24 @@ async fn fill(
         let error = chain(&error);
         Error::Interrupted(format!("the snapshot download was interrupted: {error}"))
     };
-    let mut seen = StreamDigest::default();
+    let mut streamed = StreamDigest::default();
     while let Some(piece) = download.next().await.map_err(interrupted)? {
-        seen.add(&piece);
+        streamed.add(&piece);
         let room = upload.wait_for_capacity(PARTS_MAX).await;
         room.map_err(|error| target.error(&error))?;
         upload.put(piece);
     }
-    seen.compare(head, "the member sent")
+    streamed.compare(head, "the member sent")
 }
 
 async fn read_back(head: &SnapshotHead, target: &BackupTarget) -> Result<(), Error> {
     let found = target.store().get(target.path()).await;
     let mut pieces = found.map_err(|error| target.error(&error))?.into_stream();
-    let mut seen = StreamDigest::default();
+    let mut streamed = StreamDigest::default();
     while let Some(piece) = pieces.next().await {
-        seen.add(&piece.map_err(|error| target.error(&error))?);
+        streamed.add(&piece.map_err(|error| target.error(&error))?);
     }
-    seen.compare(head, "the store returned")
+    streamed.compare(head, "the store returned")
 }
 
 /// An upload that only logs a failed abort, because [`WriteMultipart::finish`] would return that

@@ -16,7 +16,7 @@ use crate::settings::Egress;
 pub(super) const KEYS: [(&str, &str); 2] = [("accessKeyId", "id"), ("secretAccessKey", "key")];
 
 #[derive(Debug)]
-pub(super) struct Received {
+pub(super) struct StoreRequest {
     /// The method, path and query, such as `POST /dmq/file?uploads=`.
     pub(super) line: String,
     pub(super) headers: HeaderMap,
@@ -25,7 +25,7 @@ pub(super) struct Received {
 
 pub(super) struct FakeStore {
     pub(super) url: String,
-    received: Arc<Mutex<Vec<Received>>>,
+    received: Arc<Mutex<Vec<StoreRequest>>>,
 }
 
 impl FakeStore {
@@ -36,7 +36,7 @@ impl FakeStore {
         let log = Arc::clone(&received);
         let handler = move |request: Request| async move {
             let (head, body) = request.into_parts();
-            let request = Received {
+            let request = StoreRequest {
                 line: format!("{} {}", head.method, head.uri),
                 headers: head.headers,
                 body: to_bytes(body, usize::MAX).await.unwrap().to_vec(),
@@ -62,7 +62,7 @@ impl FakeStore {
     }
 
     /// Returns the requests received since the last call.
-    pub(super) fn received(&self) -> Vec<Received> {
+    pub(super) fn received(&self) -> Vec<StoreRequest> {
         std::mem::take(&mut self.received.lock().unwrap())
     }
 }

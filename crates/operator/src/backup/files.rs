@@ -19,7 +19,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A backup file that has been written and verified.
 #[derive(Debug, Deserialize, Serialize)]
-pub(super) struct Saved {
+pub(super) struct SavedFile {
     #[serde(flatten)]
     pub(super) head: SnapshotHead,
     /// The name of a file next to it that an earlier backup with the same name wrote.

@@ -13,7 +13,7 @@ use kube::{Api, Client, Resource as _, ResourceExt as _};
 
 use super::record::Record;
 use crate::desired::{FIRST_INCARNATION, parse_identity};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observed::{CreateOnce, Identity};
 
 /// How and when a quorum's data came into being.

@@ -9,11 +9,11 @@ use kube::api::{DeleteParams, ListParams, PostParams};
 use kube::{Api, Client, ResourceExt as _};
 use tokio::time::{Instant, sleep};
 
-use super::files::Saved;
+use super::files::SavedFile;
 use super::{Backups, store};
 use crate::access::pods_with_tls;
 use crate::desired::{BackupTask, Desired};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::task;
 
 /// Timeout for the pod to start, including the volume attachment and image pull.
@@ -54,7 +54,7 @@ impl<'a> OnClaim<'a> {
     }
 
     /// Writes the backup. Returns the file and its location.
-    pub(super) async fn save(&self) -> Result<(Saved, String), Error> {
+    pub(super) async fn save(&self) -> Result<(SavedFile, String), Error> {
         if let Some(why) = self.missing().await? {
             return Err(Error::Unusable(why));
         }
@@ -275,7 +275,7 @@ mod tests {
         let (context, _triggers) = api.context();
         let stop = futures::FutureExt::shared(futures::FutureExt::boxed(std::future::pending()));
         let backups = Backups::new(context.client, context.settings, String::new(), stop);
-        let cluster = fixture::seen([true; 3]).observed.cluster;
+        let cluster = fixture::observation([true; 3]).state.cluster;
         let backup =
             json!({"metadata": {"name": "now", "uid": "u"}, "spec": {"clusterName": "meta"}});
         let backup = serde_json::from_value(backup).unwrap();

@@ -16,14 +16,14 @@ use kube::runtime::controller::Action as Next;
 use serde_json::json;
 use tokio::time::timeout;
 
-use super::files::{Saved, earlier_in_store};
+use super::files::{SavedFile, earlier_in_store};
 use super::ownership::Origin;
 use super::plan::{Step, step, time_left, timed_out};
 use super::pvc::OnClaim;
 use super::record::Record;
 use super::store::{BackupTarget, catch_panic, path_in};
 use super::{Backups, REQUEUE_DELAY, copy, source};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 
 const RETRY_DELAY: Duration = Duration::from_secs(15);
@@ -126,7 +126,7 @@ impl Reconciler<'_> {
         };
         let (namespace, name) = (self.key.namespace.as_str(), self.key.name.as_str());
         match made {
-            Ok((Saved { head, earlier }, location)) => {
+            Ok((SavedFile { head, earlier }, location)) => {
                 tracing::info!(namespace, name, location, "backup completed");
                 if let Some(earlier) = earlier {
                     self.warn_of_earlier_file(&earlier, &location).await;
@@ -147,7 +147,7 @@ impl Reconciler<'_> {
     }
 
     /// Abandons the backup after `limit`, because it holds a permit that all namespaces share.
-    async fn make_within(&self, limit: Duration) -> Result<(Saved, String), Error> {
+    async fn make_within(&self, limit: Duration) -> Result<(SavedFile, String), Error> {
         if let Ok(made) = timeout(limit, catch_panic(Box::pin(self.make()))).await {
             return made;
         }
@@ -167,7 +167,7 @@ impl Reconciler<'_> {
         own.or_else(|| self.cluster?.spec.backup.as_ref()?.destination.as_ref())
     }
 
-    async fn make(&self) -> Result<(Saved, String), Error> {
+    async fn make(&self) -> Result<(SavedFile, String), Error> {
         let Some(cluster) = self.cluster else {
             let name = &self.backup.spec.cluster_name;
             return Err(Error::Interrupted(format!(
@@ -189,7 +189,7 @@ impl Reconciler<'_> {
         let download = source::download(&self.backups.client, cluster).await?;
         let head = copy::copy(download, &target).await?;
         let earlier = earlier_in_store(target.store(), target.path()).await;
-        Ok((Saved { head, earlier }, target.location().to_owned()))
+        Ok((SavedFile { head, earlier }, target.location().to_owned()))
     }
 
     /// Warns that the backup's name used to stand for another file, as it does when a manifest is

@@ -23,7 +23,7 @@ use super::reconcile::now;
 use super::record::with_recorded_status;
 use super::store::{BackupTarget, catch_panic};
 use super::{Backups, REQUEUE_DELAY};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 
 /// Maximum requeue delay, so that an overdue backup is noticed.

@@ -8,7 +8,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 
 use crate::access::{Access, pods_with_tls};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::member_client::url;
 use crate::observe::{Token, live_pods};
 
@@ -44,8 +44,8 @@ async fn request_snapshot(
     address: &str,
     token: &Token,
 ) -> Result<SnapshotDownload, ClientError> {
-    let nodes = access.client(address)?.with_token(token.reveal())?;
-    nodes.snapshot_of(address).await
+    let client = access.client(address)?.with_token(token.reveal())?;
+    client.snapshot_of(address).await
 }
 
 /// Returns the names and URLs of the ready pods. The controller is the busiest, so it comes last.

@@ -22,7 +22,7 @@ use object_store::{ObjectStore, ObjectStoreExt as _, RetryConfig};
 use super::Backups;
 use super::transport::{Transport, root_cause};
 use super::web_identity::{Role, request_token};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::observe::secrets::{RequiredSecret, problem};
 use crate::settings::Egress;
 

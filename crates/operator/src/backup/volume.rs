@@ -9,9 +9,9 @@ use dmq_api::client::{Client, ClientError, SnapshotDownload, SnapshotHead, trust
 use dmq_api::files::tokens::TokenFile;
 use sha2::{Digest as _, Sha256};
 
-use super::files::{Saved, earlier_on_volume};
+use super::files::{SavedFile, earlier_on_volume};
 use crate::args::SaveArgs;
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 
 /// Number of attempts to connect to the quorum, one second apart.
 const ATTEMPTS: u32 = 20;
@@ -28,7 +28,7 @@ pub async fn save(args: &SaveArgs) -> Result<(), Error> {
     })?;
     rename_durably(&part, &args.file).map_err(at(&args.file))?;
     let earlier = earlier_on_volume(&args.file);
-    let result = serde_json::json!(Saved { head, earlier }).to_string();
+    let result = serde_json::json!(SavedFile { head, earlier }).to_string();
     fs::write(&args.result_file, result).map_err(at(&args.result_file))
 }
 

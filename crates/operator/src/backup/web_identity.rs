@@ -21,7 +21,7 @@ use reqwest::Url;
 
 use super::transport::{Transport, root_cause};
 use super::{store, xml};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::settings::Egress;
 
 /// Lifetime of a token, which is used only once. Kubernetes allows no shorter one.

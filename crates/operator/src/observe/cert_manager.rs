@@ -5,14 +5,14 @@ use kube::ResourceExt as _;
 use kube::api::DynamicObject;
 use serde_json::Value;
 
-use crate::observed::Unissued;
+use crate::observed::PendingCertificate;
 
 /// Returns why the certificate has not been issued. Returns `None` if it has been, or if
 /// cert-manager has reported nothing.
 ///
 /// `Ready` is false while the Secret does not match the spec. `Issuing` is false after an attempt
 /// has failed, and is the only sign of a failed renewal.
-pub(super) fn unissued(certificate: &DynamicObject) -> Option<Unissued> {
+pub(super) fn unissued(certificate: &DynamicObject) -> Option<PendingCertificate> {
     let conditions = certificate.data["status"]["conditions"].as_array()?;
     let unmet = |type_: &str| {
         let mut conditions = conditions.iter();
@@ -31,7 +31,7 @@ pub(super) fn unissued(certificate: &DynamicObject) -> Option<Unissued> {
         text(&issuer["name"]),
         certificate.namespace().unwrap_or_default(),
     );
-    Some(Unissued {
+    Some(PendingCertificate {
         since: since.unwrap_or(Timestamp::UNIX_EPOCH),
         why,
     })
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     /// Takes each condition's type and status, and the second in which it last changed.
-    fn with(conditions: &[(&str, &str, i64)]) -> Option<Unissued> {
+    fn with(conditions: &[(&str, &str, i64)]) -> Option<PendingCertificate> {
         let conditions = conditions.iter().map(|(type_, status, second)| {
             let time = Timestamp::from_second(*second).unwrap().to_string();
             json!({"type": type_, "status": status, "message": format!("{type_} message."), "lastTransitionTime": time})

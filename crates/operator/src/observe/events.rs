@@ -8,7 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::events::v1::Event;
 
 use super::problem::in_one_line;
-use crate::observed::{Observed, Pod, Problem, Refused};
+use crate::observed::{Observed, Pod, PodCreationFailure, Problem};
 
 /// Minimum pod age before its Events are read. Most pods start sooner.
 const STARTUP_GRACE: SignedDuration = SignedDuration::from_secs(10);
@@ -50,7 +50,7 @@ pub(super) fn event_queries(observed: &Observed, replicas: i32) -> EventQueries 
 }
 
 /// Adds the causes found in the Events to the observation.
-pub(super) fn note(observed: &mut Observed, replicas: i32, causes: &Causes) {
+pub(super) fn record(observed: &mut Observed, replicas: i32, causes: &Causes) {
     for ordinal in (0..replicas).filter(|ordinal| !observed.pods.contains_key(ordinal)) {
         let pod = names::pod(observed.cluster.instance(), ordinal);
         if let Some(refused) = refused(&causes.set, &pod) {
@@ -65,7 +65,7 @@ pub(super) fn note(observed: &mut Observed, replicas: i32, causes: &Causes) {
 }
 
 /// Returns why Kubernetes failed to create the pod, unless a later attempt succeeded.
-fn refused(events: &[Event], pod: &str) -> Option<Refused> {
+fn refused(events: &[Event], pod: &str) -> Option<PodCreationFailure> {
     let event_matches = |event: &&Event, reason: &str, needle: &str| {
         let note = event.note.as_deref().unwrap_or_default();
         event.reason.as_deref() == Some(reason) && note.contains(needle)
@@ -84,7 +84,7 @@ fn refused(events: &[Event], pod: &str) -> Option<Refused> {
     let why = note
         .split_once("failed error: ")
         .map_or(note, |(_, why)| why);
-    Some(Refused {
+    Some(PodCreationFailure {
         since: first_time(last).max(made)?,
         why: in_one_line(Reason::FailedCreate, why).message,
     })

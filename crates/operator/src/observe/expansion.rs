@@ -54,10 +54,13 @@ mod tests {
 
     #[test]
     fn pvc_expansion_reports_capacity_and_request_time() {
-        let seen = growth_of(&json!([]));
-        assert_eq!(seen.capacity.as_deref(), Some("10Gi"));
-        assert_eq!(seen.asked_at, Some("2026-12-21T08:00:00Z".parse().unwrap()));
-        assert_eq!((seen.pending_since, seen.error), (None, None));
+        let found = growth_of(&json!([]));
+        assert_eq!(found.capacity.as_deref(), Some("10Gi"));
+        assert_eq!(
+            found.asked_at,
+            Some("2026-12-21T08:00:00Z".parse().unwrap())
+        );
+        assert_eq!((found.pending_since, found.error), (None, None));
     }
 
     #[test]
@@ -67,17 +70,17 @@ mod tests {
                 "type": type_, "status": status, "lastTransitionTime": "2026-12-21T08:10:00Z", "message": "no\n  room",
             })
         };
-        let seen = growth_of(&json!([condition("FileSystemResizePending", "True")]));
+        let found = growth_of(&json!([condition("FileSystemResizePending", "True")]));
         assert_eq!(
-            seen.pending_since,
+            found.pending_since,
             Some("2026-12-21T08:10:00Z".parse().unwrap())
         );
-        assert_eq!(seen.error, None);
-        let seen = growth_of(&json!([
+        assert_eq!(found.error, None);
+        let found = growth_of(&json!([
             condition("FileSystemResizePending", "False"),
             condition("ControllerResizeError", "True"),
         ]));
-        assert_eq!(seen.pending_since, None);
-        assert_eq!(seen.error.as_deref(), Some("no room"));
+        assert_eq!(found.pending_since, None);
+        assert_eq!(found.error.as_deref(), Some("no room"));
     }
 }

@@ -11,7 +11,7 @@ use kube::{Api, Client, ResourceExt as _};
 use super::affinity;
 use super::problem::in_one_line;
 use crate::error::kubernetes;
-use crate::observed::{Machine, Observed, Problem};
+use crate::observed::{K8sNodeState, Observed, Problem};
 
 /// Users add this taint to a permanently failed node. Kubernetes then deletes its pods and detaches
 /// its volumes.
@@ -23,11 +23,11 @@ const UNSCHEDULABLE: &str = "node.kubernetes.io/unschedulable";
 const LISTED_MAX: u32 = 200;
 
 /// Kubernetes nodes by name. `None` means that the node no longer exists.
-pub(super) type Found = BTreeMap<String, Option<Node>>;
+pub(super) type K8sNodes = BTreeMap<String, Option<Node>>;
 
 /// The Kubernetes nodes to read.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct NodeQuery {
     /// The nodes that host the pods.
     names: BTreeSet<String>,
     /// Whether to list other nodes too, because some pods share a node.
@@ -35,24 +35,24 @@ pub(super) struct Wanted {
 }
 
 /// Decides which Kubernetes nodes to read for a quorum.
-pub(super) fn wanted(observed: &Observed) -> Wanted {
+pub(super) fn wanted(observed: &Observed) -> NodeQuery {
     let names = observed.pods.keys();
-    let names = names.filter_map(|ordinal| observed.machine_name(*ordinal));
-    Wanted {
+    let names = names.filter_map(|ordinal| observed.k8s_node_name(*ordinal));
+    NodeQuery {
         names: names.map(str::to_owned).collect(),
-        others: pods_share_a_machine(observed),
+        others: has_colocated_pods(observed),
     }
 }
 
 /// Whether at least two pods run on the same Kubernetes node.
-pub(crate) fn pods_share_a_machine(observed: &Observed) -> bool {
+pub(crate) fn has_colocated_pods(observed: &Observed) -> bool {
     let mut seen = BTreeSet::new();
-    let mut machines = observed.pods.values().filter_map(|pod| pod.node.as_ref());
-    !machines.all(|machine| seen.insert(machine))
+    let mut k8s_nodes = observed.pods.values().filter_map(|pod| pod.node.as_ref());
+    !k8s_nodes.all(|k8s_node| seen.insert(k8s_node))
 }
 
 /// Reads the Kubernetes nodes. Unreadable ones are skipped, because RBAC may not grant access.
-pub(super) async fn read(client: &Client, wanted: Wanted) -> Found {
+pub(super) async fn read(client: &Client, wanted: NodeQuery) -> K8sNodes {
     let api: &Api<Node> = &Api::all(client.clone());
     let by_name = join_all(wanted.names.into_iter().map(|name| async move {
         let found = api.get_opt(&name).await;
@@ -84,22 +84,22 @@ fn log_read_error(name: &str, error: &kube::Error) {
 
 /// Adds the Kubernetes nodes to the observation. A node that is not ready or was deleted is
 /// reported as the problem of its unready or unresponsive pods.
-pub(super) fn note(observed: &mut Observed, found: &Found) {
+pub(super) fn record(observed: &mut Observed, found: &K8sNodes) {
     let pod = &observed.cluster.spec.pod;
     let states = found.iter();
     let states = states.map(|(name, node)| (name.clone(), state(node.as_ref(), pod)));
-    observed.machines = states.collect();
+    observed.k8s_nodes = states.collect();
     for (ordinal, pod) in &mut observed.pods {
         let is_absent = !pod.ready || !observed.members.contains_key(ordinal);
-        let machine = pod.node.as_ref().filter(|_| is_absent);
-        let problem = machine.and_then(|name| problem_of(name, found.get(name)?.as_ref()));
+        let k8s_node = pod.node.as_ref().filter(|_| is_absent);
+        let problem = k8s_node.and_then(|name| problem_of(name, found.get(name)?.as_ref()));
         pod.problem = problem.or(pod.problem.take());
     }
 }
 
-fn state(node: Option<&Node>, pod: &PodSettings) -> Machine {
+fn state(node: Option<&Node>, pod: &PodSettings) -> K8sNodeState {
     let Some(node) = node else {
-        return Machine::Gone;
+        return K8sNodeState::Gone;
     };
     let spec = node.spec.as_ref();
     let taints = spec.and_then(|spec| spec.taints.as_deref());
@@ -117,13 +117,13 @@ fn state(node: Option<&Node>, pod: &PodSettings) -> Machine {
     let is_selected = selector.all(|(key, value)| labels.get(key) == Some(value))
         && required_affinity(pod).is_none_or(|required| affinity::selects(required, node));
     if taints.iter().any(|taint| taint.key == OUT_OF_SERVICE) {
-        Machine::Gone
+        K8sNodeState::Gone
     } else if why_not_ready(node).is_some() {
-        Machine::Unreachable
+        K8sNodeState::Unreachable
     } else if is_cordoned || !is_selected || taints.iter().any(repels) {
-        Machine::Closed
+        K8sNodeState::Unschedulable
     } else {
-        Machine::Open
+        K8sNodeState::Schedulable
     }
 }
 

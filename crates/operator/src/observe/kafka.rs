@@ -20,12 +20,12 @@ pub fn broker_source_name(cluster: &DmqMetadataCluster) -> Option<String> {
 }
 
 /// Summarises the Secrets, and marks the port's source as unusable if the brokers' certificate is.
-pub(super) fn summarise(seen: &Observation, port: &mut PortSecrets) -> KafkaSecrets {
-    let (secrets, cluster) = (&seen.secrets, &seen.observed.cluster);
+pub(super) fn summarise(observation: &Observation, port: &mut PortSecrets) -> KafkaSecrets {
+    let (secrets, cluster) = (&observation.secrets, &observation.state.cluster);
     let name = cluster.instance();
     let given = broker_source_name(cluster).map(|from| {
         let common_name = names::kafka_broker(name);
-        let usable = |secret| given_bundle(secret, &common_name, seen.observed.now);
+        let usable = |secret| given_bundle(secret, &common_name, observation.state.now);
         let given = secrets.get(&from).and_then(usable);
         given.map_err(|why| format!("spec.kafka: Secret {from}: {why}"))
     });

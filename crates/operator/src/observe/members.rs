@@ -12,7 +12,7 @@ use futures::future::{OptionFuture, join_all};
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 
-use crate::member_client::{Nodes, REQUEST_TIMEOUT};
+use crate::member_client::{MemberClient, REQUEST_TIMEOUT};
 use crate::observed::{Leader, Member};
 
 /// How long to wait for the other nodes once a leader is confirmed. Kept short so that a new leader
@@ -50,24 +50,32 @@ pub struct QueryOptions<'a> {
     pub may_restart: bool,
 }
 
-pub async fn query_all(nodes: &Nodes, targets: &[Target], options: QueryOptions<'_>) -> Responses {
-    let mut responses = first_round(nodes, targets, options.cluster_id).await;
+pub async fn query_all(
+    client: &MemberClient,
+    targets: &[Target],
+    options: QueryOptions<'_>,
+) -> Responses {
+    let mut responses = first_round(client, targets, options.cluster_id).await;
     let has_reached_leader = responses.leader.is_some();
     if !has_reached_leader {
-        responses.leader = leader_of_followers(nodes, targets, &responses.members).await;
+        responses.leader = leader_of_followers(client, targets, &responses.members).await;
     }
     let may_restart = options.may_restart && has_reached_leader;
     if let Some(leader) = &mut responses.leader {
-        second_round(nodes, targets, leader, &mut responses.members, may_restart).await;
+        second_round(client, targets, leader, &mut responses.members, may_restart).await;
     }
     responses
 }
 
 /// Queries every node's state, and confirms the leadership of each node that claims it.
-async fn first_round(nodes: &Nodes, targets: &[Target], cluster_id: Option<&str>) -> Responses {
+async fn first_round(
+    client: &MemberClient,
+    targets: &[Target],
+    cluster_id: Option<&str>,
+) -> Responses {
     let mut responses = Responses::default();
     let mut pending: FuturesUnordered<_> =
-        targets.iter().map(|target| state(nodes, target)).collect();
+        targets.iter().map(|target| state(client, target)).collect();
     let mut confirming = FuturesUnordered::new();
     let mut deadline = Instant::now() + 2 * REQUEST_TIMEOUT;
     while !(pending.is_empty() && confirming.is_empty()) {
@@ -79,7 +87,7 @@ async fn first_round(nodes: &Nodes, targets: &[Target], cluster_id: Option<&str>
                     continue;
                 }
                 if member.quorum.state == NodeState::Leader {
-                    confirming.push(confirm(nodes, target));
+                    confirming.push(confirm(client, target));
                 }
                 responses.members.insert(target.ordinal, member);
             }
@@ -94,8 +102,8 @@ async fn first_round(nodes: &Nodes, targets: &[Target], cluster_id: Option<&str>
     responses
 }
 
-async fn state<'a>(nodes: &Nodes, target: &'a Target) -> (&'a Target, Option<Member>) {
-    let pending = tokio::try_join!(nodes.quorum(&target.url), nodes.controller(&target.url));
+async fn state<'a>(client: &MemberClient, target: &'a Target) -> (&'a Target, Option<Member>) {
+    let pending = tokio::try_join!(client.quorum(&target.url), client.controller(&target.url));
     let member = pending
         .inspect_err(|error| tracing::debug!(url = target.url, %error, "node did not respond"))
         .ok();
@@ -129,7 +137,7 @@ fn foreign_node(
 /// still confirms the result, but followers do not know the replication progress of other nodes, so
 /// it is never used to justify a restart.
 async fn leader_of_followers(
-    nodes: &Nodes,
+    client: &MemberClient,
     targets: &[Target],
     members: &BTreeMap<i32, Member>,
 ) -> Option<Leader> {
@@ -145,7 +153,7 @@ async fn leader_of_followers(
     let pending = followers
         .into_iter()
         .take(FOLLOWERS)
-        .map(|(_, target)| nodes.confirmed_quorum(&target.url));
+        .map(|(_, target)| client.confirmed_quorum(&target.url));
     let responses = join_all(pending).await.into_iter().filter_map(Result::ok);
     responses
         .filter_map(reported_leader)
@@ -167,8 +175,8 @@ fn reported_leader(mut quorum: QuorumResponse) -> Option<Leader> {
 
 /// Confirms leadership with a linearizable read, which fails on a leader that has lost its
 /// majority.
-async fn confirm(nodes: &Nodes, target: &Target) -> Option<QuorumResponse> {
-    let confirmed = nodes.confirmed_quorum(&target.url).await;
+async fn confirm(client: &MemberClient, target: &Target) -> Option<QuorumResponse> {
+    let confirmed = client.confirmed_quorum(&target.url).await;
     let quorum = confirmed
         .inspect_err(
             |error| tracing::debug!(url = target.url, %error, "failed to confirm leadership"),
@@ -199,7 +207,7 @@ fn later(known: Option<Leader>, next: Leader) -> Leader {
 /// Runs the queries that need a known leader: which members have caught up, and which can be
 /// stopped.
 async fn second_round(
-    nodes: &Nodes,
+    client: &MemberClient,
     targets: &[Target],
     leader: &mut Leader,
     members: &mut BTreeMap<i32, Member>,
@@ -216,18 +224,18 @@ async fn second_round(
     let is_member = |ordinal: &&i32| leader.has_member(names::node_id(**ordinal));
     let pending = members.keys().filter(is_member);
     let caught_up = join_all(pending.map(|&ordinal| async move {
-        let response = nodes.post_restart(url_of(ordinal), index).await;
+        let response = client.post_restart(url_of(ordinal), index).await;
         (ordinal, response.ok())
     }));
     let leader_url = url_of(leader.ordinal());
     let voters = leader.quorum.voters.iter().map(|voter| voter.id);
     let pending: Vec<u32> = voters.filter(|_| may_restart).collect();
     let stoppable = join_all(pending.into_iter().map(|id| async move {
-        let response = nodes.pre_restart(leader_url, id).await;
+        let response = client.pre_restart(leader_url, id).await;
         (id, response.ok())
     }));
     let responses = members.contains_key(&leader.ordinal());
-    let features = OptionFuture::from(responses.then(|| nodes.features(leader_url)));
+    let features = OptionFuture::from(responses.then(|| client.features(leader_url)));
     let (caught_up, stoppable, features) = tokio::join!(caught_up, stoppable, features);
     leader.features = features.and_then(Result::ok);
     for (ordinal, response) in caught_up {

@@ -14,7 +14,7 @@ use crate::observed::Conflict;
 
 /// Metadata of the live owned resources, by kind and name.
 #[derive(Clone, Debug, Default)]
-pub struct Children(BTreeMap<(String, String), ObjectMeta>);
+pub struct OwnedResources(BTreeMap<(String, String), ObjectMeta>);
 
 /// A value that changes whenever a resource is modified, except for status updates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +37,7 @@ pub fn listed_kinds() -> [ApiResource; 5] {
     ]
 }
 
-impl Children {
+impl OwnedResources {
     pub fn insert(&mut self, kind: &str, meta: ObjectMeta) {
         let name = meta.name.clone().unwrap_or_default();
         self.0.insert((kind.to_owned(), name), meta);
@@ -64,10 +64,10 @@ impl Children {
     pub fn conflicts(&self, name: &str, uid: &str) -> Vec<Conflict> {
         self.0
             .iter()
-            .filter_map(|((kind, child), meta)| {
+            .filter_map(|((kind, object), meta)| {
                 let owner = foreign_owner(meta, name, uid)?;
                 Some(Conflict {
-                    object: format!("{kind}/{child}"),
+                    object: format!("{kind}/{object}"),
                     owner,
                     leaving: is_of_earlier_object(meta, name),
                 })
@@ -140,8 +140,8 @@ fn is_labelled(meta: &ObjectMeta, name: &str) -> bool {
 }
 
 /// Returns the name of the owning custom resource, according to the labels.
-pub fn instance(child: &impl ResourceExt) -> Option<String> {
-    let labels = child.labels();
+pub fn instance(object: &impl ResourceExt) -> Option<String> {
+    let labels = object.labels();
     let name = labels.get(label::CLUSTER);
     name.or_else(|| labels.get(label::INSTANCE)).cloned()
 }
@@ -157,9 +157,9 @@ mod tests {
     }
 
     fn conflicts(value: serde_json::Value) -> Vec<String> {
-        let mut children = Children::default();
-        children.insert("Service", meta(value));
-        let found = children.conflicts("meta", "our-uid");
+        let mut resources = OwnedResources::default();
+        resources.insert("Service", meta(value));
+        let found = resources.conflicts("meta", "our-uid");
         found.into_iter().map(|found| found.owner).collect()
     }
 

@@ -16,11 +16,11 @@ use kube::{Api, Client, Resource, ResourceExt};
 use serde::de::DeserializeOwned;
 
 use super::events::{Causes, EventQueries};
-use super::owned_resources::{Children, instance, listed_kinds};
+use super::owned_resources::{OwnedResources, instance, listed_kinds};
 use super::secrets::{problem, wanted};
 use super::token::Token;
-use crate::desired::Child;
-use crate::error::{Doing as _, Error, kubernetes};
+use crate::desired::OwnedResource;
+use crate::error::{Error, ErrorContext as _, kubernetes};
 use crate::key::Key;
 use crate::observed::Claim;
 use crate::plan;
@@ -42,7 +42,7 @@ pub(super) struct FirstReads {
     pub(super) pods: Vec<Pod>,
     pub(super) tasks: Vec<Pod>,
     pub(super) claims: Vec<PersistentVolumeClaim>,
-    pub(super) children: Children,
+    pub(super) resources: OwnedResources,
 }
 
 /// The identity and voter ConfigMaps.
@@ -66,7 +66,7 @@ impl<'a> Reader<'a> {
         let name = &self.key.name;
         let (set, token) = (names::stateful_set(name), names::operator_token(name));
         let (ours, kept) = (self.ours(), self.kept());
-        let (cluster, incarnations, token, stateful_set, pods, tasks, claims, mut children) = tokio::try_join!(
+        let (cluster, incarnations, token, stateful_set, pods, tasks, claims, mut resources) = tokio::try_join!(
             self.get::<DmqMetadataCluster>(name),
             self.incarnations(),
             self.get::<Secret>(&token),
@@ -74,7 +74,7 @@ impl<'a> Reader<'a> {
             self.list::<Pod>(&ours),
             self.list::<Pod>(&kept),
             self.claims(),
-            self.listed_children(),
+            self.listed_resources(),
         )?;
         let Some(cluster) = cluster else {
             return Ok(None);
@@ -86,13 +86,13 @@ impl<'a> Reader<'a> {
         } = incarnations;
         let create_once = identity.iter().chain(&voters).chain(&earlier);
         for config_map in create_once.filter(|config_map| self.is_ours(*config_map)) {
-            children.insert("ConfigMap", config_map.metadata.clone());
+            resources.insert("ConfigMap", config_map.metadata.clone());
         }
         if let Some(set) = &stateful_set {
-            children.insert("StatefulSet", set.metadata.clone());
+            resources.insert("StatefulSet", set.metadata.clone());
         }
         if let Some(secret) = &token {
-            children.insert("Secret", secret.metadata.clone());
+            resources.insert("Secret", secret.metadata.clone());
         }
         Ok(Some(FirstReads {
             cluster,
@@ -103,7 +103,7 @@ impl<'a> Reader<'a> {
             pods,
             tasks,
             claims,
-            children,
+            resources,
         }))
     }
 
@@ -111,25 +111,30 @@ impl<'a> Reader<'a> {
     /// owner.
     pub(super) async fn with_unlisted(
         &self,
-        mut children: Children,
-        wanted: &[Child],
-    ) -> Result<Children, Error> {
-        let unlisted = wanted
-            .iter()
-            .filter(|child| children.get(&child.resource.kind, &child.name).is_none());
-        let found = try_join_all(unlisted.map(|child| async move {
+        mut resources: OwnedResources,
+        wanted: &[OwnedResource],
+    ) -> Result<OwnedResources, Error> {
+        let unlisted = wanted.iter().filter(|manifest| {
+            resources
+                .get(&manifest.resource.kind, &manifest.name)
+                .is_none()
+        });
+        let found = try_join_all(unlisted.map(|manifest| async move {
             let found = self
-                .dynamic(&child.resource)
-                .get_metadata_opt(&child.name)
+                .dynamic(&manifest.resource)
+                .get_metadata_opt(&manifest.name)
                 .await
-                .doing(format!("reading {} {}", child.resource.kind, child.name))?;
-            Ok::<_, Error>(found.map(|found| (child.resource.kind.clone(), found.metadata)))
+                .doing(format!(
+                    "reading {} {}",
+                    manifest.resource.kind, manifest.name
+                ))?;
+            Ok::<_, Error>(found.map(|found| (manifest.resource.kind.clone(), found.metadata)))
         }))
         .await?;
         for (kind, meta) in found.into_iter().flatten() {
-            children.insert(&kind, meta);
+            resources.insert(&kind, meta);
         }
-        Ok(children)
+        Ok(resources)
     }
 
     /// Records whether each unbound PVC's StorageClass exists, and whether it allows a pending
@@ -236,20 +241,20 @@ impl<'a> Reader<'a> {
         })
     }
 
-    async fn listed_children(&self) -> Result<Children, Error> {
+    async fn listed_resources(&self) -> Result<OwnedResources, Error> {
         let lists = try_join_all(listed_kinds().map(|kind| async move {
             let found = self.dynamic(&kind).list_metadata(&self.ours()).await;
             let found = found.doing(format!("listing {}", kind.plural))?;
             Ok::<_, Error>((kind, found.items))
         }));
-        let mut children = Children::default();
+        let mut resources = OwnedResources::default();
         for (kind, items) in lists.await? {
             for item in items {
                 let PartialObjectMeta { metadata, .. } = item;
-                children.insert(&kind.kind, metadata);
+                resources.insert(&kind.kind, metadata);
             }
         }
-        Ok(children)
+        Ok(resources)
     }
 
     pub(super) async fn get<K>(&self, name: &str) -> Result<Option<K>, Error>
@@ -277,8 +282,8 @@ impl<'a> Reader<'a> {
     }
 
     /// Whether a resource's labels assign it to this custom resource.
-    fn is_ours(&self, child: &impl ResourceExt) -> bool {
-        instance(child).as_ref() == Some(&self.key.name)
+    fn is_ours(&self, manifest: &impl ResourceExt) -> bool {
+        instance(manifest).as_ref() == Some(&self.key.name)
     }
 
     async fn list<K>(&self, which: &ListParams) -> Result<Vec<K>, Error>
@@ -319,12 +324,12 @@ fn log_event_error(what: &str, error: &kube::Error) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::{Api, failure, seen};
+    use crate::fixture::{Api, failure, observation};
 
     #[tokio::test]
     async fn invalid_name_is_treated_as_not_found() {
         let (context, _triggers) = Api::new(|_| failure(403, "Forbidden")).context();
-        let key = Key::of(&*seen([true; 3]).observed.cluster);
+        let key = Key::of(&*observation([true; 3]).state.cluster);
         let reader = Reader::new(&context.client, &key);
         for name in ["default/users", "A b", "..", "a?b"] {
             assert_eq!(reader.get::<Secret>(name).await.unwrap(), None);

@@ -19,8 +19,8 @@ impl Observation {
         &self,
         desired: &Desired<'_>,
     ) -> Vec<(ApiResource, &str, Value)> {
-        let name = self.observed.cluster.instance();
-        let numbers = 1..=self.observed.incarnation_number();
+        let name = self.state.cluster.instance();
+        let numbers = 1..=self.state.incarnation_number();
         let config_maps = numbers.flat_map(|number| {
             [
                 names::identity_of(name, number),
@@ -28,7 +28,7 @@ impl Observation {
             ]
         });
         let config_maps = config_maps.filter_map(|name| {
-            let live = self.children.get("ConfigMap", &name)?;
+            let live = self.resources.get("ConfigMap", &name)?;
             let patch = desired.kept_patch(live)?;
             let kind = ApiResource::erase::<ConfigMap>(&());
             Some((kind, live.name.as_deref()?, patch))
@@ -44,9 +44,9 @@ impl Observation {
     /// Returns the names of the operator's Secrets that need an update.
     pub(crate) fn secrets_to_retain(&self, desired: &Desired<'_>) -> Vec<&str> {
         let is_outdated = |name: &&str| {
-            let live = self.children.get("Secret", name);
+            let live = self.resources.get("Secret", name);
             live.is_some_and(|live| desired.kept_patch(live).is_some())
         };
-        self.children.names("Secret").filter(is_outdated).collect()
+        self.resources.names("Secret").filter(is_outdated).collect()
     }
 }

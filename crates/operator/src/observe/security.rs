@@ -20,8 +20,8 @@ use super::cert_manager::unissued;
 use super::reads::Reader;
 use super::{Observation, Token, kafka};
 use crate::certificates::{authorities, authority_of, bundle, usable_bundle, value};
-use crate::desired::{APPLIED, Child, Desired};
-use crate::error::{Doing as _, Error};
+use crate::desired::{APPLIED, Desired, OwnedResource};
+use crate::error::{Error, ErrorContext as _};
 use crate::observed::{AccountSecrets, Pod, PortSecrets, Protection, Security, Source};
 use crate::plan;
 
@@ -120,16 +120,16 @@ pub(super) fn of_pods(
 
 /// Adds the Secrets to the observation. Must run before the nodes are queried, because their
 /// responses confirm what was read here.
-pub(super) async fn note(
+pub(super) async fn record(
     reader: &Reader<'_>,
-    seen: &mut Observation,
+    observation: &mut Observation,
     desired: &Desired<'_>,
 ) -> Result<(), Error> {
     let ports = TlsPort::ALL
         .into_iter()
-        .filter_map(|port| Some((port, plan::certificates(&seen.observed, port)?)));
+        .filter_map(|port| Some((port, plan::certificates(&observation.state, port)?)));
     let ports: Vec<(TlsPort, Certificates)> = ports.collect();
-    let cluster = std::sync::Arc::clone(&seen.observed.cluster);
+    let cluster = std::sync::Arc::clone(&observation.state.cluster);
     let (name, auth) = (cluster.instance(), cluster.spec.auth.as_ref());
     let (written, mut given) = secret_names(name, &ports, auth);
     given.extend(kafka::broker_source_name(&cluster));
@@ -144,23 +144,26 @@ pub(super) async fn note(
         if written.contains(&secret.name_any()) {
             // Track ownership, so that a Secret with another owner is reported as a conflict
             // instead of being overwritten.
-            seen.children.insert("Secret", secret.metadata.clone());
+            observation
+                .resources
+                .insert("Secret", secret.metadata.clone());
         }
-        seen.secrets.0.insert(secret.name_any(), secret);
+        observation.secrets.0.insert(secret.name_any(), secret);
     }
     for (port, spec) in ports {
-        let mut secrets = of_port(seen, desired, port, spec);
+        let mut secrets = of_port(observation, desired, port, spec);
         if port == TlsPort::Kafka {
-            seen.observed.security.kafka = kafka::summarise(seen, &mut secrets);
+            observation.state.security.kafka = kafka::summarise(observation, &mut secrets);
         }
         if secrets.spec.mode == CertificateSource::CertManager {
             for wanted in desired.certificate_requests(port, &secrets.spec) {
-                note_certificate(reader, seen, port, &wanted, &mut secrets).await?;
+                record_certificate(reader, observation, port, &wanted, &mut secrets).await?;
             }
         }
-        seen.observed.security.ports.insert(port, secrets);
+        observation.state.security.ports.insert(port, secrets);
     }
-    seen.observed.security.accounts = auth.map(|auth| of_accounts(&seen.secrets, name, auth));
+    observation.state.security.accounts =
+        auth.map(|auth| of_accounts(&observation.secrets, name, auth));
     Ok(())
 }
 
@@ -200,16 +203,22 @@ fn is_external(spec: &Certificates) -> bool {
 }
 
 fn of_port(
-    seen: &Observation,
+    observation: &Observation,
     desired: &Desired<'_>,
     port: TlsPort,
     spec: Certificates,
 ) -> PortSecrets {
-    let (secrets, name) = (&seen.secrets, seen.observed.cluster.instance());
+    let (secrets, name) = (&observation.secrets, observation.state.cluster.instance());
     let from = source_name(name, port, &spec);
     let source = if is_external(&spec) {
-        let usable =
-            |secret| usable_bundle(secret, port, &desired.needed_names(port), seen.observed.now);
+        let usable = |secret| {
+            usable_bundle(
+                secret,
+                port,
+                &desired.needed_names(port),
+                observation.state.now,
+            )
+        };
         let given = secrets.get(&from).and_then(usable);
         Source::Given(given.map_err(|why| format!("{}: Secret {from}: {why}", port.field())))
     } else {
@@ -263,11 +272,11 @@ fn of_accounts(secrets: &Secrets, name: &str, auth: &Auth) -> AccountSecrets {
 
 /// Records whether the cert-manager Certificate is up to date and issued. Uses a list, because a
 /// get cannot tell a missing CRD from a missing resource.
-async fn note_certificate(
+async fn record_certificate(
     reader: &Reader<'_>,
-    seen: &mut Observation,
+    observation: &mut Observation,
     port: TlsPort,
-    wanted: &Child,
+    wanted: &OwnedResource,
     secrets: &mut PortSecrets,
 ) -> Result<(), Error> {
     let only = ListParams::default().fields(&format!("metadata.name={}", wanted.name));
@@ -293,7 +302,9 @@ async fn note_certificate(
         // An unusable Secret is only the symptom.
         *why = format!("{}: {}", port.field(), unissued.why);
     }
-    seen.children.insert(&wanted.resource.kind, live.metadata);
+    observation
+        .resources
+        .insert(&wanted.resource.kind, live.metadata);
     Ok(())
 }
 

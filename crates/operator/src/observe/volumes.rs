@@ -9,12 +9,12 @@ use k8s_openapi::api::storage::v1::StorageClass;
 use kube::{Api, Client};
 
 use super::affinity;
-use super::k8s_nodes::Found;
+use super::k8s_nodes::K8sNodes;
 use crate::observed::{Claim, Observed, Reach};
 use crate::plan;
 
 /// Adds volume node affinity to the observation. An unreadable volume is treated as unconstrained.
-pub(super) async fn note(client: &Client, observed: &mut Observed) {
+pub(super) async fn record(client: &Client, observed: &mut Observed) {
     let is_unscheduled = |reason: Option<&Reason>| reason == Some(&Reason::Unschedulable);
     let pods = observed.pods.iter();
     let pods = pods.filter(|(_, pod)| is_unscheduled(pod.problem.as_ref().map(|it| &it.reason)));
@@ -29,21 +29,21 @@ pub(super) async fn note(client: &Client, observed: &mut Observed) {
 }
 
 /// Records where the volumes of voters that need to be spread can be used or created again.
-pub(super) async fn note_reach(client: &Client, observed: &mut Observed, machines: &Found) {
+pub(super) async fn record_reach(client: &Client, observed: &mut Observed, k8s_nodes: &K8sNodes) {
     let Some(colocated) = plan::colocated(observed) else {
         return;
     };
     let ordinals: Vec<i32> = colocated.pods.into_keys().collect();
     for ((_, ordinal), claim) in &mut observed.claims {
         if ordinals.contains(ordinal) {
-            claim.reach = reach(client, claim, machines).await;
+            claim.reach = reach(client, claim, k8s_nodes).await;
         }
     }
 }
 
 /// Returns `None` if the volume is unconstrained or unreadable. An unreadable StorageClass is
 /// assumed to create no volumes.
-async fn reach(client: &Client, claim: &Claim, machines: &Found) -> Option<Reach> {
+async fn reach(client: &Client, claim: &Claim, k8s_nodes: &K8sNodes) -> Option<Reach> {
     let volumes: Api<PersistentVolume> = Api::all(client.clone());
     let volume = volumes.get(claim.volume.as_ref()?).await.ok()?;
     let required = required_affinity(&volume)?;
@@ -53,15 +53,15 @@ async fn reach(client: &Client, claim: &Claim, machines: &Found) -> Option<Reach
         Some(name) => classes.get(name).await.ok(),
     };
     Some(Reach {
-        mountable_on: matching(machines, |node| affinity::selects(required, node)),
+        mountable_on: matching(k8s_nodes, |node| affinity::selects(required, node)),
         provisionable_on: class.map_or_else(BTreeSet::new, |class| {
-            matching(machines, |node| affinity::provisions(&class, node))
+            matching(k8s_nodes, |node| affinity::provisions(&class, node))
         }),
     })
 }
 
-fn matching(machines: &Found, is_match: impl Fn(&Node) -> bool) -> BTreeSet<String> {
-    let all = machines.iter();
+fn matching(k8s_nodes: &K8sNodes, is_match: impl Fn(&Node) -> bool) -> BTreeSet<String> {
+    let all = k8s_nodes.iter();
     let found = all.filter(|(_, node)| node.as_ref().is_some_and(&is_match));
     found.map(|(name, _)| name.clone()).collect()
 }
@@ -124,7 +124,7 @@ mod tests {
             let class = json!({"metadata": {}, "provisioner": "p", "volumeBindingMode": mode});
             (200, class)
         });
-        let mut observed = fixture::seen([true; 3]).observed;
+        let mut observed = fixture::observation([true; 3]).state;
         let voter = |id| Voter {
             id,
             directory_id: uuid::Uuid::nil(),
@@ -136,12 +136,12 @@ mod tests {
         let spec = json!({"volumeName": "pv", "storageClassName": "local"});
         let live = json!({"metadata": {"name": "log-meta-0"}, "spec": spec});
         observed.claims = claims(&[serde_json::from_value(live).unwrap()], "meta", &[]);
-        let machines = ["a", "b", "c"].map(|name| {
+        let k8s_nodes = ["a", "b", "c"].map(|name| {
             let node = json!({"metadata": {"name": name, "labels": {"host": name}}});
             (name.to_owned(), Some(serde_json::from_value(node).unwrap()))
         });
         let (context, _triggers) = api.context();
-        note_reach(&context.client, &mut observed, &Found::from(machines)).await;
+        record_reach(&context.client, &mut observed, &K8sNodes::from(k8s_nodes)).await;
         let reach = observed.log_claim(0).unwrap().reach.clone();
         (reach, api.sent().len())
     }

@@ -29,7 +29,7 @@ use crate::node_index::NodeChanges;
 use crate::observe::instance;
 use crate::observe::secrets::is_used_by;
 use crate::resources::api;
-use crate::shutdown::Stop;
+use crate::shutdown::Shutdown;
 use crate::streams;
 
 /// Changes within this window are coalesced into one reconcile. Kept short so that a new leader
@@ -39,14 +39,14 @@ const DEBOUNCE: Duration = Duration::from_millis(50);
 const PAGE: u32 = 100;
 
 /// A controller for one namespace or for all namespaces.
-pub(super) struct Scoped {
+pub(super) struct ScopedController {
     context: Arc<Context>,
     controller: Controller<Guarded>,
     store: Store<Guarded>,
     namespace: Option<String>,
 }
 
-impl Scoped {
+impl ScopedController {
     /// Builds a controller without starting it. A `namespace` of `None` watches all namespaces.
     pub(super) fn new(
         context: Context,
@@ -74,9 +74,9 @@ impl Scoped {
         let controller = Controller::for_stream(objects, store.clone())
             .with_config(config)
             .reconcile_on(streams::triggers(triggers));
-        let controller = with_children(controller, &context, namespace);
+        let controller = with_owned_resources(controller, &context, namespace);
         let controller = with_secrets(controller, &context, namespace);
-        let controller = with_machines(controller, &context);
+        let controller = with_k8s_nodes(controller, &context);
         Self {
             context,
             controller,
@@ -91,7 +91,7 @@ impl Scoped {
     }
 
     /// Runs until `stop`, then waits for running reconciles to finish.
-    pub(super) async fn run(self, stop: Stop) {
+    pub(super) async fn run(self, stop: Shutdown) {
         let context = Arc::clone(&self.context);
         let monitoring = monitoring::run(
             Arc::clone(&context),
@@ -137,7 +137,7 @@ fn handle(
 
 /// Watches owned resources, pods and PVCs. They are mapped to their quorum by label, because
 /// retained resources have no owner reference.
-fn with_children(
+fn with_owned_resources(
     controller: Controller<Guarded>,
     context: &Arc<Context>,
     namespace: Option<&str>,
@@ -180,7 +180,7 @@ fn with_secrets(
 }
 
 /// Watches Kubernetes nodes, so that a drain or node failure triggers a reconcile immediately.
-fn with_machines(controller: Controller<Guarded>, context: &Arc<Context>) -> Controller<Guarded> {
+fn with_k8s_nodes(controller: Controller<Guarded>, context: &Arc<Context>) -> Controller<Guarded> {
     let nodes: Api<Node> = Api::all(context.client.clone());
     let mut filter = NodeChanges::default();
     let changed = watcher(nodes, watcher::Config::default().page_size(PAGE))
@@ -203,12 +203,12 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
     K: Clone + std::fmt::Debug + Send + Sync + serde::de::DeserializeOwned + 'static,
 {
-    let children = api::<PartialObjectMeta<K>>(&context.client, namespace);
-    let changed = watcher(children, config.clone()).touched_objects();
+    let resources = api::<PartialObjectMeta<K>>(&context.client, namespace);
+    let changed = watcher(resources, config.clone()).touched_objects();
     let changed = retried(changed, Arc::clone(context));
-    controller.watches_stream(changed, |child: PartialObjectMeta<K>| {
-        let name = instance(&child)?;
-        Some(ObjectRef::new(&name).within(&child.namespace()?))
+    controller.watches_stream(changed, |object: PartialObjectMeta<K>| {
+        let name = instance(&object)?;
+        Some(ObjectRef::new(&name).within(&object.namespace()?))
     })
 }
 

@@ -26,7 +26,7 @@ struct Failure {
 
 impl Failures {
     /// Records the outcome of executing a plan. Conflicts are ignored.
-    pub fn note(&self, key: &Key, outcome: &Result<(), Error>) {
+    pub fn record(&self, key: &Key, outcome: &Result<(), Error>) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let error = match outcome {
             Ok(()) => {
@@ -100,13 +100,13 @@ mod tests {
     #[test]
     fn permanent_failure_is_reported_as_stalled_until_the_next_success() {
         let failures = Failures::default();
-        failures.note(&key(), &api_error(422, "Invalid"));
+        failures.record(&key(), &api_error(422, "Invalid"));
         let expected = Some("error applying StatefulSet meta: no such class".to_owned());
         assert_eq!(
             reported(&failures, Duration::MAX),
             (expected.clone(), expected)
         );
-        failures.note(&key(), &Ok(()));
+        failures.record(&key(), &Ok(()));
         assert_eq!(reported(&failures, Duration::ZERO), (None, None));
     }
 
@@ -114,7 +114,7 @@ mod tests {
     fn transient_failure_is_reported_as_stalled_only_after_the_deadline() {
         let failures = Failures::default();
         for _ in 0..9 {
-            failures.note(&key(), &api_error(503, "ServiceUnavailable"));
+            failures.record(&key(), &api_error(503, "ServiceUnavailable"));
             let (progress, stalled) = reported(&failures, Duration::MAX);
             assert!(progress.is_some() && stalled.is_none());
         }
@@ -124,8 +124,8 @@ mod tests {
     #[test]
     fn conflict_is_not_reported_as_failure() {
         let failures = Failures::default();
-        failures.note(&key(), &api_error(409, "Conflict"));
-        failures.note(&key(), &Err(Error::Changed(String::new())));
+        failures.record(&key(), &api_error(409, "Conflict"));
+        failures.record(&key(), &Err(Error::Changed(String::new())));
         assert_eq!(reported(&failures, Duration::ZERO), (None, None));
     }
 }

@@ -56,7 +56,7 @@ pub(super) async fn acquire(client: &Client, settings: &Settings) -> Lease {
 async fn wait(client: &Client, settings: &Settings) -> anyhow::Result<Option<Lease>> {
     let manager = manager(client, settings).await?;
     let (mut holds, renewing) = manager.watch().await;
-    let mut seen = Box::pin(seen(client, settings));
+    let mut renewals = Box::pin(renewals(client, settings));
     let mut was_taken = false;
     loop {
         tokio::select! {
@@ -67,7 +67,7 @@ async fn wait(client: &Client, settings: &Settings) -> anyhow::Result<Option<Lea
                     return Ok(Some(Lease { settings, client, holds, renewing }));
                 }
             }
-            Some(object) = seen.next() => {
+            Some(object) = renewals.next() => {
                 let holder = object.as_ref().ok().and_then(holder);
                 if was_taken && holder.is_none() && object.is_ok() {
                     // Abort, because a graceful stop would release the Lease, which the next
@@ -102,7 +102,7 @@ impl Lease {
     /// Completes with the reason once this replica has lost the Lease or can no longer be sure that
     /// it holds it.
     pub(super) async fn lost(&mut self) -> String {
-        let mut seen = Box::pin(seen(&self.client, &self.settings));
+        let mut renewals = Box::pin(renewals(&self.client, &self.settings));
         let limit = renewal_limit(self.settings.duration);
         let mut until = Instant::now() + limit;
         let mut renewed = None;
@@ -113,7 +113,7 @@ impl Lease {
                         return "the lease manager reported the loss".to_owned();
                     }
                 }
-                Some(object) = seen.next() => {
+                Some(object) = renewals.next() => {
                     let Ok(object) = object else { continue };
                     let holder = holder(&object).unwrap_or_default();
                     if holder != self.settings.identity {
@@ -147,7 +147,7 @@ impl Lease {
 }
 
 /// Watches the Lease for changes.
-fn seen(
+fn renewals(
     client: &Client,
     settings: &Settings,
 ) -> impl Stream<Item = Result<Object, watcher::Error>> + Send + use<> {

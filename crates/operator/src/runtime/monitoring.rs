@@ -16,17 +16,17 @@ use serde_json::{Value, json};
 use super::events;
 use crate::context::Context;
 use crate::desired::{Desired, monitoring_kinds};
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 use crate::observe::Fingerprint;
 use crate::resources::controller;
-use crate::shutdown::Stop;
+use crate::shutdown::Shutdown;
 
 /// Resync interval, after which any drift is reverted.
 const RESYNC_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Runs until `stop`. A `namespace` of `None` watches all namespaces.
-pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>, stop: Stop) {
+pub(super) async fn run(context: Arc<Context>, namespace: Option<&str>, stop: Shutdown) {
     let reconciles = controller::<DmqMetadataCluster>(&context.client, namespace)
         .run(reconcile, |_, _, _| Next::requeue(RESYNC_INTERVAL), context)
         .for_each(async |_| {});
@@ -115,7 +115,7 @@ async fn sync_resource(
             let memory = &context.applied;
             if !memory.is_current(&key, kind, name, &body, before.as_ref()) {
                 let after = apply(&api, kind, name, &body).await?;
-                memory.note(&key, kind, name, &body, Fingerprint::of(&after.metadata));
+                memory.record(&key, kind, name, &body, Fingerprint::of(&after.metadata));
             }
             Ok(())
         }

@@ -13,7 +13,7 @@ use dmq_crd::DmqMetadataCluster;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::{Api, Client, ResourceExt as _};
 
-use crate::error::{Doing as _, Error};
+use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 
 /// How long to wait after a Lease expires before taking over. During an upgrade, this lets the same
@@ -29,7 +29,7 @@ const OLDER_OPERATOR: &str = "an older dmq-operator release";
 #[derive(Debug, Default)]
 pub struct Ownership {
     objects: Mutex<HashMap<Key, Manager>>,
-    leases: Mutex<HashMap<String, SeenLease>>,
+    leases: Mutex<HashMap<String, LeaseVersion>>,
 }
 
 /// The operator that manages a custom resource.
@@ -44,14 +44,14 @@ enum Manager {
 /// The latest version of a Lease and when this operator first saw it. The Lease's own timestamps
 /// are ignored because of clock skew.
 #[derive(Debug)]
-struct SeenLease {
+struct LeaseVersion {
     version: Option<String>,
     since: Instant,
 }
 
 /// Another operator that manages a custom resource.
 #[derive(Debug, PartialEq)]
-pub(super) struct Other {
+pub(super) struct OtherOperator {
     /// The namespace and name of its Lease.
     pub(super) name: String,
     /// Whether it has just been detected.
@@ -67,7 +67,7 @@ impl Ownership {
         release: &str,
         key: &Key,
         cluster: &DmqMetadataCluster,
-    ) -> Result<Option<Other>, Error> {
+    ) -> Result<Option<OtherOperator>, Error> {
         let status = cluster.status.as_ref();
         let named = status.and_then(|status| status.operator.as_deref());
         let now = Instant::now();
@@ -82,7 +82,7 @@ impl Ownership {
         let found = found.doing(format!("reading Lease {name} of the managing operator"))?;
         Ok(self
             .is_renewed(name, found.as_ref(), now)
-            .then(|| self.note_other(key, name, now)))
+            .then(|| self.record_other(key, name, now)))
     }
 
     pub fn forget(&self, key: &Key) {
@@ -98,7 +98,7 @@ impl Ownership {
         uid: Option<String>,
         names_this: bool,
         now: Instant,
-    ) -> Option<Other> {
+    ) -> Option<OtherOperator> {
         let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         let before = objects.remove(key);
         if names_this {
@@ -118,17 +118,17 @@ impl Ownership {
             key.clone(),
             Manager::Other(OLDER_OPERATOR.to_owned(), since),
         );
-        Some(Other {
+        Some(OtherOperator {
             name: OLDER_OPERATOR.to_owned(),
             is_new: since == now,
         })
     }
 
-    fn note_other(&self, key: &Key, name: &str, now: Instant) -> Other {
+    fn record_other(&self, key: &Key, name: &str, now: Instant) -> OtherOperator {
         let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         let before = objects.insert(key.clone(), Manager::Other(name.to_owned(), now));
         let is_known = matches!(before, Some(Manager::Other(known, _)) if known == name);
-        Other {
+        OtherOperator {
             name: name.to_owned(),
             is_new: !is_known,
         }
@@ -144,9 +144,9 @@ impl Ownership {
         let version = lease.resource_version();
         let since = leases
             .get(name)
-            .filter(|seen| seen.version == version)
-            .map_or(now, |seen| seen.since);
-        leases.insert(name.to_owned(), SeenLease { version, since });
+            .filter(|last| last.version == version)
+            .map_or(now, |last| last.since);
+        leases.insert(name.to_owned(), LeaseVersion { version, since });
         let spec = lease.spec.as_ref();
         let seconds = spec.and_then(|spec| spec.lease_duration_seconds);
         let duration =

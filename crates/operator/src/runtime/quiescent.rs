@@ -21,7 +21,7 @@ use tokio::time::sleep;
 use super::reconcile::{Guarded, IDLE};
 use crate::context::Context;
 use crate::key::Key;
-use crate::member_client::Nodes;
+use crate::member_client::MemberClient;
 use crate::observe::Observation;
 use crate::observe::members::{QueryOptions, Target, query_all};
 use crate::observed::Observed;
@@ -40,15 +40,15 @@ pub struct Quiescent(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    quorums: HashMap<Key, Arc<LastSeen>>,
+    quorums: HashMap<Key, Arc<LastObservation>>,
     watch_failed_at: Option<Instant>,
 }
 
 /// What a check needs from the last observation. It holds no private keys.
 #[derive(Debug)]
-struct LastSeen {
+struct LastObservation {
     observed: Observed,
-    nodes: Arc<Nodes>,
+    member_client: Arc<MemberClient>,
     targets: Vec<Target>,
     /// The name and resource version of each cert-manager Certificate. These are polled, because
     /// their CRD may come and go.
@@ -57,11 +57,11 @@ struct LastSeen {
 
 impl Quiescent {
     /// Remembers the observation if the quorum is at rest, and returns whether it is.
-    pub(super) fn note(&self, key: &Key, seen: &Observation) -> bool {
-        if !is_quiescent(&seen.observed) {
+    pub(super) fn record(&self, key: &Key, observation: &Observation) -> bool {
+        if !is_quiescent(&observation.state) {
             return false;
         }
-        let last = Arc::new(LastSeen::of(seen));
+        let last = Arc::new(LastObservation::of(observation));
         self.state().quorums.insert(key.clone(), last);
         true
     }
@@ -113,10 +113,10 @@ pub(super) async fn check_all(context: &Context, store: &Store<Guarded>) {
     checks.await;
 }
 
-impl LastSeen {
-    fn of(seen: &Observation) -> Self {
-        let observed = &seen.observed;
-        let targets = seen.urls.iter().map(|(ordinal, url)| Target {
+impl LastObservation {
+    fn of(observation: &Observation) -> Self {
+        let observed = &observation.state;
+        let targets = observation.urls.iter().map(|(ordinal, url)| Target {
             ordinal: *ordinal,
             url: url.clone(),
             // Every pod of a quorum at rest is Ready.
@@ -130,13 +130,13 @@ impl LastSeen {
             std::iter::once(port.issued_name(name)).chain(brokers)
         });
         let certificates = issued.map(|name| {
-            let live = seen.children.get(CERTIFICATE, &name);
+            let live = observation.resources.get(CERTIFICATE, &name);
             let version = live.and_then(|live| live.resource_version.clone());
             (name, version)
         });
         Self {
             observed: observed.clone(),
-            nodes: Arc::clone(&seen.nodes),
+            member_client: Arc::clone(&observation.member_client),
             targets: targets.collect(),
             certificates: certificates.collect(),
         }
@@ -148,7 +148,7 @@ impl LastSeen {
             cluster_id: None,
             may_restart: true,
         };
-        let responses = query_all(&self.nodes, &self.targets, options).await;
+        let responses = query_all(&self.member_client, &self.targets, options).await;
         Observed {
             now: Timestamp::now(),
             members: responses.members,

@@ -13,7 +13,7 @@ use crate::act::{Actor, status};
 use crate::context::Context;
 use crate::error::Error;
 use crate::key::Key;
-use crate::observe::{Observation, observe, pods_share_a_machine};
+use crate::observe::{Observation, has_colocated_pods, observe};
 use crate::plan::{Plan, Requeue, plan};
 use crate::report;
 
@@ -86,30 +86,30 @@ async fn reconcile_once(
     if names_other && defers_to_another_operator(context, key, watched).await? {
         return Ok(Next::requeue(IDLE));
     }
-    let Some(seen) = Box::pin(observe(context, key)).await? else {
+    let Some(observation) = Box::pin(observe(context, key)).await? else {
         context.forget(key);
         return Ok(Next::await_change());
     };
-    let cluster = &seen.observed.cluster;
+    let cluster = &observation.state.cluster;
     if defers_to_another_operator(context, key, cluster).await? {
         return Ok(Next::requeue(IDLE));
     }
-    context.streams.follow(key, &seen.followed());
-    let is_crowded = pods_share_a_machine(&seen.observed);
+    context.streams.follow(key, &observation.followed());
+    let is_colocated = has_colocated_pods(&observation.state);
     context
         .places
-        .note(key, &seen.observed.machines, is_crowded);
-    let mut plan = plan(&seen.observed);
-    let strategy = &seen.observed.cluster.spec.update_strategy;
+        .record(key, &observation.state.k8s_nodes, is_colocated);
+    let mut plan = plan(&observation.state);
+    let strategy = &observation.state.cluster.spec.update_strategy;
     let seconds = u64::try_from(strategy.progress_deadline_seconds).unwrap_or_default();
     let deadline = Duration::from_secs(seconds);
     let had_failed = context.failures.add_to(&mut plan.report, key, deadline);
-    let (next, outcome) = execute(context, key, &seen, &plan).await?;
+    let (next, outcome) = execute(context, key, &observation, &plan).await?;
     context.metrics.show(key, &next);
     context.metrics.show_backups(key, cluster.status.as_ref());
-    let security = &seen.observed.security;
+    let security = &observation.state.security;
     context.metrics.certificates.show(key, security, &next);
-    context.failures.note(key, &outcome);
+    context.failures.record(key, &outcome);
     // The status still shows the previous failure, so requeue immediately to clear it.
     let when = if had_failed {
         Requeue::Now
@@ -117,7 +117,7 @@ async fn reconcile_once(
         plan.requeue
     };
     outcome?;
-    if when == Requeue::Idle && context.quiescent.note(key, &seen) {
+    if when == Requeue::Idle && context.quiescent.record(key, &observation) {
         return Ok(Next::requeue(RESYNC));
     }
     Ok(requeue(when))
@@ -145,17 +145,17 @@ async fn defers_to_another_operator(
 async fn execute(
     context: &Context,
     key: &Key,
-    seen: &Observation,
+    observation: &Observation,
     plan: &Plan,
 ) -> Result<(DmqMetadataClusterStatus, Result<(), Error>), Error> {
-    let cluster = &seen.observed.cluster;
+    let cluster = &observation.state.cluster;
     let last_status = cluster.status.as_ref();
-    let mut next = report::status(&seen.observed, plan, last_status);
+    let mut next = report::status(&observation.state, plan, last_status);
     next.operator = Some(context.release.clone());
     log_changes(key, last_status, &next);
     let version = status::write(context, key, cluster, &next).await?;
-    let cluster_id = seen.cluster_id();
-    let mut actor = Actor::new(context, key, seen, &cluster_id, version);
+    let cluster_id = observation.cluster_id();
+    let mut actor = Actor::new(context, key, observation, &cluster_id, version);
     let (done, outcome) = actor.act(&plan.actions).await;
     let notes = report::events(&key.name, last_status, &next, plan, &done);
     events::publish(context, cluster, &notes).await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use dmq_api::rest::quorum::QuorumEvent;
 use tokio::time::{Instant, sleep};
 
-use crate::member_client::Nodes;
+use crate::member_client::MemberClient;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
@@ -15,14 +15,14 @@ const STEADY: Duration = Duration::from_secs(5);
 /// Follows the node at `url` until the future is dropped. Calls `changed` for each event that
 /// differs from the previous one, and whenever the stream closes.
 pub(super) async fn follow<F: Future<Output = ()>>(
-    nodes: &Nodes,
+    client: &MemberClient,
     url: &str,
     changed: impl Fn() -> F,
 ) {
     let mut last: Option<QuorumEvent> = None;
     let mut delay = BACKOFF_MIN;
     loop {
-        match nodes.events(url).await {
+        match client.events(url).await {
             Ok(mut stream) => {
                 let began = Instant::now();
                 while let Ok(Some(recorded)) = stream.next().await {

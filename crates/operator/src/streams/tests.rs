@@ -68,8 +68,8 @@ fn key() -> Key {
     }
 }
 
-fn pod(uid: &str, url: &str) -> Followed {
-    Followed {
+fn pod(uid: &str, url: &str) -> FollowedPod {
+    FollowedPod {
         access: Access::default(),
         pod_uid: uid.to_owned(),
         url: url.to_owned(),
@@ -77,7 +77,7 @@ fn pod(uid: &str, url: &str) -> Followed {
 }
 
 fn streams() -> (Streams, mpsc::Receiver<Key>) {
-    Streams::new(Arc::new(Nodes::new().unwrap()), Gauge::default())
+    Streams::new(Arc::new(MemberClient::new().unwrap()), Gauge::default())
 }
 
 async fn triggered(receiver: &mut mpsc::Receiver<Key>) {

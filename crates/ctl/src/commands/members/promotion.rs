@@ -14,11 +14,11 @@ use futures::future::join_all;
 use super::{body, current_view, voters_without};
 use crate::commands::quorum::state;
 use crate::connect::Connection;
-use crate::output::note;
+use crate::output::print_stderr;
 
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Minimum interval between progress notes.
-const NOTE_INTERVAL: Duration = Duration::from_secs(2);
+const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 /// Time allowed for a snapshot transfer, whose progress the controller does not report.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(10);
 /// Rejections that go away once the members have caught up or another change has finished.
@@ -87,7 +87,7 @@ pub(super) async fn run(
     timeout: Duration,
 ) -> anyhow::Result<Membership> {
     let id = node.id;
-    let (mut progressed, mut noted) = (Instant::now(), Instant::now());
+    let (mut progressed, mut reported) = (Instant::now(), Instant::now());
     let (mut least_lag, mut was_snapshot) = (u64::MAX, false);
     loop {
         let seen = current_view(connection).await?;
@@ -104,7 +104,7 @@ pub(super) async fn run(
             Step::Wait(obstacle) => obstacle,
             Step::AddObserver => match add_observer(connection, &view, node).await {
                 Ok(_) => {
-                    note(&format!("Added node {id} as an observer."));
+                    print_stderr(&format!("Added node {id} as an observer."));
                     tokio::time::sleep(POLL_INTERVAL).await;
                     progressed = Instant::now();
                     continue;
@@ -134,9 +134,9 @@ pub(super) async fn run(
         if progressed.elapsed() >= limit {
             bail!(stalled(&view, node, &obstacle, limit));
         }
-        if noted.elapsed() >= NOTE_INTERVAL {
-            note(&format!("Waiting for node {id}: {}.", obstacle.cause()));
-            noted = Instant::now();
+        if reported.elapsed() >= REPORT_INTERVAL {
+            print_stderr(&format!("Waiting for node {id}: {}.", obstacle.cause()));
+            reported = Instant::now();
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }

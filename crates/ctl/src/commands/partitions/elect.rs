@@ -12,7 +12,7 @@ use serde::Serialize;
 use super::{list_latest, rows_of};
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
-use crate::output::{Format, counted, line, note, or_dash, write};
+use crate::output::{Format, counted, line, or_dash, print_stderr, write};
 use crate::table::Table;
 
 /// Maximum number of elections per request.
@@ -63,7 +63,9 @@ impl Elect {
         let selected = self.selected(connection).await?;
         let items: Vec<ElectionItem> = selected.iter().filter_map(|row| self.item(row)).collect();
         if self.unclean && !items.is_empty() {
-            note("warning: unclean elections lose the records that the new leaders do not have.");
+            print_stderr(
+                "warning: unclean elections lose the records that the new leaders do not have.",
+            );
         }
         let mut outcome = Outcome {
             not_needed: selected.len() - items.len(),
@@ -82,7 +84,7 @@ impl Elect {
             }
         }
         if self.dry_run {
-            note("Nothing was changed. The result would be:");
+            print_stderr("Nothing was changed. The result would be:");
         }
         let printed = outcome.show(format);
         // Report failures even if printing failed on a closed pipe.

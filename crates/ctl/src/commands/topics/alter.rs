@@ -10,7 +10,7 @@ use super::failed_write;
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
 use crate::moves;
-use crate::output::{Format, counted, line, note};
+use crate::output::{Format, counted, line, print_stderr};
 
 /// Kafka finds the state of a group or transaction by hashing its ID over these topics' partitions.
 const COORDINATOR_TOPICS: [&str; 3] = [
@@ -60,9 +60,9 @@ impl Alter {
             // Partitions cannot be removed again, so an impossible factor must fail first.
             connection.client.plan(&request).await?;
             let (_, done) = self.grow(connection, &topic, count).await?;
-            note(&done);
+            print_stderr(&done);
             if self.flags.dry_run && count > topic.num_partitions {
-                note("The plan covers only the partitions that already exist.");
+                print_stderr("The plan covers only the partitions that already exist.");
             }
         }
         moves::run(connection, request, &self.flags, format).await

@@ -38,7 +38,7 @@ enum Key {
 }
 
 /// An object's name and the description of its state, or `None` if it does not exist.
-type Described = Option<(String, String)>;
+type Description = Option<(String, String)>;
 
 impl Change {
     pub(super) fn new(object: &str, kind: &'static str, state: &str) -> Self {
@@ -49,7 +49,7 @@ impl Change {
         }
     }
 
-    fn between(before: Described, after: Described) -> Option<Self> {
+    fn between(before: Description, after: Description) -> Option<Self> {
         let (object, kind, state) = match (before, after) {
             (None, Some((object, state))) => (object, "added", state),
             (Some((_, old)), Some((object, state))) if old != state => (object, "changed", state),
@@ -146,7 +146,7 @@ impl Mirror {
         brokers.chain(self.topics.keys().copied().map(Key::Topic))
     }
 
-    fn describe(&self, key: Key) -> Described {
+    fn describe(&self, key: Key) -> Description {
         match key {
             Key::Broker(id) => Some((format!("broker/{id}"), self.brokers.get(&id)?.clone())),
             Key::Topic(id) => self.topics.get(&id).map(|topic| {

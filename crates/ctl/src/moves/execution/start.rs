@@ -9,7 +9,7 @@ use dmq_api::rest::topics::PartitionResponse;
 use super::Execution;
 use crate::moves::api::{Partitions, by_id};
 use crate::moves::replicas::{copies, key, sources, target};
-use crate::moves::throttle::Wanted;
+use crate::moves::throttle::ThrottleRequest;
 use crate::moves::wave::{self, BATCH_MAX, Limits};
 use crate::output::counted;
 
@@ -73,7 +73,7 @@ impl Execution<'_> {
                 }
                 None => {
                     let step = step.clone();
-                    self.note_deleted(&step);
+                    self.record_deleted(&step);
                     deleted.insert(step.topic_id);
                 }
             }
@@ -94,7 +94,7 @@ impl Execution<'_> {
         let Some((first, why)) = rejections.first() else {
             return Err(anyhow::Error::from(error).context("failed to start the moves"));
         };
-        self.progress.note(&format!(
+        self.progress.print(&format!(
             "warning: the controller rejected {}, starting with {first}: {why}",
             counted(rejections.len(), "move")
         ));
@@ -116,14 +116,14 @@ impl Execution<'_> {
                 step.from = sources(partition);
             }
         }
-        let wanted = Wanted {
+        let wanted = ThrottleRequest {
             rate,
             replaces_rate: !self.has_set_rate,
             moves: &moves,
         };
         for setting in self.api.throttle(&wanted, moving).await? {
             let text = format!("warning: dmqctl did not set this, so it stays as it is: {setting}");
-            self.progress.note_once(text);
+            self.progress.print_once(text);
         }
         self.has_set_rate |= moves.iter().any(copies);
         Ok(())

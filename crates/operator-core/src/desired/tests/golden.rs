@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use dmq_crd::names;
 use serde_json::Value;
 
-use super::super::{Child, Desired, cluster_id};
+use super::super::{Desired, OwnedResource, cluster_id};
 use super::{CASES, case_dir, cluster, settings};
 
-fn documents(children: &[Child]) -> String {
-    children.iter().fold(String::new(), |mut text, child| {
-        let yaml = serde_yaml::to_string(&child.body).unwrap();
+fn documents(resources: &[OwnedResource]) -> String {
+    resources.iter().fold(String::new(), |mut text, manifest| {
+        let yaml = serde_yaml::to_string(&manifest.body).unwrap();
         write!(text, "---\n{yaml}").unwrap();
         text
     })
@@ -58,11 +58,13 @@ fn owned_resources_match_the_golden_files() {
             if cluster.spec.kafka.is_some() {
                 desired = desired.with_protection(super::kafka::LISTENING);
             }
-            let mut children = desired.children();
-            children.push(Child::of(&desired.stateful_set(cluster.spec.replicas)));
+            let mut resources = desired.owned_resources();
+            resources.push(OwnedResource::of(
+                &desired.stateful_set(cluster.spec.replicas),
+            ));
             let config = desired.config_map().data.unwrap_or_default();
             [
-                compare(case, "resources.yaml", &documents(&children)),
+                compare(case, "resources.yaml", &documents(&resources)),
                 compare(case, "node.yaml", &config["node.yaml"]),
             ]
         })
@@ -102,23 +104,27 @@ fn manifests_have_no_status_or_empty_fields() {
     for case in CASES {
         let cluster = cluster(case);
         let desired = Desired::new(&cluster, &settings, "dmq");
-        let mut children = desired.children();
-        children.push(Child::of(&desired.stateful_set(3)));
-        for child in children {
+        let mut resources = desired.owned_resources();
+        resources.push(OwnedResource::of(&desired.stateful_set(3)));
+        for manifest in resources {
             let mut found = Vec::new();
-            find_empty_fields(&child.name, &child.body, &mut found);
+            find_empty_fields(&manifest.name, &manifest.body, &mut found);
             assert!(
                 found.is_empty(),
                 "{case}: {}: {found:?}",
-                child.resource.kind
+                manifest.resource.kind
             );
-            assert!(child.body.get("status").is_none(), "{case}: {}", child.name);
-            assert_eq!(child.body["kind"], child.resource.kind, "{case}");
+            assert!(
+                manifest.body.get("status").is_none(),
+                "{case}: {}",
+                manifest.name
+            );
+            assert_eq!(manifest.body["kind"], manifest.resource.kind, "{case}");
             assert_eq!(
-                child.body["apiVersion"], child.resource.api_version,
+                manifest.body["apiVersion"], manifest.resource.api_version,
                 "{case}"
             );
-            assert_eq!(child.body["metadata"]["name"], child.name, "{case}");
+            assert_eq!(manifest.body["metadata"]["name"], manifest.name, "{case}");
         }
     }
 }
@@ -130,12 +136,12 @@ fn derived_names_stay_within_limits_for_the_longest_cluster_name() {
     let name = cluster.metadata.name.clone().unwrap();
     assert_eq!(name.len(), 40, "the longest name that the CRD allows");
     let desired = Desired::new(&cluster, &settings, "dmq");
-    let children = desired.children();
+    let resources = desired.owned_resources();
     // ConfigMap names can be up to 253 characters long.
-    let short = children
+    let short = resources
         .iter()
-        .filter(|child| child.resource.kind != "ConfigMap");
-    let of_children = short.map(|child| child.name.clone());
+        .filter(|manifest| manifest.resource.kind != "ConfigMap");
+    let of_resources = short.map(|manifest| manifest.name.clone());
     let others = [
         names::pod(&name, 6),
         names::identity(&name),
@@ -145,7 +151,7 @@ fn derived_names_stay_within_limits_for_the_longest_cluster_name() {
         format!("{name}-7f6d5c4b3a"),
         format!("data-{}", names::pod(&name, 6)),
     ];
-    for made in of_children.chain(others) {
+    for made in of_resources.chain(others) {
         assert!(made.len() <= 63, "{made} has {} characters", made.len());
     }
 }

@@ -22,8 +22,11 @@ fn one_broker() -> Value {
 }
 
 fn services(cluster: &DmqMetadataCluster) -> Option<Value> {
-    let children = Desired::new(cluster, &settings(), "dmq").children();
-    let map = children.into_iter().find(|child| child.name == NAME)?.body;
+    let resources = Desired::new(cluster, &settings(), "dmq").owned_resources();
+    let map = resources
+        .into_iter()
+        .find(|manifest| manifest.name == NAME)?
+        .body;
     assert_eq!(map["kind"], "ConfigMap");
     serde_json::from_str(map["data"]["services.json"].as_str().unwrap()).unwrap()
 }

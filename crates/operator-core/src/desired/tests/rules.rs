@@ -201,10 +201,10 @@ fn only_disabled_resources_are_deleted() {
     assert_eq!(absent(&cluster("single")), single);
     for case in super::CASES {
         let cluster = cluster(case);
-        let children = Desired::new(&cluster, &settings, "dmq").children();
-        let made: Vec<String> = children
+        let resources = Desired::new(&cluster, &settings, "dmq").owned_resources();
+        let made: Vec<String> = resources
             .iter()
-            .map(|child| format!("{}/{}", child.resource.kind, child.name))
+            .map(|manifest| format!("{}/{}", manifest.resource.kind, manifest.name))
             .collect();
         let gone = absent(&cluster);
         assert!(gone.iter().all(|gone| !made.contains(gone)), "{case}");

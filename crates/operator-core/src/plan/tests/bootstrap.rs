@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use crate::observed::{Claim, CreateOnce, Growth, Identity, Voter};
 use crate::plan::{Action, Plan, Requeue, Stage};
@@ -16,7 +16,7 @@ fn identity() -> Identity {
 }
 
 /// Returns a scene in which all nodes are reachable and uninitialised, and no voters are recorded.
-fn all_empty(replicas: i32) -> Scene {
+fn all_empty(replicas: i32) -> Fixture {
     let mut world = World::new(replicas);
     for _ in 0..60 {
         world.tick();
@@ -26,7 +26,7 @@ fn all_empty(replicas: i32) -> Scene {
             .filter(|pod| pod.up_since.is_some())
             .count();
         if ready == usize::try_from(replicas).expect("in range") {
-            return Scene::of(&world);
+            return Fixture::of(&world);
         }
         world.reconcile(&mut Log::default());
     }
@@ -34,14 +34,14 @@ fn all_empty(replicas: i32) -> Scene {
 }
 
 /// Like [`all_empty`], with the voters recorded.
-fn voters_written(replicas: i32) -> Scene {
-    let mut scene = all_empty(replicas);
-    let planned = scene.plan();
+fn voters_written(replicas: i32) -> Fixture {
+    let mut fixture = all_empty(replicas);
+    let planned = fixture.plan();
     let Some(Action::CreateVoters(voters)) = planned.actions.last() else {
         panic!("{planned:?}");
     };
-    scene.seen.voters = CreateOnce::Set(voters.clone());
-    scene
+    fixture.observed.voters = CreateOnce::Set(voters.clone());
+    fixture
 }
 
 fn claim(name: &str) -> Claim {
@@ -65,7 +65,7 @@ fn claim(name: &str) -> Claim {
 
 #[test]
 fn identity_is_created_before_anything_else() {
-    let planned = Scene::created(3).plan();
+    let planned = Fixture::created(3).plan();
     assert_eq!(planned.actions, [Action::CreateIdentity(identity())]);
     assert_eq!(planned.requeue, Requeue::Now);
     assert!(planned.at(Stage::Bootstrapping));
@@ -73,8 +73,8 @@ fn identity_is_created_before_anything_else() {
 
 #[test]
 fn cluster_id_is_taken_from_spec() {
-    let scene = Scene::created(3).spec(|spec| spec.cluster_id = Some("orders".to_owned()));
-    let Action::CreateIdentity(planned) = &scene.plan().actions[0] else {
+    let fixture = Fixture::created(3).spec(|spec| spec.cluster_id = Some("orders".to_owned()));
+    let Action::CreateIdentity(planned) = &fixture.plan().actions[0] else {
         panic!("expected CreateIdentity");
     };
     assert_eq!(planned.cluster_id, "orders");
@@ -82,16 +82,16 @@ fn cluster_id_is_taken_from_spec() {
 
 #[test]
 fn owned_resources_are_created_after_identity() {
-    let mut scene = Scene::created(5);
-    scene.seen.identity = CreateOnce::Set(identity());
-    let planned = scene.plan();
+    let mut fixture = Fixture::created(5);
+    fixture.observed.identity = CreateOnce::Set(identity());
+    let planned = fixture.plan();
     let set = Action::ApplyStatefulSet {
         replicas: 5,
         claim_sizes: std::collections::BTreeMap::new(),
     };
     assert_eq!(
         planned.actions,
-        [Action::CreateToken, Action::ApplyChildren, set]
+        [Action::CreateToken, Action::ApplyOwnedResources, set]
     );
 }
 
@@ -114,12 +114,12 @@ fn voters_are_not_recorded_while_a_node_is_unresponsive() {
 
 #[test]
 fn voters_are_recorded_once_all_nodes_respond() {
-    let scene = all_empty(3);
-    let planned = scene.plan();
+    let fixture = all_empty(3);
+    let planned = fixture.plan();
     let voters: Vec<Voter> = (0..3_u32)
         .map(|ordinal| Voter {
             id: ordinal + 1,
-            directory_id: scene.seen.members[&i32::try_from(ordinal).expect("in range")]
+            directory_id: fixture.observed.members[&i32::try_from(ordinal).expect("in range")]
                 .quorum
                 .directory_id,
         })
@@ -150,7 +150,7 @@ fn initial_voter_count_follows_spec() {
     assert_eq!(fewer.waits(), Some("ReplicasDiffer"));
     let mut scaled = all_empty(3);
     scaled
-        .seen
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
@@ -161,9 +161,9 @@ fn initial_voter_count_follows_spec() {
 
 #[test]
 fn leftover_identity_without_voters_is_reported_as_data_loss() {
-    let mut scene = all_empty(3);
-    Arc::make_mut(&mut scene.seen.cluster).metadata.uid = Some("another".to_owned());
-    let planned = scene.plan();
+    let mut fixture = all_empty(3);
+    Arc::make_mut(&mut fixture.observed.cluster).metadata.uid = Some("another".to_owned());
+    let planned = fixture.plan();
     assert!(
         !planned
             .actions
@@ -186,15 +186,15 @@ fn voters_are_not_recorded_while_a_pod_is_terminating() {
 
 #[test]
 fn node_from_another_cluster_blocks_bootstrap() {
-    let mut scene = all_empty(3);
-    scene
-        .seen
+    let mut fixture = all_empty(3);
+    fixture
+        .observed
         .members
         .get_mut(&1)
         .expect("member exists")
         .quorum
         .cluster_id = "other".to_owned();
-    let planned = scene.plan();
+    let planned = fixture.plan();
     assert_eq!(planned.stalled(), Some("WrongIdentity"));
     assert!(
         planned.message().contains("meta-1") && planned.message().contains("other"),
@@ -205,22 +205,22 @@ fn node_from_another_cluster_blocks_bootstrap() {
 
 #[test]
 fn duplicate_directory_ids_block_bootstrap() {
-    let mut scene = all_empty(3);
-    let copied = scene.seen.members[&0].quorum.directory_id;
-    scene
-        .seen
+    let mut fixture = all_empty(3);
+    let copied = fixture.observed.members[&0].quorum.directory_id;
+    fixture
+        .observed
         .members
         .get_mut(&1)
         .expect("member exists")
         .quorum
         .directory_id = copied;
-    assert_eq!(scene.plan().stalled(), Some("WrongIdentity"));
+    assert_eq!(fixture.plan().stalled(), Some("WrongIdentity"));
 }
 
 #[test]
 fn initialise_request_goes_to_lowest_node_id() {
-    let scene = voters_written(3);
-    let CreateOnce::Set(voters) = scene.seen.voters.clone() else {
+    let fixture = voters_written(3);
+    let CreateOnce::Set(voters) = fixture.observed.voters.clone() else {
         panic!("voters should be recorded");
     };
     let last = Action::Initialize {
@@ -229,7 +229,7 @@ fn initialise_request_goes_to_lowest_node_id() {
         incarnation: "1".to_owned(),
         voters,
     };
-    assert_eq!(scene.plan().actions.last(), Some(&last));
+    assert_eq!(fixture.plan().actions.last(), Some(&last));
 }
 
 #[test]
@@ -264,16 +264,16 @@ fn changed_directory_id_is_reported_as_data_loss() {
 
 #[test]
 fn quorum_is_not_bootstrapped_again_after_total_data_loss() {
-    let mut scene = Scene::running(3).leaderless();
+    let mut fixture = Fixture::running(3).leaderless();
     for ordinal in 0..3 {
-        scene = scene.emptied(ordinal);
+        fixture = fixture.emptied(ordinal);
     }
     // Three cases: the full state, no status, and no voters ConfigMap.
-    let forgotten = scene.clone().without_status();
-    let mut unwritten = scene.clone();
-    unwritten.seen.voters = CreateOnce::Absent;
-    for scene in [scene, forgotten, unwritten] {
-        let planned = scene.plan();
+    let forgotten = fixture.clone().without_status();
+    let mut unwritten = fixture.clone();
+    unwritten.observed.voters = CreateOnce::Absent;
+    for fixture in [fixture, forgotten, unwritten] {
+        let planned = fixture.plan();
         assert!(planned.at(Stage::DataLost), "{:?}", planned.report);
         assert!(planned.is_harmless());
         let writes = |action: &Action| {
@@ -304,25 +304,25 @@ fn bootstrap_resumes_after_custom_resource_is_recreated() {
 
 #[test]
 fn recreated_resource_adopts_existing_quorum() {
-    let mut scene = Scene::running(3).without_status();
-    let CreateOnce::Set(identity) = &mut scene.seen.identity else {
+    let mut fixture = Fixture::running(3).without_status();
+    let CreateOnce::Set(identity) = &mut fixture.observed.identity else {
         panic!("a running quorum should have an identity");
     };
     identity.cluster_uid = "another".to_owned();
-    let planned = scene.plan();
+    let planned = fixture.plan();
     assert!(planned.at(Stage::Steady), "{:?}", planned.report);
     assert!(planned.is_harmless());
 }
 
 #[test]
 fn recreated_resource_with_fewer_replicas_keeps_its_voters() {
-    let mut scene = Scene::running(5)
+    let mut fixture = Fixture::running(5)
         .without_status()
         .spec(|spec| spec.replicas = 3);
-    scene.seen.stateful_set = None;
-    scene.seen.pods.clear();
-    scene.seen.members.clear();
-    let planned = scene.leaderless().plan();
+    fixture.observed.stateful_set = None;
+    fixture.observed.pods.clear();
+    fixture.observed.members.clear();
+    let planned = fixture.leaderless().plan();
     let pods = planned.actions.iter().find_map(|action| match action {
         Action::ApplyStatefulSet { replicas, .. } => Some(*replicas),
         _ => None,
@@ -332,7 +332,7 @@ fn recreated_resource_with_fewer_replicas_keeps_its_voters() {
 
 #[test]
 fn cluster_id_mismatch_is_rejected() {
-    let planned = Scene::running(3)
+    let planned = Fixture::running(3)
         .spec(|spec| spec.cluster_id = Some("orders".to_owned()))
         .plan();
     assert!(planned.at(Stage::Blocked));
@@ -342,28 +342,28 @@ fn cluster_id_mismatch_is_rejected() {
 
 #[test]
 fn pvcs_without_identity_are_not_reused() {
-    let mut scene = Scene::created(3);
-    scene
-        .seen
+    let mut fixture = Fixture::created(3);
+    fixture
+        .observed
         .claims
         .insert(("log".to_owned(), 1), claim("log-meta-1"));
-    let planned = scene.plan();
+    let planned = fixture.plan();
     assert!(planned.at(Stage::Blocked));
     assert_eq!(planned.stalled(), Some("ClaimsWithoutIdentity"));
     assert!(planned.actions.is_empty());
 
-    let scene = scene.spec(|spec| spec.cluster_id = Some("orders".to_owned()));
+    let fixture = fixture.spec(|spec| spec.cluster_id = Some("orders".to_owned()));
     assert!(
-        matches!(scene.plan().actions[..], [Action::CreateIdentity(_)]),
+        matches!(fixture.plan().actions[..], [Action::CreateIdentity(_)]),
         "an explicit cluster ID should allow reuse"
     );
 
-    let mut scene = scene;
-    scene
-        .seen
+    let mut fixture = fixture;
+    fixture
+        .observed
         .claims
         .insert(("log".to_owned(), 4), claim("log-meta-4"));
-    let planned = scene.plan();
+    let planned = fixture.plan();
     assert_eq!(planned.stalled(), Some("ClaimsWithoutIdentity"));
     assert!(
         planned.message().contains("at least 5"),
@@ -374,13 +374,13 @@ fn pvcs_without_identity_are_not_reused() {
 
 #[test]
 fn leftover_pvcs_are_reused_only_if_the_cluster_id_matches() {
-    let mut scene = Scene::created(3);
+    let mut fixture = Fixture::created(3);
     let mut kept = claim("log-meta-1");
     kept.cluster_id = Some("orders".to_owned());
-    scene.seen.claims.insert(("log".to_owned(), 1), kept);
+    fixture.observed.claims.insert(("log".to_owned(), 1), kept);
     for wrong in [None, Some("payments".to_owned())] {
-        scene = scene.spec(|spec| spec.cluster_id = wrong);
-        let planned = scene.plan();
+        fixture = fixture.spec(|spec| spec.cluster_id = wrong);
+        let planned = fixture.plan();
         assert_eq!(planned.stalled(), Some("ClaimsWithoutIdentity"));
         assert!(
             planned.message().contains("spec.clusterId: orders"),
@@ -388,7 +388,7 @@ fn leftover_pvcs_are_reused_only_if_the_cluster_id_matches() {
             planned.message()
         );
     }
-    let planned = scene
+    let planned = fixture
         .spec(|spec| spec.cluster_id = Some("orders".to_owned()))
         .plan();
     assert!(
@@ -399,16 +399,19 @@ fn leftover_pvcs_are_reused_only_if_the_cluster_id_matches() {
 
 #[test]
 fn bootstrap_waits_for_terminating_pvcs() {
-    let mut scene = Scene::created(3);
+    let mut fixture = Fixture::created(3);
     let mut leaving = claim("log-meta-1");
     leaving.terminating = true;
-    scene.seen.claims.insert(("log".to_owned(), 1), leaving);
-    let planned = scene.plan();
+    fixture
+        .observed
+        .claims
+        .insert(("log".to_owned(), 1), leaving);
+    let planned = fixture.plan();
     assert_eq!(planned.waits(), Some("ClaimsTerminating"));
     assert!(planned.actions.is_empty());
 
-    scene.seen.identity = CreateOnce::Set(identity());
-    let planned = scene.plan();
+    fixture.observed.identity = CreateOnce::Set(identity());
+    let planned = fixture.plan();
     assert!(
         !planned
             .actions
@@ -419,12 +422,12 @@ fn bootstrap_waits_for_terminating_pvcs() {
 
 #[test]
 fn missing_identity_is_adopted_from_running_quorum() {
-    let mut scene = Scene::running(3);
-    scene.seen.identity = CreateOnce::Absent;
-    let planned = scene.plan();
+    let mut fixture = Fixture::running(3);
+    fixture.observed.identity = CreateOnce::Absent;
+    let planned = fixture.plan();
     assert_eq!(planned.actions, [Action::CreateIdentity(identity())]);
 
-    let planned = scene.leaderless().plan();
+    let planned = fixture.leaderless().plan();
     assert!(planned.at(Stage::Blocked));
     assert_eq!(planned.stalled(), Some("IdentityMissing"));
     assert!(planned.actions.is_empty());
@@ -432,40 +435,40 @@ fn missing_identity_is_adopted_from_running_quorum() {
 
 #[test]
 fn cluster_id_is_adopted_from_empty_nodes_only_if_they_all_agree() {
-    let mut scene = all_empty(3);
-    scene.seen.identity = CreateOnce::Absent;
-    assert_eq!(scene.plan().actions, [Action::CreateIdentity(identity())]);
+    let mut fixture = all_empty(3);
+    fixture.observed.identity = CreateOnce::Absent;
+    assert_eq!(fixture.plan().actions, [Action::CreateIdentity(identity())]);
     assert_eq!(
-        scene.clone().silent(0).plan().stalled(),
+        fixture.clone().silent(0).plan().stalled(),
         Some("IdentityMissing")
     );
-    scene
-        .seen
+    fixture
+        .observed
         .members
         .get_mut(&2)
         .expect("member exists")
         .quorum
         .cluster_id = "other".to_owned();
-    assert_eq!(scene.plan().stalled(), Some("IdentityMissing"));
+    assert_eq!(fixture.plan().stalled(), Some("IdentityMissing"));
 }
 
 #[test]
 fn unreadable_config_maps_are_never_overwritten() {
-    let mut scene = all_empty(3);
-    scene.seen.voters = CreateOnce::Unreadable("not JSON".to_owned());
-    let planned = scene.plan();
+    let mut fixture = all_empty(3);
+    fixture.observed.voters = CreateOnce::Unreadable("not JSON".to_owned());
+    let planned = fixture.plan();
     assert_eq!(planned.stalled(), Some("VotersUnreadable"));
-    scene.seen.identity = CreateOnce::Unreadable("no key clusterId".to_owned());
-    let planned = scene.plan();
+    fixture.observed.identity = CreateOnce::Unreadable("no key clusterId".to_owned());
+    let planned = fixture.plan();
     assert_eq!(planned.stalled(), Some("IdentityUnreadable"));
     assert!(planned.actions.is_empty());
 }
 
 #[test]
 fn running_quorum_tolerates_missing_voters_config_map() {
-    let mut scene = Scene::running(3);
-    scene.seen.voters = CreateOnce::Absent;
-    let planned = scene.plan();
+    let mut fixture = Fixture::running(3);
+    fixture.observed.voters = CreateOnce::Absent;
+    let planned = fixture.plan();
     assert!(planned.at(Stage::Steady), "{:?}", planned.report);
     assert!(
         !planned
@@ -477,9 +480,9 @@ fn running_quorum_tolerates_missing_voters_config_map() {
 
 #[test]
 fn pod_that_never_started_is_recreated_on_template_change() {
-    let scene = all_empty(3).broken(1, "ImagePullBackOff");
-    assert_eq!(scene.plan().stalled(), None, "the pod may still start");
-    let waiting = scene.clone().failed(1, "ImagePullBackOff").plan();
+    let fixture = all_empty(3).broken(1, "ImagePullBackOff");
+    assert_eq!(fixture.plan().stalled(), None, "the pod may still start");
+    let waiting = fixture.clone().failed(1, "ImagePullBackOff").plan();
     assert!(waiting.is_harmless());
     assert_eq!(waiting.stalled(), Some("PodStuck"));
     assert!(
@@ -488,7 +491,7 @@ fn pod_that_never_started_is_recreated_on_template_change() {
         waiting.message()
     );
 
-    let planned = scene.new_template().plan();
+    let planned = fixture.new_template().plan();
     assert_eq!(planned.deletes(), Some("meta-1"));
     let begun = planned
         .actions
@@ -500,8 +503,8 @@ fn pod_that_never_started_is_recreated_on_template_change() {
 #[test]
 fn pod_creation_failure_stalls_bootstrap_after_deadline() {
     let refused = |seconds| {
-        (0..3).fold(all_empty(3), |scene, ordinal| {
-            scene.refused(ordinal, seconds)
+        (0..3).fold(all_empty(3), |fixture, ordinal| {
+            fixture.refused(ordinal, seconds)
         })
     };
     let planned = refused(59).plan();
@@ -520,18 +523,21 @@ fn pod_creation_failure_stalls_bootstrap_after_deadline() {
 
 #[test]
 fn missing_storage_class_is_reported() {
-    let mut scene = all_empty(3).broken(1, "Unschedulable");
+    let mut fixture = all_empty(3).broken(1, "Unschedulable");
     let mut unbound = claim("log-meta-1");
     unbound.class_missing = true;
-    scene.seen.claims.insert(("log".to_owned(), 1), unbound);
-    let planned = scene.clone().waiting(59).plan();
+    fixture
+        .observed
+        .claims
+        .insert(("log".to_owned(), 1), unbound);
+    let planned = fixture.clone().waiting(59).plan();
     assert_eq!(
         (planned.stalled(), planned.waits()),
         (None, Some("StorageClassMissing"))
     );
     assert!(planned.message().contains("fast"), "{}", planned.message());
     assert_eq!(
-        scene.waiting(60).plan().stalled(),
+        fixture.waiting(60).plan().stalled(),
         Some("StorageClassMissing")
     );
 }
@@ -539,7 +545,7 @@ fn missing_storage_class_is_reported() {
 #[test]
 fn first_election_is_reported_as_bootstrapping() {
     let world = steady(3);
-    let planned = Scene::of(&world).without_status().leaderless().plan();
+    let planned = Fixture::of(&world).without_status().leaderless().plan();
     assert!(planned.at(Stage::Bootstrapping));
     assert_eq!(planned.waits(), Some("NoLeader"));
 }

@@ -2,7 +2,7 @@
 
 use dmq_crd::{Reason, UpdateType};
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use super::recovering::{lost, suggested_request};
 use super::scaling::settle;
@@ -14,9 +14,9 @@ fn run(world: &mut World, seconds: usize) -> Plan {
     for _ in 0..seconds {
         world.tick();
         world.reconcile(&mut Log::default());
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
     }
-    Scene::of(world).plan()
+    Fixture::of(world).plan()
 }
 
 /// Returns a quorum in which every node has been crashing for half a minute.
@@ -29,14 +29,14 @@ fn all_crashing(replicas: i32) -> World {
     }
     let plan = run(&mut world, 30);
     assert!(plan.at(Stage::NoLeader), "{plan:?}");
-    assert!(world.watch.restarts.is_empty(), "no pod is outdated");
+    assert!(world.checker.restarts.is_empty(), "no pod is outdated");
     world
 }
 
 /// Returns a quorum of three with a new template, in which only `meta-0` is running.
-fn majority_crashing() -> Scene {
-    let scene = Scene::running(3).new_template().leaderless();
-    scene.broken(1, "OOMKilled").broken(2, "OOMKilled")
+fn majority_crashing() -> Fixture {
+    let fixture = Fixture::running(3).new_template().leaderless();
+    fixture.broken(1, "OOMKilled").broken(2, "OOMKilled")
 }
 
 #[test]
@@ -48,7 +48,7 @@ fn crashing_pods_are_each_replaced_once_when_the_template_is_fixed() {
             world.configure("mended");
             settle(&mut world, writes);
             for (ordinal, disk) in &before {
-                assert_eq!(world.watch.restarts[ordinal], 1, "{writes} writes");
+                assert_eq!(world.checker.restarts[ordinal], 1, "{writes} writes");
                 assert_eq!(world.disks[ordinal].directory, disk.directory);
             }
         }
@@ -60,7 +60,7 @@ fn template_that_crashes_too_reaches_only_one_pod() {
     let mut world = all_crashing(3);
     world.configure("broken-1");
     let plan = run(&mut world, 200);
-    assert_eq!(world.watch.restarts.values().sum::<u32>(), 1);
+    assert_eq!(world.checker.restarts.values().sum::<u32>(), 1);
     assert_eq!(plan.stalled(), Some("QuorumLost"));
     let held = "will update meta-0, meta-1 once pod meta-2 is running with the latest template";
     assert!(plan.message().contains(held), "{}", plan.message());
@@ -85,11 +85,11 @@ fn next_crashing_pod_waits_until_an_updated_node_has_kept_running() {
     assert!(majority_crashing().refused(2, 90).plan().is_harmless());
     assert!(majority_crashing().replaced(2).plan().is_harmless());
     let running_for = |seconds: i64| {
-        let scene = Scene::running(3).new_template().leaderless().replaced(2);
-        let mut scene = scene.broken(0, "OOMKilled").broken(1, "OOMKilled");
-        let started = scene.seen.now - jiff::SignedDuration::from_secs(seconds);
-        scene.pod(2).running_since = Some(started);
-        scene
+        let fixture = Fixture::running(3).new_template().leaderless().replaced(2);
+        let mut fixture = fixture.broken(0, "OOMKilled").broken(1, "OOMKilled");
+        let started = fixture.observed.now - jiff::SignedDuration::from_secs(seconds);
+        fixture.pod(2).running_since = Some(started);
+        fixture
     };
     assert!(running_for(2).plan().is_harmless());
     assert!(running_for(3).silent(2).plan().is_harmless());
@@ -98,38 +98,38 @@ fn next_crashing_pod_waits_until_an_updated_node_has_kept_running() {
 
 #[test]
 fn pod_that_may_be_voting_or_would_lose_its_log_is_not_deleted() {
-    let changes: [fn(&mut Scene); 4] = [
+    let changes: [fn(&mut Fixture); 4] = [
         // A sidecar is crashing, and the operator cannot reach the node.
-        |scene| scene.pod(2).running_since = Some(scene.seen.now),
-        |scene| scene.pod(2).problem = None,
-        |scene| scene.pod(2).problem = Some(Problem::new(Reason::NodeNotReady, "unreachable")),
-        |scene| {
-            let log = scene.seen.claims.get_mut(&("log".to_owned(), 2));
+        |fixture| fixture.pod(2).running_since = Some(fixture.observed.now),
+        |fixture| fixture.pod(2).problem = None,
+        |fixture| fixture.pod(2).problem = Some(Problem::new(Reason::NodeNotReady, "unreachable")),
+        |fixture| {
+            let log = fixture.observed.claims.get_mut(&("log".to_owned(), 2));
             log.unwrap().terminating = true;
         },
     ];
     for change in changes {
-        let mut scene = majority_crashing().failed(2, "OOMKilled");
-        change(&mut scene);
-        assert_eq!(scene.plan().deletes(), Some("meta-1"));
+        let mut fixture = majority_crashing().failed(2, "OOMKilled");
+        change(&mut fixture);
+        assert_eq!(fixture.plan().deletes(), Some("meta-1"));
     }
 }
 
 /// With neither a status nor a responding node, the quorum looks like one that is bootstrapping.
 #[test]
 fn crashing_pod_of_a_recreated_resource_is_kept_if_it_would_lose_its_log() {
-    let mut scene = majority_crashing().broken(0, "OOMKilled").without_status();
-    assert_eq!(scene.plan().deletes(), Some("meta-2"));
-    let log = scene.seen.claims.get_mut(&("log".to_owned(), 2));
+    let mut fixture = majority_crashing().broken(0, "OOMKilled").without_status();
+    assert_eq!(fixture.plan().deletes(), Some("meta-2"));
+    let log = fixture.observed.claims.get_mut(&("log".to_owned(), 2));
     log.unwrap().terminating = true;
-    assert_eq!(scene.plan().deletes(), Some("meta-1"));
+    assert_eq!(fixture.plan().deletes(), Some("meta-1"));
 }
 
 #[test]
 fn crashing_pod_is_kept_while_a_secret_is_missing() {
-    let mut scene = majority_crashing();
-    scene.seen.missing = vec![("spec.store".to_owned(), "no such Secret".to_owned())];
-    assert!(scene.plan().is_harmless());
+    let mut fixture = majority_crashing();
+    fixture.observed.missing = vec![("spec.store".to_owned(), "no such Secret".to_owned())];
+    assert!(fixture.plan().is_harmless());
 }
 
 #[test]

@@ -203,7 +203,7 @@ fn edit(world: &mut World, event: &Event) -> bool {
             world.ask_to_replace(text.as_deref());
         }
         Event::Recover(ordinal) => {
-            let identity = world.watch.identity.clone();
+            let identity = world.checker.identity.clone();
             let id = identity.map_or(String::new(), |identity| identity.cluster_id);
             let text = ordinal.map(|ordinal| format!("{id}:{ordinal}"));
             world.ask_to_recover(text.as_deref());
@@ -214,7 +214,7 @@ fn edit(world: &mut World, event: &Event) -> bool {
             // Delete at most one PVC, and only if the quorum can tolerate it. Losing several is
             // tested separately.
             if world.voting().len() > 1
-                && !world.watch.data_was_lost
+                && !world.checker.data_was_lost
                 && world.doomed_claims.is_empty()
             {
                 world.doomed_claims.insert(*ordinal);
@@ -226,7 +226,7 @@ fn edit(world: &mut World, event: &Event) -> bool {
         Event::DeleteIdentity => {}
         Event::DeleteVoters => {
             // Skip the window just after initialisation, when nothing else records the voters.
-            let is_new = world.config().is_none() && !world.watch.data_was_lost;
+            let is_new = world.config().is_none() && !world.checker.data_was_lost;
             if is_new || ever_led(world) {
                 world.voters = None;
             }
@@ -281,28 +281,28 @@ fn disturb(world: &mut World, event: &Event) {
         Event::LoseNode(ordinal) => world.lose_node(*ordinal),
         Event::LoseData(ordinal) => {
             if world.voting().len() > 1
-                && !world.watch.data_was_lost
+                && !world.checker.data_was_lost
                 && world.doomed_claims.is_empty()
             {
                 world.lose_data(*ordinal);
             }
         }
-        Event::DamageVolume(ordinal, with_machine) => {
+        Event::DamageVolume(ordinal, with_k8s_node) => {
             if world.voting().len() > 1
-                && !world.watch.data_was_lost
+                && !world.checker.data_was_lost
                 && world.doomed_claims.is_empty()
             {
-                world.damage_volume(*ordinal, *with_machine);
+                world.damage_volume(*ordinal, *with_k8s_node);
             }
         }
-        Event::Cordon(machine) => {
-            if !world.cordoned.remove(machine) {
-                world.cordoned.insert(*machine);
+        Event::Cordon(k8s_node) => {
+            if !world.cordoned.remove(k8s_node) {
+                world.cordoned.insert(*k8s_node);
             }
         }
         Event::LoseEverything => {
             let written = world.voters.is_some() || world.config().is_none() || ever_led(world);
-            if !world.watch.data_was_lost && world.doomed_claims.is_empty() && written {
+            if !world.checker.data_was_lost && world.doomed_claims.is_empty() && written {
                 for ordinal in 0..8 {
                     world.lose_data(ordinal);
                 }

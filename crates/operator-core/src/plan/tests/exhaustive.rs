@@ -11,7 +11,7 @@ use std::io::Write as _;
 use dmq_crd::{Reason, UpdateType};
 
 use self::choices::{
-    Events, growing_events, machine_events, recovering_events, replacing_events, restoring_events,
+    Events, growing_events, k8s_node_events, recovering_events, replacing_events, restoring_events,
     rolling_events, scaling_events, supervised_events,
 };
 use super::events::{Event, apply_event};
@@ -65,7 +65,7 @@ fn fingerprint(world: &World) -> u64 {
         world.term,
         world.commit,
         world.electing,
-        world.watch.stopped_by_operator,
+        world.checker.stopped_by_operator,
     )
     .hash(&mut hasher);
     hasher.finish()
@@ -86,13 +86,13 @@ fn rolling(until: impl Fn(&World) -> bool) -> World {
 }
 
 #[derive(Default)]
-struct Walked {
+struct WalkSummary {
     states: usize,
     followed: usize,
     log: Log,
 }
 
-impl Walked {
+impl WalkSummary {
     /// Returns how many times this action was planned.
     fn count(&self, action: &str) -> u64 {
         let fired = self.log.fired.get(&format!("action {action}"));
@@ -101,7 +101,7 @@ impl Walked {
 }
 
 /// Explores the sequences of `events`, and shorter ones that also recreate the custom resource.
-fn walk(start: World, events: Events, depth: usize) -> Walked {
+fn walk(start: World, events: Events, depth: usize) -> WalkSummary {
     let recreating = |world: &World| {
         let mut all = events(world);
         all.extend(Recreation::ALL.map(Event::Recreate));
@@ -111,8 +111,8 @@ fn walk(start: World, events: Events, depth: usize) -> Walked {
     explore(start, events, depth)
 }
 
-fn explore(start: World, events: impl Fn(&World) -> Vec<Event>, depth: usize) -> Walked {
-    let mut walked = Walked::default();
+fn explore(start: World, events: impl Fn(&World) -> Vec<Event>, depth: usize) -> WalkSummary {
+    let mut walked = WalkSummary::default();
     let mut known = HashSet::new();
     let mut layer = vec![(start, Vec::<Event>::new())];
     for _ in 0..depth {
@@ -123,7 +123,7 @@ fn explore(start: World, events: impl Fn(&World) -> Vec<Event>, depth: usize) ->
                 apply_event(&mut world, &event, &mut walked.log);
                 let mut path = path.clone();
                 path.push(event);
-                assert_eq!(world.watch.violation, None, "{path:?}");
+                assert_eq!(world.checker.violation, None, "{path:?}");
                 if known.insert(fingerprint(&world)) {
                     next.push((world, path));
                 }
@@ -147,7 +147,7 @@ fn must_hold_from(start: World) {
     check(&walk(start, rolling_events, DEPTH));
 }
 
-fn check(walked: &Walked) {
+fn check(walked: &WalkSummary) {
     assert!(walked.states > 1_000, "only {} states", walked.states);
     assert!(
         walked.followed > 20,
@@ -204,7 +204,7 @@ fn rolling_update_is_safe_after_template_change() {
 
 #[test]
 fn rolling_update_is_safe_after_first_pod_deletion() {
-    must_hold_from(rolling(|world| !world.watch.restarts.is_empty()));
+    must_hold_from(rolling(|world| !world.checker.restarts.is_empty()));
 }
 
 #[test]
@@ -226,7 +226,7 @@ fn rolling_update_is_safe_while_awaiting_approval() {
 #[test]
 fn rolling_update_is_safe_before_leadership_transfer() {
     must_hold_from(rolling(|world| {
-        world.watch.restarts.len() == 2 && world.watch.stopped_by_operator.is_empty()
+        world.checker.restarts.len() == 2 && world.checker.stopped_by_operator.is_empty()
     }));
 }
 
@@ -323,14 +323,14 @@ fn spreading_voters_is_safe_after_a_drain_puts_them_on_one_node() {
         world.tick();
         world.reconcile(&mut Log::default());
     }
-    check(&walk(world, machine_events, SCALING_DEPTH));
+    check(&walk(world, k8s_node_events, SCALING_DEPTH));
 }
 
 #[test]
 fn spreading_voters_is_safe_if_their_volumes_are_pinned() {
     let mut world = super::local_volumes::pinned_together(dmq_crd::MemberReplacement::Automatic);
     world.cordoned.clear();
-    check(&walk(world, machine_events, SCALING_DEPTH));
+    check(&walk(world, k8s_node_events, SCALING_DEPTH));
 }
 
 #[test]

@@ -6,15 +6,15 @@ use dmq_crd::condition::{AVAILABLE, STALLED};
 use dmq_crd::status::OperationType;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
-use super::fixture::{PlanExt as _, Scene, time};
+use super::fixture::{Fixture, PlanExt as _, time};
 use crate::observed::Problem;
 use crate::plan::{Requeue, Stage};
 use crate::report;
 
 /// Marks `Available` as `False` for the last `seconds`.
-fn unavailable(scene: Scene, seconds: i64) -> Scene {
-    let since = Time(scene.seen.now - jiff::SignedDuration::from_secs(seconds));
-    scene.status(|status| {
+fn unavailable(fixture: Fixture, seconds: i64) -> Fixture {
+    let since = Time(fixture.observed.now - jiff::SignedDuration::from_secs(seconds));
+    fixture.status(|status| {
         status.conditions = vec![Condition {
             type_: AVAILABLE.to_owned(),
             status: "False".to_owned(),
@@ -28,7 +28,7 @@ fn unavailable(scene: Scene, seconds: i64) -> Scene {
 
 #[test]
 fn rolling_update_pauses_if_an_updated_pod_fails() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .replaced(2)
         .failed(2, "ImagePullBackOff")
@@ -45,13 +45,13 @@ fn rolling_update_pauses_if_an_updated_pod_fails() {
 
 #[test]
 fn rolling_update_pauses_if_an_updated_pod_misses_its_deadline() {
-    let waiting = Scene::running(3)
+    let waiting = Fixture::running(3)
         .new_template()
         .replaced(2)
         .down(2, 59)
         .plan();
     assert!(waiting.at(Stage::Rolling) && waiting.is_harmless());
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .replaced(2)
         .down(2, 61)
@@ -68,14 +68,14 @@ fn startup_problems_do_not_stall_before_deadline() {
         "ImagePullBackOff",
         "CrashLoopBackOff",
     ] {
-        let scene = Scene::running(3).new_template().replaced(2);
-        let plan = scene.clone().broken(2, reason).plan();
+        let fixture = Fixture::running(3).new_template().replaced(2);
+        let plan = fixture.clone().broken(2, reason).plan();
         assert!(plan.at(Stage::Rolling) && plan.is_harmless());
         assert_eq!((plan.stalled(), plan.waits()), (None, Some("PodStarting")));
         assert!(plan.message().contains(reason), "{}", plan.message());
-        assert!(scene.failed(2, reason).plan().stalled().is_some());
+        assert!(fixture.failed(2, reason).plan().stalled().is_some());
 
-        let steady = Scene::running(3).broken(2, reason).plan();
+        let steady = Fixture::running(3).broken(2, reason).plan();
         assert_eq!(
             (steady.stalled(), steady.waits()),
             (None, Some("PodStarting"))
@@ -85,18 +85,18 @@ fn startup_problems_do_not_stall_before_deadline() {
 
 #[test]
 fn pod_creation_failure_stalls_after_deadline() {
-    for scene in [
-        Scene::running(3),
-        Scene::running(3).new_template().replaced(2),
+    for fixture in [
+        Fixture::running(3),
+        Fixture::running(3).new_template().replaced(2),
     ] {
-        let plan = scene.clone().refused(1, 59).plan();
+        let plan = fixture.clone().refused(1, 59).plan();
         assert_eq!(plan.stalled(), None);
         assert!(
             plan.message().contains("exceeded quota"),
             "{}",
             plan.message()
         );
-        let plan = scene.refused(1, 60).plan();
+        let plan = fixture.refused(1, 60).plan();
         assert_eq!(plan.stalled(), Some("PodStuck"));
         assert!(
             plan.message().contains("exceeded quota"),
@@ -108,7 +108,7 @@ fn pod_creation_failure_stalls_after_deadline() {
 
 #[test]
 fn unresponsive_member_triggers_early_requeue() {
-    let steady = Scene::running(3);
+    let steady = Fixture::running(3);
     assert_eq!(steady.plan().requeue, Requeue::Idle);
     assert_eq!(steady.clone().silent(1).plan().requeue, Requeue::Soon);
     let mut unheard = steady.clone();
@@ -124,14 +124,14 @@ fn unresponsive_member_triggers_early_requeue() {
 
 #[test]
 fn rolling_update_pauses_if_an_up_to_date_pod_is_stuck() {
-    let mut scene = Scene::running(5)
+    let mut fixture = Fixture::running(5)
         .new_template()
         .replaced(4)
         .replaced(3)
         .failed(4, "Unschedulable");
-    let later = scene.seen.now - jiff::SignedDuration::from_secs(20);
-    scene.pod(3).created = later;
-    let plan = scene.plan();
+    let later = fixture.observed.now - jiff::SignedDuration::from_secs(20);
+    fixture.pod(3).created = later;
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert!(plan.at(Stage::RollPaused));
     assert_eq!(plan.stalled(), Some("PodStuck"));
@@ -144,7 +144,7 @@ fn rolling_update_pauses_if_an_up_to_date_pod_is_stuck() {
 
 #[test]
 fn new_template_is_applied_to_failed_pod_first() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .broken(1, "CrashLoopBackOff")
         .new_template()
         .plan();
@@ -154,7 +154,7 @@ fn new_template_is_applied_to_failed_pod_first() {
 #[test]
 fn rolling_update_waits_without_stalling_if_pause_is_disabled() {
     for replicas in [3, 5, 7] {
-        let plan = Scene::running(replicas)
+        let plan = Fixture::running(replicas)
             .new_template()
             .replaced(replicas - 1)
             .failed(replicas - 1, "CrashLoopBackOff")
@@ -171,8 +171,11 @@ fn rolling_update_waits_without_stalling_if_pause_is_disabled() {
 
 #[test]
 fn pod_stuck_terminating_is_reported() {
-    let scene = Scene::running(3).new_template().down(2, 100).terminating(2);
-    let plan = scene.plan();
+    let fixture = Fixture::running(3)
+        .new_template()
+        .down(2, 100)
+        .terminating(2);
+    let plan = fixture.plan();
     assert_eq!(plan.stalled(), Some("PodStuck"));
     assert!(
         plan.message().contains("stuck terminating"),
@@ -183,21 +186,21 @@ fn pod_stuck_terminating_is_reported() {
 
 #[test]
 fn empty_member_is_reported_and_pauses_rolling_update() {
-    let plan = Scene::running(3).emptied(1).plan();
+    let plan = Fixture::running(3).emptied(1).plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.stalled(), Some("MemberDataLost"));
     let command = "kubectl -n default annotate --overwrite dmqmc/meta dmq.io/replace=1";
     assert!(plan.message().ends_with(command), "{}", plan.message());
-    let plan = Scene::running(3).new_template().emptied(1).plan();
+    let plan = Fixture::running(3).new_template().emptied(1).plan();
     assert!(plan.is_harmless());
     assert!(plan.at(Stage::RollPaused));
 }
 
 #[test]
 fn unhealthy_database_does_not_block_rolling_update() {
-    let mut scene = Scene::running(3);
-    let projection = &mut scene
-        .seen
+    let mut fixture = Fixture::running(3);
+    let projection = &mut fixture
+        .observed
         .members
         .get_mut(&1)
         .expect("member exists")
@@ -205,13 +208,13 @@ fn unhealthy_database_does_not_block_rolling_update() {
         .projection;
     projection.healthy = false;
     projection.lag = 9_999;
-    assert!(scene.plan().at(Stage::Steady));
-    assert_eq!(scene.new_template().plan().deletes(), Some("meta-2"));
+    assert!(fixture.plan().at(Stage::Steady));
+    assert_eq!(fixture.new_template().plan().deletes(), Some("meta-2"));
 }
 
 #[test]
 fn failed_pod_is_reported_outside_rolling_update() {
-    let plan = Scene::running(3).failed(1, "CrashLoopBackOff").plan();
+    let plan = Fixture::running(3).failed(1, "CrashLoopBackOff").plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.stalled(), Some("PodStuck"));
     assert!(
@@ -223,14 +226,14 @@ fn failed_pod_is_reported_outside_rolling_update() {
 
 #[test]
 fn recently_deleted_pod_is_not_reported_as_stalled() {
-    let plan = Scene::running(3).gone(1).plan();
+    let plan = Fixture::running(3).gone(1).plan();
     assert!(plan.is_harmless());
     assert_eq!((plan.stalled(), plan.waits()), (None, Some("PodStarting")));
 }
 
 #[test]
 fn owned_resources_are_applied_during_election() {
-    let plan = Scene::running(3).leaderless().plan();
+    let plan = Fixture::running(3).leaderless().plan();
     assert!(plan.at(Stage::NoLeader));
     assert!(plan.is_harmless());
     assert_eq!(plan.actions.len(), 2);
@@ -239,13 +242,13 @@ fn owned_resources_are_applied_during_election() {
 
 #[test]
 fn lost_majority_is_reported_as_quorum_lost_after_delay() {
-    let scene = Scene::running(3)
+    let fixture = Fixture::running(3)
         .leaderless()
         .failed(1, "CrashLoopBackOff")
         .gone(2);
-    let plan = unavailable(scene.clone(), 3).plan();
+    let plan = unavailable(fixture.clone(), 3).plan();
     assert!(plan.at(Stage::NoLeader));
-    let plan = unavailable(scene, 30).plan();
+    let plan = unavailable(fixture, 30).plan();
     assert!(plan.at(Stage::QuorumLost));
     assert!(plan.is_harmless());
     assert_eq!(plan.stalled(), Some("QuorumLost"));
@@ -256,11 +259,11 @@ fn lost_majority_is_reported_as_quorum_lost_after_delay() {
 
 #[test]
 fn lost_quorum_message_gives_a_shared_cause_once_and_then_its_fix() {
-    let killed = |scene: Scene, ordinal| scene.failed(ordinal, "OOMKilled");
-    let scene = unavailable((0..3).fold(Scene::running(3).leaderless(), killed), 60);
-    let last = scene.seen.cluster.status.as_ref();
-    let plan = scene.plan();
-    let status = report::status(&scene.seen, &plan, last);
+    let killed = |fixture: Fixture, ordinal| fixture.failed(ordinal, "OOMKilled");
+    let fixture = unavailable((0..3).fold(Fixture::running(3).leaderless(), killed), 60);
+    let last = fixture.observed.cluster.status.as_ref();
+    let plan = fixture.plan();
+    let status = report::status(&fixture.observed, &plan, last);
     let events = report::events("meta", last, &status, &plan, &[]);
     let event = events.iter().find(|one| one.reason == Reason::QuorumLost);
     let expected = "0 of 3 voters are up, but a majority of 2 is required: pod meta-0: \
@@ -279,31 +282,35 @@ fn out_of_memory_hint_names_the_field_of_the_killed_container() {
         ("dmq-metadata", "spec.pod.resources"),
         ("postgres", "spec.store.postgres.sidecar.resources"),
     ] {
-        let mut scene = Scene::running(3).failed(1, "OOMKilled");
+        let mut fixture = Fixture::running(3).failed(1, "OOMKilled");
         let cause = format!("container {container} was killed");
         let expected = format!("{cause}. Raise the memory limit in {field}. ");
-        scene.pod(1).problem = Some(Problem::new(Reason::OOMKilled, cause));
-        let plan = scene.plan();
+        fixture.pod(1).problem = Some(Problem::new(Reason::OOMKilled, cause));
+        let plan = fixture.plan();
         assert!(plan.message().contains(&expected), "{}", plan.message());
     }
 }
 
 #[test]
 fn starting_pods_do_not_count_as_lost() {
-    let scene = Scene::running(3).leaderless().down(1, 30).gone(2);
-    assert!(unavailable(scene, 60).plan().at(Stage::NoLeader));
+    let fixture = Fixture::running(3).leaderless().down(1, 30).gone(2);
+    assert!(unavailable(fixture, 60).plan().at(Stage::NoLeader));
 }
 
 #[test]
 fn quorum_is_not_lost_while_majority_is_running() {
-    let scene = Scene::running(3).leaderless().down(1, 300);
-    assert!(unavailable(scene, 300).plan().at(Stage::NoLeader));
+    let fixture = Fixture::running(3).leaderless().down(1, 300);
+    assert!(unavailable(fixture, 300).plan().at(Stage::NoLeader));
 }
 
 #[test]
 fn ready_but_unresponsive_members_do_not_count_as_lost() {
-    let scene = Scene::running(3).leaderless().silent(0).silent(1).silent(2);
-    let plan = unavailable(scene, 300).plan();
+    let fixture = Fixture::running(3)
+        .leaderless()
+        .silent(0)
+        .silent(1)
+        .silent(2);
+    let plan = unavailable(fixture, 300).plan();
     assert!(
         plan.at(Stage::NoLeader),
         "the operator itself may be partitioned"
@@ -313,10 +320,10 @@ fn ready_but_unresponsive_members_do_not_count_as_lost() {
 /// The pods may be replaying their logs, or be cut off from the operator only.
 #[test]
 fn lost_quorum_suggests_deleting_outdated_pods_that_may_be_running() {
-    let scene = Scene::running(3).new_template().leaderless();
-    let mut scene = scene.down(1, 61).down(2, 61);
+    let fixture = Fixture::running(3).new_template().leaderless();
+    let mut fixture = fixture.down(1, 61).down(2, 61);
     for (seconds, stage) in [(3, Stage::NoLeader), (60, Stage::QuorumLost)] {
-        let plan = unavailable(scene.clone(), seconds).plan();
+        let plan = unavailable(fixture.clone(), seconds).plan();
         assert!(plan.is_harmless() && plan.at(stage));
         assert!(
             plan.message().contains("delete them") && plan.message().contains("meta-1, meta-2"),
@@ -324,16 +331,16 @@ fn lost_quorum_suggests_deleting_outdated_pods_that_may_be_running() {
             plan.message()
         );
     }
-    let log = scene.seen.claims.get_mut(&("log".to_owned(), 1));
+    let log = fixture.observed.claims.get_mut(&("log".to_owned(), 1));
     log.unwrap().terminating = true;
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.message().ends_with(": meta-2"), "{}", plan.message());
 }
 
 #[test]
 fn empty_members_count_as_lost() {
-    let scene = Scene::running(3).leaderless().emptied(1).emptied(2);
-    let plan = unavailable(scene, 60).plan();
+    let fixture = Fixture::running(3).leaderless().emptied(1).emptied(2);
+    let plan = unavailable(fixture, 60).plan();
     assert!(plan.at(Stage::QuorumLost));
     assert!(
         plan.message().contains("meta-1 lost its data"),
@@ -344,27 +351,29 @@ fn empty_members_count_as_lost() {
 
 #[test]
 fn failed_single_node_is_restarted_on_template_change() {
-    let scene = Scene::running(1).leaderless().broken(0, "CrashLoopBackOff");
-    assert!(scene.plan().is_harmless());
+    let fixture = Fixture::running(1)
+        .leaderless()
+        .broken(0, "CrashLoopBackOff");
+    assert!(fixture.plan().is_harmless());
     assert_eq!(
-        scene.clone().new_template().plan().deletes(),
+        fixture.clone().new_template().plan().deletes(),
         Some("meta-0")
     );
-    let mut starting = scene.new_template();
-    starting.pod(0).created = starting.seen.now;
+    let mut starting = fixture.new_template();
+    starting.pod(0).created = starting.observed.now;
     starting.pod(0).unready_since = None;
     assert!(starting.plan().is_harmless(), "the pod may still start");
-    assert!(time(0) < starting.seen.now);
+    assert!(time(0) < starting.observed.now);
 }
 
 #[test]
 fn restart_of_the_only_voter_is_not_a_lost_quorum_until_its_deadline() {
-    let stopping = Scene::running(1).new_template().leaderless();
+    let stopping = Fixture::running(1).new_template().leaderless();
     let stopping = unavailable(stopping.down(0, 20).terminating(0), 20);
     assert_eq!(stopping.plan().stalled(), Some("QuorumLost"));
     for (age, stalled) in [(20, None), (60, Some("QuorumLost"))] {
-        let scene = stopping.clone().operation(OperationType::Restart, 0, age);
-        for plan in [scene.plan(), scene.gone(0).plan()] {
+        let fixture = stopping.clone().operation(OperationType::Restart, 0, age);
+        for plan in [fixture.plan(), fixture.gone(0).plan()] {
             assert_eq!(plan.stalled(), stalled);
             assert!(plan.is_harmless());
         }

@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use uuid::Uuid;
 
 use super::model::{Log, World};
-use crate::observed::{Leader, Observed, Pod, Problem, Refused};
+use crate::observed::{Leader, Observed, Pod, PodCreationFailure, Problem};
 use crate::plan::{Action, Plan, Stage, plan};
 use crate::settings::{Egress, Settings};
 
@@ -20,11 +20,11 @@ const NEW: &str = "meta-new";
 
 /// A builder for an observed state.
 #[derive(Clone)]
-pub(super) struct Scene {
-    pub(super) seen: Observed,
+pub(super) struct Fixture {
+    pub(super) observed: Observed,
 }
 
-impl Scene {
+impl Fixture {
     /// Returns a newly created custom resource.
     pub(super) fn created(replicas: i32) -> Self {
         Self::of(&World::new(replicas))
@@ -45,18 +45,18 @@ impl Scene {
 
     pub(super) fn of(world: &World) -> Self {
         Self {
-            seen: world.seen(&BTreeSet::new()),
+            observed: world.observed(&BTreeSet::new()),
         }
     }
 
     pub(super) fn plan(&self) -> Plan {
-        plan(&self.seen)
+        plan(&self.observed)
     }
 
     fn object(mut self, change: impl FnOnce(&mut DmqMetadataCluster)) -> Self {
-        let mut cluster = DmqMetadataCluster::clone(&self.seen.cluster);
+        let mut cluster = DmqMetadataCluster::clone(&self.observed.cluster);
         change(&mut cluster);
-        self.seen.cluster = Arc::new(cluster);
+        self.observed.cluster = Arc::new(cluster);
         self
     }
 
@@ -70,7 +70,7 @@ impl Scene {
 
     /// Marks the custom resource as not Ready for the last `seconds`.
     pub(super) fn waiting(self, seconds: i64) -> Self {
-        let since = Time(self.seen.now - SignedDuration::from_secs(seconds));
+        let since = Time(self.observed.now - SignedDuration::from_secs(seconds));
         self.status(|status| {
             for condition in &mut status.conditions {
                 if condition.type_ == READY {
@@ -94,8 +94,8 @@ impl Scene {
     }
 
     /// Records in the status that this pod's member is to be replaced.
-    pub(super) fn noted(self, ordinal: i32) -> Self {
-        let log = &self.seen.claims[&("log".to_owned(), ordinal)];
+    pub(super) fn recorded(self, ordinal: i32) -> Self {
+        let log = &self.observed.claims[&("log".to_owned(), ordinal)];
         let replacement = Replacement {
             pod_name: format!("meta-{ordinal}"),
             directory_id: log.uid.replace("claim-", ""),
@@ -105,17 +105,17 @@ impl Scene {
     }
 
     pub(super) fn deleted(self) -> Self {
-        let now = self.seen.now;
+        let now = self.observed.now;
         self.object(|object| object.metadata.deletion_timestamp = Some(Time(now)))
     }
 
     /// Records an operation that started `age` seconds ago.
     pub(super) fn operation(self, type_: OperationType, ordinal: i32, age: i64) -> Self {
-        let started_at = Time(self.seen.now - SignedDuration::from_secs(age));
+        let started_at = Time(self.observed.now - SignedDuration::from_secs(age));
         let operation = Operation {
             type_,
             pod_name: format!("meta-{ordinal}"),
-            pod_uid: self.seen.pods[&ordinal].uid.clone(),
+            pod_uid: self.observed.pods[&ordinal].uid.clone(),
             reason: "its template has changed".to_owned(),
             started_at,
         };
@@ -124,14 +124,18 @@ impl Scene {
 
     /// Changes the template, making every pod outdated.
     pub(super) fn new_template(mut self) -> Self {
-        let set = self.seen.stateful_set.as_mut().expect("StatefulSet exists");
+        let set = self
+            .observed
+            .stateful_set
+            .as_mut()
+            .expect("StatefulSet exists");
         set.update_revision = Some(NEW.to_owned());
         self
     }
 
     /// Marks the pod as recreated from the new template a minute ago.
     pub(super) fn replaced(mut self, ordinal: i32) -> Self {
-        let then = self.seen.now - SignedDuration::from_secs(60);
+        let then = self.observed.now - SignedDuration::from_secs(60);
         let pod = self.pod(ordinal);
         pod.revision = Some(NEW.to_owned());
         pod.uid = format!("new-{ordinal}");
@@ -143,12 +147,12 @@ impl Scene {
     }
 
     pub(super) fn pod(&mut self, ordinal: i32) -> &mut Pod {
-        self.seen.pods.get_mut(&ordinal).expect("pod exists")
+        self.observed.pods.get_mut(&ordinal).expect("pod exists")
     }
 
     /// Marks the pod as not Ready for the last `seconds`, and its node as unresponsive.
     pub(super) fn down(mut self, ordinal: i32, seconds: i64) -> Self {
-        let since = self.seen.now - SignedDuration::from_secs(seconds);
+        let since = self.observed.now - SignedDuration::from_secs(seconds);
         let pod = self.pod(ordinal);
         pod.ready = false;
         pod.ready_since = None;
@@ -168,16 +172,17 @@ impl Scene {
     }
 
     fn troubled(self, ordinal: i32, reason: &str, seconds: i64) -> Self {
-        let mut scene = self.down(ordinal, seconds);
-        scene.pod(ordinal).problem = Some(Problem::new(Reason::from(reason), "as Kubernetes says"));
-        scene.pod(ordinal).running_since = None;
-        scene
+        let mut fixture = self.down(ordinal, seconds);
+        fixture.pod(ordinal).problem =
+            Some(Problem::new(Reason::from(reason), "as Kubernetes says"));
+        fixture.pod(ordinal).running_since = None;
+        fixture
     }
 
     /// Makes the leader treat this member as unreachable.
     fn missed(mut self, ordinal: i32) -> Self {
         let id = u32::try_from(ordinal + 1).expect("in range");
-        let Some(leader) = &mut self.seen.leader else {
+        let Some(leader) = &mut self.observed.leader else {
             return self;
         };
         for voter in &mut leader.quorum.voters {
@@ -195,7 +200,7 @@ impl Scene {
 
     /// Makes the node unresponsive.
     pub(super) fn silent(mut self, ordinal: i32) -> Self {
-        self.seen.members.remove(&ordinal);
+        self.observed.members.remove(&ordinal);
         self
     }
 
@@ -205,28 +210,28 @@ impl Scene {
     }
 
     pub(super) fn gone(mut self, ordinal: i32) -> Self {
-        self.seen.pods.remove(&ordinal);
+        self.observed.pods.remove(&ordinal);
         self.silent(ordinal).missed(ordinal)
     }
 
     /// Removes the pod, with Kubernetes rejecting its creation for the last `seconds`.
     pub(super) fn refused(self, ordinal: i32, seconds: i64) -> Self {
-        let mut scene = self.gone(ordinal);
-        let refused = Refused {
-            since: scene.seen.now - SignedDuration::from_secs(seconds),
+        let mut fixture = self.gone(ordinal);
+        let refused = PodCreationFailure {
+            since: fixture.observed.now - SignedDuration::from_secs(seconds),
             why: "exceeded quota: pods".to_owned(),
         };
-        scene.seen.refused.insert(ordinal, refused);
-        scene
+        fixture.observed.refused.insert(ordinal, refused);
+        fixture
     }
 
     pub(super) fn leaderless(mut self) -> Self {
-        self.seen.leader = None;
+        self.observed.leader = None;
         self
     }
 
     pub(super) fn leader(&mut self) -> &mut Leader {
-        self.seen.leader.as_mut().expect("leader exists")
+        self.observed.leader.as_mut().expect("leader exists")
     }
 
     /// Makes the follower lag by `entries`.
@@ -242,7 +247,7 @@ impl Scene {
 
     /// Gives every PVC a StorageClass that does not allow expansion.
     pub(super) fn with_fixed_volumes(mut self) -> Self {
-        for claim in self.seen.claims.values_mut() {
+        for claim in self.observed.claims.values_mut() {
             claim.growth.refused_by_class = true;
             claim.storage_class = Some("standard".to_owned());
         }
@@ -251,7 +256,11 @@ impl Scene {
 
     /// Makes the node come back with an empty data directory.
     pub(super) fn emptied(mut self, ordinal: i32) -> Self {
-        let member = self.seen.members.get_mut(&ordinal).expect("member exists");
+        let member = self
+            .observed
+            .members
+            .get_mut(&ordinal)
+            .expect("member exists");
         member.quorum.directory_id = Uuid::from_u128(u128::from(ordinal.unsigned_abs()) + 900);
         member.quorum.state = dmq_api::rest::controller::NodeState::Uninitialized;
         member.quorum.voters.clear();
@@ -340,13 +349,13 @@ pub(super) fn steady(replicas: i32) -> World {
         world.tick();
         let planned = world.reconcile(&mut log);
         if planned.report.stage == Stage::Steady && planned.report.progress.is_none() {
-            assert_eq!(world.watch.violation, None);
+            assert_eq!(world.checker.violation, None);
             return world;
         }
     }
     panic!(
         "not steady after a minute: {:?}",
-        plan(&world.seen(&BTreeSet::new())).report
+        plan(&world.observed(&BTreeSet::new())).report
     );
 }
 

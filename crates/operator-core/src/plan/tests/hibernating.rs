@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use dmq_crd::condition::{AVAILABLE, READY, RECONCILING, STALLED};
 use dmq_crd::status::Phase;
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
 use crate::plan::{Requeue, Stage};
@@ -13,13 +13,13 @@ use crate::plan::{Requeue, Stage};
 /// Hibernates the quorum and returns the steps taken until no pod is left. In two out of three
 /// reconciles, the operator crashes after `writes` writes.
 fn hibernate(world: &mut World, writes: usize) -> Vec<String> {
-    let mut seen = Vec::new();
+    let mut taken = Vec::new();
     world.edit(|spec| spec.hibernate = true);
     for second in 0..60 {
         let observation = world.observe(&BTreeSet::new());
         let allowed = if second % 3 == 2 { usize::MAX } else { writes };
         let plan = world.act(&observation, allowed, true, &mut Log::default());
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
         assert!(
             plan.at(Stage::Hibernated) && plan.stalled().is_none(),
             "{plan:?}"
@@ -29,9 +29,9 @@ fn hibernate(world: &mut World, writes: usize) -> Vec<String> {
         }
         if plan.requeue == Requeue::Idle && allowed == usize::MAX {
             assert!(plan.actions.is_empty() && world.pods.is_empty());
-            return seen;
+            return taken;
         }
-        seen.extend(steps(&plan));
+        taken.extend(steps(&plan));
         world.tick();
     }
     panic!("pods are still running: {:?}", world.pods);
@@ -47,10 +47,14 @@ fn hibernation_stops_controller_last_and_preserves_data() {
                 world.tick();
                 world.reconcile(&mut Log::default());
             }
-            let (disks, elections) = (world.disks.clone(), world.watch.elections);
+            let (disks, elections) = (world.disks.clone(), world.checker.elections);
             hibernate(&mut world, writes);
             let moves = u32::from(leader != 0);
-            assert_eq!(world.watch.elections, elections + moves, "{writes} writes");
+            assert_eq!(
+                world.checker.elections,
+                elections + moves,
+                "{writes} writes"
+            );
             for _ in 0..100 {
                 world.tick();
                 assert!(world.reconcile(&mut Log::default()).actions.is_empty());
@@ -61,7 +65,7 @@ fn hibernation_stops_controller_last_and_preserves_data() {
                 assert_eq!(world.disks[ordinal].directory, disk.directory);
                 assert!(world.disks[ordinal].matched >= disk.matched);
             }
-            assert!(world.watch.restarts.is_empty());
+            assert!(world.checker.restarts.is_empty());
         }
     }
 }
@@ -74,8 +78,8 @@ fn followers_stop_before_controller() {
         world.tick();
         world.reconcile(&mut Log::default());
     }
-    let seen = hibernate(&mut world, usize::MAX);
-    assert_eq!(seen, ["leader 1", "only 1", "only 0"]);
+    let taken = hibernate(&mut world, usize::MAX);
+    assert_eq!(taken, ["leader 1", "only 1", "only 0"]);
 }
 
 #[test]
@@ -140,21 +144,21 @@ fn degraded_quorum_can_hibernate() {
     world.lose_pod(0);
     world.tick();
     hibernate(&mut world, usize::MAX);
-    let scene = Scene::running(3).leaderless();
-    let plan = scene.spec(|spec| spec.hibernate = true).plan();
+    let fixture = Fixture::running(3).leaderless();
+    let plan = fixture.spec(|spec| spec.hibernate = true).plan();
     assert!(plan.at(Stage::Hibernated) && !plan.is_harmless());
 }
 
 #[test]
 fn hibernation_is_blocked_by_terminating_log_pvc() {
-    let mut scene = Scene::running(3).spec(|spec| spec.hibernate = true);
+    let mut fixture = Fixture::running(3).spec(|spec| spec.hibernate = true);
     let log = ("log".to_owned(), 1);
-    scene.seen.claims.get_mut(&log).unwrap().terminating = true;
-    let plan = scene.plan();
+    fixture.observed.claims.get_mut(&log).unwrap().terminating = true;
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.stalled(), Some("ClaimTerminating"));
-    scene.seen.members.clear();
-    let plan = scene.leaderless().plan();
+    fixture.observed.members.clear();
+    let plan = fixture.leaderless().plan();
     assert_eq!(plan.stalled(), Some("ClaimTerminating"), "it may vote");
 }
 
@@ -179,7 +183,9 @@ fn quorum_hibernates_at_every_step_of_a_replacement_and_completes_it_on_resume()
 
 #[test]
 fn resource_created_in_hibernation_creates_nothing() {
-    let plan = Scene::created(3).spec(|spec| spec.hibernate = true).plan();
+    let plan = Fixture::created(3)
+        .spec(|spec| spec.hibernate = true)
+        .plan();
     assert!(plan.at(Stage::Hibernated) && plan.actions.is_empty());
 }
 
@@ -194,7 +200,7 @@ fn quorum_resumes_with_old_template_if_version_is_rejected() {
     for _ in 0..60 {
         world.tick();
         world.reconcile(&mut Log::default());
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
     }
     let plan = world.reconcile(&mut Log::default());
     assert!(world.leader.is_some() && world.pods.len() == 3, "{plan:?}");

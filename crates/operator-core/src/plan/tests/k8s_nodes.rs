@@ -5,29 +5,29 @@ use std::collections::BTreeSet;
 use dmq_crd::condition::SPREAD;
 use dmq_crd::{DmqMetadataClusterStatus, MemberReplacement};
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
 use super::walk::converge;
-use crate::observed::Machine;
+use crate::observed::K8sNodeState;
 use crate::plan::{Stage, size};
 use crate::report;
 
 /// Runs for `count` seconds, reconciling after each one, and returns the steps taken.
 fn seconds(world: &mut World, count: usize) -> Vec<String> {
-    let mut seen = Vec::new();
+    let mut taken = Vec::new();
     for _ in 0..count {
         world.tick();
-        seen.extend(steps(&world.reconcile(&mut Log::default())));
-        assert_eq!(world.watch.violation, None, "{seen:?}");
+        taken.extend(steps(&world.reconcile(&mut Log::default())));
+        assert_eq!(world.checker.violation, None, "{taken:?}");
     }
-    seen
+    taken
 }
 
 /// Runs until the quorum converges and returns the steps taken, omitting pod counts.
 fn rest(world: &mut World, writes: usize) -> Vec<String> {
-    let seen = settle(world, writes).into_iter();
-    seen.filter(|step| !step.ends_with("pods")).collect()
+    let taken = settle(world, writes).into_iter();
+    taken.filter(|step| !step.ends_with("pods")).collect()
 }
 
 fn led_by_first(replicas: i32) -> World {
@@ -55,23 +55,26 @@ fn leadership_moves_off_a_cordoned_node_without_restarts() {
 
 #[test]
 fn leader_stays_if_no_healthy_voter_is_on_a_schedulable_node() {
-    let cordoned = |scene: Scene, closed: &[i32]| {
-        let mut scene = scene;
-        for machine in closed {
-            let name = format!("node{machine}");
-            scene.seen.machines.insert(name, Machine::Closed);
+    let cordoned = |fixture: Fixture, unschedulable: &[i32]| {
+        let mut fixture = fixture;
+        for k8s_node in unschedulable {
+            let name = format!("node{k8s_node}");
+            fixture
+                .observed
+                .k8s_nodes
+                .insert(name, K8sNodeState::Unschedulable);
         }
-        scene.plan()
+        fixture.plan()
     };
-    let plan = cordoned(Scene::running(3), &[0, 1, 2]);
+    let plan = cordoned(Fixture::running(3), &[0, 1, 2]);
     assert!(plan.is_harmless() && plan.at(Stage::Steady));
     assert_eq!(plan.waits(), None);
-    let down = Scene::running(3).down(2, 5);
+    let down = Fixture::running(3).down(2, 5);
     assert!(cordoned(down, &[0, 1]).is_harmless());
-    assert!(cordoned(Scene::running(3).terminating(0), &[0]).is_harmless());
-    assert!(cordoned(Scene::running(1), &[0]).is_harmless());
-    assert_eq!(cordoned(Scene::running(3), &[0]).transfers_to(), Some(2));
-    assert_eq!(cordoned(Scene::running(3), &[1, 2]).transfers_to(), None);
+    assert!(cordoned(Fixture::running(3).terminating(0), &[0]).is_harmless());
+    assert!(cordoned(Fixture::running(1), &[0]).is_harmless());
+    assert_eq!(cordoned(Fixture::running(3), &[0]).transfers_to(), Some(2));
+    assert_eq!(cordoned(Fixture::running(3), &[1, 2]).transfers_to(), None);
 }
 
 /// A rolling update or scale-in can move leadership to a cordoned Kubernetes node. It must not
@@ -80,24 +83,24 @@ fn leader_stays_if_no_healthy_voter_is_on_a_schedulable_node() {
 fn leadership_does_not_flap_during_rolling_update_or_scale_in() {
     let mut world = led_by_first(3);
     world.cordoned.extend([1, 2]);
-    let before = world.watch.elections;
+    let before = world.checker.elections;
     world.configure("new");
     for _ in 0..200 {
         seconds(&mut world, 1);
         // A recreated pod cannot be scheduled until the user uncordons a Kubernetes node.
-        if world.pods.values().any(|pod| pod.machine.is_none()) {
+        if world.pods.values().any(|pod| pod.k8s_node.is_none()) {
             world.cordoned.clear();
         }
     }
-    assert!(world.watch.elections - before <= 2, "{:?}", world.watch);
+    assert!(world.checker.elections - before <= 2, "{:?}", world.checker);
     let mut world = steady(5);
     world.lead(3);
     seconds(&mut world, 10);
-    let before = world.watch.elections;
+    let before = world.checker.elections;
     world.cordoned.extend([1, 2]);
     world.edit(|spec| spec.replicas = 3);
     rest(&mut world, usize::MAX);
-    assert!(world.watch.elections - before <= 2, "{:?}", world.watch);
+    assert!(world.checker.elections - before <= 2, "{:?}", world.checker);
 }
 
 /// Every attempt blocks writes.
@@ -107,7 +110,7 @@ fn failed_transfer_from_cordoned_node_is_not_retried() {
     world.transfers_fail = true;
     world.cordoned.insert(0);
     seconds(&mut world, 20);
-    assert!(world.watch.transfers > 0);
+    assert!(world.checker.transfers > 0);
     assert_eq!(seconds(&mut world, 60), [""; 0]);
     let plan = world.reconcile(&mut Log::default());
     assert!(plan.at(Stage::Steady) && plan.waits().is_none());
@@ -149,9 +152,9 @@ fn damaged_member_is_replaced_once_in_automatic_mode() {
         let mut world = led_by_first(3);
         automatic(&mut world);
         world.damage_volume(2, false);
-        let seen = rest(&mut world, writes);
-        let voters = seen.iter().filter(|step| step.starts_with("voters"));
-        assert_eq!(voters.count(), 2, "{writes} writes: {seen:?}");
+        let taken = rest(&mut world, writes);
+        let voters = taken.iter().filter(|step| step.starts_with("voters"));
+        assert_eq!(voters.count(), 2, "{writes} writes: {taken:?}");
         assert_eq!(seconds(&mut world, 20), [""; 0]);
         let status = world.cluster.status.as_ref().unwrap();
         assert_eq!(
@@ -187,7 +190,7 @@ fn automatic_replacement_waits_for_rolling_update() {
     let mut world = led_by_first(3);
     automatic(&mut world);
     world.configure("new");
-    while !world.watch.stopped_by_operator.contains(&2) {
+    while !world.checker.stopped_by_operator.contains(&2) {
         seconds(&mut world, 1);
     }
     seconds(&mut world, 3);
@@ -225,8 +228,8 @@ fn automatic_replacement_waits_while_other_voters_are_down() {
     assert_eq!(seconds(&mut world, 30), [""; 0]);
     world.lose_pod(2);
     world.lose_pod(3);
-    let seen = rest(&mut world, usize::MAX);
-    assert_eq!(seen[0], "voters +[] -[5]", "{seen:?}");
+    let taken = rest(&mut world, usize::MAX);
+    assert_eq!(taken[0], "voters +[] -[5]", "{taken:?}");
 }
 
 #[test]
@@ -269,9 +272,9 @@ fn colocated_voters_are_spread_once_a_node_is_available() {
     for writes in 0..6 {
         let mut world = drained();
         world.cordoned.clear();
-        world.watch.restarts.clear();
+        world.checker.restarts.clear();
         rest(&mut world, writes);
-        let restarts: Vec<(i32, u32)> = world.watch.restarts.clone().into_iter().collect();
+        let restarts: Vec<(i32, u32)> = world.checker.restarts.clone().into_iter().collect();
         assert_eq!(restarts, [(2, 1)], "{writes} writes");
         shown(&world, "True");
         assert_eq!(seconds(&mut world, 20), [""; 0]);
@@ -284,7 +287,7 @@ fn voters_are_not_moved_off_an_unschedulable_node() {
     let mut world = drained();
     world.cordoned = [0].into();
     seconds(&mut world, 20);
-    assert_eq!(world.watch.restarts.len(), 0, "{:?}", world.watch);
+    assert_eq!(world.checker.restarts.len(), 0, "{:?}", world.checker);
 }
 
 #[test]
@@ -297,8 +300,8 @@ fn spreading_is_not_retried_if_pod_returns_to_same_node() {
         let mut observation = world.observe(&BTreeSet::new());
         observation
             .observed
-            .machines
-            .insert("node2".to_owned(), Machine::Open);
+            .k8s_nodes
+            .insert("node2".to_owned(), K8sNodeState::Schedulable);
         let plan = world.act(&observation, usize::MAX, true, &mut Log::default());
         restarts += steps(&plan).len();
     }
@@ -307,8 +310,8 @@ fn spreading_is_not_retried_if_pod_returns_to_same_node() {
         let mut observation = world.observe(&BTreeSet::new());
         observation
             .observed
-            .machines
-            .insert("node2".to_owned(), Machine::Open);
+            .k8s_nodes
+            .insert("node2".to_owned(), K8sNodeState::Schedulable);
         observation
     };
     let status = report::status(
@@ -322,27 +325,27 @@ fn spreading_is_not_retried_if_pod_returns_to_same_node() {
 
 #[test]
 fn disruption_budget_is_based_on_the_current_voters() {
-    let budget = |scene: &Scene| size(&scene.seen).min_available;
+    let budget = |fixture: &Fixture| size(&fixture.observed).min_available;
     for (replicas, needed) in [(1, 1), (3, 2), (5, 3), (7, 4)] {
-        assert_eq!(budget(&Scene::running(replicas)), needed, "{replicas}");
+        assert_eq!(budget(&Fixture::running(replicas)), needed, "{replicas}");
     }
     // One of three pods may be down, including during a restart, because the other two form a
     // majority.
-    assert_eq!(budget(&Scene::running(3).gone(2)), 2);
+    assert_eq!(budget(&Fixture::running(3).gone(2)), 2);
     // Pods of removed voters are still Ready. If the budget ignored them, Kubernetes could evict
     // too many voters.
-    let mut leaving = Scene::running(5);
+    let mut leaving = Fixture::running(5);
     let old = leaving.leader().quorum.voters.clone();
     leaving.leader().quorum.voters.truncate(3);
     assert_eq!(budget(&leaving), 4);
     // During a joint change, the smaller voter set determines the budget.
     leaving.leader().quorum.outgoing_voters = Some(old);
     assert_eq!(budget(&leaving), 4);
-    let mut replaced = Scene::running(3);
+    let mut replaced = Fixture::running(3);
     replaced.leader().quorum.voters.truncate(2);
     assert_eq!(budget(&replaced), 3, "two voters tolerate no failure");
     // A member outside the StatefulSet has no pod for Kubernetes to count.
-    let mut observed = Scene::running(3);
+    let mut observed = Fixture::running(3);
     let mut observer = observed.leader().quorum.voters[0].clone();
     observer.id = 100;
     observed.leader().quorum.observers.push(observer);

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use dmq_crd::MemberReplacement;
 use dmq_crd::condition::SPREAD;
 
-use super::fixture::{Scene, steady};
+use super::fixture::{Fixture, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
-use crate::observed::{Machine, Observed};
+use crate::observed::{K8sNodeState, Observed};
 use crate::report;
 
 const REPLACED: [&str; 5] = [
@@ -22,16 +22,16 @@ const COMMAND: &str = "\nkubectl -n default annotate --overwrite dmqmc/meta dmq.
 
 /// Runs for `seconds` with `change` applied to every observation, and returns the steps taken.
 fn run_with(world: &mut World, seconds: usize, change: impl Fn(&mut Observed)) -> Vec<String> {
-    let mut seen = Vec::new();
+    let mut taken = Vec::new();
     for _ in 0..seconds {
         world.tick();
         let mut observation = world.observe(&BTreeSet::new());
         change(&mut observation.observed);
         let plan = world.act(&observation, usize::MAX, true, &mut Log::default());
-        seen.extend(steps(&plan));
-        assert_eq!(world.watch.violation, None, "{seen:?}");
+        taken.extend(steps(&plan));
+        assert_eq!(world.checker.violation, None, "{taken:?}");
     }
-    seen
+    taken
 }
 
 fn run(world: &mut World, seconds: usize) -> Vec<String> {
@@ -98,9 +98,9 @@ fn pinned_voter_is_replaced_once_in_automatic_mode_despite_operator_crashes() {
     for writes in [0, 1, 2, 3, 4, 5, usize::MAX] {
         let mut world = pinned_together(MemberReplacement::Automatic);
         world.cordoned.clear();
-        let seen = settle(&mut world, writes);
-        let changes = seen.iter().filter(|step| step.starts_with("voters"));
-        assert_eq!(changes.count(), 2, "{writes} writes: {seen:?}");
+        let taken = settle(&mut world, writes);
+        let changes = taken.iter().filter(|step| step.starts_with("voters"));
+        assert_eq!(changes.count(), 2, "{writes} writes: {taken:?}");
         assert_eq!(run(&mut world, 20), [""; 0]);
         spread(&world, "True");
         let status = world.cluster.status.as_ref().unwrap();
@@ -112,8 +112,10 @@ fn pinned_voter_is_replaced_once_in_automatic_mode_despite_operator_crashes() {
 fn automatic_replacement_is_not_repeated_if_the_new_volume_lands_on_the_same_node() {
     let mut world = pinned_together(MemberReplacement::Automatic);
     // The third Kubernetes node looks available, but the scheduler never picks it.
-    let open = |seen: &mut Observed| {
-        seen.machines.insert("node2".to_owned(), Machine::Open);
+    let open = |observed: &mut Observed| {
+        observed
+            .k8s_nodes
+            .insert("node2".to_owned(), K8sNodeState::Schedulable);
     };
     assert_eq!(run_with(&mut world, 200, open), REPLACED);
     world.configure("new");
@@ -134,8 +136,8 @@ fn automatic_replacement_is_not_repeated_if_the_new_volume_lands_on_the_same_nod
 fn automatic_replacement_needs_a_storage_class_that_provisions_on_the_free_node() {
     let mut world = pinned_together(MemberReplacement::Automatic);
     world.cordoned.clear();
-    let by_hand = |seen: &mut Observed| {
-        for claim in seen.claims.values_mut() {
+    let by_hand = |observed: &mut Observed| {
+        for claim in observed.claims.values_mut() {
             claim.reach.as_mut().unwrap().provisionable_on.clear();
         }
     };
@@ -151,14 +153,14 @@ fn automatic_replacement_needs_a_storage_class_that_provisions_on_the_free_node(
 fn automatic_replacement_of_a_pinned_voter_waits_until_all_else_is_in_order() {
     let mut world = pinned_together(MemberReplacement::Automatic);
     world.cordoned.clear();
-    let starts = |scene: Scene| scene.plan().report.automatic_replacement.is_some();
-    let scene = || Scene::of(&world);
-    assert!(starts(scene()));
-    assert!(!starts(scene().down(1, 5)));
-    assert!(!starts(scene().new_template()));
-    assert!(!starts(scene().spec(|spec| spec.replicas = 1)));
-    let mut doomed = scene();
-    let log = doomed.seen.claims.get_mut(&("log".to_owned(), 1));
+    let starts = |fixture: Fixture| fixture.plan().report.automatic_replacement.is_some();
+    let fixture = || Fixture::of(&world);
+    assert!(starts(fixture()));
+    assert!(!starts(fixture().down(1, 5)));
+    assert!(!starts(fixture().new_template()));
+    assert!(!starts(fixture().spec(|spec| spec.replicas = 1)));
+    let mut doomed = fixture();
+    let log = doomed.observed.claims.get_mut(&("log".to_owned(), 1));
     log.unwrap().terminating = true;
     assert!(!starts(doomed));
 }
@@ -167,14 +169,14 @@ fn automatic_replacement_of_a_pinned_voter_waits_until_all_else_is_in_order() {
 fn voter_is_only_restarted_if_its_volume_reaches_the_free_node() {
     let mut world = pinned_together(MemberReplacement::Automatic);
     world.cordoned.clear();
-    let mut scene = Scene::of(&world);
-    for claim in scene.seen.claims.values_mut() {
+    let mut fixture = Fixture::of(&world);
+    for claim in fixture.observed.claims.values_mut() {
         let zone = &mut claim.reach.as_mut().unwrap().mountable_on;
         zone.insert("node2".to_owned());
     }
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert_eq!(steps(&plan), ["restart meta-2"]);
-    let status = report::status(&scene.seen, &plan, None);
+    let status = report::status(&fixture.observed, &plan, None);
     let message = &status.condition(SPREAD).unwrap().message;
     assert!(message.ends_with("will spread the pods."), "{message}");
 }

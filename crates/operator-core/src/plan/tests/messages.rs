@@ -4,16 +4,16 @@
 use dmq_api::rest::quorum::PostRestartResponse;
 use jiff::SignedDuration;
 
-use super::fixture::{PlanExt as _, Scene};
+use super::fixture::{Fixture, PlanExt as _};
 use crate::report;
 
 /// Asserts that two reconciles, two seconds apart, produce the same status. Returns their messages.
-fn twice(round: impl Fn(u64) -> Scene) -> [String; 2] {
+fn twice(round: impl Fn(u64) -> Fixture) -> [String; 2] {
     let (first, mut later) = (round(1), round(2));
-    later.seen.now = first.seen.now + SignedDuration::from_secs(2);
+    later.observed.now = first.observed.now + SignedDuration::from_secs(2);
     let messages = first.plan().message().to_owned();
-    let stored = report::status(&first.seen, &first.plan(), None);
-    let next = report::status(&later.seen, &later.plan(), Some(&stored));
+    let stored = report::status(&first.observed, &first.plan(), None);
+    let next = report::status(&later.observed, &later.plan(), Some(&stored));
     assert_eq!(stored, next);
     [messages, later.plan().message().to_owned()]
 }
@@ -21,19 +21,19 @@ fn twice(round: impl Fn(u64) -> Scene) -> [String; 2] {
 #[test]
 fn unresponsive_voter_message_is_stable() {
     let messages = twice(|round| {
-        let mut scene = Scene::running(3).new_template().replaced(1);
-        let seen = &mut scene
-            .seen
+        let mut fixture = Fixture::running(3).new_template().replaced(1);
+        let observed = &mut fixture
+            .observed
             .leader
             .as_mut()
             .expect("leader exists")
             .quorum
             .voters;
-        for voter in seen.iter_mut().filter(|voter| voter.id == 2) {
+        for voter in observed.iter_mut().filter(|voter| voter.id == 2) {
             voter.last_contact_ms = Some(48_213 + 2_000 * round);
             voter.lag = Some(1_000 + 97 * round);
         }
-        for verdict in scene.leader().pre_restart.values_mut() {
+        for verdict in fixture.leader().pre_restart.values_mut() {
             verdict.successors.retain(|id| *id != 2);
             verdict.safe = false;
             verdict.reason = Some(format!(
@@ -41,7 +41,7 @@ fn unresponsive_voter_message_is_stable() {
                 48_213 + 2_000 * round
             ));
         }
-        scene
+        fixture
     });
     let wanted = "cannot stop pod meta-2: 2 other voters must be up and caught up, but the controller \
          reports meta-1 as unhealthy";
@@ -54,13 +54,13 @@ fn unresponsive_voter_message_is_stable() {
 fn catching_up_message_is_stable() {
     let with = |change: fn(&mut PostRestartResponse, u64)| {
         twice(move |round| {
-            let mut scene = Scene::running(3).new_template().replaced(2);
-            let member = scene.seen.members.get_mut(&2).expect("member exists");
+            let mut fixture = Fixture::running(3).new_template().replaced(2);
+            let member = fixture.observed.members.get_mut(&2).expect("member exists");
             let probe = member.post_restart.as_mut().expect("probe succeeded");
             probe.caught_up = false;
             probe.applied_index = 790 + round;
             change(probe, round);
-            scene
+            fixture
         })
     };
     let [first, later] = with(|probe, round| {

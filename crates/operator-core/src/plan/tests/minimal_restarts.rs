@@ -12,14 +12,14 @@ use crate::plan::Stage;
 fn roll(replicas: i32, writes: usize, log: &mut Log) -> World {
     let mut world = steady(replicas);
     world.configure("new");
-    world.watch.restarts.clear();
-    world.watch.elections = 0;
+    world.checker.restarts.clear();
+    world.checker.elections = 0;
     for second in 0..400 {
         let observation = world.observe(&BTreeSet::new());
         // Let every third reconcile complete, or the rolling update would never finish.
         let allowed = if second % 3 == 2 { usize::MAX } else { writes };
         let plan = world.act(&observation, allowed, true, log);
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
         let done = plan.report.updated == replicas && plan.report.stage == Stage::Steady;
         if done && plan.report.progress.is_none() && allowed == usize::MAX {
             return world;
@@ -33,16 +33,16 @@ fn roll(replicas: i32, writes: usize, log: &mut Log) -> World {
 fn rolling_update_restarts_each_pod_once_with_one_transfer() {
     for replicas in [1, 3, 5, 7] {
         let world = roll(replicas, usize::MAX, &mut Log::default());
-        let counts: Vec<u32> = world.watch.restarts.values().copied().collect();
+        let counts: Vec<u32> = world.checker.restarts.values().copied().collect();
         assert_eq!(
             counts,
             vec![1; usize::try_from(replicas).expect("in range")],
             "{replicas} replicas"
         );
         let moves = u32::from(replicas > 1);
-        assert_eq!(world.watch.transfers, moves, "{replicas} replicas");
+        assert_eq!(world.checker.transfers, moves, "{replicas} replicas");
         assert_eq!(
-            world.watch.elections,
+            world.checker.elections,
             moves.max(u32::from(replicas == 1)),
             "{replicas} replicas"
         );
@@ -54,14 +54,14 @@ fn rolling_update_restarts_each_pod_once_despite_operator_crashes() {
     for replicas in [1, 3, 5] {
         for writes in 0..8 {
             let world = roll(replicas, writes, &mut Log::default());
-            for (ordinal, restarts) in &world.watch.restarts {
+            for (ordinal, restarts) in &world.checker.restarts {
                 assert_eq!(
                     *restarts, 1,
                     "meta-{ordinal} of {replicas}, crash after {writes} writes"
                 );
             }
             assert!(
-                world.watch.elections <= 1,
+                world.checker.elections <= 1,
                 "{replicas} replicas, crash after {writes} writes"
             );
         }
@@ -80,12 +80,12 @@ fn bootstrap_creates_one_quorum_despite_operator_crashes() {
                 world.act(&observation, allowed, true, &mut log);
                 world.tick();
             }
-            assert_eq!(world.watch.violation, None);
+            assert_eq!(world.checker.violation, None);
             assert!(
                 world.leader.is_some(),
                 "{replicas} replicas, crash after {writes} writes"
             );
-            assert_eq!(world.watch.elections, 1);
+            assert_eq!(world.checker.elections, 1);
         }
     }
 }

@@ -66,7 +66,7 @@ pub(super) struct World {
     /// If volumes are node-local, the Kubernetes node of each one by its directory ID.
     pub(super) homes: Option<BTreeMap<Uuid, i32>>,
     /// The pod that restores a backup.
-    pub(super) restoring: Option<restore::Restoring>,
+    pub(super) restoring: Option<restore::RestorePod>,
     /// When Kubernetes started rejecting pod creation.
     pub(super) refuses: Option<i64>,
     /// Ordinals of pods that cannot be scheduled for lack of capacity.
@@ -86,7 +86,7 @@ pub(super) struct World {
     pub(super) commit: u64,
     pub(super) electing: i64,
     /// Counters and invariant checks for the operator's actions.
-    pub(super) watch: invariants::Watch,
+    pub(super) checker: invariants::Checker,
     /// How many times the PVCs have been restored with new UIDs.
     pub(super) claim_restores: u32,
     names: u64,
@@ -137,7 +137,7 @@ pub(super) struct PodSim {
     pub(super) revision: usize,
     pub(super) created: i64,
     /// The Kubernetes node it is scheduled on.
-    pub(super) machine: Option<i32>,
+    pub(super) k8s_node: Option<i32>,
     /// When its node started running.
     pub(super) up_since: Option<i64>,
     pub(super) ready_since: Option<i64>,
@@ -212,7 +212,7 @@ impl World {
             term: 0,
             commit: 0,
             electing: 0,
-            watch: invariants::Watch::default(),
+            checker: invariants::Checker::default(),
             claim_restores: 0,
             names: 100,
         }

@@ -3,7 +3,7 @@
 
 use dmq_crd::status::OperationType::{Restart, TransferLeadership};
 
-use super::fixture::{PlanExt as _, Scene};
+use super::fixture::{Fixture, PlanExt as _};
 use crate::plan::{Action, Plan, Requeue, Stage};
 
 fn ends(plan: &Plan) -> bool {
@@ -19,7 +19,7 @@ fn begins(plan: &Plan) -> bool {
 
 #[test]
 fn recorded_restart_is_resumed() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 5)
         .plan();
@@ -29,7 +29,7 @@ fn recorded_restart_is_resumed() {
 
 #[test]
 fn recorded_restart_waits_while_another_pod_is_missing() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 5)
         .gone(1)
@@ -40,21 +40,21 @@ fn recorded_restart_waits_while_another_pod_is_missing() {
 
 #[test]
 fn restart_stays_in_progress_until_new_pod_is_back() {
-    let stopping = Scene::running(3)
+    let stopping = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 5)
         .terminating(2);
-    let missing = Scene::running(3)
+    let missing = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 5)
         .gone(2);
-    let starting = Scene::running(3)
+    let starting = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 5)
         .replaced(2)
         .down(2, 5);
-    for scene in [stopping, missing, starting] {
-        let plan = scene.plan();
+    for fixture in [stopping, missing, starting] {
+        let plan = fixture.plan();
         assert!(plan.is_harmless() && !ends(&plan));
         assert!(plan.at(Stage::Rolling));
     }
@@ -62,7 +62,7 @@ fn restart_stays_in_progress_until_new_pod_is_back() {
 
 #[test]
 fn restart_ends_when_new_pod_has_caught_up() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 20)
         .replaced(2)
@@ -74,19 +74,19 @@ fn restart_ends_when_new_pod_has_caught_up() {
 
 #[test]
 fn rolling_update_lasts_until_last_pod_is_back() {
-    let mut scene = Scene::running(3).new_template().operation(Restart, 0, 20);
+    let mut fixture = Fixture::running(3).new_template().operation(Restart, 0, 20);
     for ordinal in 0..3 {
-        scene = scene.replaced(ordinal);
+        fixture = fixture.replaced(ordinal);
     }
-    assert!(ends(&scene.plan()));
-    let plan = scene.down(0, 5).plan();
+    assert!(ends(&fixture.plan()));
+    let plan = fixture.down(0, 5).plan();
     assert!(plan.at(Stage::Rolling), "{:?}", plan.report);
     assert_eq!(plan.waits(), Some("PodStarting"));
 }
 
 #[test]
 fn restart_stays_in_progress_within_startup_deadline() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .operation(Restart, 2, 20)
         .replaced(2)
@@ -97,62 +97,62 @@ fn restart_stays_in_progress_within_startup_deadline() {
 
 #[test]
 fn recreated_pod_is_restarted_first_if_template_changes_again() {
-    let mut scene = Scene::running(3)
+    let mut fixture = Fixture::running(3)
         .new_template()
         .operation(Restart, 1, 20)
         .down(1, 5);
-    scene.pod(1).uid = "another".to_owned();
-    let plan = scene.plan();
+    fixture.pod(1).uid = "another".to_owned();
+    let plan = fixture.plan();
     assert_eq!(
         plan.deletes(),
         Some("meta-1"),
         "the new pod is already outdated"
     );
     assert!(begins(&plan) && !ends(&plan));
-    scene.pod(1).ready = true;
-    assert!(ends(&scene.plan()), "the pod is back, although outdated");
+    fixture.pod(1).ready = true;
+    assert!(ends(&fixture.plan()), "the pod is back, although outdated");
 }
 
 #[test]
 fn restart_ends_when_template_is_reverted() {
-    assert!(ends(&Scene::running(3).operation(Restart, 2, 5).plan()));
+    assert!(ends(&Fixture::running(3).operation(Restart, 2, 5).plan()));
 }
 
 #[test]
 fn restart_ends_at_deadline() {
-    let scene = |age| {
-        Scene::running(3)
+    let fixture = |age| {
+        Fixture::running(3)
             .new_template()
             .operation(Restart, 2, age)
             .gone(2)
     };
-    assert!(!ends(&scene(59).plan()));
-    assert!(ends(&scene(61).plan()));
-    let undone = Scene::running(3).new_template().operation(Restart, 2, 61);
+    assert!(!ends(&fixture(59).plan()));
+    assert!(ends(&fixture(61).plan()));
+    let undone = Fixture::running(3).new_template().operation(Restart, 2, 61);
     assert!(ends(&undone.plan()));
 }
 
 #[test]
 fn operation_ends_if_its_pod_is_unknown() {
-    let mut scene = Scene::running(3).operation(Restart, 2, 5);
-    scene = scene.status(|status| {
+    let mut fixture = Fixture::running(3).operation(Restart, 2, 5);
+    fixture = fixture.status(|status| {
         let operation = status.operation.as_mut().expect("operation is recorded");
         operation.pod_name = "other-2".to_owned();
     });
-    assert!(ends(&scene.plan()));
+    assert!(ends(&fixture.plan()));
 }
 
 #[test]
 fn operation_can_end_without_leader() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .leaderless()
         .operation(Restart, 2, 61)
         .plan();
     assert!(ends(&plan));
 }
 
-fn transferring(age: i64) -> Scene {
-    Scene::running(3)
+fn transferring(age: i64) -> Fixture {
+    Fixture::running(3)
         .new_template()
         .replaced(1)
         .replaced(2)
@@ -168,18 +168,18 @@ fn recorded_transfer_is_resumed() {
 
 #[test]
 fn transfer_ends_when_leader_changes() {
-    let mut scene = transferring(3);
-    scene.leader().id = 2;
-    assert!(ends(&scene.plan()));
+    let mut fixture = transferring(3);
+    fixture.leader().id = 2;
+    assert!(ends(&fixture.plan()));
 }
 
 #[test]
 fn transfer_ends_when_pod_is_deleted_or_up_to_date() {
     assert!(ends(&transferring(3).terminating(0).plan()));
-    let mut scene = transferring(3);
-    scene.pod(0).uid = "another".to_owned();
-    assert!(ends(&scene.plan()));
-    let taken_back = Scene::running(3).operation(TransferLeadership, 0, 3);
+    let mut fixture = transferring(3);
+    fixture.pod(0).uid = "another".to_owned();
+    assert!(ends(&fixture.plan()));
+    let taken_back = Fixture::running(3).operation(TransferLeadership, 0, 3);
     assert!(ends(&taken_back.plan()));
 }
 

@@ -3,22 +3,22 @@
 use dmq_crd::MaintenanceWindow;
 use jiff::SignedDuration;
 
-use super::fixture::{Scene, steady};
+use super::fixture::{Fixture, steady};
 use super::model::Log;
 use crate::observed::{Author, Conflict};
 use crate::quiescence::is_quiescent;
 use crate::report;
 
 /// Stores the status that a reconcile of this scene would write.
-fn reported(scene: Scene) -> Scene {
-    let last = scene.seen.cluster.status.as_ref();
-    let next = report::status(&scene.seen, &scene.plan(), last);
-    scene.status(|status| *status = next)
+fn reported(fixture: Fixture) -> Fixture {
+    let last = fixture.observed.cluster.status.as_ref();
+    let next = report::status(&fixture.observed, &fixture.plan(), last);
+    fixture.status(|status| *status = next)
 }
 
-fn later(mut scene: Scene, hours: i64) -> Scene {
-    scene.seen.now += SignedDuration::from_hours(hours);
-    scene
+fn later(mut fixture: Fixture, hours: i64) -> Fixture {
+    fixture.observed.now += SignedDuration::from_hours(hours);
+    fixture
 }
 
 #[test]
@@ -29,33 +29,37 @@ fn healthy_hibernated_and_suspended_quorums_stay_at_rest() {
         world.tick();
         world.reconcile(&mut Log::default());
     }
-    for (what, scene) in [
-        ("healthy", Scene::running(3)),
-        ("hibernated", Scene::of(&world)),
+    for (what, fixture) in [
+        ("healthy", Fixture::running(3)),
+        ("hibernated", Fixture::of(&world)),
         (
             "suspended",
-            Scene::running(3).spec(|spec| spec.suspend = true),
+            Fixture::running(3).spec(|spec| spec.suspend = true),
         ),
     ] {
-        let scene = reported(scene);
-        assert!(is_quiescent(&scene.seen), "{what}: {:?}", scene.plan());
-        assert!(is_quiescent(&later(scene, 24).seen), "{what}");
+        let fixture = reported(fixture);
+        assert!(
+            is_quiescent(&fixture.observed),
+            "{what}: {:?}",
+            fixture.plan()
+        );
+        assert!(is_quiescent(&later(fixture, 24).observed), "{what}");
     }
 }
 
 #[test]
 fn change_that_only_the_members_report_ends_the_rest() {
-    let running = reported(Scene::running(3));
+    let running = reported(Fixture::running(3));
     let mut alarmed = running.clone();
-    let member = alarmed.seen.members.get_mut(&1).unwrap();
+    let member = alarmed.observed.members.get_mut(&1).unwrap();
     member.quorum.alarms.push("NOSPACE".to_owned());
-    for (what, scene) in [
+    for (what, fixture) in [
         ("alarm", alarmed),
         ("lag", running.clone().lagging(1, 5_000)),
         ("no response", running.clone().silent(1)),
         ("no leader", running.leaderless()),
     ] {
-        assert!(!is_quiescent(&scene.seen), "{what}");
+        assert!(!is_quiescent(&fixture.observed), "{what}");
     }
 }
 
@@ -66,33 +70,33 @@ fn opening_maintenance_window_ends_the_rest() {
         schedule: "0 3 * * *".to_owned(),
         duration_minutes: 60,
     };
-    let mut scene =
-        Scene::running(3).spec(|spec| spec.update_strategy.maintenance_window = Some(window));
-    let set = scene.seen.stateful_set.as_mut().unwrap();
+    let mut fixture =
+        Fixture::running(3).spec(|spec| spec.update_strategy.maintenance_window = Some(window));
+    let set = fixture.observed.stateful_set.as_mut().unwrap();
     (set.applied, set.template_change) = (false, Some(Author::Operator));
-    let scene = reported(scene);
-    assert!(is_quiescent(&later(scene.clone(), 1).seen));
-    assert!(!is_quiescent(&later(scene, 5).seen));
+    let fixture = reported(fixture);
+    assert!(is_quiescent(&later(fixture.clone(), 1).observed));
+    assert!(!is_quiescent(&later(fixture, 5).observed));
 }
 
 #[test]
 fn quorum_with_a_reported_problem_is_not_at_rest() {
-    let mut taken = Scene::running(3);
-    taken.seen.conflicts.push(Conflict {
+    let mut taken = Fixture::running(3);
+    taken.observed.conflicts.push(Conflict {
         object: "Service/meta".to_owned(),
         owner: "Deployment/web".to_owned(),
         leaving: false,
     });
-    let fixed = Scene::running(3).with_fixed_volumes();
+    let fixed = Fixture::running(3).with_fixed_volumes();
     let too_small = fixed.spec(|spec| spec.storage.size = "500Gi".to_owned());
-    for (what, scene) in [
+    for (what, fixture) in [
         ("name conflict", taken),
         ("rejected resize", too_small),
         (
             "failed pod",
-            Scene::running(3).failed(1, "CrashLoopBackOff"),
+            Fixture::running(3).failed(1, "CrashLoopBackOff"),
         ),
     ] {
-        assert!(!is_quiescent(&reported(scene).seen), "{what}");
+        assert!(!is_quiescent(&reported(fixture).observed), "{what}");
     }
 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use dmq_crd::Reason;
 use dmq_crd::names::annotation::RECOVER_QUORUM;
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
 use super::walk::converge;
@@ -32,7 +32,7 @@ fn until(world: &mut World, is: impl Fn(&Plan) -> bool) -> Plan {
     for _ in 0..60 {
         world.tick();
         let plan = world.reconcile(&mut Log::default());
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
         if is(&plan) {
             return plan;
         }
@@ -53,20 +53,20 @@ fn recovery_pod_with_running_sidecar_is_stopped_but_not_deleted() {
     until(&mut world, |plan| {
         plan.message().contains("to start with the recovered data")
     });
-    let mut scene = Scene::of(&world);
-    let task_actions = |scene: &Scene| {
-        let mut actions = scene.plan().actions;
+    let mut fixture = Fixture::of(&world);
+    let task_actions = |fixture: &Fixture| {
+        let mut actions = fixture.plan().actions;
         actions.retain(|it| matches!(it, Action::StopTask { .. } | Action::DeleteTask { .. }));
         actions
     };
-    assert!(task_actions(&scene).is_empty());
-    let (pod, task) = scene.seen.tasks.iter_mut().next().unwrap();
+    assert!(task_actions(&fixture).is_empty());
+    let (pod, task) = fixture.observed.tasks.iter_mut().next().unwrap();
     task.lingering = true;
     let stop = Action::StopTask {
         pod: pod.clone(),
         uid: task.uid.clone(),
     };
-    assert_eq!(task_actions(&scene), [stop]);
+    assert_eq!(task_actions(&fixture), [stop]);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn quorum_recovers_from_survivor_and_scales_back_out() {
         let (mut world, plan) = lost(survivor);
         let (term, old) = (world.term, world.disks[&survivor].directory);
         world.ask_to_recover(suggested_request(plan.message()));
-        let seen = settle(&mut world, usize::MAX);
+        let taken = settle(&mut world, usize::MAX);
         let others: Vec<i32> = (0..3).filter(|ordinal| *ordinal != survivor).collect();
         let mut expected = vec![
             "3 pods".to_owned(),
@@ -87,9 +87,12 @@ fn quorum_recovers_from_survivor_and_scales_back_out() {
             expected.push(format!("restart meta-{ordinal}"));
         }
         let is_join = |step: &String| step.starts_with('+') || step.starts_with("voters");
-        let changes = seen.iter().filter(|step| is_join(step)).count();
-        assert_eq!(changes, 3, "expected two joins and one promotion: {seen:?}");
-        let mut rest: Vec<&String> = seen.iter().filter(|step| !is_join(step)).collect();
+        let changes = taken.iter().filter(|step| is_join(step)).count();
+        assert_eq!(
+            changes, 3,
+            "expected two joins and one promotion: {taken:?}"
+        );
+        let mut rest: Vec<&String> = taken.iter().filter(|step| !is_join(step)).collect();
         let mut expected: Vec<&String> = expected.iter().collect();
         rest.sort();
         expected.sort();
@@ -144,7 +147,7 @@ fn recovery_request_is_honoured_only_once() {
     let request = suggested_request(plan.message()).map(str::to_owned);
     world.ask_to_recover(request.as_deref());
     settle(&mut world, usize::MAX);
-    world.watch.data_was_lost = false;
+    world.checker.data_was_lost = false;
     world.lead(0);
     world.lose_data(1);
     world.lose_data(2);
@@ -189,7 +192,7 @@ fn rejection_of_an_invalid_request_suggests_the_correct_command() {
         .expect("recovery is suggested")
         .to_owned();
     let id = right.split_once(':').expect("value contains a colon").0;
-    let asked = |text: &str| Scene::of(&world).annotated(RECOVER_QUORUM, text).plan();
+    let asked = |text: &str| Fixture::of(&world).annotated(RECOVER_QUORUM, text).plan();
     for text in [
         "other:1",
         &format!("{id}:0"),
@@ -228,7 +231,7 @@ fn survivor_must_have_most_recent_log() {
     let right = suggested_request(plan.message()).expect("recovery is suggested");
     assert!(right.ends_with(":1"), "{right}");
     let other = right.replace(":1", ":0");
-    let plan = Scene::of(&world).annotated(RECOVER_QUORUM, &other).plan();
+    let plan = Fixture::of(&world).annotated(RECOVER_QUORUM, &other).plan();
     assert!(!has_begun(&plan));
     let refused = &plan.report.rejected[0].message;
     assert!(
@@ -240,12 +243,12 @@ fn survivor_must_have_most_recent_log() {
 #[test]
 fn recovery_is_rejected_while_a_member_may_still_be_running() {
     let (world, plan) = lost(1);
-    let mut scene = Scene::of(&world).annotated(
+    let mut fixture = Fixture::of(&world).annotated(
         RECOVER_QUORUM,
         suggested_request(plan.message()).expect("recovery is suggested"),
     );
-    scene.pod(2).problem = Some(Problem::new(Reason::NodeNotReady, "its machine is silent"));
-    let plan = scene.plan();
+    fixture.pod(2).problem = Some(Problem::new(Reason::NodeNotReady, "its machine is silent"));
+    let plan = fixture.plan();
     assert!(!has_begun(&plan));
     let refused = &plan.report.rejected[0].message;
     assert!(
@@ -256,7 +259,9 @@ fn recovery_is_rejected_while_a_member_may_still_be_running() {
 
 #[test]
 fn recovery_is_rejected_while_quorum_has_controller() {
-    let plan = Scene::running(3).annotated(RECOVER_QUORUM, "dmq:0").plan();
+    let plan = Fixture::running(3)
+        .annotated(RECOVER_QUORUM, "dmq:0")
+        .plan();
     assert!(steps(&plan).is_empty() && !has_begun(&plan) && plan.at(Stage::Steady));
     assert_eq!(plan.report.rejected[0].reason, Reason::RecoveryRejected);
 }
@@ -312,9 +317,10 @@ fn survivor_with_terminating_pvc_is_never_stopped() {
 fn recovery_request_is_ignored_on_a_resource_without_status() {
     let (mut world, plan) = lost(0);
     world.ask_to_recover(suggested_request(plan.message()));
-    let mut seen = world.observe(&BTreeSet::new()).observed;
-    let request = |seen: &Observed| report::status(seen, &plan, seen.cluster.status.as_ref());
-    assert_eq!(request(&seen).recovery_request, None);
-    Arc::make_mut(&mut seen.cluster).status = None;
-    assert!(request(&seen).recovery_request.is_some());
+    let mut observed = world.observe(&BTreeSet::new()).observed;
+    let request =
+        |observed: &Observed| report::status(observed, &plan, observed.cluster.status.as_ref());
+    assert_eq!(request(&observed).recovery_request, None);
+    Arc::make_mut(&mut observed.cluster).status = None;
+    assert!(request(&observed).recovery_request.is_some());
 }

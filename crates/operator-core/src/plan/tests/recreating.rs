@@ -3,7 +3,7 @@
 use dmq_crd::condition::READY;
 use dmq_crd::{MemberReplacement, Reason};
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, Recreation, World};
 use super::recovering::{lost, suggested_request};
 use super::scaling::{settle, steps};
@@ -13,13 +13,13 @@ use crate::report;
 
 /// Runs for `count` seconds, reconciling after each one, and returns the steps taken.
 fn run(world: &mut World, count: usize) -> Vec<String> {
-    let mut seen = Vec::new();
+    let mut taken = Vec::new();
     for _ in 0..count {
         world.tick();
-        seen.extend(steps(&world.reconcile(&mut Log::default())));
-        assert_eq!(world.watch.violation, None, "{seen:?}");
+        taken.extend(steps(&world.reconcile(&mut Log::default())));
+        assert_eq!(world.checker.violation, None, "{taken:?}");
     }
-    seen
+    taken
 }
 
 fn scaled(from: i32, to: i32) -> World {
@@ -37,7 +37,7 @@ fn recreated_resource_starts_a_pod_for_every_log_pvc() {
     world.recreate(Recreation::Collected);
     world.lose_data(0);
     run(&mut world, 15);
-    assert_eq!(Scene::of(&world).plan().stalled(), Some("MemberDataLost"));
+    assert_eq!(Fixture::of(&world).plan().stalled(), Some("MemberDataLost"));
     assert_eq!(converge(&mut world, &mut Log::default()), Ok(()));
     let after = [1, 2].map(|ordinal| world.disks[&ordinal].directory);
     assert_eq!(after, intact);
@@ -50,24 +50,28 @@ fn data_loss_is_not_reported_until_every_volume_is_examined() {
     world.lose_data(0);
     world.no_room.extend([1, 2]);
     run(&mut world, 70);
-    assert_eq!(Scene::of(&world).plan().stalled(), Some("PodStuck"));
+    assert_eq!(Fixture::of(&world).plan().stalled(), Some("PodStuck"));
     world.lose_data(1);
     world.lose_data(2);
     world.no_room.clear();
     run(&mut world, 10);
-    assert!(Scene::of(&world).plan().at(Stage::DataLost));
+    assert!(Fixture::of(&world).plan().at(Stage::DataLost));
 }
 
 #[test]
 fn retained_volumes_of_former_members_are_examined_before_data_loss_is_reported() {
     let mut world = scaled(5, 3);
-    let electing = Scene::of(&world).leaderless();
-    assert_eq!(replicas(&electing.seen), 3, "an election starts no pods");
+    let electing = Fixture::of(&world).leaderless();
+    assert_eq!(
+        replicas(&electing.observed),
+        3,
+        "an election starts no pods"
+    );
     for ordinal in 0..3 {
         world.lose_data(ordinal);
     }
     run(&mut world, 30);
-    let plan = Scene::of(&world).plan();
+    let plan = Fixture::of(&world).plan();
     let request = suggested_request(plan.message());
     assert!(request.is_some_and(|it| it.ends_with(":3")), "{plan:?}");
 }
@@ -119,7 +123,7 @@ fn leftover_recovery_request_does_not_run_again() {
         world.lose_data(2);
         assert_eq!(run(&mut world, 30), [""; 0], "{how:?}");
         assert!(world.incarnation().starts_with("2-"), "{how:?}");
-        let plan = Scene::of(&world).plan();
+        let plan = Fixture::of(&world).plan();
         assert_eq!(plan.report.rejected[0].reason, Reason::RecoveryRejected);
     }
 }
@@ -136,25 +140,25 @@ fn interrupted_automatic_replacement_suggests_deleting_the_volume() {
     }
     world.recreate(Recreation::Orphaned);
     run(&mut world, 3);
-    let plan = Scene::of(&world).plan();
+    let plan = Fixture::of(&world).plan();
     let command = "delete --wait=false pvc/log-meta-2 pod/meta-2";
     assert!(plan.message().ends_with(command), "{plan:?}");
 }
 
 #[test]
 fn retention_policy_is_applied_during_hibernation_but_not_to_another_quorum() {
-    let applies = |mut scene: Scene| {
-        scene.seen.needs_retention = true;
-        scene.plan().actions.contains(&Action::ApplyRetention)
+    let applies = |mut fixture: Fixture| {
+        fixture.observed.needs_retention = true;
+        fixture.plan().actions.contains(&Action::ApplyRetention)
     };
-    let running = Scene::running(3);
+    let running = Fixture::running(3);
     assert!(applies(running.clone()));
     let mut hibernated = running.clone().spec(|spec| spec.hibernate = true);
-    hibernated.seen.stateful_set = None;
-    hibernated.seen.pods.clear();
+    hibernated.observed.stateful_set = None;
+    hibernated.observed.pods.clear();
     assert!(applies(hibernated.leaderless()));
     let mut invalid = running.clone();
-    invalid.seen.invalid.push("a rule is broken".to_owned());
+    invalid.observed.invalid.push("a rule is broken".to_owned());
     assert!(!applies(invalid));
     let other = running.spec(|spec| spec.cluster_id = Some("orders".to_owned()));
     assert!(!applies(other));
@@ -184,12 +188,12 @@ fn restored_pvcs_from_before_a_recovery_are_deleted_before_a_rolling_update() {
     }
     world.recreate(Recreation::Restored);
     let deletion = ["delete log-meta-1"];
-    while steps(&Scene::of(&world).plan()) != deletion {
+    while steps(&Fixture::of(&world).plan()) != deletion {
         assert!(world.now < 1_400, "the PVC was never due for deletion");
         world.reconcile(&mut Log::default());
         world.tick();
     }
-    assert_eq!(steps(&Scene::of(&world).new_template().plan()), deletion);
+    assert_eq!(steps(&Fixture::of(&world).new_template().plan()), deletion);
 }
 
 #[test]
@@ -198,7 +202,7 @@ fn volume_on_a_lost_kubernetes_node_is_reported_without_a_status() {
     world.damage_volume(2, true);
     world.recreate(Recreation::Collected);
     run(&mut world, 15);
-    let plan = Scene::of(&world).plan();
+    let plan = Fixture::of(&world).plan();
     assert_eq!(plan.stalled(), Some("MemberDataLost"), "{plan:?}");
     assert!(plan.message().contains("node2"), "{}", plan.message());
 }

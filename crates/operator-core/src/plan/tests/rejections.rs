@@ -2,7 +2,7 @@
 
 use dmq_crd::names::annotation;
 
-use super::fixture::{PlanExt as _, Scene};
+use super::fixture::{Fixture, PlanExt as _};
 use crate::observed::{Conflict, CreateOnce};
 use crate::plan::{Action, Plan, Requeue, Stage};
 
@@ -22,18 +22,18 @@ fn rejected(plan: &Plan) -> Vec<&str> {
 
 #[test]
 fn terminating_resource_is_left_to_kubernetes() {
-    let plan = Scene::running(3).new_template().deleted().plan();
+    let plan = Fixture::running(3).new_template().deleted().plan();
     assert!(plan.at(Stage::Deleting));
     assert!(plan.actions.is_empty());
 }
 
 #[test]
 fn suspended_resource_is_only_observed() {
-    let mut scene = Scene::running(3)
+    let mut fixture = Fixture::running(3)
         .new_template()
         .spec(|spec| spec.suspend = true);
-    scene.pod(0).labelled_controller = false;
-    let plan = scene.plan();
+    fixture.pod(0).labelled_controller = false;
+    let plan = fixture.plan();
     assert!(plan.at(Stage::Suspended));
     assert!(plan.actions.is_empty());
     assert_eq!(plan.report.updated, 0);
@@ -41,13 +41,13 @@ fn suspended_resource_is_only_observed() {
 
 #[test]
 fn invalid_spec_blocks_every_action_except_labelling_the_controller() {
-    let mut scene = Scene::running(3).new_template();
-    scene.seen.invalid = vec![
+    let mut fixture = Fixture::running(3).new_template();
+    fixture.observed.invalid = vec![
         "spec.pod.env: POD_NAME is set by the operator".to_owned(),
         "spec.pod.resources: 1x is not a quantity".to_owned(),
     ];
-    scene.pod(0).labelled_controller = false;
-    let plan = scene.plan();
+    fixture.pod(0).labelled_controller = false;
+    let plan = fixture.plan();
     assert!(plan.at(Stage::Invalid));
     assert_eq!(plan.stalled(), Some("InvalidSpec"));
     assert!(
@@ -60,13 +60,13 @@ fn invalid_spec_blocks_every_action_except_labelling_the_controller() {
 
 #[test]
 fn conflicting_resource_is_never_adopted() {
-    let mut scene = Scene::created(3);
-    scene.seen.conflicts = vec![Conflict {
+    let mut fixture = Fixture::created(3);
+    fixture.observed.conflicts = vec![Conflict {
         object: "Service/meta".to_owned(),
         owner: "Deployment/shop".to_owned(),
         leaving: false,
     }];
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.at(Stage::Blocked));
     assert_eq!(plan.stalled(), Some("NameConflict"));
     assert!(
@@ -80,28 +80,28 @@ fn conflicting_resource_is_never_adopted() {
 
 #[test]
 fn operator_waits_for_leftover_owned_resources_to_be_deleted() {
-    let mut scene = Scene::running(3).leaderless();
-    scene.seen.conflicts = vec![Conflict {
+    let mut fixture = Fixture::running(3).leaderless();
+    fixture.observed.conflicts = vec![Conflict {
         object: "Service/meta".to_owned(),
         owner: "an earlier DmqMetadataCluster/meta".to_owned(),
         leaving: true,
     }];
-    let plan = scene.clone().waiting(59).plan();
+    let plan = fixture.clone().waiting(59).plan();
     assert_eq!((plan.stalled(), plan.waits()), (None, Some("NameConflict")));
     assert!(plan.actions.is_empty());
-    assert_eq!(scene.waiting(60).plan().stalled(), Some("NameConflict"));
+    assert_eq!(fixture.waiting(60).plan().stalled(), Some("NameConflict"));
 }
 
 #[test]
 fn manual_stateful_set_scaling_is_reverted() {
-    let mut scene = Scene::running(3);
-    scene
-        .seen
+    let mut fixture = Fixture::running(3);
+    fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
         .replicas = 2;
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(rejected(&plan).is_empty());
     assert!(
         plan.actions
@@ -112,7 +112,7 @@ fn manual_stateful_set_scaling_is_reverted() {
 
 #[test]
 fn resize_is_rejected_if_the_storage_class_forbids_expansion() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .spec(|spec| spec.storage.size = "20Gi".to_owned())
         .with_fixed_volumes()
         .plan();
@@ -127,7 +127,7 @@ fn resize_is_rejected_if_the_storage_class_forbids_expansion() {
         _ => None,
     });
     assert_eq!(sizes, Some("10Gi"));
-    let same = Scene::running(3)
+    let same = Fixture::running(3)
         .spec(|spec| spec.storage.size = "10240Mi".to_owned())
         .plan();
     assert!(rejected(&same).is_empty());
@@ -135,11 +135,11 @@ fn resize_is_rejected_if_the_storage_class_forbids_expansion() {
 
 #[test]
 fn recreated_stateful_set_keeps_size_of_existing_volumes() {
-    let mut scene = Scene::running(3)
+    let mut fixture = Fixture::running(3)
         .spec(|spec| spec.storage.size = "20Gi".to_owned())
         .with_fixed_volumes();
-    scene.seen.stateful_set = None;
-    let plan = scene.plan();
+    fixture.observed.stateful_set = None;
+    let plan = fixture.plan();
     assert_eq!(rejected(&plan), ["ResizeRejected"]);
     let message = &plan.report.rejected[0].message;
     assert!(
@@ -156,8 +156,8 @@ fn recreated_stateful_set_keeps_size_of_existing_volumes() {
 #[test]
 fn resize_rejection_names_field_and_previous_size() {
     let sized = |size: &str| {
-        let scene = Scene::running(3).spec(|spec| spec.storage.size = size.to_owned());
-        scene.with_fixed_volumes().plan()
+        let fixture = Fixture::running(3).spec(|spec| spec.storage.size = size.to_owned());
+        fixture.with_fixed_volumes().plan()
     };
     for size in ["20Gi", "9Gi"] {
         let plan = sized(size);
@@ -176,15 +176,15 @@ fn resize_rejection_names_field_and_previous_size() {
 #[test]
 fn downgrade_or_skipped_release_requires_annotation() {
     for version in ["0.2.9", "0.5.0", "2.0.0"] {
-        let scene = Scene::running(3).spec(|spec| spec.version = Some(version.to_owned()));
-        let plan = scene.plan();
+        let fixture = Fixture::running(3).spec(|spec| spec.version = Some(version.to_owned()));
+        let plan = fixture.plan();
         assert_eq!(rejected(&plan), ["UpgradeRejected"], "{version}");
         assert!(!applies_template(&plan));
         assert!(
-            plan.actions.contains(&Action::ApplyChildren),
+            plan.actions.contains(&Action::ApplyOwnedResources),
             "owned resources should still be applied"
         );
-        let plan = scene
+        let plan = fixture
             .annotated(annotation::ALLOW_UNSAFE_UPGRADE, "true")
             .plan();
         assert!(
@@ -197,7 +197,7 @@ fn downgrade_or_skipped_release_requires_annotation() {
 #[test]
 fn next_release_is_rolled_out() {
     for version in ["0.3.0", "0.3.9", "0.4.0"] {
-        let plan = Scene::running(3)
+        let plan = Fixture::running(3)
             .spec(|spec| spec.version = Some(version.to_owned()))
             .plan();
         assert!(
@@ -209,19 +209,19 @@ fn next_release_is_rolled_out() {
 
 #[test]
 fn unfinished_upgrade_can_be_reverted() {
-    let mut scene = Scene::running(3).new_template().replaced(2);
-    scene
-        .seen
+    let mut fixture = Fixture::running(3).new_template().replaced(2);
+    fixture
+        .observed
         .members
         .get_mut(&2)
         .expect("member exists")
         .version = "0.4.0".to_owned();
-    assert!(rejected(&scene.plan()).is_empty());
-    for member in scene.seen.members.values_mut() {
+    assert!(rejected(&fixture.plan()).is_empty());
+    for member in fixture.observed.members.values_mut() {
         member.version = "0.4.0".to_owned();
     }
     assert_eq!(
-        rejected(&scene.plan()),
+        rejected(&fixture.plan()),
         ["UpgradeRejected"],
         "a completed upgrade cannot be reverted"
     );
@@ -229,21 +229,21 @@ fn unfinished_upgrade_can_be_reverted() {
 
 #[test]
 fn rejected_version_does_not_block_current_rolling_update() {
-    let mut scene = Scene::running(3)
+    let mut fixture = Fixture::running(3)
         .new_template()
         .spec(|spec| spec.version = Some("0.9.0".to_owned()));
-    scene
-        .seen
+    fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
         .applied = false;
-    assert_eq!(scene.plan().deletes(), Some("meta-2"));
+    assert_eq!(fixture.plan().deletes(), Some("meta-2"));
 }
 
 #[test]
 fn any_version_is_accepted_before_bootstrap() {
-    let plan = Scene::created(3)
+    let plan = Fixture::created(3)
         .spec(|spec| spec.version = Some("0.9.0".to_owned()))
         .plan();
     assert!(rejected(&plan).is_empty());
@@ -251,14 +251,14 @@ fn any_version_is_accepted_before_bootstrap() {
 
 #[test]
 fn missing_secret_blocks_pod_creation_and_restarts() {
-    let mut scene = Scene::running(3).new_template();
-    scene.seen.missing = vec![(
+    let mut fixture = Fixture::running(3).new_template();
+    fixture.observed.missing = vec![(
         "spec.store.postgres.external.credentialsSecretRef".to_owned(),
         "Secret db has no key password".to_owned(),
     )];
-    let late = scene.clone().waiting(60).plan();
+    let late = fixture.clone().waiting(60).plan();
     assert_eq!(late.stalled(), Some("SecretMissing"));
-    let plan = scene.waiting(59).plan();
+    let plan = fixture.waiting(59).plan();
     assert_eq!(
         (plan.stalled(), plan.waits()),
         (None, Some("SecretMissing"))
@@ -276,24 +276,24 @@ fn missing_secret_blocks_pod_creation_and_restarts() {
 
 #[test]
 fn operator_waits_for_terminating_stateful_set() {
-    let mut scene = Scene::running(3).new_template();
-    scene
-        .seen
+    let mut fixture = Fixture::running(3).new_template();
+    fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
         .terminating = true;
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless() && !applies_template(&plan));
     assert_eq!(plan.waits(), Some("StatefulSetTerminating"));
 }
 
 #[test]
 fn manual_scaling_is_reverted_even_if_voters_config_map_is_missing() {
-    let mut scene = Scene::running(3);
-    scene.seen.voters = CreateOnce::Absent;
-    scene
-        .seen
+    let mut fixture = Fixture::running(3);
+    fixture.observed.voters = CreateOnce::Absent;
+    fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
@@ -303,12 +303,12 @@ fn manual_scaling_is_reverted_even_if_voters_config_map_is_missing() {
             .iter()
             .any(|action| matches!(action, Action::ApplyStatefulSet { replicas: 3, .. }))
     };
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(
         put_back(&plan),
         "voters known from the controller: {plan:?}"
     );
-    scene.seen.leader = None;
-    let plan = scene.plan();
+    fixture.observed.leader = None;
+    let plan = fixture.plan();
     assert!(put_back(&plan), "voters known from a member: {plan:?}");
 }

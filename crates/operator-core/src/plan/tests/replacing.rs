@@ -6,7 +6,7 @@ use dmq_crd::condition::READY;
 use dmq_crd::names::annotation;
 use dmq_crd::{MemberReplacement, Reason};
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, Recreation, World};
 use super::scaling::{settle, steps};
 use crate::plan::Stage;
@@ -17,9 +17,10 @@ fn replace(world: &mut World, ordinal: i32, writes: usize) -> Vec<String> {
     world.ask_to_replace(None);
     world.reconcile(&mut Log::default());
     world.ask_to_replace(Some(&ordinal.to_string()));
-    let seen = settle(world, writes);
+    let taken = settle(world, writes);
     assert_ne!(world.disks[&ordinal].directory, old);
-    seen.into_iter()
+    taken
+        .into_iter()
         .filter(|step| !step.ends_with("pods"))
         .collect()
 }
@@ -47,10 +48,13 @@ fn replacement_runs_once_despite_operator_crashes() {
     for writes in 0..8 {
         for ordinal in 0..3 {
             let mut world = steady(3);
-            let seen = replace(&mut world, ordinal, writes);
-            let count = |what: &str| seen.iter().filter(|step| step.starts_with(what)).count();
-            assert_eq!(count("voters"), 2, "{ordinal}, {writes} writes: {seen:?}");
-            assert!(count("delete") <= 1, "{ordinal}, {writes} writes: {seen:?}");
+            let taken = replace(&mut world, ordinal, writes);
+            let count = |what: &str| taken.iter().filter(|step| step.starts_with(what)).count();
+            assert_eq!(count("voters"), 2, "{ordinal}, {writes} writes: {taken:?}");
+            assert!(
+                count("delete") <= 1,
+                "{ordinal}, {writes} writes: {taken:?}"
+            );
             // The annotation is still set, but the request is complete.
             for _ in 0..20 {
                 world.tick();
@@ -113,7 +117,7 @@ fn idle(world: &mut World, seconds: usize) -> String {
         world.tick();
         assert_eq!(steps(&world.reconcile(&mut Log::default())), [""; 0]);
     }
-    Scene::of(world).plan().message().to_owned()
+    Fixture::of(world).plan().message().to_owned()
 }
 
 #[test]
@@ -167,9 +171,9 @@ fn request_during_an_automatic_replacement_does_not_cause_a_second_one() {
             world.reconcile(&mut Log::default());
         }
         world.ask_to_replace(Some("2"));
-        let seen = settle(&mut world, usize::MAX);
-        let deletions = seen.iter().filter(|step| step.starts_with("delete"));
-        assert_eq!(deletions.count(), 1, "{seen:?}");
+        let taken = settle(&mut world, usize::MAX);
+        let deletions = taken.iter().filter(|step| step.starts_with("delete"));
+        assert_eq!(deletions.count(), 1, "{taken:?}");
         idle(&mut world, 20);
     }
 }
@@ -218,7 +222,7 @@ fn unschedulable_member_can_be_replaced() {
         );
         world.tick();
         world.reconcile(&mut Log::default());
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
     }
     world.no_room.clear();
     settle(&mut world, usize::MAX);
@@ -227,11 +231,11 @@ fn unschedulable_member_can_be_replaced() {
 
 #[test]
 fn replacement_is_blocked_if_quorum_needs_the_member() {
-    let asked = |scene: Scene| scene.annotated(annotation::REPLACE, "2").noted(2);
-    let plan = asked(Scene::running(3)).plan();
+    let asked = |fixture: Fixture| fixture.annotated(annotation::REPLACE, "2").recorded(2);
+    let plan = asked(Fixture::running(3)).plan();
     assert_eq!(steps(&plan), ["voters +[] -[3]"]);
     assert!(plan.at(Stage::Replacing));
-    let one_down = asked(Scene::running(3).down(1, 5));
+    let one_down = asked(Fixture::running(3).down(1, 5));
     let plan = one_down.plan();
     assert!(plan.is_harmless(), "{plan:?}");
     assert_eq!(plan.waits(), Some("MembersUnhealthy"));
@@ -243,7 +247,7 @@ fn replacement_is_blocked_if_quorum_needs_the_member() {
         "{message}"
     );
     // With five voters, one may be down if the member being replaced is down too.
-    let down = Scene::running(5).down(1, 5);
+    let down = Fixture::running(5).down(1, 5);
     assert!(asked(down.clone()).plan().is_harmless());
     assert_eq!(steps(&asked(down.down(2, 5)).plan()), ["voters +[] -[3]"]);
 }
@@ -251,7 +255,7 @@ fn replacement_is_blocked_if_quorum_needs_the_member() {
 #[test]
 fn request_with_invalid_ordinal_is_rejected() {
     for text in ["3", "-1", "two", "", "1.0", "meta-1"] {
-        let plan = Scene::running(3)
+        let plan = Fixture::running(3)
             .annotated(annotation::REPLACE, text)
             .plan();
         assert!(plan.is_harmless() && plan.at(Stage::Steady), "{text}");
@@ -259,7 +263,9 @@ fn request_with_invalid_ordinal_is_rejected() {
         let message = plan.message();
         assert!(message.contains("a value from 0 to 2"), "{text}: {message}");
     }
-    let plan = Scene::running(1).annotated(annotation::REPLACE, "0").plan();
+    let plan = Fixture::running(1)
+        .annotated(annotation::REPLACE, "0")
+        .plan();
     assert!(plan.is_harmless() && plan.at(Stage::Steady));
     assert!(
         plan.message().contains("set spec.replicas to 3 first"),
@@ -267,11 +273,11 @@ fn request_with_invalid_ordinal_is_rejected() {
         plan.message()
     );
     for text in ["2", " 2 ", "\"2\"", "'2'"] {
-        let plan = Scene::running(3)
+        let plan = Fixture::running(3)
             .annotated(annotation::REPLACE, text)
             .plan();
-        let noted = plan.report.replacement.expect(text);
-        assert_eq!(noted.pod_name, "meta-2");
+        let recorded = plan.report.replacement.expect(text);
+        assert_eq!(recorded.pod_name, "meta-2");
     }
 }
 

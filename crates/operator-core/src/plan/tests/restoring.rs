@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use super::scaling::settle;
 use crate::observed::{CreateOnce, TaskPod};
@@ -15,19 +15,22 @@ fn restores(plan: &Plan) -> bool {
 }
 
 /// Returns a new custom resource whose backup has been looked up.
-fn new() -> Scene {
+fn new() -> Fixture {
     let mut world = World::with_backup(3);
     let observation = world.observe(&BTreeSet::new());
     // The operator crashed after its first write, which is the status.
     world.act(&observation, 1, true, &mut Log::default());
-    Scene::of(&world)
+    Fixture::of(&world)
 }
 
 /// Returns a scene with the restore pod in the given state.
-fn with_task(task: TaskPod) -> Scene {
-    let mut scene = new();
-    scene.seen.tasks.insert("meta-restore".to_owned(), task);
-    scene
+fn with_task(task: TaskPod) -> Fixture {
+    let mut fixture = new();
+    fixture
+        .observed
+        .tasks
+        .insert("meta-restore".to_owned(), task);
+    fixture
 }
 
 #[test]
@@ -57,11 +60,11 @@ fn restored_node_starts_alone_and_others_join() {
 fn running_quorum_is_never_restored_again() {
     let mut world = World::with_backup(3);
     settle(&mut world, usize::MAX);
-    assert!(Scene::of(&world).plan().at(Stage::Steady));
+    assert!(Fixture::of(&world).plan().at(Stage::Steady));
     world.identity = None;
     let plan = world.reconcile(&mut Log::default());
     assert!(!restores(&plan), "{plan:?}");
-    assert_eq!(world.watch.violation, None);
+    assert_eq!(world.checker.violation, None);
     let written = world.identity.expect("identity is adopted from the quorum");
     assert_eq!(written.incarnation, "2-a");
 }
@@ -111,43 +114,49 @@ fn restore_pod_that_cannot_complete_is_recreated() {
 
 #[test]
 fn missing_backup_stalls_after_deadline() {
-    let mut scene = new();
-    scene.seen.restore_from = Some(Err("there is no such backup".to_owned()));
-    let plan = scene.clone().waiting(59).plan();
+    let mut fixture = new();
+    fixture.observed.restore_from = Some(Err("there is no such backup".to_owned()));
+    let plan = fixture.clone().waiting(59).plan();
     assert_eq!(
         (plan.stalled(), plan.waits()),
         (None, Some("RestoreRejected"))
     );
     assert!(plan.actions.is_empty());
-    assert_eq!(scene.waiting(60).plan().stalled(), Some("RestoreRejected"));
+    assert_eq!(
+        fixture.waiting(60).plan().stalled(),
+        Some("RestoreRejected")
+    );
 }
 
 #[test]
 fn restore_is_rejected_if_another_quorum_has_volumes() {
-    let mut scene = new();
-    let claims = Scene::running(3).seen.claims;
-    scene.seen.claims = claims;
-    let plan = scene.plan();
+    let mut fixture = new();
+    let claims = Fixture::running(3).observed.claims;
+    fixture.observed.claims = claims;
+    let plan = fixture.plan();
     assert_eq!(plan.stalled(), Some("RestoreRejected"));
     assert!(plan.message().contains("log-meta-1"), "{}", plan.message());
     assert!(plan.actions.is_empty());
     // The first node's volume may be left over from an earlier attempt.
-    scene.seen.claims.retain(|(_, ordinal), _| *ordinal == 0);
-    assert!(restores(&scene.plan()));
+    fixture
+        .observed
+        .claims
+        .retain(|(_, ordinal), _| *ordinal == 0);
+    assert!(restores(&fixture.plan()));
 }
 
 #[test]
 fn restored_quorum_is_never_initialised_after_data_loss() {
-    let mut scene = Scene::of(&steady(3)).without_status().leaderless();
+    let mut fixture = Fixture::of(&steady(3)).without_status().leaderless();
     for ordinal in 0..3 {
-        scene = scene.emptied(ordinal);
+        fixture = fixture.emptied(ordinal);
     }
-    scene.seen.voters = CreateOnce::Absent;
-    let CreateOnce::Set(identity) = &mut scene.seen.identity else {
+    fixture.observed.voters = CreateOnce::Absent;
+    let CreateOnce::Set(identity) = &mut fixture.observed.identity else {
         panic!("a running quorum should have an identity");
     };
     identity.incarnation = "2-a".to_owned();
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert_eq!(plan.stalled(), Some("DataLost"));
     let writes = |action: &Action| matches!(action, Action::CreateVoters(_));
     assert!(!plan.actions.iter().any(writes), "{:?}", plan.actions);

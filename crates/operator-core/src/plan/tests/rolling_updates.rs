@@ -2,13 +2,13 @@
 
 use dmq_crd::status::OperationType;
 
-use super::fixture::{PlanExt as _, Scene};
+use super::fixture::{Fixture, PlanExt as _};
 use crate::plan::{Action, Requeue, Stage};
 
 #[test]
 fn steady_quorum_only_applies_owned_resources() {
     for replicas in [1, 3, 5, 7] {
-        let plan = Scene::running(replicas).plan();
+        let plan = Fixture::running(replicas).plan();
         assert!(plan.at(Stage::Steady));
         assert_eq!((plan.stalled(), plan.waits()), (None, None));
         assert_eq!(plan.requeue, Requeue::Idle);
@@ -19,7 +19,7 @@ fn steady_quorum_only_applies_owned_resources() {
             .map(|action| {
                 matches!(
                     action,
-                    Action::ApplyChildren | Action::ApplyStatefulSet { .. }
+                    Action::ApplyOwnedResources | Action::ApplyStatefulSet { .. }
                 )
             })
             .collect();
@@ -29,7 +29,7 @@ fn steady_quorum_only_applies_owned_resources() {
 
 #[test]
 fn highest_ordinal_restarts_first_if_followers_have_equal_lag() {
-    let plan = Scene::running(3).new_template().plan();
+    let plan = Fixture::running(3).new_template().plan();
     assert_eq!(plan.deletes(), Some("meta-2"));
     assert!(plan.at(Stage::Rolling));
     assert_eq!(plan.report.updated, 0);
@@ -37,21 +37,21 @@ fn highest_ordinal_restarts_first_if_followers_have_equal_lag() {
 
 #[test]
 fn reload_and_certificate_alarms_do_not_block_a_rolling_update() {
-    let mut scene = Scene::running(3).new_template();
+    let mut fixture = Fixture::running(3).new_template();
     let alarms = ["RELOAD_FAILED", "CERTIFICATE_EXPIRING"].map(str::to_owned);
-    for member in scene.seen.members.values_mut() {
+    for member in fixture.observed.members.values_mut() {
         member.quorum.alarms = alarms.to_vec();
     }
-    scene.leader().quorum.alarms = alarms.to_vec();
-    let plan = scene.plan();
+    fixture.leader().quorum.alarms = alarms.to_vec();
+    let plan = fixture.plan();
     assert_eq!((plan.deletes(), plan.stalled()), (Some("meta-2"), None));
 }
 
 #[test]
 fn restart_is_recorded_and_deletion_has_preconditions() {
-    let scene = Scene::running(3).new_template();
-    let pod = scene.seen.pods[&2].clone();
-    let plan = scene.plan();
+    let fixture = Fixture::running(3).new_template();
+    let pod = fixture.observed.pods[&2].clone();
+    let plan = fixture.plan();
     let [
         ..,
         Action::BeginOperation(operation),
@@ -77,42 +77,42 @@ fn restart_is_recorded_and_deletion_has_preconditions() {
 
 #[test]
 fn follower_with_highest_lag_restarts_first() {
-    let plan = Scene::running(5).new_template().lagging(1, 50_000).plan();
+    let plan = Fixture::running(5).new_template().lagging(1, 50_000).plan();
     assert_eq!(plan.deletes(), Some("meta-1"));
 }
 
 #[test]
 fn small_lag_does_not_affect_restart_order() {
-    let plan = Scene::running(5).new_template().lagging(1, 40).plan();
+    let plan = Fixture::running(5).new_template().lagging(1, 40).plan();
     assert_eq!(plan.deletes(), Some("meta-4"));
 }
 
 #[test]
 fn observers_restart_before_followers() {
-    let mut scene = Scene::running(5).new_template();
-    let voters = &mut scene.leader().quorum.voters;
+    let mut fixture = Fixture::running(5).new_template();
+    let voters = &mut fixture.leader().quorum.voters;
     let learner = voters.remove(1);
-    scene.leader().quorum.observers.push(learner);
-    assert_eq!(scene.plan().deletes(), Some("meta-1"));
+    fixture.leader().quorum.observers.push(learner);
+    assert_eq!(fixture.plan().deletes(), Some("meta-1"));
 }
 
 /// The observer rejoins after the rolling update and cannot become Ready until then.
 #[test]
 fn observer_with_lost_disk_does_not_block_rolling_update() {
-    let mut scene = Scene::running(5).new_template().replaced(1);
-    let mut lost = scene.leader().quorum.voters.remove(1);
+    let mut fixture = Fixture::running(5).new_template().replaced(1);
+    let mut lost = fixture.leader().quorum.voters.remove(1);
     lost.directory_id = uuid::Uuid::from_u128(99);
-    scene.leader().quorum.observers.push(lost);
-    let now = scene.seen.now;
-    let pod = scene.pod(1);
+    fixture.leader().quorum.observers.push(lost);
+    let now = fixture.observed.now;
+    let pod = fixture.pod(1);
     (pod.ready, pod.ready_since) = (false, None);
     pod.created = now - jiff::SignedDuration::from_secs(100);
-    assert_eq!(scene.plan().deletes(), Some("meta-4"));
+    assert_eq!(fixture.plan().deletes(), Some("meta-4"));
 }
 
 #[test]
 fn failing_pod_restarts_first() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .broken(1, "CrashLoopBackOff")
         .plan();
@@ -121,7 +121,7 @@ fn failing_pod_restarts_first() {
 
 #[test]
 fn failing_pod_is_not_restarted_without_healthy_majority() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .broken(1, "CrashLoopBackOff")
         .broken(2, "CrashLoopBackOff")
@@ -132,55 +132,55 @@ fn failing_pod_is_not_restarted_without_healthy_majority() {
 
 #[test]
 fn restart_is_blocked_while_another_pod_is_terminating() {
-    let plan = Scene::running(5).new_template().terminating(3).plan();
+    let plan = Fixture::running(5).new_template().terminating(3).plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("PodStopping"));
 }
 
 #[test]
 fn restart_is_blocked_while_another_pod_is_missing() {
-    let plan = Scene::running(5).new_template().gone(3).plan();
+    let plan = Fixture::running(5).new_template().gone(3).plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("PodMissing"));
 }
 
 #[test]
 fn restart_waits_for_min_ready_seconds() {
-    let mut scene = Scene::running(3).new_template().replaced(2);
-    let now = scene.seen.now;
-    scene.pod(2).ready_since = Some(now);
-    let plan = scene.plan();
+    let mut fixture = Fixture::running(3).new_template().replaced(2);
+    let now = fixture.observed.now;
+    fixture.pod(2).ready_since = Some(now);
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("MinReadySeconds"));
 }
 
 #[test]
 fn restart_waits_for_previous_pod_to_catch_up() {
-    let mut scene = Scene::running(3).new_template().replaced(2);
-    let member = scene.seen.members.get_mut(&2).expect("member exists");
+    let mut fixture = Fixture::running(3).new_template().replaced(2);
+    let member = fixture.observed.members.get_mut(&2).expect("member exists");
     let probe = member.post_restart.as_mut().expect("probe succeeded");
     probe.caught_up = false;
     probe.reason = Some("index 7 is not applied".to_owned());
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("CatchingUp"));
     assert!(
-        scene.silent(2).plan().is_harmless(),
+        fixture.silent(2).plan().is_harmless(),
         "an unresponsive node should also block the restart"
     );
 }
 
 #[test]
 fn restart_is_blocked_if_controller_reports_it_unsafe() {
-    let mut scene = Scene::running(3).new_template();
-    let verdict = scene
+    let mut fixture = Fixture::running(3).new_template();
+    let verdict = fixture
         .leader()
         .pre_restart
         .get_mut(&3)
         .expect("check exists");
     verdict.safe = false;
     verdict.reason = Some("1 of 3 would stay".to_owned());
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("QuorumAtRisk"));
     assert!(
@@ -192,26 +192,26 @@ fn restart_is_blocked_if_controller_reports_it_unsafe() {
 
 #[test]
 fn restart_is_blocked_if_the_pre_restart_check_has_no_result() {
-    let mut scene = Scene::running(3).new_template();
-    scene.leader().pre_restart.clear();
-    let plan = scene.plan();
+    let mut fixture = Fixture::running(3).new_template();
+    fixture.leader().pre_restart.clear();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("NoAnswer"));
 }
 
 #[test]
 fn restart_is_blocked_while_voters_are_changing() {
-    let mut scene = Scene::running(3).new_template();
-    let quorum = &mut scene.leader().quorum;
+    let mut fixture = Fixture::running(3).new_template();
+    let quorum = &mut fixture.leader().quorum;
     quorum.outgoing_voters = Some(quorum.voters.clone());
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("MembershipChanging"));
 }
 
 #[test]
 fn restart_is_blocked_while_needed_voter_is_unresponsive() {
-    let plan = Scene::running(3).new_template().silent(1).plan();
+    let plan = Fixture::running(3).new_template().silent(1).plan();
     assert!(
         plan.is_harmless(),
         "the controller's approval alone is not enough"
@@ -222,20 +222,20 @@ fn restart_is_blocked_while_needed_voter_is_unresponsive() {
 
 #[test]
 fn voter_is_healthy_only_if_controller_and_operator_both_say_so() {
-    let mut scene = Scene::running(5).new_template().silent(1);
+    let mut fixture = Fixture::running(5).new_template().silent(1);
     assert_eq!(
-        scene.plan().deletes(),
+        fixture.plan().deletes(),
         Some("meta-4"),
         "three others remain"
     );
-    let verdict = scene
+    let verdict = fixture
         .leader()
         .pre_restart
         .get_mut(&5)
         .expect("check exists");
     verdict.successors.retain(|id| *id != 3);
     assert!(verdict.safe, "the controller counts three others");
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("QuorumAtRisk"));
     for pod in ["meta-1", "meta-2"] {
@@ -245,20 +245,20 @@ fn voter_is_healthy_only_if_controller_and_operator_both_say_so() {
 
 #[test]
 fn rolling_update_starts_with_the_member_that_is_down() {
-    let plan = Scene::running(5).new_template().down(1, 30).plan();
+    let plan = Fixture::running(5).new_template().down(1, 30).plan();
     assert_eq!(plan.deletes(), Some("meta-1"));
 }
 
 #[test]
 fn restart_waits_for_kubernetes_to_process_template() {
-    let mut scene = Scene::running(3).new_template();
-    let set = scene
-        .seen
+    let mut fixture = Fixture::running(3).new_template();
+    let set = fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists");
     set.generation += 1;
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("WaitingForRevision"));
     assert_eq!(plan.report.updated, 0);
@@ -266,14 +266,14 @@ fn restart_waits_for_kubernetes_to_process_template() {
 
 #[test]
 fn restart_waits_for_template_to_be_applied() {
-    for mut scene in [Scene::running(3), Scene::running(3).new_template()] {
-        scene
-            .seen
+    for mut fixture in [Fixture::running(3), Fixture::running(3).new_template()] {
+        fixture
+            .observed
             .stateful_set
             .as_mut()
             .expect("StatefulSet exists")
             .applied = false;
-        let plan = scene.plan();
+        let plan = fixture.plan();
         assert!(plan.is_harmless());
         assert_eq!(plan.waits(), Some("ApplyingTemplate"));
     }
@@ -281,8 +281,8 @@ fn restart_waits_for_template_to_be_applied() {
 
 #[test]
 fn leader_restarts_last_after_transferring_to_an_updated_follower() {
-    let scene = Scene::running(3).new_template().replaced(1).replaced(2);
-    let plan = scene.plan();
+    let fixture = Fixture::running(3).new_template().replaced(1).replaced(2);
+    let plan = fixture.plan();
     assert_eq!(plan.transfers_to(), Some(2));
     assert_eq!(plan.deletes(), None);
     let [
@@ -300,13 +300,21 @@ fn leader_restarts_last_after_transferring_to_an_updated_follower() {
     assert_eq!(operation.type_, OperationType::TransferLeadership);
     assert_eq!(
         (*from, *expected_term),
-        (0, scene.seen.leader.as_ref().expect("leader exists").term)
+        (
+            0,
+            fixture
+                .observed
+                .leader
+                .as_ref()
+                .expect("leader exists")
+                .term
+        )
     );
 }
 
 #[test]
 fn leadership_goes_to_follower_with_lowest_lag() {
-    let plan = Scene::running(3)
+    let plan = Fixture::running(3)
         .new_template()
         .replaced(1)
         .replaced(2)
@@ -317,25 +325,25 @@ fn leadership_goes_to_follower_with_lowest_lag() {
 
 #[test]
 fn leadership_goes_only_to_eligible_follower() {
-    let mut scene = Scene::running(5).new_template();
+    let mut fixture = Fixture::running(5).new_template();
     for ordinal in 1..5 {
-        scene = scene.replaced(ordinal);
+        fixture = fixture.replaced(ordinal);
     }
-    scene
+    fixture
         .leader()
         .pre_restart
         .get_mut(&1)
         .expect("check exists")
         .successors = vec![3, 4, 5];
-    assert_eq!(scene.plan().transfers_to(), Some(3));
-    scene
+    assert_eq!(fixture.plan().transfers_to(), Some(3));
+    fixture
         .leader()
         .pre_restart
         .get_mut(&1)
         .expect("check exists")
         .successors
         .clear();
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("QuorumAtRisk"));
 }
@@ -343,21 +351,21 @@ fn leadership_goes_only_to_eligible_follower() {
 /// A removed controller remains the leader until its removal is committed.
 #[test]
 fn removed_controller_is_not_stopped_while_it_is_leader() {
-    let mut scene = Scene::running(3).new_template().replaced(1).replaced(2);
-    let leader = scene.leader();
+    let mut fixture = Fixture::running(3).new_template().replaced(1).replaced(2);
+    let leader = fixture.leader();
     leader.quorum.voters.retain(|voter| voter.id != 1);
     // Pre-restart checks are only requested for voters.
     leader.pre_restart.remove(&1);
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("NoSuccessor"));
 }
 
 #[test]
 fn operator_waits_for_transfer_in_progress() {
-    let mut scene = Scene::running(3).new_template().replaced(1).replaced(2);
-    scene.leader().quorum.transferring_to = Some(2);
-    let plan = scene.plan();
+    let mut fixture = Fixture::running(3).new_template().replaced(1).replaced(2);
+    fixture.leader().quorum.transferring_to = Some(2);
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert_eq!(plan.waits(), Some("TransferringLeadership"));
 }
@@ -369,7 +377,7 @@ fn old_leader_restarts_once_leadership_has_moved() {
     for _ in 0..6 {
         world.tick();
     }
-    let plan = Scene::of(&world)
+    let plan = Fixture::of(&world)
         .new_template()
         .replaced(1)
         .replaced(2)
@@ -379,30 +387,30 @@ fn old_leader_restarts_once_leadership_has_moved() {
 
 #[test]
 fn single_node_restarts_without_transfer() {
-    let plan = Scene::running(1).new_template().plan();
+    let plan = Fixture::running(1).new_template().plan();
     assert_eq!(plan.deletes(), Some("meta-0"));
     assert_eq!(plan.transfers_to(), None);
 }
 
 #[test]
 fn unready_leader_still_restarts_last() {
-    let mut scene = Scene::running(3).new_template();
-    let pod = scene.pod(0);
+    let mut fixture = Fixture::running(3).new_template();
+    let pod = fixture.pod(0);
     pod.ready = false;
     pod.ready_since = None;
-    assert_eq!(scene.plan().deletes(), Some("meta-2"));
+    assert_eq!(fixture.plan().deletes(), Some("meta-2"));
 }
 
 #[test]
 fn pod_with_terminating_pvc_is_not_stopped() {
-    let mut scene = Scene::running(3).new_template();
-    scene
-        .seen
+    let mut fixture = Fixture::running(3).new_template();
+    fixture
+        .observed
         .claims
         .get_mut(&("log".to_owned(), 2))
         .expect("PVC exists")
         .terminating = true;
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert!(plan.is_harmless());
     assert!(plan.at(Stage::RollPaused));
     assert_eq!(plan.stalled(), Some("ClaimTerminating"));
@@ -410,11 +418,11 @@ fn pod_with_terminating_pvc_is_not_stopped() {
 
 #[test]
 fn controller_label_is_removed_from_old_pod_first() {
-    let mut scene = Scene::running(3);
-    scene.pod(0).labelled_controller = false;
-    scene.pod(1).labelled_controller = true;
-    let plan = scene.plan();
-    let uid = scene.seen.pods[&0].uid.clone();
+    let mut fixture = Fixture::running(3);
+    fixture.pod(0).labelled_controller = false;
+    fixture.pod(1).labelled_controller = true;
+    let plan = fixture.plan();
+    let uid = fixture.observed.pods[&0].uid.clone();
     assert_eq!(
         plan.actions[..2],
         [
@@ -427,7 +435,7 @@ fn controller_label_is_removed_from_old_pod_first() {
             },
         ]
     );
-    let plan = scene.leaderless().plan();
+    let plan = fixture.leaderless().plan();
     let moves = |action: &Action| {
         matches!(
             action,

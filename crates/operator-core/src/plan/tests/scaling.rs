@@ -7,7 +7,7 @@ use dmq_crd::status::OperationType::{Restart, ScaleIn, ScaleOut};
 use dmq_crd::{Reason, Retention};
 use uuid::Uuid;
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use crate::plan::{Action, MemberChange, Plan, Stage};
 
@@ -48,27 +48,27 @@ fn scale(world: &mut World, replicas: i32, writes: usize) -> Vec<String> {
 /// Runs until the quorum converges, and returns every step and every change in the pod count. In
 /// two out of three reconciles, the operator crashes after `writes` writes.
 pub(super) fn settle(world: &mut World, writes: usize) -> Vec<String> {
-    let (mut seen, mut number) = (Vec::new(), None);
+    let (mut taken, mut number) = (Vec::new(), None);
     for second in 0..600 {
         let observation = world.observe(&BTreeSet::new());
         let allowed = if second % 3 == 2 { usize::MAX } else { writes };
         let before = world.configs.len();
         let plan = world.act(&observation, allowed, true, &mut Log::default());
-        assert_eq!(world.watch.violation, None, "{seen:?}");
+        assert_eq!(world.checker.violation, None, "{taken:?}");
         if pods(&plan) != number {
             number = pods(&plan);
-            seen.push(format!("{} pods", number.unwrap_or_default()));
+            taken.push(format!("{} pods", number.unwrap_or_default()));
         }
         if world.configs.len() > before || allowed == usize::MAX {
-            seen.extend(steps(&plan));
+            taken.extend(steps(&plan));
         }
         let is_done = plan.report.stage == Stage::Steady && plan.report.progress.is_none();
         if is_done && allowed == usize::MAX {
-            return seen;
+            return taken;
         }
         world.tick();
     }
-    panic!("the quorum did not converge: {seen:?}");
+    panic!("the quorum did not converge: {taken:?}");
 }
 
 #[test]
@@ -94,12 +94,12 @@ fn scaling_resumes_after_operator_crash() {
         let mut world = steady(1);
         for replicas in [3, 5, 7, 5, 3, 1] {
             let before = world.voting().len();
-            let seen = scale(&mut world, replicas, writes);
-            let changes = seen.iter().filter(|step| step.starts_with("voters"));
+            let taken = scale(&mut world, replicas, writes);
+            let changes = taken.iter().filter(|step| step.starts_with("voters"));
             assert_eq!(
                 changes.count(),
                 1,
-                "{before} to {replicas}, {writes} writes: {seen:?}"
+                "{before} to {replicas}, {writes} writes: {taken:?}"
             );
         }
     }
@@ -155,13 +155,13 @@ fn reverted_scale_out_removes_new_observers() {
 
 #[test]
 fn scale_in_is_blocked_while_remaining_voter_is_down() {
-    let scene = Scene::running(5).spec(|spec| spec.replicas = 3);
-    assert_eq!(steps(&scene.plan()), ["voters +[] -[4, 5]"]);
+    let fixture = Fixture::running(5).spec(|spec| spec.replicas = 3);
+    assert_eq!(steps(&fixture.plan()), ["voters +[] -[4, 5]"]);
     assert_eq!(
-        steps(&scene.clone().down(4, 5).plan()),
+        steps(&fixture.clone().down(4, 5).plan()),
         ["voters +[] -[4, 5]"]
     );
-    let one_down = scene.down(1, 5);
+    let one_down = fixture.down(1, 5);
     let plan = one_down.plan();
     assert!(plan.is_harmless() && plan.at(Stage::Scaling), "{plan:?}");
     assert_eq!(plan.waits(), Some("MembersUnhealthy"));
@@ -194,19 +194,19 @@ fn scale_out_stalls_if_new_pod_does_not_start() {
 
 #[test]
 fn scaling_waits_for_rolling_update() {
-    let scene = Scene::running(3).spec(|spec| spec.replicas = 1);
+    let fixture = Fixture::running(3).spec(|spec| spec.replicas = 1);
     assert_eq!(
-        steps(&scene.clone().new_template().plan()),
+        steps(&fixture.clone().new_template().plan()),
         ["restart meta-2"]
     );
-    let replaced = scene
+    let replaced = fixture
         .clone()
         .new_template()
         .replaced(0)
         .replaced(1)
         .replaced(2);
     assert_eq!(steps(&replaced.plan()), ["voters +[] -[2, 3]"]);
-    let mut restarting = scene.new_template().operation(Restart, 2, 5);
+    let mut restarting = fixture.new_template().operation(Restart, 2, 5);
     for ordinal in 0..3 {
         restarting = restarting.replaced(ordinal);
     }
@@ -216,18 +216,18 @@ fn scaling_waits_for_rolling_update() {
 
 #[test]
 fn external_observer_is_left_alone() {
-    let mut scene = Scene::running(3);
-    let mut foreign = scene.leader().quorum.voters[0].clone();
+    let mut fixture = Fixture::running(3);
+    let mut foreign = fixture.leader().quorum.voters[0].clone();
     (foreign.id, foreign.directory_id) = (100, Uuid::from_u128(100));
-    scene.leader().quorum.observers.push(foreign);
-    let plan = scene.plan();
+    fixture.leader().quorum.observers.push(foreign);
+    let plan = fixture.plan();
     assert!(steps(&plan).is_empty() && plan.at(Stage::Steady));
     assert_eq!(pods(&plan), Some(3));
 }
 
 #[test]
 fn scaling_operation_is_recorded_until_change_completes() {
-    let scaling = Scene::running(5).spec(|spec| spec.replicas = 3);
+    let scaling = Fixture::running(5).spec(|spec| spec.replicas = 3);
     let begun = scaling
         .plan()
         .actions
@@ -243,7 +243,7 @@ fn scaling_operation_is_recorded_until_change_completes() {
         "{}",
         begun.reason
     );
-    let ends = |scene: Scene| scene.plan().ends_operation();
+    let ends = |fixture: Fixture| fixture.plan().ends_operation();
     assert!(
         !ends(scaling.clone().operation(ScaleIn, 3, 500)),
         "scaling has no deadline"
@@ -253,7 +253,7 @@ fn scaling_operation_is_recorded_until_change_completes() {
         "the user reversed the direction"
     );
     assert!(
-        ends(Scene::running(3).operation(ScaleIn, 2, 5)),
+        ends(Fixture::running(3).operation(ScaleIn, 2, 5)),
         "scaling is complete"
     );
 }
@@ -261,11 +261,11 @@ fn scaling_operation_is_recorded_until_change_completes() {
 /// Covers a leader that is elected in the middle of a joint change.
 #[test]
 fn outgoing_voters_keep_their_pods_until_joint_consensus_ends() {
-    let mut scene = Scene::running(5).spec(|spec| spec.replicas = 3);
-    let quorum = &mut scene.leader().quorum;
+    let mut fixture = Fixture::running(5).spec(|spec| spec.replicas = 3);
+    let quorum = &mut fixture.leader().quorum;
     quorum.outgoing_voters = Some(quorum.voters.clone());
     quorum.voters.truncate(3);
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert_eq!(pods(&plan), Some(5));
     assert!(steps(&plan).is_empty() && plan.at(Stage::Scaling));
     assert_eq!(plan.waits(), Some("MembershipChanging"));
@@ -273,13 +273,13 @@ fn outgoing_voters_keep_their_pods_until_joint_consensus_ends() {
 
 #[test]
 fn stateful_set_does_not_shrink_without_controller() {
-    let mut scene = Scene::running(3).leaderless();
+    let mut fixture = Fixture::running(3).leaderless();
     // The last two pods may have become voters in the meantime.
-    scene
-        .seen
+    fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
         .replicas = 5;
-    assert_eq!(pods(&scene.plan()), Some(5));
+    assert_eq!(pods(&fixture.plan()), Some(5));
 }

@@ -12,9 +12,9 @@ use dmq_crd::{Auth, CertificateSource, Reason, TokenRole};
 use proptest::collection::vec;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
-use self::model::Secured;
-use super::fixture::{PlanExt as _, Scene};
-use crate::observed::{AccountSecrets, Author, Conflict, Source, Unissued};
+use self::model::TlsModel;
+use super::fixture::{Fixture, PlanExt as _};
+use crate::observed::{AccountSecrets, Author, Conflict, PendingCertificate, Source};
 use crate::plan::security_mode::wanted;
 use crate::plan::{
     Action, Requeue, Rotation, SecretChange, certificates, plan, protection, rotation,
@@ -38,7 +38,7 @@ fn nodes_stay_connected_in_any_order_of_events() {
     let mut runner =
         TestRunner::new_with_rng(config, TestRng::deterministic_rng(RngAlgorithm::ChaCha));
     let walked = runner.run(&vec((0..20_u8, 0..3_u8), 0..150), |events| {
-        let mut quorum = Secured::plain();
+        let mut quorum = TlsModel::plain();
         if events.len() % 2 == 1 {
             quorum.ask_for_kafka("{}");
         }
@@ -47,10 +47,10 @@ fn nodes_stay_connected_in_any_order_of_events() {
             quorum.assert_connected();
         }
         quorum.settle();
-        let (seen, security) = (&quorum.seen, &quorum.seen.security);
-        assert!(security.pods.values().all(|pod| *pod == wanted(seen)));
+        let (observed, security) = (&quorum.observed, &quorum.observed.security);
+        assert!(security.pods.values().all(|pod| *pod == wanted(observed)));
         for (port, secrets) in &security.ports {
-            assert_eq!(rotation(seen, *port, secrets), Rotation::Done);
+            assert_eq!(rotation(observed, *port, secrets), Rotation::Done);
             assert_eq!(secrets.mounted.as_ref().unwrap().authorities.len(), 1);
         }
         Ok(())
@@ -58,7 +58,7 @@ fn nodes_stay_connected_in_any_order_of_events() {
     walked.unwrap();
 }
 
-fn apply_event(quorum: &mut Secured, kind: u8, which: u8) {
+fn apply_event(quorum: &mut TlsModel, kind: u8, which: u8) {
     match kind {
         0 => quorum.ask(SPECS[usize::from(which)]),
         1 | 2 => {
@@ -68,7 +68,7 @@ fn apply_event(quorum: &mut Secured, kind: u8, which: u8) {
                 Source::Own(None)
             };
             if let Some(secrets) = quorum
-                .seen
+                .observed
                 .security
                 .ports
                 .get_mut(&TlsPort::ALL[usize::from(kind - 1)])
@@ -85,68 +85,77 @@ fn apply_event(quorum: &mut Secured, kind: u8, which: u8) {
 
 #[test]
 fn peer_tls_is_default_only_for_new_quorums() {
-    let mode = |scene: Scene, port| certificates(&scene.seen, port).map(|spec| spec.mode);
+    let mode = |fixture: Fixture, port| certificates(&fixture.observed, port).map(|spec| spec.mode);
     assert_eq!(
-        mode(Scene::created(3), Peers),
+        mode(Fixture::created(3), Peers),
         Some(CertificateSource::SelfManaged)
     );
-    assert_eq!(mode(Scene::created(3), Clients), None);
-    assert_eq!(mode(Scene::running(3), Peers), None);
-    let mut without_pods = Scene::running(3);
-    without_pods.seen.stateful_set = None;
-    without_pods.seen.pods.clear();
+    assert_eq!(mode(Fixture::created(3), Clients), None);
+    assert_eq!(mode(Fixture::running(3), Peers), None);
+    let mut without_pods = Fixture::running(3);
+    without_pods.observed.stateful_set = None;
+    without_pods.observed.pods.clear();
     assert_eq!(mode(without_pods, Peers), None);
-    let old = Scene::created(3).spec(|spec| spec.version = Some("0.0.9".to_owned()));
+    let old = Fixture::created(3).spec(|spec| spec.version = Some("0.0.9".to_owned()));
     assert_eq!(mode(old, Peers), None);
 }
 
 #[test]
 fn new_quorum_waits_for_certificate_before_creating_pods() {
-    let mut quorum = Secured::plain();
-    let seen = &mut quorum.seen;
-    (seen.stateful_set, seen.leader, seen.security.template) = (None, None, None);
-    seen.pods.clear();
-    seen.members.clear();
-    seen.security.pods.clear();
+    let mut quorum = TlsModel::plain();
+    let observed = &mut quorum.observed;
+    (
+        observed.stateful_set,
+        observed.leader,
+        observed.security.template,
+    ) = (None, None, None);
+    observed.pods.clear();
+    observed.members.clear();
+    observed.security.pods.clear();
     quorum.ask("peers: {}");
     quorum.port(Peers).source = Source::Given(Err("no Secret".to_owned()));
     quorum.reconcile(&[]);
-    assert_eq!(quorum.seen.security.template, None);
-    assert_eq!(plan(&quorum.seen).waits(), Some("CertificateUnusable"));
+    assert_eq!(quorum.observed.security.template, None);
+    assert_eq!(plan(&quorum.observed).waits(), Some("CertificateUnusable"));
     quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(90)));
     quorum.reconcile(&[]);
     quorum.reconcile(&[]);
     assert_eq!(
-        quorum.seen.security.template.unwrap().peers,
+        quorum.observed.security.template.unwrap().peers,
         TlsMode::Required
     );
 }
 
 #[test]
 fn tls_stays_permissive_while_a_member_does_not_support_it() {
-    let mut quorum = Secured::with("peers: {}");
-    quorum.seen.members.get_mut(&1).unwrap().quorum.security = None;
-    assert_eq!(protection(&quorum.seen).peers, TlsMode::Permissive);
+    let mut quorum = TlsModel::with("peers: {}");
+    quorum.observed.members.get_mut(&1).unwrap().quorum.security = None;
+    assert_eq!(protection(&quorum.observed).peers, TlsMode::Permissive);
     assert_eq!(condition(&quorum).0, "False CertificateUnusable");
 }
 
 #[test]
 fn maintenance_window_does_not_delay_tls_rollout() {
-    let mut quorum = Secured::plain();
+    let mut quorum = TlsModel::plain();
     let window = serde_yaml::from_str("schedule: 0 0 29 2 *").unwrap();
-    Arc::make_mut(&mut quorum.seen.cluster)
+    Arc::make_mut(&mut quorum.observed.cluster)
         .spec
         .update_strategy
         .maintenance_window = Some(window);
-    quorum.seen.stateful_set.as_mut().unwrap().template_change = Some(Author::Operator);
+    quorum
+        .observed
+        .stateful_set
+        .as_mut()
+        .unwrap()
+        .template_change = Some(Author::Operator);
     quorum.ask("peers: {}");
     quorum.settle();
-    assert_eq!(quorum.seen.security.pods[&0].peers, TlsMode::Required);
+    assert_eq!(quorum.observed.security.pods[&0].peers, TlsMode::Required);
 }
 
 #[test]
 fn certificate_is_renewed_on_schedule_while_member_is_down() {
-    let mut quorum = Secured::with("peers: {}");
+    let mut quorum = TlsModel::with("peers: {}");
     let before = quorum.mounted(Peers);
     quorum.wait_days(59);
     assert_eq!(quorum.reconcile(&[2]), []);
@@ -155,18 +164,18 @@ fn certificate_is_renewed_on_schedule_while_member_is_down() {
         quorum.reconcile(&[2]),
         [SecretChange::Issue(Peers, before.authorities)]
     );
-    let next = plan(&quorum.seen);
+    let next = plan(&quorum.observed);
     assert!(next.is_harmless());
     assert!(
         next.actions
             .iter()
-            .any(|action| matches!(action, Action::TellSecrets { pods } if pods.len() == 3))
+            .any(|action| matches!(action, Action::RefreshSecrets { pods } if pods.len() == 3))
     );
 }
 
 #[test]
 fn certificates_never_expire_over_ten_years() {
-    let mut quorum = Secured::with("{peers: {}, clients: {}}");
+    let mut quorum = TlsModel::with("{peers: {}, clients: {}}");
     let mut authorities = Vec::new();
     for _ in 0..3_650 {
         quorum.wait_days(1);
@@ -177,7 +186,7 @@ fn certificates_never_expire_over_ten_years() {
         }
         let mounted = quorum.mounted(Clients);
         assert!(
-            quorum.seen.now < mounted.leaf.not_after
+            quorum.observed.now < mounted.leaf.not_after
                 && mounted.leaf.not_after <= mounted.signer.not_after
         );
         authorities.push(mounted.signer);
@@ -188,7 +197,7 @@ fn certificates_never_expire_over_ten_years() {
 
 #[test]
 fn unresponsive_member_delays_ca_rotation_until_expiry_is_near() {
-    let mut quorum = Secured::with("peers: {}");
+    let mut quorum = TlsModel::with("peers: {}");
     quorum.port(Peers).source = Source::Own(None);
     assert_eq!(
         quorum.reconcile(&[2]),
@@ -216,7 +225,7 @@ fn unresponsive_member_delays_ca_rotation_until_expiry_is_near() {
 
 #[test]
 fn clients_get_a_week_to_trust_new_ca() {
-    let mut quorum = Secured::with("clients: {}");
+    let mut quorum = TlsModel::with("clients: {}");
     let before = quorum.mounted(Clients).leaf;
     quorum.port(Clients).source = Source::Own(None);
     for (days, published, is_old) in [(0, 2, true), (6, 2, true), (1, 1, false)] {
@@ -232,28 +241,36 @@ fn clients_get_a_week_to_trust_new_ca() {
 
 #[test]
 fn recreated_resource_keeps_the_notice_period_of_a_new_client_ca() {
-    let mut quorum = Secured::with("clients: {}");
+    let mut quorum = TlsModel::with("clients: {}");
     let before = quorum.mounted(Clients).leaf;
     quorum.port(Clients).source = Source::Own(None);
     quorum.settle();
-    let seen = &mut quorum.seen;
-    let cluster = Arc::make_mut(&mut seen.cluster);
+    let observed = &mut quorum.observed;
+    let cluster = Arc::make_mut(&mut observed.cluster);
     (cluster.status, cluster.metadata.uid) = (None, Some("another".to_owned()));
-    (seen.stateful_set, seen.leader, seen.security.template) = (None, None, None);
-    seen.pods.clear();
-    seen.members.clear();
-    seen.security.pods.clear();
+    (
+        observed.stateful_set,
+        observed.leader,
+        observed.security.template,
+    ) = (None, None, None);
+    observed.pods.clear();
+    observed.members.clear();
+    observed.security.pods.clear();
     for _ in 0..6 {
         quorum.reconcile(&[]);
     }
     assert_eq!(quorum.mounted(Clients).leaf, before);
-    let template = quorum.seen.security.template.expect("the pods can start");
+    let template = quorum
+        .observed
+        .security
+        .template
+        .expect("the pods can start");
     assert_eq!(template.clients, TlsMode::Required);
 }
 
 #[test]
 fn user_certificate_triggers_one_warning_30_days_before_expiry() {
-    let mut quorum = Secured::with("peers: {mode: Secrets}");
+    let mut quorum = TlsModel::with("peers: {mode: Secrets}");
     quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(365)));
     quorum.settle();
     let mut last = None;
@@ -265,8 +282,8 @@ fn user_certificate_triggers_one_warning_30_days_before_expiry() {
     ] {
         quorum.wait_days(days);
         assert_eq!(condition(&quorum).0, summary);
-        let plan = plan(&quorum.seen);
-        let next = report::status(&quorum.seen, &plan, last.as_ref());
+        let plan = plan(&quorum.observed);
+        let next = report::status(&quorum.observed, &plan, last.as_ref());
         let notes = report::events("meta", last.as_ref(), &next, &plan, &[]);
         assert_eq!(
             notes.iter().filter(|note| note.is_warning).count(),
@@ -279,8 +296,8 @@ fn user_certificate_triggers_one_warning_30_days_before_expiry() {
 
 #[test]
 fn auth_waits_for_the_accounts_file_and_ignores_invalid_updates() {
-    let mut quorum = Secured::plain();
-    Arc::make_mut(&mut quorum.seen.cluster).spec.auth = Some(Auth::default());
+    let mut quorum = TlsModel::plain();
+    Arc::make_mut(&mut quorum.observed.cluster).spec.auth = Some(Auth::default());
     let reader = TokenRole::Reader;
     for (missing, wanted, mounted, change) in [
         (
@@ -293,24 +310,24 @@ fn auth_waits_for_the_accounts_file_and_ignores_invalid_updates() {
         (None, Ok("b"), Some("b"), None),
         (None, Err("line 2"), Some("b"), None),
     ] {
-        quorum.seen.security.accounts = Some(AccountSecrets {
+        quorum.observed.security.accounts = Some(AccountSecrets {
             missing_tokens: missing.into_iter().collect(),
             wanted: wanted.ok().map(str::to_owned),
             problem: wanted.err().map(str::to_owned),
             mounted: mounted.map(str::to_owned),
         });
         assert_eq!(quorum.reconcile(&[]), change.as_slice());
-        assert_eq!(protection(&quorum.seen).accounts, mounted.is_some());
+        assert_eq!(protection(&quorum.observed).accounts, mounted.is_some());
     }
     assert_eq!(
-        plan(&quorum.seen).report.rejected[0].reason,
+        plan(&quorum.observed).report.rejected[0].reason,
         Reason::AccountsUnusable
     );
 }
 
 #[test]
 fn ca_rotation_waits_for_reachable_nodes_even_just_before_expiry() {
-    let mut quorum = Secured::with("peers: {}");
+    let mut quorum = TlsModel::with("peers: {}");
     quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(365)));
     quorum.wait_days(89);
     assert!(matches!(
@@ -332,10 +349,10 @@ fn name_conflict_blocks_renewal_only_if_it_affects_the_tls_secrets() {
         ("Secret/meta-client-ca", 1),
         ("Secret/meta-mounted-peers", 0),
     ] {
-        let mut quorum = Secured::with("peers: {}");
-        Arc::make_mut(&mut quorum.seen.cluster).spec.hibernate = true;
-        quorum.seen.invalid.push("a rule is broken".to_owned());
-        quorum.seen.conflicts.push(Conflict {
+        let mut quorum = TlsModel::with("peers: {}");
+        Arc::make_mut(&mut quorum.observed.cluster).spec.hibernate = true;
+        quorum.observed.invalid.push("a rule is broken".to_owned());
+        quorum.observed.conflicts.push(Conflict {
             object: object.to_owned(),
             owner: "a user".to_owned(),
             leaving: false,
@@ -347,10 +364,10 @@ fn name_conflict_blocks_renewal_only_if_it_affects_the_tls_secrets() {
 
 #[test]
 fn pods_are_not_stopped_while_their_secret_is_missing() {
-    let mut quorum = Secured::with("peers: {}");
-    let roll = |quorum: &Secured| {
-        Scene {
-            seen: quorum.seen.clone(),
+    let mut quorum = TlsModel::with("peers: {}");
+    let roll = |quorum: &TlsModel| {
+        Fixture {
+            observed: quorum.observed.clone(),
         }
         .new_template()
         .plan()
@@ -363,47 +380,47 @@ fn pods_are_not_stopped_while_their_secret_is_missing() {
 
 #[test]
 fn unissued_certificate_is_reported_while_the_old_one_is_usable() {
-    let mut quorum = Secured::with("peers: {mode: CertManager}");
+    let mut quorum = TlsModel::with("peers: {mode: CertManager}");
     quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(90)));
     quorum.settle();
     assert_eq!(condition(&quorum).0, "True AsExpected");
-    let (since, why) = (quorum.seen.now, "no such issuer".to_owned());
-    quorum.port(Peers).unissued = Some(Unissued { since, why });
+    let (since, why) = (quorum.observed.now, "no such issuer".to_owned());
+    quorum.port(Peers).unissued = Some(PendingCertificate { since, why });
     assert_eq!(condition(&quorum).0, "Unknown ChangingProtection");
     quorum.wait_days(1);
     let (summary, message) = condition(&quorum);
     assert_eq!(summary, "False CertificateUnusable");
     assert!(message.ends_with("no such issuer."), "{message}");
-    assert_eq!(plan(&quorum.seen).stalled(), None);
+    assert_eq!(plan(&quorum.observed).stalled(), None);
 }
 
 /// Either problem can last for days, and the watch of the Secrets reports its fix.
 #[test]
 fn failed_renewal_or_unusable_secret_does_not_speed_up_reconciles() {
-    let mut quorum = Secured::with("peers: {mode: CertManager}");
+    let mut quorum = TlsModel::with("peers: {mode: CertManager}");
     quorum.port(Peers).source = Source::Given(Ok(quorum.bundle(90)));
     quorum.settle();
-    let (since, why) = (quorum.seen.now, "the issuer is not ready".to_owned());
-    quorum.port(Peers).unissued = Some(Unissued { since, why });
-    assert_eq!(plan(&quorum.seen).requeue, Requeue::Idle);
+    let (since, why) = (quorum.observed.now, "the issuer is not ready".to_owned());
+    quorum.port(Peers).unissued = Some(PendingCertificate { since, why });
+    assert_eq!(plan(&quorum.observed).requeue, Requeue::Idle);
     quorum.port(Peers).source = Source::Given(Err("not found".to_owned()));
-    assert_eq!(plan(&quorum.seen).requeue, Requeue::Idle);
+    assert_eq!(plan(&quorum.observed).requeue, Requeue::Idle);
 }
 
 #[test]
 fn enabling_tls_does_not_reuse_leftover_certificate() {
-    let mut quorum = Secured::plain();
+    let mut quorum = TlsModel::plain();
     quorum.ask("clients: {}");
     let left = quorum.bundle(90);
     quorum.port(Clients).mounted = Some(left.clone());
     quorum.settle();
-    assert_eq!(quorum.seen.security.pods[&0].clients, TlsMode::Required);
+    assert_eq!(quorum.observed.security.pods[&0].clients, TlsMode::Required);
     assert_ne!(quorum.mounted(Clients).leaf, left.leaf);
 }
 
 /// Returns the status and reason of `CertificatesValid`, and its message.
-fn condition(quorum: &Secured) -> (String, String) {
-    let status = report::status(&quorum.seen, &plan(&quorum.seen), None);
+fn condition(quorum: &TlsModel) -> (String, String) {
+    let status = report::status(&quorum.observed, &plan(&quorum.observed), None);
     let found = status.condition("CertificatesValid").unwrap();
     (
         format!("{} {}", found.status, found.reason),

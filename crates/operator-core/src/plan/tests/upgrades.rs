@@ -4,36 +4,36 @@
 use dmq_crd::names::annotation;
 use dmq_crd::{FeatureLevelRaise, MaintenanceWindow, MemberReplacement, Reason, UpdateType};
 
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::Log;
 use crate::observed::Author;
 use crate::plan::{Action, Plan, Requeue, Stage};
 
-fn supervised(replicas: i32) -> Scene {
-    let scene =
-        Scene::running(replicas).spec(|spec| spec.update_strategy.type_ = UpdateType::Supervised);
-    scene.new_template()
+fn supervised(replicas: i32) -> Fixture {
+    let fixture =
+        Fixture::running(replicas).spec(|spec| spec.update_strategy.type_ = UpdateType::Supervised);
+    fixture.new_template()
 }
 
-fn approved(scene: Scene, revision: &str) -> Scene {
-    scene.annotated(annotation::APPROVED_REVISION, revision)
+fn approved(fixture: Fixture, revision: &str) -> Fixture {
+    fixture.annotated(annotation::APPROVED_REVISION, revision)
 }
 
 #[test]
 fn supervised_update_waits_for_approval_after_first_pod() {
     assert_eq!(supervised(3).plan().deletes(), Some("meta-2"));
-    let scene = supervised(3).replaced(2);
-    let plan = scene.plan();
+    let fixture = supervised(3).replaced(2);
+    let plan = fixture.plan();
     assert!(plan.is_harmless() && plan.at(Stage::RollPaused));
     assert_eq!(plan.stalled(), Some("ApprovalRequired"));
     let command =
         "kubectl -n default annotate --overwrite dmqmc/meta dmq.io/approved-revision=meta-new";
     assert_eq!(plan.message().lines().last(), Some(command));
     for text in ["meta-new", " \"META-new\" "] {
-        let plan = approved(scene.clone(), text).plan();
+        let plan = approved(fixture.clone(), text).plan();
         assert_eq!(plan.deletes(), Some("meta-1"), "{text}");
     }
-    let plan = approved(scene, "meta-r0").plan();
+    let plan = approved(fixture, "meta-r0").plan();
     assert_eq!(
         plan.stalled(),
         Some("ApprovalRequired"),
@@ -56,32 +56,32 @@ fn supervised_update_does_not_request_approval_for_unhealthy_pod() {
 fn supervised_rollback_needs_no_approval() {
     let before = |revision: &str| {
         let revision = Some(revision.to_owned());
-        let scene = supervised(3).replaced(2).replaced(1);
-        scene.status(|status| status.current_revision = revision)
+        let fixture = supervised(3).replaced(2).replaced(1);
+        fixture.status(|status| status.current_revision = revision)
     };
     assert!(before("meta-new").plan().transfers_to().is_some());
     assert!(before("meta-r0").plan().is_harmless());
 }
 
 /// Returns a scene in which a new operator release changes the template, at 22:30 on a Tuesday.
-fn new_operator(schedule: &str, minutes: i32) -> Scene {
+fn new_operator(schedule: &str, minutes: i32) -> Fixture {
     let window = MaintenanceWindow {
         schedule: schedule.to_owned(),
         duration_minutes: minutes,
     };
-    let scene =
-        Scene::running(3).spec(|spec| spec.update_strategy.maintenance_window = Some(window));
-    changed_by(scene, Author::Operator)
+    let fixture =
+        Fixture::running(3).spec(|spec| spec.update_strategy.maintenance_window = Some(window));
+    changed_by(fixture, Author::Operator)
 }
 
-fn changed_by(mut scene: Scene, author: Author) -> Scene {
-    let set = scene
-        .seen
+fn changed_by(mut fixture: Fixture, author: Author) -> Fixture {
+    let set = fixture
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists");
     (set.applied, set.template_change) = (false, Some(author));
-    scene
+    fixture
 }
 
 fn applies(plan: &Plan) -> bool {
@@ -120,7 +120,7 @@ fn user_change_ignores_maintenance_window() {
     assert!(applies(&plan));
     let mut scaled = new_operator("0 3 * * SUN", 60);
     scaled
-        .seen
+        .observed
         .stateful_set
         .as_mut()
         .expect("StatefulSet exists")
@@ -129,15 +129,15 @@ fn user_change_ignores_maintenance_window() {
 }
 
 /// Returns a scene in which the members support level 3 and `level` is active.
-fn at_level(level: u32) -> Scene {
-    let mut scene = Scene::running(3);
-    let features = scene
+fn at_level(level: u32) -> Fixture {
+    let mut fixture = Fixture::running(3);
+    let features = fixture
         .leader()
         .features
         .as_mut()
         .expect("features are known");
     features.feature_level = level;
-    scene
+    fixture
 }
 
 fn raises(plan: &Plan) -> bool {
@@ -161,8 +161,8 @@ fn feature_level_is_raised_after_rolling_update_completes() {
         (at_level(2).silent(1), "a node is unresponsive"),
         (at_level(2).leaderless(), "there is no controller"),
     ];
-    for (scene, why) in not {
-        assert!(!raises(&scene.plan()), "{why}");
+    for (fixture, why) in not {
+        assert!(!raises(&fixture.plan()), "{why}");
     }
     let held = |spec: &mut dmq_crd::DmqMetadataClusterSpec| {
         spec.update_strategy.feature_level = FeatureLevelRaise::Manual;
@@ -173,13 +173,13 @@ fn feature_level_is_raised_after_rolling_update_completes() {
 }
 
 /// Returns a scene in which all pods run the tag `pods` and the spec requests `tag`.
-fn image(pods: &str, tag: &str) -> Scene {
+fn image(pods: &str, tag: &str) -> Fixture {
     let tag = tag.to_owned();
-    let mut scene = Scene::running(3).spec(|spec| spec.image.tag = Some(tag));
-    for pod in scene.seen.pods.values_mut() {
+    let mut fixture = Fixture::running(3).spec(|spec| spec.image.tag = Some(tag));
+    for pod in fixture.observed.pods.values_mut() {
         pod.image = Some(format!("example.test/dmq-metadata:{pods}"));
     }
-    scene
+    fixture
 }
 
 #[test]
@@ -203,15 +203,15 @@ fn image_tag_is_checked_like_a_version() {
 fn version_of_a_digest_pinned_image_is_checked_on_the_first_new_pod() {
     let first = |version: &str, allowed: &str| {
         let digest = Some(format!("sha256:{}", "0".repeat(64)));
-        let mut scene = Scene::running(3).spec(|spec| spec.image.digest = digest);
-        scene = scene.new_template().replaced(2);
-        scene
-            .seen
+        let mut fixture = Fixture::running(3).spec(|spec| spec.image.digest = digest);
+        fixture = fixture.new_template().replaced(2);
+        fixture
+            .observed
             .members
             .get_mut(&2)
             .expect("member exists")
             .version = version.to_owned();
-        scene
+        fixture
             .annotated(annotation::ALLOW_UNSAFE_UPGRADE, allowed)
             .plan()
     };
@@ -233,12 +233,15 @@ fn version_of_a_digest_pinned_image_is_checked_on_the_first_new_pod() {
 
 #[test]
 fn plan_only_mode_describes_steps_without_acting() {
-    let preview = |scene: &Scene, value: &str| {
-        let plan = scene.clone().annotated(annotation::PLAN_ONLY, value).plan();
+    let preview = |fixture: &Fixture, value: &str| {
+        let plan = fixture
+            .clone()
+            .annotated(annotation::PLAN_ONLY, value)
+            .plan();
         assert!(plan.actions.is_empty() && plan.at(Stage::Suspended));
         plan.report.preview.expect("preview is set")
     };
-    let rolling = Scene::running(3).new_template();
+    let rolling = Fixture::running(3).new_template();
     let wanted = "Planned steps: restart pod meta-2: pod template changed";
     for value in ["true", "TRUE ", "yes", ""] {
         assert_eq!(preview(&rolling, value), wanted, "{value:?}");
@@ -250,18 +253,21 @@ fn plan_only_mode_describes_steps_without_acting() {
             .plan();
         assert_eq!(plan.deletes(), Some("meta-2"), "{value}");
     }
-    assert_eq!(preview(&Scene::running(3), "true"), "No changes are needed");
-    let changed = changed_by(Scene::running(3), Author::User);
+    assert_eq!(
+        preview(&Fixture::running(3), "true"),
+        "No changes are needed"
+    );
+    let changed = changed_by(Fixture::running(3), Author::User);
     assert_eq!(
         preview(&changed, "true"),
         "Planned steps: apply the changed spec; restart the pods one at a time, controller last"
     );
-    let blind = Scene::running(3).new_template().terminating(1);
+    let blind = Fixture::running(3).new_template().terminating(1);
     assert_eq!(
         preview(&blind, "true"),
         "No steps can be planned yet: pod meta-1 is terminating"
     );
-    assert!(preview(&Scene::created(3), "true").contains("assign cluster ID"));
+    assert!(preview(&Fixture::created(3), "true").contains("assign cluster ID"));
 }
 
 /// A replacement that was only previewed must not later be treated as started.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 
 use super::events::{Event, apply_event};
-use super::fixture::{PlanExt as _, Scene, steady};
+use super::fixture::{Fixture, PlanExt as _, steady};
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
 use super::walk::converge;
@@ -19,8 +19,8 @@ fn resize(world: &mut World, size: &str, writes: usize) -> Vec<String> {
     settle(world, writes)
 }
 
-fn bigger(scene: Scene) -> Scene {
-    scene.spec(|spec| spec.storage.size = "20Gi".to_owned())
+fn bigger(fixture: Fixture) -> Fixture {
+    fixture.spec(|spec| spec.storage.size = "20Gi".to_owned())
 }
 
 fn applies_set(plan: &Plan) -> bool {
@@ -39,10 +39,10 @@ fn pvcs_expand_one_at_a_time_without_restarts() {
         "log-meta-2 20Gi",
         "renew",
     ];
-    let seen = resize(&mut world, "20Gi", usize::MAX);
-    assert_eq!(seen[..5], expected);
+    let taken = resize(&mut world, "20Gi", usize::MAX);
+    assert_eq!(taken[..5], expected);
     assert!(world.sizes_are_in_place());
-    assert!(world.watch.restarts.is_empty());
+    assert!(world.checker.restarts.is_empty());
     for (ordinal, pod) in &world.pods {
         assert_eq!(pod.uid, pods[ordinal].uid);
     }
@@ -55,28 +55,28 @@ fn stateful_set_is_recreated_despite_operator_crashes() {
         let mut world = steady(3);
         resize(&mut world, "20Gi", writes);
         assert!(world.sizes_are_in_place(), "{writes} writes");
-        assert!(world.watch.restarts.is_empty(), "{writes} writes");
+        assert!(world.checker.restarts.is_empty(), "{writes} writes");
         assert_eq!(world.set.as_ref().map(|set| set.life), Some(1));
     }
 }
 
 #[test]
 fn missing_stateful_set_is_recreated_before_other_work() {
-    let gone = |change: fn(Scene) -> Scene| {
-        let mut scene = change(bigger(Scene::running(3)));
-        scene.seen.stateful_set = None;
-        scene.plan()
+    let gone = |change: fn(Fixture) -> Fixture| {
+        let mut fixture = change(bigger(Fixture::running(3)));
+        fixture.observed.stateful_set = None;
+        fixture.plan()
     };
     for plan in [
-        gone(|scene| scene),
-        gone(|scene| scene.spec(|spec| spec.replicas = 1)),
-        gone(|scene| scene.annotated("dmq.io/replace", "2").noted(2)),
-        gone(Scene::leaderless),
-        gone(|mut scene| {
-            for claim in scene.seen.claims.values_mut() {
+        gone(|fixture| fixture),
+        gone(|fixture| fixture.spec(|spec| spec.replicas = 1)),
+        gone(|fixture| fixture.annotated("dmq.io/replace", "2").recorded(2)),
+        gone(Fixture::leaderless),
+        gone(|mut fixture| {
+            for claim in fixture.observed.claims.values_mut() {
                 claim.terminating = true;
             }
-            scene
+            fixture
         }),
     ] {
         assert!(plan.is_harmless() && applies_set(&plan), "{plan:?}");
@@ -89,39 +89,39 @@ fn recreated_stateful_set_adopts_all_orphaned_pods() {
     let mut world = steady(3);
     world.edit(|spec| spec.replicas = 5);
     settle(&mut world, usize::MAX);
-    let mut scene = Scene::of(&world).leaderless().without_status();
-    scene.seen.stateful_set = None;
-    scene.seen.members.clear();
-    assert_eq!(crate::plan::replicas(&scene.seen), 5);
+    let mut fixture = Fixture::of(&world).leaderless().without_status();
+    fixture.observed.stateful_set = None;
+    fixture.observed.members.clear();
+    assert_eq!(crate::plan::replicas(&fixture.observed), 5);
 }
 
 /// A full disk may be the reason there is no controller.
 #[test]
 fn pvcs_expand_regardless_of_quorum_health() {
-    let first = |scene: Scene| steps(&bigger(scene).plan()).first().cloned();
+    let first = |fixture: Fixture| steps(&bigger(fixture).plan()).first().cloned();
     assert_eq!(
-        first(Scene::running(3).leaderless()).as_deref(),
+        first(Fixture::running(3).leaderless()).as_deref(),
         Some("log-meta-0 20Gi")
     );
-    let down = Scene::running(3).broken(1, "CrashLoopBackOff");
+    let down = Fixture::running(3).broken(1, "CrashLoopBackOff");
     assert_eq!(first(down).as_deref(), Some("log-meta-1 20Gi"));
-    let mut full = Scene::running(3);
-    for member in full.seen.members.values_mut() {
+    let mut full = Fixture::running(3);
+    for member in full.observed.members.values_mut() {
         member.quorum.alarms = vec!["CERTIFICATE_EXPIRING".to_owned()];
     }
-    let member = full.seen.members.get_mut(&2).expect("member exists");
+    let member = full.observed.members.get_mut(&2).expect("member exists");
     member.quorum.alarms = vec!["NO_SPACE".to_owned()];
     assert_eq!(first(full).as_deref(), Some("log-meta-2 20Gi"));
 }
 
 #[test]
 fn stateful_set_is_not_deleted_while_a_pod_is_down() {
-    let mut scene = bigger(Scene::running(3).down(1, 5));
-    for claim in scene.seen.claims.values_mut() {
+    let mut fixture = bigger(Fixture::running(3).down(1, 5));
+    for claim in fixture.observed.claims.values_mut() {
         claim.size = "20Gi".to_owned();
         claim.growth.capacity = Some("20Gi".to_owned());
     }
-    assert!(steps(&scene.plan()).is_empty());
+    assert!(steps(&fixture.plan()).is_empty());
 }
 
 #[test]
@@ -130,18 +130,23 @@ fn offline_resize_triggers_rolling_restart() {
     world.offline = true;
     resize(&mut world, "20Gi", usize::MAX);
     assert!(world.sizes_are_in_place());
-    let restarts: Vec<u32> = world.watch.restarts.values().copied().collect();
+    let restarts: Vec<u32> = world.checker.restarts.values().copied().collect();
     assert_eq!(restarts, [1, 1, 1]);
-    assert_eq!(world.watch.transfers, 1, "the controller should go last");
+    assert_eq!(world.checker.transfers, 1, "the controller should go last");
 }
 
 #[test]
 fn hibernating_resource_does_not_expand_the_pvcs_of_another_quorum() {
-    let scene = bigger(Scene::running(3)).spec(|spec| spec.hibernate = true);
-    let mut own = scene.leaderless().gone(0).gone(1).gone(2).without_status();
-    own.seen.stateful_set = None;
-    let expands = |scene: &Scene| {
-        let actions = scene.plan().actions;
+    let fixture = bigger(Fixture::running(3)).spec(|spec| spec.hibernate = true);
+    let mut own = fixture
+        .leaderless()
+        .gone(0)
+        .gone(1)
+        .gone(2)
+        .without_status();
+    own.observed.stateful_set = None;
+    let expands = |fixture: &Fixture| {
+        let actions = fixture.plan().actions;
         actions
             .iter()
             .any(|action| matches!(action, Action::GrowClaim { .. }))
@@ -149,7 +154,7 @@ fn hibernating_resource_does_not_expand_the_pvcs_of_another_quorum() {
     assert!(expands(&own));
     for identity in [CreateOnce::Absent, CreateOnce::Unreadable(String::new())] {
         let mut unknown = own.clone();
-        unknown.seen.identity = identity;
+        unknown.observed.identity = identity;
         assert!(!expands(&unknown));
     }
     let other = own.spec(|spec| spec.cluster_id = Some("another".to_owned()));
@@ -180,7 +185,7 @@ fn pvcs_expand_together_during_hibernation() {
     assert!(plan.waits().is_none() && plan.requeue == Requeue::Idle);
     world.edit(|spec| spec.hibernate = false);
     settle(&mut world, usize::MAX);
-    assert!(world.sizes_are_in_place() && world.watch.restarts.is_empty());
+    assert!(world.sizes_are_in_place() && world.checker.restarts.is_empty());
 }
 
 #[test]
@@ -202,8 +207,8 @@ fn manually_expanded_pvcs_are_accepted() {
         (disk.volume.asked, disk.volume.has) = (20, 20);
     }
     assert_eq!(settle(&mut world, usize::MAX), ["3 pods"]);
-    let seen = resize(&mut world, "20Gi", usize::MAX);
-    assert_eq!(seen, ["3 pods", "renew"]);
+    let taken = resize(&mut world, "20Gi", usize::MAX);
+    assert_eq!(taken, ["3 pods", "renew"]);
 }
 
 #[test]
@@ -223,15 +228,15 @@ fn reverted_resize_keeps_already_expanded_volumes() {
 
 #[test]
 fn stuck_expansion_stalls_without_blocking_other_pvcs() {
-    let mut scene = bigger(Scene::running(3));
-    let asked_at = scene.seen.now - SignedDuration::from_secs(121);
-    scene.pod(0).created = asked_at;
+    let mut fixture = bigger(Fixture::running(3));
+    let asked_at = fixture.observed.now - SignedDuration::from_secs(121);
+    fixture.pod(0).created = asked_at;
     let first = ("log".to_owned(), 0);
-    let claim = scene.seen.claims.get_mut(&first).expect("PVC exists");
+    let claim = fixture.observed.claims.get_mut(&first).expect("PVC exists");
     claim.size = "20Gi".to_owned();
     claim.growth.asked_at = Some(asked_at);
     claim.growth.error = Some("out of room".to_owned());
-    let plan = scene.plan();
+    let plan = fixture.plan();
     assert_eq!(plan.stalled(), Some("ResizeFailed"));
     let message = plan.message();
     assert!(
@@ -244,14 +249,14 @@ fn stuck_expansion_stalls_without_blocking_other_pvcs() {
     );
     assert_eq!(steps(&plan), ["log-meta-1 20Gi"]);
     // A request that the storage cannot satisfy may be lowered.
-    let claim = scene.seen.claims.get_mut(&first).expect("PVC exists");
+    let claim = fixture.observed.claims.get_mut(&first).expect("PVC exists");
     claim.size = "500Gi".to_owned();
-    assert_eq!(steps(&scene.plan()), ["log-meta-0 20Gi"]);
+    assert_eq!(steps(&fixture.plan()), ["log-meta-0 20Gi"]);
 }
 
 #[test]
 fn resize_rejection_explains_the_fix() {
-    let fixed = bigger(Scene::running(3)).with_fixed_volumes().plan();
+    let fixed = bigger(Fixture::running(3)).with_fixed_volumes().plan();
     assert!(steps(&fixed).is_empty() && applies_set(&fixed));
     assert_eq!(
         fixed.message(),
@@ -259,7 +264,7 @@ fn resize_rejection_explains_the_fix() {
          expansion. Set allowVolumeExpansion: true on it, or set spec.storage.size back to 10Gi. \
          The rest of the spec is still applied"
     );
-    let smaller = Scene::running(3).spec(|spec| spec.storage.size = "5Gi".to_owned());
+    let smaller = Fixture::running(3).spec(|spec| spec.storage.size = "5Gi".to_owned());
     let message = smaller.plan().message().to_owned();
     assert!(
         message.contains("volumes cannot shrink, so set spec.storage.size back to 10Gi"),
@@ -279,6 +284,6 @@ fn stale_reconcile_is_harmless() {
         world.tick();
         world.reconcile(&mut log);
         world.act(&observation, usize::MAX, false, &mut log);
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
     }
 }

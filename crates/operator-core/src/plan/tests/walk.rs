@@ -33,7 +33,7 @@ pub(super) fn clear_faults(world: &mut World) {
     world.plan_only(false);
     world.doomed_claims.clear();
     // The user restores the identity, as the status message advises.
-    world.identity = world.identity.take().or(world.watch.identity.clone());
+    world.identity = world.identity.take().or(world.checker.identity.clone());
     let highest = world.set.as_ref().and_then(|set| {
         set.revisions
             .iter()
@@ -130,7 +130,7 @@ fn recover_if_suggested(world: &mut World, plan: &Plan) {
     let stalled = plan.report.stalled.as_ref();
     let lost = stalled.filter(|stalled| stalled.reason == Reason::QuorumLost);
     let request = lost.and_then(|lost| suggested_request(&lost.message));
-    if request.is_some() && world.watch.data_was_lost {
+    if request.is_some() && world.checker.data_was_lost {
         world.ask_to_recover(request);
     }
 }
@@ -144,7 +144,7 @@ pub(super) fn converge(world: &mut World, log: &mut Log) -> Result<(), String> {
     for _ in 0..400 {
         world.tick();
         let plan = world.reconcile(log);
-        if let Some(violation) = &world.watch.violation {
+        if let Some(violation) = &world.checker.violation {
             return Err(violation.clone());
         }
         follow_the_hint(world, &plan);
@@ -183,7 +183,7 @@ pub(super) fn converge(world: &mut World, log: &mut Log) -> Result<(), String> {
         let message = plan.report.stalled.as_ref().map(|known| &*known.message);
         let lost = matches!(reason, Some(Reason::DataLost | Reason::QuorumLost))
             && message.and_then(suggested_request).is_none();
-        lost_for = if lost && world.watch.data_was_lost {
+        lost_for = if lost && world.checker.data_was_lost {
             lost_for + 1
         } else {
             0
@@ -231,7 +231,7 @@ fn check_members_match_spec(world: &World) -> Result<(), String> {
 /// Outcomes that the walks must reach at least once.
 const REQUIRED_COVERAGE: &[&str] = &[
     "action AddObserver",
-    "action ApplyChildren",
+    "action ApplyOwnedResources",
     "action ApplyStatefulSet",
     "action BeginOperation",
     "action CreateIdentity",
@@ -249,7 +249,7 @@ const REQUIRED_COVERAGE: &[&str] = &[
     "action RemoveObserver",
     "action RestoreBackup",
     "action ScaleStatefulSet",
-    "action TellAddresses",
+    "action RefreshAddresses",
     "action Transfer",
     "action UnlabelController",
     "action Voters",
@@ -350,7 +350,7 @@ fn random_walks_are_safe_and_converge() {
         let mut mine = Log::default();
         for event in &events {
             apply_event(&mut world, event, &mut mine);
-            if let Some(violation) = &world.watch.violation {
+            if let Some(violation) = &world.checker.violation {
                 return Err(TestCaseError::fail(violation.clone()));
             }
         }
@@ -388,17 +388,17 @@ fn second_template_change_waits_for_stopped_pod() {
     let mut log = Log::default();
     let mut happens = |world: &mut World, event| {
         apply_event(world, &event, &mut log);
-        assert_eq!(world.watch.violation, None);
+        assert_eq!(world.checker.violation, None);
     };
     happens(&mut world, Event::Version(2));
     for _ in 0..60 {
         happens(&mut world, Event::Time(1, true));
-        if world.watch.stopped_by_operator.contains(&2) {
+        if world.checker.stopped_by_operator.contains(&2) {
             break;
         }
     }
     assert!(
-        world.watch.stopped_by_operator.contains(&2),
+        world.checker.stopped_by_operator.contains(&2),
         "pod 2 was never stopped"
     );
     happens(&mut world, Event::LosePod(3));

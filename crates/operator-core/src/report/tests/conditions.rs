@@ -49,21 +49,22 @@ fn ready_is_false_until_the_generation_is_applied() {
 
 #[test]
 fn ready_waits_until_kubernetes_has_processed_the_template() {
-    let mut pass = running();
-    pass.seen
+    let mut reconcile = running();
+    reconcile
+        .observed
         .stateful_set
         .as_mut()
         .expect("a StatefulSet")
         .generation = 2;
-    assert_eq!(summary(&pass.status(None), READY), "False Applying");
+    assert_eq!(summary(&reconcile.status(None), READY), "False Applying");
 }
 
 #[test]
 fn scaling_reports_its_current_step() {
-    let pass = running()
+    let reconcile = running()
         .stage(Stage::Scaling)
         .progress("CatchingUp", "Pod meta-3 is catching up.");
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, READY), "False CatchingUp");
     assert_eq!(summary(&status, RECONCILING), "True CatchingUp");
     assert_eq!(summary(&status, AVAILABLE), "True LeaderConfirmed");
@@ -72,12 +73,12 @@ fn scaling_reports_its_current_step() {
 
 #[test]
 fn quorum_is_reconciling_and_available_during_a_rolling_update() {
-    let pass = running()
+    let reconcile = running()
         .target("meta-b")
         .revision(2, "meta-b")
         .stage(Stage::Rolling)
         .progress("RollingUpdate", "Waiting for meta-2.");
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, READY), "False RollingUpdate");
     assert_eq!(summary(&status, UP_TO_DATE), "False RollingUpdate");
     assert_eq!(summary(&status, RECONCILING), "True RollingUpdate");
@@ -92,8 +93,8 @@ fn quorum_is_reconciling_and_available_during_a_rolling_update() {
 
 #[test]
 fn image_pull_failure_names_the_pod_and_the_fix() {
-    let pass = running().broken(2, "ImagePullBackOff", "Back-off pulling image \"x:9\"");
-    let status = pass.status(Some(&running().settled()));
+    let reconcile = running().broken(2, "ImagePullBackOff", "Back-off pulling image \"x:9\"");
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, READY), "False PodsNotReady");
     let message = &condition(&status, READY).message;
     assert_eq!(
@@ -109,10 +110,10 @@ fn image_pull_failure_names_the_pod_and_the_fix() {
 
 #[test]
 fn two_voter_quorum_tolerates_no_failures() {
-    let mut pass = running();
-    let leader = pass.seen.leader.as_mut().expect("a leader");
+    let mut reconcile = running();
+    let leader = reconcile.observed.leader.as_mut().expect("a leader");
     leader.quorum.voters.retain(|voter| voter.id != 3);
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(
         condition(&status, QUORUM_HEALTHY).message,
         "All 2 voters are healthy; the quorum cannot tolerate a failure."
@@ -154,8 +155,9 @@ fn bootstrap_reports_what_it_is_waiting_for() {
 
 #[test]
 fn stalled_bootstrap_sets_the_phase_to_failed() {
-    let pass = applied_just_now().stalled("SecretMissing", "Secret db of spec.store is not there.");
-    let status = pass.status(None);
+    let reconcile =
+        applied_just_now().stalled("SecretMissing", "Secret db of spec.store is not there.");
+    let status = reconcile.status(None);
     assert_eq!(summary(&status, READY), "False SecretMissing");
     assert_eq!(summary(&status, STALLED), "True SecretMissing");
     assert_eq!(status.condition(RECONCILING), None);
@@ -181,12 +183,12 @@ fn leaderless_quorum_is_unavailable_and_reconciling() {
 
 #[test]
 fn lost_quorum_is_stalled_and_not_reconciling() {
-    let pass = running()
+    let reconcile = running()
         .leaderless()
         .gone(1)
         .gone(2)
         .stage(Stage::QuorumLost);
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, STALLED), "True QuorumLost");
     assert_eq!(summary(&status, AVAILABLE), "False QuorumLost");
     assert_eq!(status.condition(RECONCILING), None);
@@ -198,8 +200,8 @@ fn lost_quorum_is_stalled_and_not_reconciling() {
 
 #[test]
 fn data_loss_is_reported_as_failed_rather_than_reconciling() {
-    let pass = running().leaderless().stage(Stage::DataLost);
-    let status = pass.status(Some(&running().settled()));
+    let reconcile = running().leaderless().stage(Stage::DataLost);
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, STALLED), "True DataLost");
     assert_eq!(summary(&status, AVAILABLE), "False DataLost");
     assert_eq!(
@@ -210,10 +212,10 @@ fn data_loss_is_reported_as_failed_rather_than_reconciling() {
 
 #[test]
 fn rejected_scaling_sets_stalled_but_the_phase_stays_running() {
-    let pass = running()
+    let reconcile = running()
         .spec(|spec| spec.replicas = 5)
         .rejected("ScaleRejected", "Set spec.replicas back to 3.");
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, READY), "False ScaleRejected");
     assert_eq!(summary(&status, STALLED), "True ScaleRejected");
     assert_eq!(summary(&status, AVAILABLE), "True LeaderConfirmed");
@@ -227,11 +229,11 @@ fn rejected_scaling_sets_stalled_but_the_phase_stays_running() {
 
 #[test]
 fn each_rejection_is_reported_once() {
-    let pass = running()
+    let reconcile = running()
         .stalled("UpgradeRejected", "No way down")
         .rejected("UpgradeRejected", "No way down")
         .rejected("ResizeRejected", "Not bigger either.");
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     assert_eq!(
         condition(&status, STALLED).message,
         "No way down. Not bigger either."
@@ -240,12 +242,12 @@ fn each_rejection_is_reported_once() {
 
 #[test]
 fn rolling_update_and_rejection_are_both_reported() {
-    let pass = running()
+    let reconcile = running()
         .target("meta-b")
         .stage(Stage::Rolling)
         .progress("RollingUpdate", "Replacing meta-2.")
         .rejected("ScaleRejected", "Set spec.replicas back to 3.");
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     assert_eq!(summary(&status, RECONCILING), "True RollingUpdate");
     assert_eq!(summary(&status, STALLED), "True ScaleRejected");
     let kinds = status.conditions.iter().map(|one| one.type_.as_str());
@@ -262,12 +264,14 @@ fn rolling_update_and_rejection_are_both_reported() {
 #[test]
 fn pod_creation_failures_are_reported_once() {
     let why = "pods \"meta-0\" is forbidden: exceeded quota: small";
-    let pass = (0..3).fold(formatted(), |pass, ordinal| pass.refused(ordinal, why));
-    let pass = pass.progress(
+    let reconcile = (0..3).fold(formatted(), |reconcile, ordinal| {
+        reconcile.refused(ordinal, why)
+    });
+    let reconcile = reconcile.progress(
         "WaitingForPods",
         "waiting for the nodes of meta-0, meta-1, meta-2",
     );
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     assert_eq!(
         condition(&status, READY).message,
         "waiting for the nodes of meta-0, meta-1, meta-2. Kubernetes failed to create meta-0, \
@@ -275,17 +279,17 @@ fn pod_creation_failures_are_reported_once() {
          (kubectl -n prod describe resourcequota), or lower spec.pod.resources."
     );
     assert_eq!(summary(&status, UP_TO_DATE), "False Bootstrapping");
-    let later = pass.stage(Stage::Steady).status(None);
+    let later = reconcile.stage(Stage::Steady).status(None);
     assert_eq!(summary(&later, UP_TO_DATE), "False PodsNotReady");
 }
 
 #[test]
 fn pod_problems_include_a_troubleshooting_hint() {
     let advice = |reason: &str, message: &str| {
-        let pass = running()
+        let reconcile = running()
             .broken(1, reason, message)
             .stalled("PodStuck", "meta-1 is late");
-        let status = pass.status(Some(&running().settled()));
+        let status = reconcile.status(Some(&running().settled()));
         condition(&status, STALLED).message.clone()
     };
     for (reason, message, words) in [
@@ -318,12 +322,12 @@ fn pod_problems_include_a_troubleshooting_hint() {
 
 #[test]
 fn paused_rolling_update_names_the_pod_and_its_problem() {
-    let pass = running()
+    let reconcile = running()
         .target("meta-b")
         .revision(2, "meta-b")
         .broken(2, "ImagePullBackOff", "no such image")
         .stage(Stage::RollPaused);
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, UP_TO_DATE), "False RollPaused");
     assert_eq!(summary(&status, STALLED), "True RollPaused");
     let (what, advice) = (
@@ -339,29 +343,29 @@ fn paused_rolling_update_names_the_pod_and_its_problem() {
 
 #[test]
 fn suspended_up_to_date_quorum_is_ready_and_paused() {
-    let pass = running()
+    let reconcile = running()
         .spec(|spec| spec.suspend = true)
         .stage(Stage::Suspended);
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     assert_eq!(summary(&status, PAUSED), "True Suspended");
     assert_eq!(summary(&status, READY), "True AsExpected");
     assert_eq!(
         (status.phase, status.condition(RECONCILING)),
         (Some(Phase::Suspended), None)
     );
-    let changed = pass.generation(2).not_applied().status(Some(&status));
+    let changed = reconcile.generation(2).not_applied().status(Some(&status));
     assert_eq!(summary(&changed, READY), "False Suspended");
     assert_eq!(changed.condition(RECONCILING), None);
 }
 
 #[test]
 fn database_failure_is_reported_without_affecting_ready() {
-    let mut pass = running();
-    let member = pass.seen.members.get_mut(&1).expect("a member");
+    let mut reconcile = running();
+    let member = reconcile.observed.members.get_mut(&1).expect("a member");
     let projection = &mut member.quorum.projection;
     projection.healthy = false;
     projection.error = Some("the server refuses the password.".to_owned());
-    let status = pass.status(Some(&running().settled()));
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(
         summary(&status, PROJECTION_HEALTHY),
         "False ProjectionBehind"
@@ -383,12 +387,12 @@ fn database_certificate_error_is_reported_with_its_fix() {
         ("UnsupportedCertVersion", "with a subjectAltName extension"),
         ("CaUsedAsEndEntity", "CA:FALSE"),
     ] {
-        let mut pass = running();
-        let member = pass.seen.members.get_mut(&1).expect("a member");
+        let mut reconcile = running();
+        let member = reconcile.observed.members.get_mut(&1).expect("a member");
         let error = format!("invalid peer certificate: Other(OtherError({name}))");
         member.quorum.projection.healthy = false;
         member.quorum.projection.error = Some(error);
-        let status = pass.status(None);
+        let status = reconcile.status(None);
         let message = &condition(&status, PROJECTION_HEALTHY).message;
         assert!(message.contains(fix), "{message}");
     }
@@ -398,7 +402,7 @@ fn database_certificate_error_is_reported_with_its_fix() {
 fn projection_condition_is_unchanged_if_a_member_does_not_respond() {
     let mut unhealthy = running();
     unhealthy
-        .seen
+        .observed
         .members
         .get_mut(&1)
         .expect("a member")
@@ -407,7 +411,7 @@ fn projection_condition_is_unchanged_if_a_member_does_not_respond() {
         .healthy = false;
     let before = unhealthy.status(None);
     let mut slow = running();
-    slow.seen.members.remove(&1);
+    slow.observed.members.remove(&1);
     assert_eq!(
         summary(&slow.status(Some(&before)), PROJECTION_HEALTHY),
         "False ProjectionBehind"
@@ -424,8 +428,8 @@ fn projection_condition_is_unchanged_if_a_member_does_not_respond() {
 
 #[test]
 fn version_mismatch_is_reported_while_up_to_date_stays_true() {
-    let pass = running().spec(|spec| spec.version = Some("0.1.1".to_owned()));
-    let status = pass.status(None);
+    let reconcile = running().spec(|spec| spec.version = Some("0.1.1".to_owned()));
+    let status = reconcile.status(None);
     assert_eq!(summary(&status, UP_TO_DATE), "True AsExpected");
     assert!(
         condition(&status, UP_TO_DATE)
@@ -471,12 +475,12 @@ fn default_ready_condition_is_replaced_on_first_reconcile() {
 #[test]
 fn projection_problems_are_not_reported_just_after_startup() {
     let filling = |ready_for: i64| {
-        let mut pass = running();
-        let now = pass.seen.now;
-        pass.pod(1).ready_since = Some(now - jiff::SignedDuration::from_secs(ready_for));
-        let member = pass.seen.members.get_mut(&1).expect("a member");
+        let mut reconcile = running();
+        let now = reconcile.observed.now;
+        reconcile.pod(1).ready_since = Some(now - jiff::SignedDuration::from_secs(ready_for));
+        let member = reconcile.observed.members.get_mut(&1).expect("a member");
         member.quorum.projection.healthy = false;
-        pass
+        reconcile
     };
     let before = running().settled();
     assert_eq!(
@@ -495,11 +499,11 @@ fn projection_problems_are_not_reported_just_after_startup() {
 
 #[test]
 fn crash_loop_keeps_its_cause_and_fix_while_the_container_runs() {
-    let mut pass = running().broken(0, "OOMKilled", "killed").led_by(1, 4);
-    let waiting = pass.status(None);
-    let pod = pass.pod(0);
+    let mut reconcile = running().broken(0, "OOMKilled", "killed").led_by(1, 4);
+    let waiting = reconcile.status(None);
+    let pod = reconcile.pod(0);
     pod.last_crash = pod.problem.take();
-    let restarted = pass.status(None);
+    let restarted = reconcile.status(None);
     assert_eq!(restarted, waiting);
     let message = &condition(&restarted, READY).message;
     assert!(message.contains("OOMKilled: killed. Raise"), "{message}");
@@ -507,18 +511,20 @@ fn crash_loop_keeps_its_cause_and_fix_while_the_container_runs() {
 
 #[test]
 fn spread_is_unknown_during_hibernation() {
-    let pass = running().leaderless().gone(0).gone(1).gone(2);
+    let reconcile = running().leaderless().gone(0).gone(1).gone(2);
     let before = running().settled();
-    let status = pass.stage(Stage::Hibernated).status(Some(&before));
+    let status = reconcile.stage(Stage::Hibernated).status(Some(&before));
     assert_eq!(summary(&status, SPREAD), "Unknown Hibernated");
 }
 
 #[test]
 fn bootstrap_leads_with_a_shared_cause_and_gives_it_once() {
-    let pass = formatted().progress("WaitingForPods", "waiting for the pods to respond");
-    let pass = (0..3).fold(pass, |pass, pod| pass.broken(pod, "OOMKilled", "killed"));
+    let reconcile = formatted().progress("WaitingForPods", "waiting for the pods to respond");
+    let reconcile = (0..3).fold(reconcile, |reconcile, pod| {
+        reconcile.broken(pod, "OOMKilled", "killed")
+    });
     assert_eq!(
-        condition(&pass.status(None), READY).message,
+        condition(&reconcile.status(None), READY).message,
         "Pod meta-0: OOMKilled: killed. Raise the memory limit in spec.pod.resources. The same \
          applies to meta-1, meta-2."
     );

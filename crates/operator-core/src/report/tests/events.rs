@@ -1,6 +1,6 @@
 //! Checks that each change emits exactly one event, and that nothing else does.
 
-use super::fixture::{Pass, applied_just_now, at, formatted, running};
+use super::fixture::{Reconcile, applied_just_now, at, formatted, running};
 use crate::observed::Voter;
 use crate::plan::{Action, MemberChange, Stage};
 use crate::report::events;
@@ -8,16 +8,16 @@ use dmq_crd::DmqMetadataClusterStatus;
 use dmq_crd::status::{Operation, OperationType};
 
 /// Returns the events between two reconciles of a quorum that may never have been up.
-fn between(before: &Pass, after: &Pass) -> Vec<String> {
+fn between(before: &Reconcile, after: &Reconcile) -> Vec<String> {
     emitted(&before.settled(), after)
 }
 
 /// Returns the events between two reconciles of a quorum that has been up before.
-fn between_later(before: &Pass, after: &Pass) -> Vec<String> {
+fn between_later(before: &Reconcile, after: &Reconcile) -> Vec<String> {
     emitted(&before.status(Some(&running().settled())), after)
 }
 
-fn emitted(previous: &DmqMetadataClusterStatus, after: &Pass) -> Vec<String> {
+fn emitted(previous: &DmqMetadataClusterStatus, after: &Reconcile) -> Vec<String> {
     let next = after.status(Some(previous));
     let notes = events("meta", Some(previous), &next, &after.plan, &[]);
     // Repeating the reconcile must not emit any events.
@@ -65,9 +65,9 @@ fn leader_loss_and_next_election_emit_separate_events() {
         ]
     );
     let previous = without.status(Some(&running().settled()));
-    let pass = running().led_by(1, 4);
-    let next = pass.status(Some(&previous));
-    let notes = events("meta", Some(&previous), &next, &pass.plan, &[]);
+    let reconcile = running().led_by(1, 4);
+    let next = reconcile.status(Some(&previous));
+    let notes = events("meta", Some(&previous), &next, &reconcile.plan, &[]);
     assert_eq!(
         notes[0].note,
         "meta-1 became leader in term 4 (the previous term was 3)"
@@ -85,9 +85,12 @@ fn leadership_transfer_emits_no_leader_lost_warning() {
         reason: "outdated".to_owned(),
         started_at: at(900),
     });
-    let pass = running().leaderless().stage(Stage::NoLeader);
-    let next = pass.status(Some(&previous));
-    assert_eq!(events("meta", Some(&previous), &next, &pass.plan, &[]), []);
+    let reconcile = running().leaderless().stage(Stage::NoLeader);
+    let next = reconcile.status(Some(&previous));
+    assert_eq!(
+        events("meta", Some(&previous), &next, &reconcile.plan, &[]),
+        []
+    );
 }
 
 fn asked(change: MemberChange) -> Action {
@@ -179,7 +182,7 @@ fn action_events_reference_their_pod() {
             incarnation: "1".to_owned(),
             voters: Vec::new(),
         },
-        Action::ApplyChildren,
+        Action::ApplyOwnedResources,
     ];
     let notes = events("meta", Some(&status), &status, &running().plan, &done);
     let emitted: Vec<(&str, Option<&str>)> = notes
@@ -224,8 +227,8 @@ fn rolling_update_emits_start_and_completion_events() {
              from revision meta-a to meta-b"
         ]
     );
-    let all = (0..3).fold(running().target("meta-b"), |pass, ordinal| {
-        pass.revision(ordinal, "meta-b")
+    let all = (0..3).fold(running().target("meta-b"), |reconcile, ordinal| {
+        reconcile.revision(ordinal, "meta-b")
     });
     assert_eq!(
         between(&rolls, &all),
@@ -303,14 +306,14 @@ fn bootstrapping_quorum_is_not_at_risk() {
     let mut young = running().progress("Bootstrapping", "Waiting for pods.");
     for ordinal in 0..3 {
         young.pod(ordinal).ready = false;
-        let member = young.seen.members.get_mut(&ordinal).expect("a member");
+        let member = young.observed.members.get_mut(&ordinal).expect("a member");
         member.quorum.projection.healthy = false;
     }
     let mut previous = formatted().settled();
     let mut emitted = Vec::new();
-    for pass in [&young, &running()] {
-        let next = pass.status(Some(&previous));
-        let notes = events("meta", Some(&previous), &next, &pass.plan, &[]);
+    for reconcile in [&young, &running()] {
+        let next = reconcile.status(Some(&previous));
+        let notes = events("meta", Some(&previous), &next, &reconcile.plan, &[]);
         emitted.extend(notes.into_iter().map(|note| note.reason.to_string()));
         previous = next;
     }
@@ -328,7 +331,7 @@ fn quorum_is_not_at_risk_if_pods_are_ready_before_bootstrap() {
         empty.pod(ordinal).ready = true;
     }
     for voter in &mut unheard
-        .seen
+        .observed
         .leader
         .as_mut()
         .expect("a leader")
@@ -378,7 +381,7 @@ fn quorum_loss_and_recovery_emit_events() {
 fn database_failure_and_recovery_emit_events() {
     let mut unhealthy = running();
     unhealthy
-        .seen
+        .observed
         .members
         .get_mut(&1)
         .expect("a member")
@@ -409,11 +412,11 @@ fn long_event_notes_are_truncated() {
 #[test]
 fn resuming_quorum_is_not_at_risk_while_its_pods_become_ready() {
     let with_unready = |count: i32| {
-        let mut pass = running();
+        let mut reconcile = running();
         for ordinal in 0..count {
-            pass.pod(ordinal).ready = false;
+            reconcile.pod(ordinal).ready = false;
         }
-        pass
+        reconcile
     };
     let starting = with_unready(3).leaderless().stage(Stage::NoLeader);
     assert_eq!(between_later(&starting, &with_unready(3)), [""; 0]);

@@ -10,7 +10,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use uuid::Uuid;
 
 use crate::observed::{
-    CreateOnce, Identity, Leader, Member, Observed, Pod, Problem, Refused, StatefulSet, Voter,
+    CreateOnce, Identity, Leader, Member, Observed, Pod, PodCreationFailure, Problem, StatefulSet,
+    Voter,
 };
 use crate::plan::{Plan, Report, Requeue, Stage};
 use crate::report::status;
@@ -18,17 +19,17 @@ use crate::settings::{Egress, Settings};
 
 /// The observed state and plan of one reconcile.
 #[derive(Clone, Debug)]
-pub(super) struct Pass {
-    pub(super) seen: Observed,
+pub(super) struct Reconcile {
+    pub(super) observed: Observed,
     pub(super) plan: Plan,
 }
 
-impl Pass {
+impl Reconcile {
     pub(super) fn status(
         &self,
         previous: Option<&DmqMetadataClusterStatus>,
     ) -> DmqMetadataClusterStatus {
-        status(&self.seen, &self.plan, previous)
+        status(&self.observed, &self.plan, previous)
     }
 
     /// Returns the status after two reconciles.
@@ -71,21 +72,21 @@ impl Pass {
     }
 
     pub(super) fn generation(mut self, generation: i64) -> Self {
-        let mut cluster = DmqMetadataCluster::clone(&self.seen.cluster);
+        let mut cluster = DmqMetadataCluster::clone(&self.observed.cluster);
         cluster.metadata.generation = Some(generation);
-        self.seen.cluster = Arc::new(cluster);
+        self.observed.cluster = Arc::new(cluster);
         self
     }
 
     pub(super) fn spec(mut self, change: impl FnOnce(&mut DmqMetadataClusterSpec)) -> Self {
-        let mut cluster = DmqMetadataCluster::clone(&self.seen.cluster);
+        let mut cluster = DmqMetadataCluster::clone(&self.observed.cluster);
         change(&mut cluster.spec);
-        self.seen.cluster = Arc::new(cluster);
+        self.observed.cluster = Arc::new(cluster);
         self
     }
 
     pub(super) fn not_applied(mut self) -> Self {
-        if let Some(set) = &mut self.seen.stateful_set {
+        if let Some(set) = &mut self.observed.stateful_set {
             set.applied = false;
         }
         self
@@ -93,7 +94,7 @@ impl Pass {
 
     /// Sets the StatefulSet's update revision, as a template change would.
     pub(super) fn target(mut self, revision: &str) -> Self {
-        if let Some(set) = &mut self.seen.stateful_set {
+        if let Some(set) = &mut self.observed.stateful_set {
             set.update_revision = Some(revision.to_owned());
         }
         self
@@ -105,7 +106,7 @@ impl Pass {
     }
 
     pub(super) fn pod(&mut self, ordinal: i32) -> &mut Pod {
-        self.seen
+        self.observed
             .pods
             .get_mut(&ordinal)
             .expect("the fixture should have this pod")
@@ -121,25 +122,25 @@ impl Pass {
 
     /// Removes the pod.
     pub(super) fn gone(mut self, ordinal: i32) -> Self {
-        self.seen.pods.remove(&ordinal);
+        self.observed.pods.remove(&ordinal);
         self.unresponsive(ordinal)
     }
 
     /// Removes the pod and makes Kubernetes fail to recreate it.
     pub(super) fn refused(mut self, ordinal: i32, why: &str) -> Self {
-        let refused = Refused {
-            since: self.seen.now,
+        let refused = PodCreationFailure {
+            since: self.observed.now,
             why: why.to_owned(),
         };
         self = self.gone(ordinal);
-        self.seen.refused.insert(ordinal, refused);
+        self.observed.refused.insert(ordinal, refused);
         self
     }
 
     /// Makes the node unresponsive to both the operator and the leader.
     pub(super) fn unresponsive(mut self, ordinal: i32) -> Self {
-        self.seen.members.remove(&ordinal);
-        if let Some(leader) = &mut self.seen.leader {
+        self.observed.members.remove(&ordinal);
+        if let Some(leader) = &mut self.observed.leader {
             let id = u32::try_from(ordinal + 1).expect("a non-negative ordinal");
             for voter in leader
                 .quorum
@@ -156,23 +157,23 @@ impl Pass {
     /// Makes this pod the leader in `term`.
     pub(super) fn led_by(mut self, ordinal: i32, term: u64) -> Self {
         let id = u32::try_from(ordinal + 1).expect("a non-negative ordinal");
-        self.seen.leader = Some(leader(id, term));
+        self.observed.leader = Some(leader(id, term));
         self
     }
 
     pub(super) fn leaderless(mut self) -> Self {
-        self.seen.leader = None;
+        self.observed.leader = None;
         self
     }
 
     pub(super) fn at(mut self, second: i64) -> Self {
-        self.seen.now = Timestamp::from_second(second).expect("a valid timestamp");
+        self.observed.now = Timestamp::from_second(second).expect("a valid timestamp");
         self
     }
 }
 
 /// Returns a quorum of three healthy members, led by `meta-0` in term 3.
-pub(super) fn running() -> Pass {
+pub(super) fn running() -> Reconcile {
     let settings = Settings {
         image_repository: "ghcr.io/dmq-io/dmq-metadata".to_owned(),
         omit_user_ids: false,
@@ -187,7 +188,7 @@ pub(super) fn running() -> Pass {
         id,
         directory_id: directory(id),
     });
-    let seen = Observed {
+    let observed = Observed {
         cluster: Arc::new(object()),
         settings: Arc::new(settings),
         now: Timestamp::from_second(1_000).expect("a valid timestamp"),
@@ -202,7 +203,7 @@ pub(super) fn running() -> Pass {
         security: crate::observed::Security::default(),
         stateful_set: Some(stateful_set()),
         pods: (0..3).map(|ordinal| (ordinal, pod(ordinal))).collect(),
-        machines: std::collections::BTreeMap::new(),
+        k8s_nodes: std::collections::BTreeMap::new(),
         tasks: std::collections::BTreeMap::new(),
         refused: std::collections::BTreeMap::new(),
         claims: std::collections::BTreeMap::new(),
@@ -223,34 +224,34 @@ pub(super) fn running() -> Pass {
         },
         requeue: Requeue::Idle,
     };
-    Pass { seen, plan }
+    Reconcile { observed, plan }
 }
 
 /// Returns a newly created custom resource with no owned resources yet.
-pub(super) fn applied_just_now() -> Pass {
-    let mut pass = running().stage(Stage::Bootstrapping);
-    pass.seen.identity = CreateOnce::Absent;
-    pass.seen.voters = CreateOnce::Absent;
-    pass.seen.stateful_set = None;
-    pass.seen.pods.clear();
-    pass.seen.members.clear();
-    pass.seen.leader = None;
-    pass
+pub(super) fn applied_just_now() -> Reconcile {
+    let mut reconcile = running().stage(Stage::Bootstrapping);
+    reconcile.observed.identity = CreateOnce::Absent;
+    reconcile.observed.voters = CreateOnce::Absent;
+    reconcile.observed.stateful_set = None;
+    reconcile.observed.pods.clear();
+    reconcile.observed.members.clear();
+    reconcile.observed.leader = None;
+    reconcile
 }
 
 /// Returns a quorum whose nodes all respond but are uninitialised.
-pub(super) fn formatted() -> Pass {
-    let mut pass = running().stage(Stage::Bootstrapping);
-    pass.seen.voters = CreateOnce::Absent;
-    pass.seen.leader = None;
-    for member in pass.seen.members.values_mut() {
+pub(super) fn formatted() -> Reconcile {
+    let mut reconcile = running().stage(Stage::Bootstrapping);
+    reconcile.observed.voters = CreateOnce::Absent;
+    reconcile.observed.leader = None;
+    for member in reconcile.observed.members.values_mut() {
         member.quorum.state = NodeState::Uninitialized;
         member.quorum.voters.clear();
     }
-    for pod in pass.seen.pods.values_mut() {
+    for pod in reconcile.observed.pods.values_mut() {
         pod.ready = false;
     }
-    pass
+    reconcile
 }
 
 fn object() -> DmqMetadataCluster {

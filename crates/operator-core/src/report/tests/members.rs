@@ -113,13 +113,13 @@ fn missing_member_keeps_its_directory_id_and_version() {
 #[test]
 fn members_stay_listed_when_all_pods_are_gone() {
     let before = running().status(None);
-    let pass = running()
+    let reconcile = running()
         .leaderless()
         .gone(0)
         .gone(1)
         .gone(2)
         .stage(Stage::QuorumLost);
-    let status = pass.status(Some(&before));
+    let status = reconcile.status(Some(&before));
     assert_eq!(status.members.len(), 3);
     assert!(
         status
@@ -133,13 +133,13 @@ fn members_stay_listed_when_all_pods_are_gone() {
 
 #[test]
 fn pod_with_a_new_directory_is_listed_separately() {
-    let mut pass = running();
+    let mut reconcile = running();
     let lost = directory(77);
-    let member = pass.seen.members.get_mut(&2).expect("a member");
+    let member = reconcile.observed.members.get_mut(&2).expect("a member");
     member.quorum.directory_id = lost;
     member.quorum.state = NodeState::Uninitialized;
     member.quorum.voters.clear();
-    let status = pass.status(Some(&running().status(None)));
+    let status = reconcile.status(Some(&running().status(None)));
     assert_eq!(status.members.len(), 4);
     let of = |directory: uuid::Uuid| {
         let directory = directory.to_string();
@@ -165,12 +165,12 @@ fn pod_with_a_new_directory_is_listed_separately() {
 
 #[test]
 fn unreachable_controller_marks_all_members_unhealthy() {
-    let mut pass = running();
-    let leader = pass.seen.leader.as_mut().expect("a leader");
+    let mut reconcile = running();
+    let leader = reconcile.observed.leader.as_mut().expect("a leader");
     for voter in &mut leader.quorum.voters {
         voter.last_contact_ms = None;
     }
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     for member in &status.members {
         let message = member.message.as_deref();
         assert_eq!(
@@ -198,10 +198,10 @@ fn voter_is_unhealthy_if_unresponsive_lagging_or_stopping() {
         }),
     ];
     for (message, fault) in fault {
-        let mut pass = running();
-        let leader = pass.seen.leader.as_mut().expect("a leader");
+        let mut reconcile = running();
+        let leader = reconcile.observed.leader.as_mut().expect("a leader");
         fault(&mut leader.quorum.voters[1]);
-        let status = pass.status(None);
+        let status = reconcile.status(None);
         assert_eq!(status.members[1].message.as_deref(), Some(message));
         assert_eq!(status.healthy_voters, Some(2), "{message}");
     }
@@ -209,9 +209,9 @@ fn voter_is_unhealthy_if_unresponsive_lagging_or_stopping() {
 
 #[test]
 fn member_stays_healthy_if_only_the_operator_cannot_reach_it() {
-    let mut pass = running();
-    pass.seen.members.remove(&1);
-    let status = pass.status(Some(&running().status(None)));
+    let mut reconcile = running();
+    reconcile.observed.members.remove(&1);
+    let status = reconcile.status(Some(&running().status(None)));
     assert_eq!(status, running().status(None));
 }
 
@@ -224,10 +224,18 @@ fn member_on_a_dead_host_is_reported_on_the_first_reconcile() {
     };
     let old: Fault = |voter| voter.last_contact_ms = Some(900);
     for fault in [young, old] {
-        let mut pass = running();
-        pass.seen.members.remove(&1);
-        fault(&mut pass.seen.leader.as_mut().expect("a leader").quorum.voters[1]);
-        let status = pass.status(Some(&running().settled()));
+        let mut reconcile = running();
+        reconcile.observed.members.remove(&1);
+        fault(
+            &mut reconcile
+                .observed
+                .leader
+                .as_mut()
+                .expect("a leader")
+                .quorum
+                .voters[1],
+        );
+        let status = reconcile.status(Some(&running().settled()));
         assert_eq!(status.phase, Some(Phase::Degraded));
         assert_eq!(
             (status.healthy_voters, status.failures_tolerated),
@@ -237,19 +245,19 @@ fn member_on_a_dead_host_is_reported_on_the_first_reconcile() {
         let wanted = "not responding to the controller or the operator (on Kubernetes node node1)";
         assert_eq!(message, Some(wanted));
         let down = "the Kubernetes node node1 is NotReady: Kubelet stopped posting node status";
-        pass.pod(1).problem = Some(problem("NodeNotReady", down));
-        let message = pass.status(None).members[1].message.clone();
+        reconcile.pod(1).problem = Some(problem("NodeNotReady", down));
+        let message = reconcile.status(None).members[1].message.clone();
         assert!(message.is_some_and(|actual| actual.contains(down)));
     }
 }
 
 #[test]
 fn learner_is_not_counted_as_a_voter() {
-    let mut pass = running();
-    let leader = pass.seen.leader.as_mut().expect("a leader");
+    let mut reconcile = running();
+    let leader = reconcile.observed.leader.as_mut().expect("a leader");
     let last = leader.quorum.voters.remove(2);
     leader.quorum.observers.push(last);
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     assert_eq!(
         (status.voters, status.learners, status.quorum_size),
         (Some(2), Some(1), Some(2))
@@ -259,15 +267,15 @@ fn learner_is_not_counted_as_a_voter() {
 
 #[test]
 fn five_voters_with_one_down_tolerate_one_more_failure() {
-    let mut pass = running();
-    let leader = pass.seen.leader.as_mut().expect("a leader");
+    let mut reconcile = running();
+    let leader = reconcile.observed.leader.as_mut().expect("a leader");
     leader.quorum.voters.extend((4..=5).map(voter));
     for ordinal in 3..5 {
-        let mut pod = pass.seen.pods[&2].clone();
+        let mut pod = reconcile.observed.pods[&2].clone();
         pod.name = format!("meta-{ordinal}");
-        pass.seen.pods.insert(ordinal, pod);
+        reconcile.observed.pods.insert(ordinal, pod);
     }
-    let status = pass.gone(1).status(None);
+    let status = reconcile.gone(1).status(None);
     assert_eq!(
         (status.quorum_size, status.healthy_voters),
         (Some(3), Some(4))
@@ -297,15 +305,16 @@ fn status_has_no_voter_counts_before_bootstrap() {
 
 #[test]
 fn status_reports_lowest_version_and_pending_target() {
-    let mut pass = running().spec(|spec| spec.version = Some("0.10.0".to_owned()));
+    let mut reconcile = running().spec(|spec| spec.version = Some("0.10.0".to_owned()));
     for (ordinal, version) in [(0, "0.9.0"), (1, "0.10.0"), (2, "0.9.1")] {
-        pass.seen
+        reconcile
+            .observed
             .members
             .get_mut(&ordinal)
             .expect("a member")
             .version = version.to_owned();
     }
-    let status = pass.status(None);
+    let status = reconcile.status(None);
     assert_eq!(status.version.as_deref(), Some("0.9.0"));
     assert_eq!(status.target_version.as_deref(), Some("0.10.0"));
     assert_eq!(running().status(None).target_version, None);
@@ -325,8 +334,8 @@ fn revisions_differ_only_during_a_rolling_update() {
         (half.update_revision.as_deref(), half.updated_replicas),
         (Some("meta-b"), 1)
     );
-    let all = (0..3).fold(running().target("meta-b"), |pass, ordinal| {
-        pass.revision(ordinal, "meta-b")
+    let all = (0..3).fold(running().target("meta-b"), |reconcile, ordinal| {
+        reconcile.revision(ordinal, "meta-b")
     });
     let all = all.status(Some(&half));
     assert_eq!(all.current_revision, all.update_revision);
@@ -334,9 +343,9 @@ fn revisions_differ_only_during_a_rolling_update() {
 
 #[test]
 fn cluster_id_is_taken_from_the_leader_if_identity_is_unreadable() {
-    let mut pass = running();
-    pass.seen.identity = CreateOnce::Unreadable("no clusterId".to_owned());
-    assert_eq!(pass.status(None).cluster_id.as_deref(), Some("orders"));
+    let mut reconcile = running();
+    reconcile.observed.identity = CreateOnce::Unreadable("no clusterId".to_owned());
+    assert_eq!(reconcile.status(None).cluster_id.as_deref(), Some("orders"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use dmq_crd::DmqMetadataClusterStatus;
 use dmq_crd::condition::{READY, RECONCILING, STALLED};
 use proptest::prelude::*;
 
-use super::fixture::{Pass, applied_just_now, directory, formatted, problem, running};
+use super::fixture::{Reconcile, applied_just_now, directory, formatted, problem, running};
 use crate::plan::Stage;
 use crate::report::events;
 
@@ -72,52 +72,52 @@ fn deviation() -> impl Strategy<Value = Deviation> {
     ]
 }
 
-fn apply_deviation(mut pass: Pass, deviation: &Deviation) -> Pass {
+fn apply_deviation(mut reconcile: Reconcile, deviation: &Deviation) -> Reconcile {
     match *deviation {
-        Deviation::Gone(pod) => pass.gone(pod),
-        Deviation::Refused(pod) => pass.refused(pod, "exceeded quota"),
-        Deviation::Broken(pod) if pass.seen.pods.contains_key(&pod) => {
-            pass.broken(pod, "CrashLoopBackOff", "back-off 10s restarting")
+        Deviation::Gone(pod) => reconcile.gone(pod),
+        Deviation::Refused(pod) => reconcile.refused(pod, "exceeded quota"),
+        Deviation::Broken(pod) if reconcile.observed.pods.contains_key(&pod) => {
+            reconcile.broken(pod, "CrashLoopBackOff", "back-off 10s restarting")
         }
-        Deviation::Leader(pod, term) => pass.led_by(pod, term),
-        Deviation::Leaderless => pass.leaderless(),
-        Deviation::NotApplied => pass.not_applied(),
-        Deviation::Target => pass.target("meta-b"),
-        Deviation::Stalled => pass.stalled("PodStuck", "meta-1 is stuck."),
-        Deviation::Rejected => pass.rejected("ScaleRejected", "Set it back."),
-        Deviation::Progress => pass.progress("RollingUpdate", "On its way."),
-        Deviation::Suspend => pass.spec(|spec| spec.suspend = true),
-        Deviation::Version => pass.spec(|spec| spec.version = Some("0.2.0".to_owned())),
+        Deviation::Leader(pod, term) => reconcile.led_by(pod, term),
+        Deviation::Leaderless => reconcile.leaderless(),
+        Deviation::NotApplied => reconcile.not_applied(),
+        Deviation::Target => reconcile.target("meta-b"),
+        Deviation::Stalled => reconcile.stalled("PodStuck", "meta-1 is stuck."),
+        Deviation::Rejected => reconcile.rejected("ScaleRejected", "Set it back."),
+        Deviation::Progress => reconcile.progress("RollingUpdate", "On its way."),
+        Deviation::Suspend => reconcile.spec(|spec| spec.suspend = true),
+        Deviation::Version => reconcile.spec(|spec| spec.version = Some("0.2.0".to_owned())),
         Deviation::Unready(pod)
         | Deviation::Terminating(pod)
         | Deviation::Updated(pod)
         | Deviation::Broken(pod) => {
-            if let Some(found) = pass.seen.pods.get_mut(&pod) {
+            if let Some(found) = reconcile.observed.pods.get_mut(&pod) {
                 match deviation {
                     Deviation::Unready(_) => found.ready = false,
                     Deviation::Updated(_) => found.revision = Some("meta-b".to_owned()),
                     _ => found.terminating = true,
                 }
             }
-            pass
+            reconcile
         }
         Deviation::Slow(pod) => {
-            pass.seen.members.remove(&pod);
-            pass
+            reconcile.observed.members.remove(&pod);
+            reconcile
         }
         Deviation::OtherData(pod) | Deviation::BrokenDatabase(pod) => {
-            if let Some(member) = pass.seen.members.get_mut(&pod) {
+            if let Some(member) = reconcile.observed.members.get_mut(&pod) {
                 match deviation {
                     Deviation::BrokenDatabase(_) => member.quorum.projection.healthy = false,
                     _ => member.quorum.directory_id = directory(99),
                 }
             }
-            pass
+            reconcile
         }
     }
 }
 
-fn pass() -> impl Strategy<Value = Pass> {
+fn reconcile() -> impl Strategy<Value = Reconcile> {
     let start = prop_oneof![
         8 => Just(running()),
         1 => Just(applied_just_now()),
@@ -131,8 +131,8 @@ fn pass() -> impl Strategy<Value = Pass> {
         1..4_i64,
     )
         .prop_map(|(start, stage, deviations, generation)| {
-            let pass = deviations.iter().fold(start, apply_deviation);
-            pass.stage(stage).generation(generation)
+            let reconcile = deviations.iter().fold(start, apply_deviation);
+            reconcile.stage(stage).generation(generation)
         })
 }
 
@@ -142,7 +142,7 @@ fn stored(status: &DmqMetadataClusterStatus) -> DmqMetadataClusterStatus {
     serde_json::from_str(&text).expect("the status should deserialise")
 }
 
-fn check(status: &DmqMetadataClusterStatus, pass: &Pass) -> Result<(), TestCaseError> {
+fn check(status: &DmqMetadataClusterStatus, reconcile: &Reconcile) -> Result<(), TestCaseError> {
     prop_assert_eq!(&stored(status), status);
     let ready = status
         .condition(READY)
@@ -153,17 +153,18 @@ fn check(status: &DmqMetadataClusterStatus, pass: &Pass) -> Result<(), TestCaseE
         prop_assert!(reconciling.is_none() && !is_stalled);
         prop_assert_eq!(
             ready.observed_generation,
-            pass.seen.cluster.metadata.generation
+            reconcile.observed.cluster.metadata.generation
         );
         prop_assert!(
-            pass.seen
+            reconcile
+                .observed
                 .stateful_set
                 .as_ref()
                 .is_some_and(|set| set.applied)
         );
         prop_assert!(status.leader.is_some());
         prop_assert_eq!(status.healthy_voters, status.voters);
-    } else if pass.plan.report.stage != Stage::Suspended {
+    } else if reconcile.plan.report.stage != Stage::Suspended {
         prop_assert!(reconciling.is_some() || is_stalled);
     }
     let place = |kind: &str| status.conditions.iter().position(|one| one.type_ == kind);
@@ -196,7 +197,7 @@ proptest! {
 
     /// Repeating an observation at any later time yields the same status and no events.
     #[test]
-    fn status_is_stable_for_the_same_observation(before in pass(), now in pass(), later in 0..10_000_i64) {
+    fn status_is_stable_for_the_same_observation(before in reconcile(), now in reconcile(), later in 0..10_000_i64) {
         let previous = before.status(None);
         let first = now.status(Some(&previous));
         check(&first, &now)?;
@@ -209,7 +210,7 @@ proptest! {
     /// `lastTransitionTime` changes if and only if `status` does. The term never decreases, and a
     /// known voter count is never lost.
     #[test]
-    fn transition_times_change_only_with_the_status(before in pass(), now in pass()) {
+    fn transition_times_change_only_with_the_status(before in reconcile(), now in reconcile()) {
         let previous = before.at(1_000).status(None);
         let next = now.at(2_000).status(Some(&previous));
         for condition in &next.conditions {
@@ -225,9 +226,9 @@ proptest! {
 
 #[test]
 fn invalid_characters_are_stripped_from_reasons() {
-    let mut pass = running();
-    pass.plan.report.stalled = Some(problem("what is it?", "No idea."));
-    let status = pass.status(None);
+    let mut reconcile = running();
+    reconcile.plan.report.stalled = Some(problem("what is it?", "No idea."));
+    let status = reconcile.status(None);
     assert_eq!(
         status
             .condition(STALLED)

@@ -11,10 +11,10 @@ use crate::plan::Stage;
 /// Upgrading the operator must not make a quorum look unhealthy.
 #[test]
 fn quorum_stays_ready_while_waiting_for_the_maintenance_window() {
-    let mut pass = running().not_applied();
+    let mut reconcile = running().not_applied();
     let problem = Problem::new(Reason::MaintenanceWindow, "It begins on Sunday.");
-    pass.plan.report.postponed = Some(problem);
-    let status = pass.status(Some(&running().settled()));
+    reconcile.plan.report.postponed = Some(problem);
+    let status = reconcile.status(Some(&running().settled()));
     assert_eq!(summary(&status, UP_TO_DATE), "False MaintenanceWindow");
     assert_eq!(
         condition(&status, UP_TO_DATE).message,
@@ -28,15 +28,15 @@ fn quorum_stays_ready_while_waiting_for_the_maintenance_window() {
 #[test]
 fn feature_level_that_must_be_raised_manually_is_reported() {
     let message_for = |feature_level: u32, raise: FeatureLevelRaise| {
-        let mut pass = running().spec(|spec| spec.update_strategy.feature_level = raise);
-        let leader = pass.seen.leader.as_mut().expect("a leader");
+        let mut reconcile = running().spec(|spec| spec.update_strategy.feature_level = raise);
+        let leader = reconcile.observed.leader.as_mut().expect("a leader");
         leader.features = Some(FeaturesResponse {
             feature_level,
             supported_min: 1,
             supported_max: 3,
             flags: Vec::new(),
         });
-        let status = pass.status(None);
+        let status = reconcile.status(None);
         condition(&status, UP_TO_DATE).message.clone()
     };
     let held = message_for(1, FeatureLevelRaise::Manual);
@@ -56,12 +56,13 @@ fn feature_level_that_must_be_raised_manually_is_reported() {
 
 #[test]
 fn plan_only_preview_appears_in_the_paused_condition() {
-    let mut pass = running()
+    let mut reconcile = running()
         .stage(Stage::Suspended)
         .generation(2)
         .not_applied();
-    pass.plan.report.preview = Some("Its next steps would be: apply the changed spec".to_owned());
-    let status = pass.status(None);
+    reconcile.plan.report.preview =
+        Some("Its next steps would be: apply the changed spec".to_owned());
+    let status = reconcile.status(None);
     assert_eq!(summary(&status, PAUSED), "True PlanOnly");
     let message = &condition(&status, PAUSED).message;
     assert!(

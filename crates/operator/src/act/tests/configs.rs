@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use super::{Actor, act, key};
-use crate::fixture::{Api, failure, seen};
+use crate::fixture::{Api, failure, observation};
 use crate::observe::Observation;
 use crate::plan::Action;
 
@@ -16,16 +16,16 @@ const FILE: &str = "# Written\ndmq:\n  kraft:\n    cluster:\n      nodes:\n     
 /// Returns a quorum with three ConfigMaps: one from an older release, one with an old config, and
 /// an unrelated one.
 fn with_earlier(mounted: &[&str]) -> Observation {
-    let mut seen = seen([true; 3]);
+    let mut observation = observation([true; 3]);
     for name in ["meta-config", EARLIER, "meta-trust"] {
         let meta = json!({"name": name, "uid": format!("uid-of-{name}")});
         let meta = serde_json::from_value(meta).unwrap();
-        seen.children.insert("ConfigMap", meta);
+        observation.resources.insert("ConfigMap", meta);
     }
-    let set = seen.observed.stateful_set.as_mut().unwrap();
+    let set = observation.state.stateful_set.as_mut().unwrap();
     set.update_revision = Some("new".to_owned());
-    seen.mounted = mounted.iter().map(|name| (*name).to_owned()).collect();
-    seen
+    observation.mounted = mounted.iter().map(|name| (*name).to_owned()).collect();
+    observation
 }
 
 fn api() -> Api {
@@ -40,8 +40,11 @@ fn api() -> Api {
 
 #[tokio::test]
 async fn old_config_map_still_in_use_only_gets_address_updates() {
-    let (api, mut seen) = (api(), with_earlier(&["meta-config", EARLIER]));
-    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    let (api, mut observation) = (api(), with_earlier(&["meta-config", EARLIER]));
+    act(&api, &observation, &[Action::ApplyOwnedResources])
+        .await
+        .1
+        .unwrap();
     let sent = api.sent();
     assert!(!sent.iter().any(|sent| sent.method == "DELETE"), "{sent:?}");
     for name in ["meta-config", EARLIER] {
@@ -54,26 +57,36 @@ async fn old_config_map_still_in_use_only_gets_address_updates() {
     // Once the addresses are current, the ConfigMaps are not read again.
     let (context, _triggers) = api.context();
     let key = key();
-    let addresses = Actor::new(&context, &key, &seen, "c", String::new())
+    let addresses = Actor::new(&context, &key, &observation, "c", String::new())
         .desired
         .addresses();
     let book = BTreeMap::from([("dmq.io/addresses".to_owned(), addresses)]);
     for name in ["meta-config", EARLIER] {
-        let mut meta = seen.children.get("ConfigMap", name).unwrap().clone();
+        let mut meta = observation
+            .resources
+            .get("ConfigMap", name)
+            .unwrap()
+            .clone();
         meta.annotations = Some(book.clone());
-        seen.children.insert("ConfigMap", meta);
+        observation.resources.insert("ConfigMap", meta);
     }
-    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    act(&api, &observation, &[Action::ApplyOwnedResources])
+        .await
+        .1
+        .unwrap();
     assert!(!api.sent().iter().any(|sent| sent.method == "GET"));
 }
 
 /// Otherwise the pod would wait for its volume forever.
 #[tokio::test]
 async fn missing_config_map_is_recreated_if_a_pod_mounts_it() {
-    let (api, mut seen) = (api(), with_earlier(&[]));
+    let (api, mut observation) = (api(), with_earlier(&[]));
     let missing = "meta-config-1111111111111111";
-    seen.mounted.insert(missing.to_owned());
-    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    observation.mounted.insert(missing.to_owned());
+    act(&api, &observation, &[Action::ApplyOwnedResources])
+        .await
+        .1
+        .unwrap();
     let path = format!("/api/v1/namespaces/n/configmaps/{missing}");
     let sent = api.sent();
     let made = sent.iter().find(|sent| sent.is("PATCH", &path)).unwrap();
@@ -87,27 +100,33 @@ async fn failed_config_map_deletion_does_not_fail_the_reconcile() {
         "DELETE" => failure(403, "Forbidden"),
         _ => (200, sent.body.clone()),
     });
-    let seen = with_earlier(&[]);
-    act(&api, &seen, &[Action::ApplyChildren]).await.1.unwrap();
+    let observation = with_earlier(&[]);
+    act(&api, &observation, &[Action::ApplyOwnedResources])
+        .await
+        .1
+        .unwrap();
 }
 
 #[tokio::test]
 async fn unused_config_map_is_deleted_once_the_revision_is_known() {
-    let deleted = async |seen: &Observation| {
+    let deleted = async |observation: &Observation| {
         let api = api();
-        act(&api, seen, &[Action::ApplyChildren]).await.1.unwrap();
+        act(&api, observation, &[Action::ApplyOwnedResources])
+            .await
+            .1
+            .unwrap();
         let mut sent = api.sent();
         sent.retain(|sent| sent.method == "DELETE");
         sent
     };
-    let mut seen = with_earlier(&["meta-config"]);
-    let gone = deleted(&seen).await;
+    let mut observation = with_earlier(&["meta-config"]);
+    let gone = deleted(&observation).await;
     assert_eq!(gone.len(), 1, "{gone:?}");
     let path = format!("/api/v1/namespaces/n/configmaps/{EARLIER}");
     assert!(gone[0].is("DELETE", &path));
     let uid = format!("uid-of-{EARLIER}");
     assert_eq!(gone[0].body["preconditions"]["uid"], uid.as_str());
     // Kubernetes may still create a pod from the previous template.
-    seen.observed.stateful_set.as_mut().unwrap().generation += 1;
-    assert!(deleted(&seen).await.is_empty());
+    observation.state.stateful_set.as_mut().unwrap().generation += 1;
+    assert!(deleted(&observation).await.is_empty());
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::act;
-use crate::fixture::{Api, failure, pod, seen};
+use crate::fixture::{Api, failure, observation, pod};
 use crate::observe::live_pods;
 use crate::plan::Action;
 
@@ -17,7 +17,7 @@ fn mark() -> Action {
 #[tokio::test]
 async fn marked_pod_is_observed_as_not_ready() {
     let api = Api::new(|_| (200, pod(1, false)));
-    let (done, result) = act(&api, &seen([true; 3]), &[mark()]).await;
+    let (done, result) = act(&api, &observation([true; 3]), &[mark()]).await;
     result.unwrap();
     assert_eq!(done, [mark()]);
     let sent = api.sent();
@@ -27,7 +27,10 @@ async fn marked_pod_is_observed_as_not_ready() {
     stored["status"] = sent[0].body["status"].clone();
     let pods = live_pods(&[serde_json::from_value(stored).unwrap()], "set");
     assert!(!pods[&1].ready && pods[&1].is_marked_unready());
-    assert_eq!(pods[&1].unready_since, Some(seen([true; 3]).observed.now));
+    assert_eq!(
+        pods[&1].unready_since,
+        Some(observation([true; 3]).state.now)
+    );
 }
 
 #[tokio::test]
@@ -48,7 +51,7 @@ async fn failure_to_mark_a_pod_does_not_block_later_actions() {
             (200, pod(2, true))
         });
         let actions = [mark(), label.clone()];
-        let (done, result) = act(&api, &seen([true; 3]), &actions).await;
+        let (done, result) = act(&api, &observation([true; 3]), &actions).await;
         assert_eq!(done, actions[1..], "{reason}");
         assert_eq!(result.is_err(), is_reported, "{reason}");
     }

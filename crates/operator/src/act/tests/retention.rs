@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::act;
 use crate::desired::Desired;
-use crate::fixture::{Api, failure, pod, seen};
+use crate::fixture::{Api, failure, observation, pod};
 use crate::observe::Observation;
 use crate::plan::Action;
 
@@ -23,24 +23,27 @@ fn owned_secret(uid: &str) -> Value {
     })
 }
 
-fn seen_with(secret: &Value) -> Observation {
-    let mut seen = seen([true; 3]);
+fn observation_with(secret: &Value) -> Observation {
+    let mut observation = observation([true; 3]);
     let meta = serde_json::from_value(secret["metadata"].clone()).unwrap();
-    seen.children.insert("Secret", meta);
-    seen
+    observation.resources.insert("Secret", meta);
+    observation
 }
 
-fn needs_retention(seen: &Observation) -> bool {
-    let desired = Desired::new(&seen.observed.cluster, &seen.observed.settings, "c");
-    seen.needs_retention(&desired)
+fn needs_retention(observation: &Observation) -> bool {
+    let desired = Desired::new(&observation.state.cluster, &observation.state.settings, "c");
+    observation.needs_retention(&desired)
 }
 
 #[tokio::test]
 async fn secret_of_an_earlier_release_loses_its_owner_and_keeps_its_data() {
     let api = Api::new(|_| (200, owned_secret("s")));
-    let seen = seen_with(&owned_secret("s"));
-    assert!(needs_retention(&seen));
-    act(&api, &seen, &[Action::ApplyRetention]).await.1.unwrap();
+    let observation = observation_with(&owned_secret("s"));
+    assert!(needs_retention(&observation));
+    act(&api, &observation, &[Action::ApplyRetention])
+        .await
+        .1
+        .unwrap();
     let written = api.sent().pop().unwrap();
     assert!(written.is("PUT", "/api/v1/namespaces/n/secrets/meta-reader-token"));
     assert_eq!(written.body["data"], json!({"token": "dA=="}));
@@ -48,14 +51,17 @@ async fn secret_of_an_earlier_release_loses_its_owner_and_keeps_its_data() {
     assert_eq!(metadata["ownerReferences"], json!([]));
     assert_eq!(metadata["resourceVersion"], "7");
     assert_eq!(metadata["labels"]["team"], "core");
-    assert!(!needs_retention(&seen_with(&written.body)));
+    assert!(!needs_retention(&observation_with(&written.body)));
 }
 
 #[tokio::test]
 async fn secret_that_was_replaced_meanwhile_is_left_alone() {
     let api = Api::new(|_| (200, owned_secret("another")));
-    let seen = seen_with(&owned_secret("s"));
-    act(&api, &seen, &[Action::ApplyRetention]).await.1.unwrap();
+    let observation = observation_with(&owned_secret("s"));
+    act(&api, &observation, &[Action::ApplyRetention])
+        .await
+        .1
+        .unwrap();
     assert!(api.sent().iter().all(|sent| sent.method == "GET"));
 }
 
@@ -70,7 +76,7 @@ async fn rejected_retention_update_does_not_block_later_actions() {
         pods: vec!["meta-0".to_owned()],
     };
     let actions = [Action::ApplyRetention, next.clone()];
-    let (done, outcome) = act(&api, &seen_with(&owned_secret("s")), &actions).await;
+    let (done, outcome) = act(&api, &observation_with(&owned_secret("s")), &actions).await;
     assert_eq!(done, [next]);
     assert_eq!(outcome.unwrap_err().reason(), "forbidden");
 }

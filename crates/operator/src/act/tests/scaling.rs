@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::act;
 use crate::error::Error;
-use crate::fixture::{Api, seen};
+use crate::fixture::{Api, observation};
 use crate::observe::Observation;
 use crate::observed::Leader;
 use crate::plan::Action;
@@ -21,16 +21,16 @@ fn with_unreachable_leader() -> Observation {
         "voters": [], "outgoingVoters": null, "observers": [], "maxFollowerLag": null, "maxFollowerLagTimeMs": null,
         "transferringTo": null, "ready": true, "stopping": false, "alarms": [],
     });
-    let mut seen = seen([true; 3]);
-    seen.observed.leader = Some(Leader {
+    let mut observation = observation([true; 3]);
+    observation.state.leader = Some(Leader {
         id: 1,
         term: 2,
         quorum: serde_json::from_value(quorum).unwrap(),
         features: None,
         pre_restart: BTreeMap::new(),
     });
-    seen.urls.insert(0, "http://127.0.0.1:1".to_owned());
-    seen
+    observation.urls.insert(0, "http://127.0.0.1:1".to_owned());
+    observation
 }
 
 fn apply(replicas: i32) -> Action {
@@ -56,11 +56,11 @@ async fn scale_down_requires_confirmed_membership() {
 #[tokio::test]
 async fn replica_count_is_applied_with_the_observed_version() {
     let api = Api::new(|sent| (200, sent.body.clone()));
-    let mut seen = seen([true; 3]);
+    let mut observation = observation([true; 3]);
     let live = json!({"name": "meta", "resourceVersion": "41"});
     let live = serde_json::from_value(live).unwrap();
-    seen.children.insert("StatefulSet", live);
-    act(&api, &seen, &[apply(5)]).await.1.unwrap();
+    observation.resources.insert("StatefulSet", live);
+    act(&api, &observation, &[apply(5)]).await.1.unwrap();
     let sent = api.sent();
     let set = sent.last().unwrap();
     assert_eq!(set.body["metadata"]["resourceVersion"], "41");
@@ -85,12 +85,14 @@ async fn pvcs_are_deleted_by_uid_only_if_the_stateful_set_is_unchanged() {
                 json!({"kind": "Status", "apiVersion": "v1", "status": "Success"}),
             ),
         });
-        let mut seen = seen([true; 3]);
+        let mut observation = observation([true; 3]);
         for name in ["log-meta-3", "log-meta-2"] {
             let meta = json!({"name": name, "uid": name});
-            seen.claims.push(serde_json::from_value(meta).unwrap());
+            observation
+                .claims
+                .push(serde_json::from_value(meta).unwrap());
         }
-        let (_, result) = act(&api, &seen, &[claims()]).await;
+        let (_, result) = act(&api, &observation, &[claims()]).await;
         assert_eq!(result.is_ok(), deletions == 1, "{result:?}");
         let mut sent = api.sent();
         sent.retain(|sent| sent.method == "DELETE");

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::act;
 use crate::desired::Task;
-use crate::fixture::{Api, failure, seen};
+use crate::fixture::{Api, failure, observation};
 use crate::plan::Action;
 
 #[tokio::test]
@@ -29,7 +29,7 @@ async fn existing_task_pod_is_reused_only_if_owned() {
             command: vec!["recover".to_owned()],
             volumes: Vec::new(),
         };
-        let (done, result) = act(&api, &seen([true; 3]), &[Action::CreateTask(task)]).await;
+        let (done, result) = act(&api, &observation([true; 3]), &[Action::CreateTask(task)]).await;
         assert!(done.is_empty());
         assert_eq!(result.is_ok(), is_ours, "{result:?}");
         assert!(api.sent()[0].is("POST", "/api/v1/namespaces/n/pods"));
@@ -43,7 +43,7 @@ async fn task_pod_deletion_has_a_uid_precondition() {
         pod: "meta-task".to_owned(),
         uid: "7".to_owned(),
     };
-    let (done, result) = act(&api, &seen([true; 3]), &[action]).await;
+    let (done, result) = act(&api, &observation([true; 3]), &[action]).await;
     result.unwrap();
     assert!(done.is_empty());
     assert_eq!(api.sent()[0].body["preconditions"]["uid"], "7");
@@ -56,7 +56,10 @@ async fn task_pod_is_stopped_through_its_deadline() {
         pod: "meta-task".to_owned(),
         uid: "7".to_owned(),
     };
-    act(&api, &seen([true; 3]), &[action]).await.1.unwrap();
+    act(&api, &observation([true; 3]), &[action])
+        .await
+        .1
+        .unwrap();
     let sent = api.sent();
     assert!(sent[0].is("PATCH", "/api/v1/namespaces/n/pods/meta-task"));
     assert_eq!(
@@ -93,7 +96,7 @@ async fn outdated_task_pod_is_deleted() {
         command: vec!["recover".to_owned()],
         volumes: Vec::new(),
     };
-    act(&api, &seen([true; 3]), &[Action::CreateTask(task)])
+    act(&api, &observation([true; 3]), &[Action::CreateTask(task)])
         .await
         .1
         .unwrap();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::act;
 use crate::error::Error;
-use crate::fixture::{Api, Sent, failure, seen};
+use crate::fixture::{Api, ApiRequest, failure, observation};
 use crate::observed::{Claim, Growth};
 use crate::plan::Action;
 
@@ -24,7 +24,7 @@ async fn pvc_expansion_has_a_uid_precondition() {
         uid: "c0".to_owned(),
         size: "20Gi".to_owned(),
     };
-    act(&api, &seen([true; 3]), &[grow]).await.1.unwrap();
+    act(&api, &observation([true; 3]), &[grow]).await.1.unwrap();
     let sent = api.sent();
     let path = "/api/v1/namespaces/n/persistentvolumeclaims/log-meta-0";
     assert!(sent.len() == 1 && sent[0].is("PATCH", path), "{sent:?}");
@@ -36,7 +36,10 @@ async fn pvc_expansion_has_a_uid_precondition() {
 
 #[tokio::test]
 async fn rejected_lower_request_names_the_required_kubernetes_version() {
-    let (api, mut seen) = (Api::new(|_| failure(422, "Invalid")), seen([true; 3]));
+    let (api, mut observation) = (
+        Api::new(|_| failure(422, "Invalid")),
+        observation([true; 3]),
+    );
     let claim = Claim {
         name: "log-meta-0".to_owned(),
         uid: "c0".to_owned(),
@@ -53,14 +56,21 @@ async fn rejected_lower_request_names_the_required_kubernetes_version() {
         cluster_id: None,
         growth: Growth::default(),
     };
-    seen.observed.claims.insert(("log".to_owned(), 0), claim);
+    observation
+        .state
+        .claims
+        .insert(("log".to_owned(), 0), claim);
     for (size, is_lower) in [("20Gi", true), ("1Ti", false)] {
         let grow = Action::GrowClaim {
             claim: "log-meta-0".to_owned(),
             uid: "c0".to_owned(),
             size: size.to_owned(),
         };
-        let error = act(&api, &seen, &[grow]).await.1.unwrap_err().to_string();
+        let error = act(&api, &observation, &[grow])
+            .await
+            .1
+            .unwrap_err()
+            .to_string();
         assert_eq!(error.contains("Kubernetes 1.32"), is_lower, "{error}");
     }
 }
@@ -68,7 +78,10 @@ async fn rejected_lower_request_names_the_required_kubernetes_version() {
 #[tokio::test]
 async fn stateful_set_deletion_orphans_its_pods() {
     let api = Api::new(|_| (200, json!({"metadata": {"name": "meta"}})));
-    act(&api, &seen([true; 3]), &[renewal()]).await.1.unwrap();
+    act(&api, &observation([true; 3]), &[renewal()])
+        .await
+        .1
+        .unwrap();
     let sent = api.sent();
     let (deletion, owned) = sent.split_last().unwrap();
     assert!(deletion.is("DELETE", "/apis/apps/v1/namespaces/n/statefulsets/meta"));
@@ -94,16 +107,16 @@ async fn stateful_set_deletion_orphans_its_pods() {
 async fn recreated_stateful_set_regains_the_restart_annotation() {
     for forgotten in [None, Some("2026-12-21T08:00:00Z".to_owned())] {
         let api = Api::new(|sent| (200, sent.body.clone()));
-        let mut seen = seen([true; 3]);
-        seen.lost_restart_annotation.clone_from(&forgotten);
+        let mut observation = observation([true; 3]);
+        observation.lost_restart_annotation.clone_from(&forgotten);
         let apply = Action::ApplyStatefulSet {
             replicas: 3,
             claim_sizes: BTreeMap::new(),
         };
-        act(&api, &seen, &[apply]).await.1.unwrap();
+        act(&api, &observation, &[apply]).await.1.unwrap();
         let mut sent = api.sent();
         sent.retain(|sent| sent.is("PATCH", "/apis/apps/v1/namespaces/n/statefulsets/meta"));
-        let annotation = |sent: &Sent| {
+        let annotation = |sent: &ApiRequest| {
             let template = &sent.body["spec"]["template"]["metadata"];
             template["annotations"]["kubectl.kubernetes.io/restartedAt"].clone()
         };
@@ -123,7 +136,7 @@ async fn stateful_set_with_a_different_uid_is_not_deleted() {
         "DELETE" => failure(409, "Conflict"),
         _ => (200, sent.body.clone()),
     });
-    let (done, result) = act(&api, &seen([true; 3]), &[renewal()]).await;
+    let (done, result) = act(&api, &observation([true; 3]), &[renewal()]).await;
     assert!(matches!(result, Err(Error::Changed(_))), "{result:?}");
     assert!(done.is_empty());
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::backup::fixture::{backups, identity, list};
-use crate::fixture::{Api, Sent, failure, pod};
+use crate::fixture::{Api, ApiRequest, failure, pod};
 
 const BACKUP: &str = "/apis/dmq.io/v1alpha1/namespaces/n/dmqmetadatabackups/now";
 
@@ -172,7 +172,7 @@ fn saved() -> Value {
 }
 
 /// Reconciles a backup whose pod ends in the given state, and returns the write requests.
-async fn writes(backup: &Value, state: &Value) -> Vec<Sent> {
+async fn writes(backup: &Value, state: &Value) -> Vec<ApiRequest> {
     let api = api_with_pod(backup, state);
     let object = serde_json::from_value(backup.clone()).unwrap();
     let next = Box::pin(reconcile(Arc::new(object), Arc::new(backups(&api)))).await;
@@ -182,18 +182,18 @@ async fn writes(backup: &Value, state: &Value) -> Vec<Sent> {
     sent
 }
 
-fn annotations(writes: &[Sent]) -> &Value {
+fn annotations(writes: &[ApiRequest]) -> &Value {
     let patch = writes.iter().find(|sent| sent.is("PATCH", BACKUP));
     &patch.unwrap().body["metadata"]["annotations"]
 }
 
-fn record(writes: &[Sent]) -> Value {
+fn record(writes: &[ApiRequest]) -> Value {
     serde_json::from_str(annotations(writes)["dmq.io/result"].as_str().unwrap()).unwrap()
 }
 
 /// Recreates the backup with the annotations in `earlier`, and checks that the only write restores
 /// `status`.
-async fn check_recreated(earlier: &[Sent], status: &Value) {
+async fn check_recreated(earlier: &[ApiRequest], status: &Value) {
     let mut backup = on_demand();
     backup["metadata"]["uid"] = json!("0000000b-1");
     backup["metadata"]["annotations"] = annotations(earlier).clone();
@@ -273,7 +273,7 @@ async fn backup_warns_if_an_earlier_file_has_its_name() {
         "earlier": "now-00000009.backup",
     });
     let state = json!({"terminated": {"exitCode": 0, "message": result.to_string()}});
-    let is_event = |sent: &Sent| sent.path.ends_with("/events");
+    let is_event = |sent: &ApiRequest| sent.path.ends_with("/events");
     let sent = writes(&on_demand(), &state).await;
     assert_eq!(sent.last().unwrap().body["status"]["phase"], "Completed");
     let event = sent.into_iter().find(is_event).unwrap().body;

@@ -5,7 +5,7 @@ use tokio::net::TcpListener;
 
 use super::*;
 use crate::backup::fixture::{self, identity, list};
-use crate::fixture::{Api, Sent, failure, secret};
+use crate::fixture::{Api, ApiRequest, failure, secret};
 
 const OBJECTS: &str = "/apis/dmq.io/v1alpha1/namespaces/n";
 
@@ -19,7 +19,7 @@ fn quorum(spec: &Value, conditions: &Value) -> Value {
 }
 
 /// Reconciles the given quorum and backups, and returns the write requests.
-async fn writes(quorum: Value, backups: Value) -> Vec<Sent> {
+async fn writes(quorum: Value, backups: Value) -> Vec<ApiRequest> {
     let object = serde_json::from_value(quorum.clone()).unwrap();
     let api = Api::new(
         move |sent| match (sent.method.as_str(), sent.path.as_str()) {

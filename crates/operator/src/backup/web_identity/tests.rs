@@ -11,7 +11,7 @@ use super::*;
 use crate::backup::Backups;
 use crate::backup::fake_store::FakeStore;
 use crate::backup::store::BackupTarget;
-use crate::fixture::{self, Sent, failure};
+use crate::fixture::{self, ApiRequest, failure};
 
 const ACCOUNT: &str = "/api/v1/namespaces/n/serviceaccounts/meta-metadata";
 const ARN: &str = "arn:aws:iam::1:role/a+b";
@@ -26,7 +26,7 @@ async fn open(
     is_allowed: bool,
     sts: &FakeStore,
     store: &FakeStore,
-) -> (Result<BackupTarget, Error>, Vec<Sent>) {
+) -> (Result<BackupTarget, Error>, Vec<ApiRequest>) {
     let api = fixture::Api::new(move |sent| {
         if sent.is("GET", ACCOUNT) {
             let owner = json!({"apiVersion": "v1", "kind": owner, "name": "meta", "uid": "u"});

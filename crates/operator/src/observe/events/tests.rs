@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::fixture::seen;
+use crate::fixture::observation;
 
 fn event(reason: &str, minute: u8, note: &str) -> Event {
     let time = format!("2026-11-23T07:{minute:02}:00Z");
@@ -61,7 +61,7 @@ fn latest_startup_failure_event_is_the_cause() {
 
 #[test]
 fn events_are_read_for_missing_and_unready_pods() {
-    let mut observed = seen([true, true, false]).observed;
+    let mut observed = observation([true, true, false]).state;
     let asked = event_queries(&observed, 4);
     assert_eq!(
         asked.set.as_deref(),
@@ -76,7 +76,7 @@ fn events_are_read_for_missing_and_unready_pods() {
             vec![event("FailedMount", 4, "no device")],
         )]),
     };
-    note(&mut observed, 4, &causes);
+    record(&mut observed, 4, &causes);
     let problem = observed.pods[&2].problem.as_ref().unwrap();
     assert_eq!(problem.reason, Reason::FailedMount);
     assert!(observed.refused.contains_key(&3));

@@ -20,7 +20,7 @@ use crate::certificates::{
     verify_host,
 };
 use crate::desired::Desired;
-use crate::fixture::{Api, failure, secret, seen};
+use crate::fixture::{Api, failure, observation, secret};
 use crate::key::Key;
 use crate::plan::{Action, Rotation, rotation};
 
@@ -65,21 +65,23 @@ impl Quorum {
             name: "meta".to_owned(),
         };
         for _ in 0..8 {
-            let mut seen = seen([true; 3]);
-            seen.observed.now = self.now;
-            Arc::make_mut(&mut seen.observed.cluster).spec.kafka =
+            let mut observation = observation([true; 3]);
+            observation.state.now = self.now;
+            Arc::make_mut(&mut observation.state.cluster).spec.kafka =
                 Some(serde_json::from_value(self.kafka.clone()).unwrap());
-            let cluster = Arc::clone(&seen.observed.cluster);
-            let settings = Arc::clone(&seen.observed.settings);
+            let cluster = Arc::clone(&observation.state.cluster);
+            let settings = Arc::clone(&observation.state.settings);
             let desired = Desired::new(&cluster, &settings, "c");
             let reader = Reader::new(&context.client, &key);
-            security::note(&reader, &mut seen, &desired).await.unwrap();
-            let port = &seen.observed.security.ports[&TlsPort::Kafka];
-            let change = match rotation(&seen.observed, TlsPort::Kafka, port) {
+            security::record(&reader, &mut observation, &desired)
+                .await
+                .unwrap();
+            let port = &observation.state.security.ports[&TlsPort::Kafka];
+            let change = match rotation(&observation.state, TlsPort::Kafka, port) {
                 Rotation::Change(change) => [Action::ChangeSecret(change)],
                 other => return other,
             };
-            let mut actor = Actor::new(&context, &key, &seen, "c", String::new());
+            let mut actor = Actor::new(&context, &key, &observation, "c", String::new());
             Box::pin(actor.act(&change)).await.1.unwrap();
         }
         panic!("the Secrets keep changing");

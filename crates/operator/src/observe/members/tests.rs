@@ -137,7 +137,7 @@ async fn start(fake: FakeNode) -> Target {
     }
 }
 
-async fn seen(fake: Vec<FakeNode>, may_restart: bool) -> Responses {
+async fn query(fake: Vec<FakeNode>, may_restart: bool) -> Responses {
     let mut targets = Vec::new();
     for fake in fake {
         targets.push(start(fake).await);
@@ -150,7 +150,7 @@ async fn query_targets(targets: &[Target], may_restart: bool) -> Responses {
         cluster_id: Some("c"),
         may_restart,
     };
-    query_all(&Nodes::new().unwrap(), targets, options).await
+    query_all(&MemberClient::new().unwrap(), targets, options).await
 }
 
 #[tokio::test]
@@ -184,7 +184,7 @@ async fn unconfirmed_leader_reported_by_a_follower_is_ignored() {
         leader: Some(1),
         ..FakeNode::follower(2)
     };
-    assert!(seen(vec![witness], false).await.leader.is_none());
+    assert!(query(vec![witness], false).await.leader.is_none());
 }
 
 #[tokio::test]
@@ -212,7 +212,7 @@ async fn response_from_the_wrong_node_is_ignored() {
 
 #[tokio::test]
 async fn confirmed_leader_with_the_highest_term_wins() {
-    let responses = seen(
+    let responses = query(
         vec![
             FakeNode::leader(1, 9, false),
             FakeNode::leader(2, 8, true),
@@ -230,7 +230,7 @@ async fn confirmed_leader_with_the_highest_term_wins() {
 
 #[tokio::test]
 async fn unconfirmed_leader_is_ignored() {
-    let responses = seen(
+    let responses = query(
         vec![FakeNode::leader(1, 9, false), FakeNode::follower(2)],
         true,
     )
@@ -242,7 +242,7 @@ async fn unconfirmed_leader_is_ignored() {
 
 #[tokio::test]
 async fn restart_checks_run_for_every_voter_and_responding_member() {
-    let responses = seen(
+    let responses = query(
         vec![FakeNode::leader(1, 7, true), FakeNode::follower(2)],
         true,
     )
@@ -263,7 +263,7 @@ async fn unresponsive_node_does_not_block_other_responses() {
         slow: Duration::from_secs(30),
         ..FakeNode::follower(3)
     };
-    let responses = seen(
+    let responses = query(
         vec![FakeNode::leader(1, 7, true), FakeNode::follower(2), silent],
         false,
     )

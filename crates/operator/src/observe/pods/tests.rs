@@ -102,10 +102,10 @@ fn target_revision_is_unknown_until_the_generation_is_observed() {
         });
         stateful_set(&serde_json::from_value(live).unwrap())
     };
-    let seen = set(3);
-    assert_eq!(seen.target_revision(), Some("meta-new"));
-    assert_eq!(seen.claim_sizes["log"], "1Gi");
-    assert_eq!(seen.claim_sizes["data"], "2Gi");
+    let converted = set(3);
+    assert_eq!(converted.target_revision(), Some("meta-new"));
+    assert_eq!(converted.claim_sizes["log"], "1Gi");
+    assert_eq!(converted.claim_sizes["data"], "2Gi");
     assert_eq!(set(2).target_revision(), None);
 }
 

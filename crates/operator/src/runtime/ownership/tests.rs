@@ -28,8 +28,8 @@ fn object(operator: Option<&str>) -> DmqMetadataCluster {
     serde_json::from_value(value).unwrap()
 }
 
-fn newly_detected(name: &str) -> Other {
-    Other {
+fn newly_detected(name: &str) -> OtherOperator {
+    OtherOperator {
         name: name.to_owned(),
         is_new: true,
     }

@@ -5,7 +5,7 @@ mod at_rest;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::fixture::{Api, Sent, failure};
+use crate::fixture::{Api, ApiRequest, failure};
 
 fn object(status: &Value) -> Value {
     json!({
@@ -40,7 +40,7 @@ fn api_with_only(object: Value) -> Api {
     })
 }
 
-fn writes(api: &Api) -> Vec<Sent> {
+fn writes(api: &Api) -> Vec<ApiRequest> {
     let mut sent = api.sent();
     sent.retain(|sent| sent.method != "GET");
     sent

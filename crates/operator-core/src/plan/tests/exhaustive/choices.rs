@@ -124,7 +124,7 @@ pub(super) fn growing_events(world: &World) -> Vec<Event> {
 }
 
 /// Events involving drained Kubernetes nodes and a member with damaged data.
-pub(super) fn machine_events(world: &World) -> Vec<Event> {
+pub(super) fn k8s_node_events(world: &World) -> Vec<Event> {
     let leader = world.leader.unwrap_or(0);
     vec![
         Event::Reconcile,

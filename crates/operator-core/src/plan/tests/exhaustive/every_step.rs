@@ -27,7 +27,7 @@ enum Volumes {
 fn check(mut world: World, volumes: Volumes) {
     let mut known = HashSet::new();
     for second in 0..120 {
-        let planned = plan(&world.seen(&BTreeSet::new()));
+        let planned = plan(&world.observed(&BTreeSet::new()));
         // The status is one more write.
         for writes in 0..=planned.actions.len() + 1 {
             let mut crashed = world.clone();

@@ -12,7 +12,7 @@ use crate::plan::{Action, Plan, Requeue, Stage, plan};
 
 /// A record of the operator's behaviour in one world.
 #[derive(Clone, Debug, Default)]
-pub(in crate::plan::tests) struct Watch {
+pub(in crate::plan::tests) struct Checker {
     /// Voters whose pods the operator deleted and that are not back yet.
     pub(in crate::plan::tests) stopped_by_operator: BTreeSet<i32>,
     /// How many times the operator deleted each ordinal's pod.
@@ -40,7 +40,7 @@ pub(in crate::plan::tests) struct Log {
 }
 
 impl Log {
-    pub(super) fn note(&mut self, plan: &Plan) {
+    pub(super) fn record(&mut self, plan: &Plan) {
         for action in &plan.actions {
             self.count(format!("action {}", name(action)));
         }
@@ -58,8 +58,8 @@ impl Log {
     }
 
     /// Counts how the operation in the status ends or is superseded.
-    pub(super) fn note_operation(&mut self, seen: &Observed, planned: &Plan) {
-        let status = seen.cluster.status.as_ref();
+    pub(super) fn record_operation(&mut self, observed: &Observed, planned: &Plan) {
+        let status = observed.cluster.status.as_ref();
         let Some(recorded) = status.and_then(|status| status.operation.as_ref()) else {
             return;
         };
@@ -103,7 +103,7 @@ pub(super) fn name(action: &Action) -> String {
 
 impl World {
     pub(super) fn record_violation(&mut self, what: String) {
-        self.watch.violation.get_or_insert(what);
+        self.checker.violation.get_or_insert(what);
     }
 
     /// Checks the invariants that apply to every plan.
@@ -152,9 +152,9 @@ impl World {
             && !observed.cluster.spec.hibernate
             // Resuming from hibernation needs no controller.
             && observed.stateful_set.as_ref().is_none_or(|set| set.replicas > 0);
-        self.watch.saw_no_leader = observed.leader.is_none();
+        self.checker.saw_no_leader = observed.leader.is_none();
         // A stale deletion fails its precondition if the node has started since.
-        let is_down = |pod| !self.watch.is_fresh || !self.up(super::operator::ordinal(pod));
+        let is_down = |pod| !self.checker.is_fresh || !self.up(super::operator::ordinal(pod));
         if disruptive == 1
             && blind
             && !planned.deletes().is_some_and(is_down)
@@ -192,7 +192,7 @@ impl World {
 
     /// Checks that no volume holds data when the operator offers the command that deletes them all.
     fn check_data_loss(&mut self, planned: &Plan) {
-        if planned.report.stage != Stage::DataLost || !self.watch.is_fresh {
+        if planned.report.stage != Stage::DataLost || !self.checker.is_fresh {
             return;
         }
         let mut disks = self.disks.iter();
@@ -209,13 +209,13 @@ impl World {
             .map(name)
             .filter(|name| {
                 ![
-                    "ApplyChildren",
+                    "ApplyOwnedResources",
                     "ApplyStatefulSet",
                     "LabelController",
                     "UnlabelController",
                     "MarkUnready",
                     "CreateToken",
-                    "TellAddresses",
+                    "RefreshAddresses",
                 ]
                 .contains(&name.as_str())
             })
@@ -260,7 +260,7 @@ impl World {
             return;
         }
         let others: Vec<i32> = self
-            .watch
+            .checker
             .stopped_by_operator
             .iter()
             .copied()
@@ -281,7 +281,7 @@ impl World {
             .filter(|other| **other != ordinal && self.is_healthy_voter(**other))
             .count();
         // Without a controller, a node that is not running is restarted to regain a majority.
-        let is_repair = self.watch.saw_no_leader && !self.up(ordinal);
+        let is_repair = self.checker.saw_no_leader && !self.up(ordinal);
         if staying < self.majority() && !is_repair {
             self.record_violation(format!(
                 "stopped voter {ordinal}, leaving {staying} caught-up voters"
@@ -303,9 +303,9 @@ impl World {
     }
 
     /// Removes voters that have recovered from `stopped_by_operator`.
-    pub(super) fn note_recoveries(&mut self) {
+    pub(super) fn record_recoveries(&mut self) {
         let back: Vec<i32> = self
-            .watch
+            .checker
             .stopped_by_operator
             .iter()
             .copied()
@@ -319,7 +319,7 @@ impl World {
             })
             .collect();
         for ordinal in back {
-            self.watch.stopped_by_operator.remove(&ordinal);
+            self.checker.stopped_by_operator.remove(&ordinal);
         }
     }
 }

@@ -33,7 +33,7 @@ impl World {
                 pod.version += 1;
             }
         }
-        self.note_recoveries();
+        self.record_recoveries();
     }
 
     fn sync_stateful_set(&mut self) {
@@ -54,7 +54,7 @@ impl World {
                 self.doomed_claims.remove(&ordinal);
                 self.disks.remove(&ordinal);
                 self.bad.remove(&ordinal);
-                self.watch.data_was_lost |= self.following().contains(&ordinal);
+                self.checker.data_was_lost |= self.following().contains(&ordinal);
             }
         }
     }
@@ -89,7 +89,7 @@ impl World {
                 version: self.fresh(),
                 revision,
                 created: self.now,
-                machine: self.schedule(ordinal),
+                k8s_node: self.schedule(ordinal),
                 up_since: None,
                 ready_since: None,
                 unready_since: Some(self.now),
@@ -109,11 +109,11 @@ impl World {
         let (revisions, size) = (set.revisions.clone(), set.sizes["log"].clone());
         let mut usable = BTreeSet::new();
         for ordinal in self.pods.keys().copied().collect::<Vec<_>>() {
-            let machine = self.schedule(ordinal);
+            let k8s_node = self.schedule(ordinal);
             let is_usable = self.can_start_on(ordinal);
             let pod = self.pods.get_mut(&ordinal).expect("pod exists");
-            pod.machine = pod.machine.or(machine);
-            if is_usable && pod.machine.is_some() && !pod.stuck {
+            pod.k8s_node = pod.k8s_node.or(k8s_node);
+            if is_usable && pod.k8s_node.is_some() && !pod.stuck {
                 usable.insert(ordinal);
             }
         }
@@ -220,7 +220,7 @@ impl World {
     pub(in crate::plan::tests) fn lose_data(&mut self, ordinal: i32) {
         self.lose_pod(ordinal);
         if self.disks.remove(&ordinal).is_some() {
-            self.watch.data_was_lost = true;
+            self.checker.data_was_lost = true;
         }
     }
 }

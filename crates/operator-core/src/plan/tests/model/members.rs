@@ -1,7 +1,7 @@
 //! Models the quorum membership: voters, observers and joint changes.
 
 use super::World;
-use super::operator::Stopped;
+use super::operator::ReconcileAborted;
 use super::quorum::CAUGHT_UP;
 use crate::observed::Voter;
 use crate::plan::MemberChange;
@@ -134,11 +134,11 @@ impl World {
     }
 
     /// Applies the controller's preconditions for a membership change.
-    fn may_change(&self, controller: i32, expected: u64) -> Result<Config, Stopped> {
-        let config = self.config().ok_or(Stopped)?;
+    fn may_change(&self, controller: i32, expected: u64) -> Result<Config, ReconcileAborted> {
+        let config = self.config().ok_or(ReconcileAborted)?;
         let leads = self.leader == Some(controller) && self.has_quorum();
         if !leads || config.outgoing.is_some() || expected != self.membership() {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         Ok(config.clone())
     }
@@ -148,7 +148,7 @@ impl World {
         controller: i32,
         change: &MemberChange,
         expected: u64,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         match change {
             MemberChange::AddObserver(member) => self.add_observer(controller, member, expected),
             MemberChange::RemoveObserver(id) => self.remove_observer(controller, *id, expected),
@@ -161,13 +161,13 @@ impl World {
         controller: i32,
         member: &Voter,
         expected: u64,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         let mut config = self.may_change(controller, expected)?;
         if config.voters.contains(member) {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         let is_voter = config.voters.iter().any(|voter| voter.id == member.id);
-        if !is_voter && ordinal(member) >= self.cluster.spec.replicas && self.watch.is_fresh {
+        if !is_voter && ordinal(member) >= self.cluster.spec.replicas && self.checker.is_fresh {
             self.record_violation(format!(
                 "added node {}, which the spec does not require",
                 member.id
@@ -179,7 +179,12 @@ impl World {
         Ok(())
     }
 
-    fn remove_observer(&mut self, controller: i32, id: u32, expected: u64) -> Result<(), Stopped> {
+    fn remove_observer(
+        &mut self,
+        controller: i32,
+        id: u32,
+        expected: u64,
+    ) -> Result<(), ReconcileAborted> {
         let mut config = self.may_change(controller, expected)?;
         config.observers.retain(|known| known.id != id);
         self.configs.push(config);
@@ -191,7 +196,7 @@ impl World {
         controller: i32,
         voters: &[Voter],
         expected: u64,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         let config = self.may_change(controller, expected)?;
         let mut new = voters.iter().filter(|voter| !config.voters.contains(voter));
         let may_vote = |voter: &Voter| {
@@ -201,7 +206,7 @@ impl World {
                 && self.lag(ordinal) <= CAUGHT_UP
         };
         if !new.all(may_vote) {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         self.check_voters(&config, voters);
         let observers = config.observers.iter();
@@ -225,7 +230,7 @@ impl World {
     /// Checks a voter change against the members' actual state rather than what the operator
     /// observed.
     fn check_voters(&mut self, before: &Config, voters: &[Voter]) {
-        let stopped = self.watch.stopped_by_operator.clone();
+        let stopped = self.checker.stopped_by_operator.clone();
         let (old, staying) = (ordinals(&before.voters), ordinals(voters));
         let gone = || old.iter().filter(|ordinal| !staying.contains(ordinal));
         let mut changed = gone().chain(staying.iter().filter(|ordinal| !old.contains(ordinal)));
@@ -233,7 +238,7 @@ impl World {
         let is_replacement = changed.all(|ordinal| Some(*ordinal) == self.to_replace());
         let harms = gone().any(|ordinal| self.is_healthy_member(*ordinal));
         for ordinal in gone() {
-            self.watch.stopped_by_operator.remove(ordinal);
+            self.checker.stopped_by_operator.remove(ordinal);
         }
         let needed = |ordinal: &i32| self.voting().contains(ordinal);
         if stopped.iter().any(needed) && (harms || !is_replacement) {
@@ -242,7 +247,7 @@ impl World {
                  them"
             ));
         }
-        if !self.watch.is_fresh {
+        if !self.checker.is_fresh {
             return;
         }
         let healthy = staying

@@ -14,14 +14,14 @@ use super::members::Config;
 use super::quorum::CAUGHT_UP;
 use super::{Disk, PodSim, Set, World};
 use crate::observed::{
-    Claim, Conflict, CreateOnce, Growth, Identity, Leader, Member, Observed, Pod, Problem, Refused,
-    StatefulSet, Voter,
+    Claim, Conflict, CreateOnce, Growth, Identity, Leader, Member, Observed, Pod,
+    PodCreationFailure, Problem, StatefulSet, Voter,
 };
 use crate::plan::tests::fixture::{settings, time};
 
 impl World {
     /// Returns what a reconcile observes when the `silent` nodes do not respond.
-    pub(in crate::plan::tests) fn seen(&self, silent: &BTreeSet<i32>) -> Observed {
+    pub(in crate::plan::tests) fn observed(&self, silent: &BTreeSet<i32>) -> Observed {
         let mut observed = Observed {
             cluster: Arc::new(self.cluster.clone()),
             settings: settings(),
@@ -43,7 +43,7 @@ impl World {
                 .iter()
                 .map(|(ordinal, pod)| (*ordinal, self.pod(*ordinal, pod)))
                 .collect(),
-            machines: self.machines(),
+            k8s_nodes: self.k8s_nodes(),
             tasks: self.tasks(),
             refused: BTreeMap::new(),
             claims: self.claims(),
@@ -92,11 +92,11 @@ impl World {
         observed
     }
 
-    fn refused(&self, replicas: i32) -> BTreeMap<i32, Refused> {
+    fn refused(&self, replicas: i32) -> BTreeMap<i32, PodCreationFailure> {
         let Some(since) = self.refuses.filter(|_| self.set.is_some()) else {
             return BTreeMap::new();
         };
-        let refused = Refused {
+        let refused = PodCreationFailure {
             since: time(since),
             why: "exceeded quota: pods".to_owned(),
         };
@@ -131,7 +131,7 @@ impl World {
             ))
         } else if late && self.bad.contains_key(&ordinal) {
             self.bad_volume(ordinal)
-        } else if late && pod.machine.is_none() {
+        } else if late && pod.k8s_node.is_none() {
             let message = "0/3 nodes are available";
             Some(Problem::new(Reason::Unschedulable, message))
         } else if late && broken {
@@ -144,7 +144,7 @@ impl World {
             uid: pod.uid.to_string(),
             resource_version: pod.version.to_string(),
             ip: Some("10.0.0.1".to_owned()),
-            node: pod.machine.map(name),
+            node: pod.k8s_node.map(name),
             image: None,
             revision: Some(revision(pod.revision)),
             ready: pod.ready_since.is_some(),
@@ -213,7 +213,7 @@ impl World {
 
     fn quorum(&self, ordinal: i32) -> QuorumResponse {
         let disk = &self.disks[&ordinal];
-        let Identity { cluster_id, .. } = self.watch.identity.clone().expect("identity exists");
+        let Identity { cluster_id, .. } = self.checker.identity.clone().expect("identity exists");
         let leads = self.leader == Some(ordinal);
         let state = match (disk.config, leads) {
             (0, _) => NodeState::Uninitialized,

@@ -19,13 +19,13 @@ pub(in crate::plan::tests) struct Observation {
 }
 
 /// Signals that the reconcile was aborted.
-pub(super) struct Stopped;
+pub(super) struct ReconcileAborted;
 
 impl World {
     /// Observes the world, with the `silent` nodes not responding.
     pub(in crate::plan::tests) fn observe(&self, silent: &BTreeSet<i32>) -> Observation {
         Observation {
-            observed: self.seen(silent),
+            observed: self.observed(silent),
             version: self.version,
         }
     }
@@ -46,9 +46,9 @@ impl World {
         log: &mut Log,
     ) -> Plan {
         let planned = plan(&observation.observed);
-        self.watch.is_fresh = fresh;
-        log.note(&planned);
-        log.note_operation(&observation.observed, &planned);
+        self.checker.is_fresh = fresh;
+        log.record(&planned);
+        log.record_operation(&observation.observed, &planned);
         self.check_plan(&observation.observed, &planned);
         let _ = self.write(observation, &planned, writes, fresh);
         planned
@@ -60,7 +60,7 @@ impl World {
         planned: &Plan,
         writes: usize,
         fresh: bool,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         let mut version = observation.version;
         let mut left = writes;
         let previous = observation.observed.cluster.status.as_ref();
@@ -83,11 +83,11 @@ impl World {
     }
 
     /// Fails on a stale resource version, as the API server would.
-    fn same(&self, version: u64) -> Result<(), Stopped> {
+    fn same(&self, version: u64) -> Result<(), ReconcileAborted> {
         if self.version == version {
             Ok(())
         } else {
-            Err(Stopped)
+            Err(ReconcileAborted)
         }
     }
 
@@ -101,36 +101,36 @@ impl World {
     fn perform(
         &mut self,
         action: &Action,
-        seen: &Observed,
+        observed: &Observed,
         version: &mut u64,
         fresh: bool,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         match action {
             Action::CreateIdentity(identity) => self.create_identity(identity),
             Action::ChangeSecret(_)
-            | Action::TellSecrets { .. }
+            | Action::RefreshSecrets { .. }
             | Action::StopTask { .. }
             | Action::ApplyRetention => {
                 unreachable!("TLS, injected sidecars and owner references are not modelled")
             }
             Action::CreateToken => self.token = true,
-            Action::ApplyChildren => self.book = size(seen).addresses,
-            Action::TellAddresses { pods, value } => self.tell_addresses(pods, value),
+            Action::ApplyOwnedResources => self.book = size(observed).addresses,
+            Action::RefreshAddresses { pods, value } => self.refresh_addresses(pods, value),
             Action::ChangeMembers {
                 controller,
                 change,
                 expected_index,
             } => return self.change_members(*controller, change, *expected_index),
-            Action::DeleteClaims { claims } => return self.delete_claims(seen, claims),
+            Action::DeleteClaims { claims } => return self.delete_claims(observed, claims),
             Action::ApplyStatefulSet {
                 replicas,
                 claim_sizes,
-            } => return self.apply(seen, *replicas, claim_sizes),
+            } => return self.apply(observed, *replicas, claim_sizes),
             Action::GrowClaim { claim, uid, size } => {
-                return self.grow_claim(seen, claim, uid, size);
+                return self.grow_claim(observed, claim, uid, size);
             }
             Action::DeleteStatefulSet { uid } => return self.delete_set(uid),
-            Action::ScaleStatefulSet { replicas } => return self.scale_set(seen, *replicas),
+            Action::ScaleStatefulSet { replicas } => return self.scale_set(observed, *replicas),
             Action::CreateVoters(voters) | Action::EndRecovery { voters, .. } => {
                 self.create_voters(voters);
             }
@@ -149,7 +149,7 @@ impl World {
             Action::LabelController { pod, uid } => return self.label(pod, uid),
             Action::BeginOperation(operation) => {
                 self.same(*version)?;
-                self.check_recovery(seen, operation);
+                self.check_recovery(observed, operation);
                 *version = self.set_operation(Some(operation.clone()));
             }
             Action::EndOperation(_) => {
@@ -178,49 +178,49 @@ impl World {
         if self.identity.is_some() {
             return;
         }
-        let planned = self.watch.identity.clone();
+        let planned = self.checker.identity.clone();
         if planned.is_some_and(|planned| planned.cluster_id != identity.cluster_id) {
             self.record_violation("created a second identity with a new cluster ID".to_owned());
         }
         self.identity = Some(identity.clone());
-        self.watch.identity = Some(identity.clone());
+        self.checker.identity = Some(identity.clone());
     }
 
     fn apply(
         &mut self,
-        seen: &Observed,
+        observed: &Observed,
         replicas: i32,
         sizes: &BTreeMap<String, String>,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         if self.identity.is_none() {
             self.record_violation("created pods before the identity".to_owned());
         }
-        let spec = &seen.cluster.spec;
+        let spec = &observed.cluster.spec;
         let wanted = super::Template {
             version: spec.version.clone().unwrap_or_default(),
             config: spec.config.get("log.level").cloned().unwrap_or_default(),
             operator: self.operator,
         };
-        self.check_window(seen, &wanted, replicas);
+        self.check_window(observed, &wanted, replicas);
         // All pods stop during a recovery.
-        let recovers = replicas == 0 && seen.leader.is_none() && is_recovering(seen);
+        let recovers = replicas == 0 && observed.leader.is_none() && is_recovering(observed);
         let voters = if recovers {
             Vec::new()
         } else {
             self.electors()
         };
-        let is_unchanged = self.members_are_unchanged(seen);
+        let is_unchanged = self.members_are_unchanged(observed);
         let mut all = BTreeMap::from([
             ("log".to_owned(), spec.storage.size.clone()),
             ("data".to_owned(), "10Gi".to_owned()),
         ]);
         all.extend(sizes.clone());
-        let asked = seen.cluster.metadata.generation;
+        let asked = observed.cluster.metadata.generation;
         let Some(set) = self.set.as_mut().filter(|set| !set.is_gone) else {
             self.make_set((wanted, asked), replicas, all, &voters);
             return Ok(());
         };
-        let before = seen.stateful_set.as_ref();
+        let before = observed.stateful_set.as_ref();
         let is_late = match before {
             // The write is conditional on the observed resourceVersion, and the membership is
             // checked again before pods are removed.
@@ -232,7 +232,7 @@ impl World {
             None => set.sizes != all,
         };
         if is_late {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         let stopped = voters
             .iter()
@@ -259,7 +259,7 @@ impl World {
         }
         if self.recovery.is_some() {
             let is_led = self.leader.is_some();
-            if self.watch.is_fresh && !is_led {
+            if self.checker.is_fresh && !is_led {
                 self.record_violation("completed a recovery without a controller".to_owned());
             }
             self.voters = Some(voters.to_vec());
@@ -286,7 +286,7 @@ impl World {
         self.voters = Some(voters.to_vec());
     }
 
-    fn initialize(&mut self, ordinal: i32, voters: &[Voter]) -> Result<(), Stopped> {
+    fn initialize(&mut self, ordinal: i32, voters: &[Voter]) -> Result<(), ReconcileAborted> {
         if self.voters.as_deref() != Some(voters) {
             self.record_violation("initialised with voters that were not recorded".to_owned());
         }
@@ -309,9 +309,9 @@ impl World {
                     .get(&ordinal)
                     .is_some_and(|disk| disk.directory == voter.directory_id)
         });
-        let disk = self.disks.get_mut(&ordinal).ok_or(Stopped)?;
+        let disk = self.disks.get_mut(&ordinal).ok_or(ReconcileAborted)?;
         if !pinned {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         if disk.config == 0 {
             disk.config = 1;
@@ -326,9 +326,9 @@ impl World {
 
     /// Models the kubelet refreshing an updated pod's files. Sometimes it has not seen the new
     /// ConfigMap yet.
-    fn tell_addresses(&mut self, pods: &[String], value: &str) {
-        self.watch.notifications += 1;
-        let (book, is_late) = (self.book, self.watch.notifications % 3 == 1);
+    fn refresh_addresses(&mut self, pods: &[String], value: &str) {
+        self.checker.notifications += 1;
+        let (book, is_late) = (self.book, self.checker.notifications % 3 == 1);
         for (ordinal, pod) in &mut self.pods {
             if pods.contains(&format!("meta-{ordinal}")) {
                 pod.addresses_annotation = Some(value.to_owned());
@@ -340,12 +340,16 @@ impl World {
         }
     }
 
-    fn delete_claims(&mut self, seen: &Observed, claims: &[String]) -> Result<(), Stopped> {
+    fn delete_claims(
+        &mut self,
+        observed: &Observed,
+        claims: &[String],
+    ) -> Result<(), ReconcileAborted> {
         let set = self.set.as_ref().and_then(Set::there);
         let generation = set.map(|set| set.generation);
-        let before = seen.stateful_set.as_ref().map(|set| set.generation);
-        if generation != before || !self.members_are_unchanged(seen) {
-            return Err(Stopped);
+        let before = observed.stateful_set.as_ref().map(|set| set.generation);
+        if generation != before || !self.members_are_unchanged(observed) {
+            return Err(ReconcileAborted);
         }
         for claim in claims {
             self.delete_claim(ordinal(claim));
@@ -353,8 +357,8 @@ impl World {
         Ok(())
     }
 
-    fn members_are_unchanged(&self, seen: &Observed) -> bool {
-        let leader = seen.leader.as_ref();
+    fn members_are_unchanged(&self, observed: &Observed) -> bool {
+        let leader = observed.leader.as_ref();
         leader.is_none_or(|leader| leader.quorum.membership_index == self.membership())
     }
 
@@ -367,10 +371,10 @@ impl World {
         }
     }
 
-    fn label(&mut self, name: &str, uid: &str) -> Result<(), Stopped> {
-        let pod = self.pods.get_mut(&ordinal(name)).ok_or(Stopped)?;
+    fn label(&mut self, name: &str, uid: &str) -> Result<(), ReconcileAborted> {
+        let pod = self.pods.get_mut(&ordinal(name)).ok_or(ReconcileAborted)?;
         if pod.uid.to_string() != uid {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         pod.labelled = true;
         pod.version += 1;
@@ -390,15 +394,15 @@ impl World {
         }
     }
 
-    fn transfer(&mut self, from: i32, target: u32, term: u64) -> Result<(), Stopped> {
+    fn transfer(&mut self, from: i32, target: u32, term: u64) -> Result<(), ReconcileAborted> {
         let to = i32::try_from(target).expect("in range") - 1;
-        self.watch.transfers += 1;
+        self.checker.transfers += 1;
         if self.leader != Some(from)
             || self.term != term
             || !self.is_healthy_voter(to)
             || self.transfers_fail
         {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         let newest = self.set.as_ref().and_then(|set| set.update);
         let is_outdated = |ordinal: i32| Some(self.pods[&ordinal].revision) != newest;
@@ -415,37 +419,37 @@ impl World {
         (uid, version): (&str, &str),
         reason: &str,
         fresh: bool,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         let ordinal = ordinal(name);
-        let pod = self.pods.get(&ordinal).ok_or(Stopped)?;
+        let pod = self.pods.get(&ordinal).ok_or(ReconcileAborted)?;
         if pod.uid.to_string() != uid
             || pod.version.to_string() != version
             || pod.stopping_since.is_some()
         {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         self.check_deletion(ordinal, fresh);
         self.check_approval(ordinal, reason, fresh);
         if self.votes(ordinal) {
             // A node that was already down does not count as stopped by the operator.
-            self.watch.stopped_by_operator.insert(ordinal);
+            self.checker.stopped_by_operator.insert(ordinal);
         }
-        *self.watch.restarts.entry(ordinal).or_default() += 1;
+        *self.checker.restarts.entry(ordinal).or_default() += 1;
         self.stop(ordinal);
         Ok(())
     }
 }
 
-fn take(left: &mut usize) -> Result<(), Stopped> {
-    *left = left.checked_sub(1).ok_or(Stopped)?;
+fn take(left: &mut usize) -> Result<(), ReconcileAborted> {
+    *left = left.checked_sub(1).ok_or(ReconcileAborted)?;
     Ok(())
 }
 
-fn is_recovering(seen: &Observed) -> bool {
-    let status = seen.cluster.status.as_ref();
+fn is_recovering(observed: &Observed) -> bool {
+    let status = observed.cluster.status.as_ref();
     let operation = status.and_then(|status| status.operation.as_ref());
     operation.is_some_and(|operation| operation.type_ == OperationType::Recover)
-        || seen.recovery.is_some() && seen.voters == CreateOnce::Absent
+        || observed.recovery.is_some() && observed.voters == CreateOnce::Absent
 }
 
 pub(super) fn ordinal(name: &str) -> i32 {

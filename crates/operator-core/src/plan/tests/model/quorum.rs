@@ -44,7 +44,7 @@ impl World {
         if self.leader.is_some_and(|leader| !self.votes(leader)) || !self.has_quorum() {
             self.leader = None;
         }
-        self.hand_over_if_stopping();
+        self.transfer_if_stopping();
         self.elect();
         if self.leader.is_some() {
             self.settle_members();
@@ -73,7 +73,7 @@ impl World {
         }
     }
 
-    fn hand_over_if_stopping(&mut self) {
+    fn transfer_if_stopping(&mut self) {
         let Some(leader) = self.leader else { return };
         if !self.stopping(leader) {
             return;
@@ -116,7 +116,7 @@ impl World {
         self.leader = Some(ordinal);
         self.term += 1;
         self.electing = 0;
-        self.watch.elections += 1;
+        self.checker.elections += 1;
         let (commit, config) = (self.commit, self.membership());
         if let Some(disk) = self.disks.get_mut(&ordinal) {
             disk.config = config;

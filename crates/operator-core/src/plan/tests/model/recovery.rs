@@ -43,7 +43,7 @@ impl World {
 
     /// Returns the incarnation that new volumes are formatted with.
     pub(in crate::plan::tests) fn incarnation(&self) -> String {
-        let identity = self.watch.identity.as_ref();
+        let identity = self.checker.identity.as_ref();
         identity.map_or("1".to_owned(), |identity| identity.incarnation.clone())
     }
 
@@ -56,15 +56,17 @@ impl World {
 
     /// Checks the start of a recovery against the members' actual state, if the reconcile observed
     /// all of them.
-    pub(super) fn check_recovery(&mut self, seen: &Observed, operation: &Operation) {
+    pub(super) fn check_recovery(&mut self, observed: &Observed, operation: &Operation) {
         let up: Vec<i32> = self
             .pods
             .keys()
             .copied()
             .filter(|it| self.up(*it))
             .collect();
-        let saw_all = up.iter().all(|ordinal| seen.members.contains_key(ordinal));
-        if operation.type_ != OperationType::Recover || !self.watch.is_fresh || !saw_all {
+        let saw_all = up
+            .iter()
+            .all(|ordinal| observed.members.contains_key(ordinal));
+        if operation.type_ != OperationType::Recover || !self.checker.is_fresh || !saw_all {
             return;
         }
         if self.has_quorum() {
@@ -89,13 +91,13 @@ impl World {
         if self.recovery.as_ref().map_or(1, |known| known.number) >= recovery.number {
             return;
         }
-        if self.watch.is_fresh && self.pods.keys().any(|ordinal| self.up(*ordinal)) {
+        if self.checker.is_fresh && self.pods.keys().any(|ordinal| self.up(*ordinal)) {
             self.record_violation(
                 "started an incarnation while old members were running".to_owned(),
             );
         }
         self.identity = Some(identity.clone());
-        self.watch.identity = Some(identity.clone());
+        self.checker.identity = Some(identity.clone());
         self.recovery = Some(recovery.clone());
         self.voters = None;
     }
@@ -104,7 +106,7 @@ impl World {
         if self.task.is_some() {
             return;
         }
-        if self.watch.is_fresh && self.up(task.ordinal) {
+        if self.checker.is_fresh && self.up(task.ordinal) {
             self.record_violation(format!(
                 "recovered the volume of running pod {}",
                 task.ordinal
@@ -173,6 +175,6 @@ impl World {
         self.commit = disk.matched;
         self.term += 1_000;
         self.leader = None;
-        self.watch.stopped_by_operator.clear();
+        self.checker.stopped_by_operator.clear();
     }
 }

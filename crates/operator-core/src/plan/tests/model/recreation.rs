@@ -52,7 +52,7 @@ impl World {
         }
         self.pods.clear();
         (self.leader, self.task, self.restoring) = (None, None, None);
-        self.watch.stopped_by_operator.clear();
+        self.checker.stopped_by_operator.clear();
         self.claim_restores += u32::from(how == Recreation::Restored);
     }
 

@@ -17,7 +17,7 @@ const INCARNATION: &str = "2-a";
 
 /// The restore pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::plan::tests) struct Restoring {
+pub(in crate::plan::tests) struct RestorePod {
     uid: u64,
     begun: i64,
     done: bool,
@@ -38,11 +38,11 @@ impl World {
     }
 
     pub(super) fn restore_backup(&mut self) {
-        if self.watch.is_fresh && (self.identity.is_some() || self.term > 0) {
+        if self.checker.is_fresh && (self.identity.is_some() || self.term > 0) {
             self.record_violation("restored a backup over an existing quorum".to_owned());
         }
         if self.restoring.is_none() {
-            self.restoring = Some(Restoring {
+            self.restoring = Some(RestorePod {
                 uid: self.fresh(),
                 begun: self.now,
                 done: false,

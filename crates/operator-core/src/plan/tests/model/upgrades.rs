@@ -6,7 +6,7 @@ use dmq_api::rest::security::TlsMode;
 use dmq_crd::names::annotation;
 use dmq_crd::{MaintenanceWindow, UpdateType};
 
-use super::operator::Stopped;
+use super::operator::ReconcileAborted;
 use super::{Template, World};
 use crate::observed::{Author, Observed, Protection, Security};
 
@@ -59,7 +59,7 @@ impl World {
         controller: i32,
         level: u32,
         fresh: bool,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         let electors = self.electors();
         let lacking = electors
             .iter()
@@ -72,7 +72,7 @@ impl World {
         }
         let all_are_up = electors.iter().all(|ordinal| self.votes(*ordinal));
         if self.leader != Some(controller) || !all_are_up || !lacking.is_empty() {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         self.level = level;
         Ok(())
@@ -145,13 +145,13 @@ impl World {
     }
 
     /// Checks that only user changes and scaling are applied outside the window.
-    pub(super) fn check_window(&mut self, seen: &Observed, wanted: &Template, replicas: i32) {
+    pub(super) fn check_window(&mut self, observed: &Observed, wanted: &Template, replicas: i32) {
         let is_same_number = self
             .set
             .as_ref()
             .is_some_and(|set| set.replicas == replicas);
-        let is_open = seen.now.as_second() % EVERY < OPEN;
-        let has_window = seen
+        let is_open = observed.now.as_second() % EVERY < OPEN;
+        let has_window = observed
             .cluster
             .spec
             .update_strategy
@@ -159,7 +159,12 @@ impl World {
             .is_some();
         let is_operators = self.template_change(wanted) == Some(Author::Operator);
         let is_led = self.term > 0;
-        if has_window && !is_open && is_operators && is_same_number && is_led && self.watch.is_fresh
+        if has_window
+            && !is_open
+            && is_operators
+            && is_same_number
+            && is_led
+            && self.checker.is_fresh
         {
             self.record_violation("applied a template outside the maintenance window".to_owned());
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::operator::{Stopped, ordinal};
+use super::operator::{ReconcileAborted, ordinal};
 use super::{Set, Template, World};
 use crate::observed::Observed;
 
@@ -61,14 +61,14 @@ impl World {
 
     pub(super) fn grow_claim(
         &mut self,
-        seen: &Observed,
+        observed: &Observed,
         name: &str,
         uid: &str,
         size: &str,
-    ) -> Result<(), Stopped> {
+    ) -> Result<(), ReconcileAborted> {
         let (ordinal, now, size) = (ordinal(name), self.now, gib(size));
         // Ignore PVCs that no pod uses any more.
-        let others = self.disks.range(..crate::plan::replicas(seen));
+        let others = self.disks.range(..crate::plan::replicas(observed));
         let others = others.filter(|(other, disk)| {
             **other != ordinal
                 && disk.volume.has < disk.volume.asked
@@ -77,23 +77,23 @@ impl World {
         // Without pods, there is no availability to protect.
         let is_other_growing = others.count() > 0 && !self.pods.is_empty();
         let live = self.disks.get(&ordinal).map(|disk| self.claim_uid(disk));
-        let disk = self.disks.get_mut(&ordinal).ok_or(Stopped)?;
+        let disk = self.disks.get_mut(&ordinal).ok_or(ReconcileAborted)?;
         if live.as_deref() != Some(uid) {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         // A request may be lowered as long as the volume has not reached that size.
         let is_lowered = size < disk.volume.asked && size <= disk.volume.has;
         if !self.can_grow || is_lowered {
-            if self.watch.is_fresh {
+            if self.checker.is_fresh {
                 self.record_violation(format!(
                     "requested {size}Gi for {name}, which Kubernetes rejects"
                 ));
             }
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         disk.volume.asked = size;
         disk.volume.asked_at = now;
-        if is_other_growing && self.watch.is_fresh {
+        if is_other_growing && self.checker.is_fresh {
             self.record_violation(format!("expanded {name} while another PVC was expanding"));
         }
         Ok(())
@@ -101,10 +101,10 @@ impl World {
 
     /// Checks and applies the deletion of the StatefulSet. Its pods remain, and their versions
     /// change because they lose their owner.
-    pub(super) fn delete_set(&mut self, uid: &str) -> Result<(), Stopped> {
-        let set = self.set.as_mut().ok_or(Stopped)?;
+    pub(super) fn delete_set(&mut self, uid: &str) -> Result<(), ReconcileAborted> {
+        let set = self.set.as_mut().ok_or(ReconcileAborted)?;
         if set.is_gone || set.uid() != uid {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         set.is_gone = true;
         let replicas = set.replicas;
@@ -112,7 +112,7 @@ impl World {
             pod.version += 1;
         }
         let is_whole = (0..replicas).all(|ordinal| self.up(ordinal) && !self.stopping(ordinal));
-        if self.watch.is_fresh && !is_whole {
+        if self.checker.is_fresh && !is_whole {
             self.record_violation("deleted the StatefulSet while a pod was down".to_owned());
         }
         Ok(())
@@ -120,21 +120,25 @@ impl World {
 
     /// Checks and applies a change to the replica count alone. Scaling down requires hibernation,
     /// and the controller must stop last.
-    pub(super) fn scale_set(&mut self, seen: &Observed, replicas: i32) -> Result<(), Stopped> {
-        let before = seen.stateful_set.as_ref().ok_or(Stopped)?;
+    pub(super) fn scale_set(
+        &mut self,
+        observed: &Observed,
+        replicas: i32,
+    ) -> Result<(), ReconcileAborted> {
+        let before = observed.stateful_set.as_ref().ok_or(ReconcileAborted)?;
         let set = self
             .set
             .as_mut()
             .filter(|set| !set.is_gone)
-            .ok_or(Stopped)?;
+            .ok_or(ReconcileAborted)?;
         if (&before.uid, before.generation) != (&set.uid(), set.generation) {
-            return Err(Stopped);
+            return Err(ReconcileAborted);
         }
         let is_fewer = replicas < set.replicas;
         set.replicas = replicas;
         set.generation += 1;
         let leads_early = replicas > 0 && self.leader.is_some_and(|leader| leader >= replicas);
-        if self.watch.is_fresh && is_fewer && (!seen.cluster.spec.hibernate || leads_early) {
+        if self.checker.is_fresh && is_fewer && (!observed.cluster.spec.hibernate || leads_early) {
             self.record_violation(format!(
                 "scaled down to {replicas} pods while the leader was {:?}",
                 self.leader

@@ -9,25 +9,25 @@ use proptest::collection::vec;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 
 use super::condition;
-use super::model::Secured;
+use super::model::TlsModel;
 use crate::observed::{Bundle, Protection, Source};
-use crate::plan::tests::fixture::{PlanExt as _, Scene};
+use crate::plan::tests::fixture::{Fixture, PlanExt as _};
 use crate::plan::{Action, broker_restart_deadline, plan};
 
-fn with_kafka(spec: &str) -> Secured {
-    let mut quorum = Secured::plain();
+fn with_kafka(spec: &str) -> TlsModel {
+    let mut quorum = TlsModel::plain();
     quorum.ask_for_kafka(spec);
     quorum.settle();
     quorum
 }
 
 /// Returns what a broker that starts now would load.
-fn start_broker(quorum: &Secured) -> Bundle {
-    quorum.seen.security.kafka.published.clone().unwrap()
+fn start_broker(quorum: &TlsModel) -> Bundle {
+    quorum.observed.security.kafka.published.clone().unwrap()
 }
 
-fn connects(quorum: &mut Secured, broker: &Bundle) -> bool {
-    let (nodes, now) = (quorum.mounted(Kafka), quorum.seen.now);
+fn connects(quorum: &mut TlsModel, broker: &Bundle) -> bool {
+    let (nodes, now) = (quorum.mounted(Kafka), quorum.observed.now);
     let accepts = |one: &Bundle, other: &Bundle| {
         one.authorities.contains(&other.signer.fingerprint)
             && now < other.leaf.not_after.min(other.signer.not_after)
@@ -36,17 +36,17 @@ fn connects(quorum: &mut Secured, broker: &Bundle) -> bool {
 }
 
 /// Lets an external source provide both certificates, from a new CA.
-fn provide(quorum: &mut Secured, days: i32) {
+fn provide(quorum: &mut TlsModel, days: i32) {
     let nodes = quorum.bundle(days);
-    quorum.seen.security.kafka.given = Some(Bundle {
+    quorum.observed.security.kafka.given = Some(Bundle {
         leaf: quorum.certificate(&nodes.signer.fingerprint, 3_650),
         ..nodes.clone()
     });
     quorum.port(Kafka).source = Source::Given(Ok(nodes));
 }
 
-fn delete_trust_secret(quorum: &mut Secured) {
-    let kafka = &mut quorum.seen.security.kafka;
+fn delete_trust_secret(quorum: &mut TlsModel) {
+    let kafka = &mut quorum.observed.security.kafka;
     kafka.signers.clear();
     kafka.trusted.clear();
 }
@@ -57,12 +57,12 @@ fn enabling_kafka_changes_the_template_once() {
         ("{}", TlsMode::Required),
         ("tls: {mode: Disabled}", TlsMode::Disabled),
     ] {
-        let mut quorum = Secured::plain();
+        let mut quorum = TlsModel::plain();
         quorum.ask_for_kafka(spec);
         let mut templates = vec![Protection::default()];
         for _ in 0..8 {
             quorum.reconcile(&[]);
-            templates.extend(quorum.seen.security.template);
+            templates.extend(quorum.observed.security.template);
         }
         templates.dedup();
         let modes: Vec<_> = templates.iter().map(|template| template.kafka).collect();
@@ -87,14 +87,14 @@ fn brokers_that_restart_when_told_stay_connected_in_any_order_of_events() {
             match event {
                 0 => quorum.port(Kafka).source = Source::Own(None),
                 1 => quorum.port(Kafka).mounted = None,
-                2 => quorum.seen.security.kafka.published = None,
+                2 => quorum.observed.security.kafka.published = None,
                 3 => brokers.push(start_broker(&quorum)),
                 _ => {
                     let secrets = quorum.port(Kafka).clone();
-                    let deadline = broker_restart_deadline(&quorum.seen, &secrets);
+                    let deadline = broker_restart_deadline(&quorum.observed, &secrets);
                     let latest = start_broker(&quorum);
                     quorum.wait_days(1);
-                    if deadline.is_some_and(|deadline| deadline <= quorum.seen.now) {
+                    if deadline.is_some_and(|deadline| deadline <= quorum.observed.now) {
                         brokers = vec![latest];
                     }
                 }
@@ -144,7 +144,7 @@ fn broker_outlasts_later_rotations_until_its_own_ca_expires() {
 
 #[test]
 fn external_ca_is_served_only_once_the_old_certificate_is_about_to_expire() {
-    let mut quorum = Secured::plain();
+    let mut quorum = TlsModel::plain();
     quorum.ask_for_kafka("tls: {mode: Secrets}");
     provide(&mut quorum, 90);
     quorum.settle();
@@ -195,13 +195,13 @@ fn pods_are_notified_once_of_a_new_certificate() {
     let mut quorum = with_kafka("{}");
     quorum.wait_days(60);
     quorum.reconcile_secrets();
-    let notifies = |quorum: &Secured| {
-        let mut actions = plan(&quorum.seen).actions.into_iter();
-        actions.any(|action| matches!(action, Action::TellSecrets { .. }))
+    let notifies = |quorum: &TlsModel| {
+        let mut actions = plan(&quorum.observed).actions.into_iter();
+        actions.any(|action| matches!(action, Action::RefreshSecrets { .. }))
     };
     assert!(notifies(&quorum));
-    let now = quorum.seen.now;
-    quorum.seen.security.notified_at = (0..3).map(|ordinal| (ordinal, now)).collect();
+    let now = quorum.observed.now;
+    quorum.observed.security.notified_at = (0..3).map(|ordinal| (ordinal, now)).collect();
     quorum.wait_days(1);
     assert!(!notifies(&quorum));
 }
@@ -215,13 +215,13 @@ fn old_release_or_pinned_feature_level_is_reported() {
         (5, 6, Automatic, None),
         (6, 7, Manual, None),
     ] {
-        let mut scene = Scene::running(3);
-        let spec = &mut Arc::make_mut(&mut scene.seen.cluster).spec;
+        let mut fixture = Fixture::running(3);
+        let spec = &mut Arc::make_mut(&mut fixture.observed.cluster).spec;
         spec.kafka = Some(serde_yaml::from_str("tls: {mode: Disabled}").unwrap());
         spec.update_strategy.feature_level = raise;
-        let levels = scene.leader().features.as_mut().unwrap();
+        let levels = fixture.leader().features.as_mut().unwrap();
         (levels.feature_level, levels.supported_max) = (level, supported);
-        let plan = scene.plan();
+        let plan = fixture.plan();
         let rejected = plan.report.rejected.first();
         assert_eq!(rejected.is_some(), expected.is_some(), "{rejected:?}");
         if let Some((rejected, expected)) = rejected.zip(expected) {

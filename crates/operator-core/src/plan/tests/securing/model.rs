@@ -9,7 +9,7 @@ use dmq_crd::{Tls, TlsPort};
 use jiff::SignedDuration;
 
 use crate::observed::{Bundle, Certificate, Observed, PortSecrets, Protection, Source};
-use crate::plan::tests::fixture::Scene;
+use crate::plan::tests::fixture::Fixture;
 use crate::plan::{Action, SecretChange, certificates, plan, protection};
 
 /// The ports on which nodes connect to each other.
@@ -17,20 +17,20 @@ const BETWEEN_NODES: [TlsPort; 2] = [TlsPort::Peers, TlsPort::Clients];
 
 /// All state is kept in the observation, so each reconcile could come from a different operator
 /// instance.
-pub(super) struct Secured {
-    pub(super) seen: Observed,
+pub(super) struct TlsModel {
+    pub(super) observed: Observed,
     made: u32,
 }
 
-impl Secured {
+impl TlsModel {
     /// Returns a quorum without TLS.
     pub(super) fn plain() -> Self {
-        static RUNNING: LazyLock<Observed> = LazyLock::new(|| Scene::running(3).seen);
+        static RUNNING: LazyLock<Observed> = LazyLock::new(|| Fixture::running(3).observed);
         let mut quorum = Self {
-            seen: RUNNING.clone(),
+            observed: RUNNING.clone(),
             made: 0,
         };
-        quorum.seen.security.template = Some(Protection::default());
+        quorum.observed.security.template = Some(Protection::default());
         quorum.settle();
         quorum
     }
@@ -46,14 +46,14 @@ impl Secured {
     /// Changes `spec.tls`, as a user would.
     pub(super) fn ask(&mut self, tls: &str) {
         let tls: Tls = serde_yaml::from_str(tls).unwrap();
-        Arc::make_mut(&mut self.seen.cluster).spec.tls = Some(tls);
+        Arc::make_mut(&mut self.observed.cluster).spec.tls = Some(tls);
         self.observe();
     }
 
     /// Sets `spec.kafka`, as a user would.
     pub(super) fn ask_for_kafka(&mut self, kafka: &str) {
         let kafka = serde_yaml::from_str(kafka).unwrap();
-        Arc::make_mut(&mut self.seen.cluster).spec.kafka = Some(kafka);
+        Arc::make_mut(&mut self.observed.cluster).spec.kafka = Some(kafka);
         self.observe();
     }
 
@@ -63,7 +63,7 @@ impl Secured {
     }
 
     pub(super) fn port(&mut self, port: TlsPort) -> &mut PortSecrets {
-        self.seen.security.ports.get_mut(&port).unwrap()
+        self.observed.security.ports.get_mut(&port).unwrap()
     }
 
     pub(super) fn mounted(&mut self, port: TlsPort) -> Bundle {
@@ -71,21 +71,23 @@ impl Secured {
     }
 
     pub(super) fn wait_days(&mut self, days: i64) {
-        self.seen.now += SignedDuration::from_hours(24 * days);
+        self.observed.now += SignedDuration::from_hours(24 * days);
     }
 
     /// Runs one reconcile in which the `silent` nodes do not respond, and returns its Secret
     /// changes.
     pub(super) fn reconcile(&mut self, silent: &[i32]) -> Vec<SecretChange> {
         self.observe();
-        let mut seen = self.seen.clone();
-        seen.members.retain(|ordinal, _| !silent.contains(ordinal));
+        let mut observed = self.observed.clone();
+        observed
+            .members
+            .retain(|ordinal, _| !silent.contains(ordinal));
         let mut changes = Vec::new();
-        for action in plan(&seen).actions {
+        for action in plan(&observed).actions {
             match action {
                 Action::ChangeSecret(change) => changes.push(change),
                 Action::ApplyStatefulSet { .. } => {
-                    self.seen.security.template = Some(protection(&seen));
+                    self.observed.security.template = Some(protection(&observed));
                 }
                 _ => {}
             }
@@ -106,7 +108,7 @@ impl Secured {
 
     /// Recreates the pod from the current template.
     pub(super) fn restart(&mut self, ordinal: i32) {
-        let security = &mut self.seen.security;
+        let security = &mut self.observed.security;
         security.pods.insert(ordinal, security.template.unwrap());
         self.load(ordinal);
     }
@@ -114,20 +116,22 @@ impl Secured {
     /// Makes the node load the current Secrets.
     pub(super) fn load(&mut self, ordinal: i32) {
         let [peers, server] =
-            BETWEEN_NODES.map(|port| match self.seen.security.pods[&ordinal].mode(port) {
-                TlsMode::Disabled => TlsResponse::default(),
-                mode => {
-                    let Bundle {
-                        leaf, authorities, ..
-                    } = self.mounted(port);
-                    TlsResponse {
-                        mode,
-                        certificate: Some(leaf.fingerprint),
-                        authorities: authorities.into_iter().collect(),
+            BETWEEN_NODES.map(
+                |port| match self.observed.security.pods[&ordinal].mode(port) {
+                    TlsMode::Disabled => TlsResponse::default(),
+                    mode => {
+                        let Bundle {
+                            leaf, authorities, ..
+                        } = self.mounted(port);
+                        TlsResponse {
+                            mode,
+                            certificate: Some(leaf.fingerprint),
+                            authorities: authorities.into_iter().collect(),
+                        }
                     }
-                }
-            });
-        let member = self.seen.members.get_mut(&ordinal).unwrap();
+                },
+            );
+        let member = self.observed.members.get_mut(&ordinal).unwrap();
         member.quorum.security = Some(SecurityResponse {
             peers,
             server,
@@ -138,8 +142,9 @@ impl Secured {
     /// Asserts that every node can connect to every other node on both ports.
     pub(super) fn assert_connected(&self) {
         for port in BETWEEN_NODES {
-            let nodes = [0, 1, 2]
-                .map(|ordinal| crate::plan::rotation::loaded(&self.seen, ordinal, port).unwrap());
+            let nodes = [0, 1, 2].map(|ordinal| {
+                crate::plan::rotation::loaded(&self.observed, ordinal, port).unwrap()
+            });
             for (caller, called) in nodes.iter().flat_map(|one| nodes.map(|other| (one, other))) {
                 let is_taken = match caller
                     .certificate
@@ -171,16 +176,16 @@ impl Secured {
         self.made += 1;
         Certificate {
             fingerprint: format!("{} by {signer}", self.made),
-            not_before: self.seen.now,
-            not_after: self.seen.now + SignedDuration::from_hours(24 * i64::from(days)),
+            not_before: self.observed.now,
+            not_after: self.observed.now + SignedDuration::from_hours(24 * i64::from(days)),
             names: BTreeSet::new(),
         }
     }
 
     fn observe(&mut self) {
         for port in TlsPort::ALL {
-            let before = self.seen.security.ports.remove(&port);
-            let Some(spec) = certificates(&self.seen, port) else {
+            let before = self.observed.security.ports.remove(&port);
+            let Some(spec) = certificates(&self.observed, port) else {
                 continue;
             };
             let now = match before {
@@ -195,7 +200,7 @@ impl Secured {
                     published: None,
                 },
             };
-            self.seen.security.ports.insert(port, now);
+            self.observed.security.ports.insert(port, now);
         }
     }
 
@@ -205,7 +210,7 @@ impl Secured {
             Source::Given(Ok(given)) => (given.signer, None),
             other => panic!("cannot record the CA of {other:?}"),
         };
-        let kafka = &mut self.seen.security.kafka;
+        let kafka = &mut self.observed.security.kafka;
         let expiry = |one: String| {
             let end = kafka.trusted.get(&one).copied();
             (one, end.unwrap_or(newest.not_after))
@@ -223,10 +228,10 @@ impl Secured {
                 leaf.not_after = own.not_after;
                 (leaf, own)
             } else {
-                let given = self.seen.security.kafka.given.clone().unwrap();
+                let given = self.observed.security.kafka.given.clone().unwrap();
                 (given.leaf, given.signer)
             };
-        let kafka = &mut self.seen.security.kafka;
+        let kafka = &mut self.observed.security.kafka;
         kafka.published = Some(Bundle {
             leaf,
             signer,
@@ -236,7 +241,7 @@ impl Secured {
 
     /// Returns the source of the nodes' next certificate.
     fn next_source(&mut self, port: TlsPort) -> Source {
-        match self.seen.security.kafka.signers.first().cloned() {
+        match self.observed.security.kafka.signers.first().cloned() {
             Some(signer) if port == TlsPort::Kafka => Source::Own(Some(signer)),
             _ => self.port(port).source.clone(),
         }
@@ -247,7 +252,7 @@ impl Secured {
             change,
             SecretChange::Trust(TlsPort::Kafka, _) | SecretChange::Issue(TlsPort::Kafka, _)
         ) {
-            self.seen.security.kafka.mounted_at = Some(self.seen.now);
+            self.observed.security.kafka.mounted_at = Some(self.observed.now);
         }
         match change {
             SecretChange::CreateAuthority(port) => {
@@ -273,8 +278,10 @@ impl Secured {
                 });
             }
             SecretChange::Publish => {
-                self.port(TlsPort::Clients).published =
-                    Some((self.mounted(TlsPort::Clients).authorities, self.seen.now));
+                self.port(TlsPort::Clients).published = Some((
+                    self.mounted(TlsPort::Clients).authorities,
+                    self.observed.now,
+                ));
             }
             SecretChange::RecordKafkaTrust { trusted, signers } => {
                 self.record_kafka_trust(trusted, &signers);

@@ -11,7 +11,7 @@ use tokio::sync::mpsc::Receiver;
 
 use super::{guarded, object, two_of_three_nodes};
 use crate::context::Context;
-use crate::fixture::{Api, failure, seen};
+use crate::fixture::{Api, failure, observation};
 use crate::key::Key;
 use crate::observe::Observation;
 use crate::observed::{PortSecrets, Source};
@@ -33,14 +33,14 @@ fn watched(object: Value) -> Store<Guarded> {
 }
 
 /// A hibernated quorum that has been reconciled until it came to rest.
-struct Hibernated {
+struct HibernatedQuorum {
     api: Api,
     context: Arc<Context>,
     triggers: Receiver<Key>,
     object: Value,
 }
 
-impl Hibernated {
+impl HibernatedQuorum {
     async fn new() -> Self {
         let mut first = object(&json!({}));
         first["spec"] = json!({"hibernate": true});
@@ -84,7 +84,7 @@ impl Hibernated {
 
 #[tokio::test]
 async fn hibernated_quorum_costs_a_few_requests_a_minute() {
-    let mut quorum = Hibernated::new().await;
+    let mut quorum = HibernatedQuorum::new().await;
     let next = reconcile(guarded(quorum.object.clone()), Arc::clone(&quorum.context)).await;
     assert_eq!(next.unwrap(), Next::requeue(RESYNC));
     let store = watched(quorum.object.clone());
@@ -98,7 +98,7 @@ async fn hibernated_quorum_costs_a_few_requests_a_minute() {
 
 #[tokio::test]
 async fn status_change_or_deletion_triggers_a_reconcile() {
-    let mut quorum = Hibernated::new().await;
+    let mut quorum = HibernatedQuorum::new().await;
     let mut changed = quorum.object.clone();
     changed["metadata"]["resourceVersion"] = "101".into();
     assert!(quorum.is_woken(&watched(changed)).await);
@@ -109,7 +109,7 @@ async fn status_change_or_deletion_triggers_a_reconcile() {
 
 #[tokio::test]
 async fn failed_watch_brings_back_periodic_reconciles() {
-    let mut quorum = Hibernated::new().await;
+    let mut quorum = HibernatedQuorum::new().await;
     let store = watched(quorum.object.clone());
     assert!(!quorum.is_woken(&store).await);
     quorum.context.quiescent.watch_failed();
@@ -117,22 +117,22 @@ async fn failed_watch_brings_back_periodic_reconciles() {
 }
 
 /// Suspends the quorum and stores the resulting status, which puts it at rest.
-fn suspended(mut seen: Observation) -> Observation {
+fn suspended(mut observation: Observation) -> Observation {
     for _ in 0..3 {
-        let observed = &seen.observed;
+        let observed = &observation.state;
         let mut cluster = DmqMetadataCluster::clone(&observed.cluster);
         let status = report::status(observed, &plan(observed), cluster.status.as_ref());
         (cluster.spec.suspend, cluster.status) = (true, Some(status));
-        seen.observed.cluster = Arc::new(cluster);
+        observation.state.cluster = Arc::new(cluster);
     }
-    seen
+    observation
 }
 
 /// Checks an observation once, and returns whether that triggered a reconcile.
-async fn triggers_reconcile(api: &Api, seen: &Observation) -> bool {
+async fn triggers_reconcile(api: &Api, observation: &Observation) -> bool {
     let (context, mut triggers) = api.context();
-    let cluster = seen.observed.cluster.as_ref();
-    assert!(context.quiescent.note(&Key::of(cluster), seen));
+    let cluster = observation.state.cluster.as_ref();
+    assert!(context.quiescent.record(&Key::of(cluster), observation));
     check_all(&context, &watched(json!(cluster))).await;
     triggers.try_recv().is_ok()
 }
@@ -140,20 +140,20 @@ async fn triggers_reconcile(api: &Api, seen: &Observation) -> bool {
 #[tokio::test]
 async fn members_of_a_quorum_at_rest_are_queried_without_api_requests() {
     let api = Api::new(|_| failure(403, "Forbidden"));
-    let mut seen = suspended(seen([true; 3]));
-    assert!(!triggers_reconcile(&api, &seen).await);
+    let mut observation = suspended(observation([true; 3]));
+    assert!(!triggers_reconcile(&api, &observation).await);
     // The members did not respond in the last reconcile, and now they do.
     let port = two_of_three_nodes().await;
     let url = |ordinal: i32| (ordinal, format!("http://127.0.0.{}:{port}", ordinal + 1));
-    seen.urls = [url(1), url(2)].into();
-    assert!(triggers_reconcile(&api, &seen).await);
+    observation.urls = [url(1), url(2)].into();
+    assert!(triggers_reconcile(&api, &observation).await);
     assert!(api.sent().is_empty());
 }
 
 #[tokio::test]
 async fn changed_or_deleted_certificate_triggers_a_reconcile() {
     let metadata = |version: &str| json!({"name": "meta-peers-issued", "resourceVersion": version});
-    let mut seen = seen([true; 3]);
+    let mut observation = observation([true; 3]);
     let port = PortSecrets {
         spec: Certificates {
             mode: CertificateSource::CertManager,
@@ -166,14 +166,18 @@ async fn changed_or_deleted_certificate_triggers_a_reconcile() {
         mounted: None,
         published: None,
     };
-    seen.observed.security.ports.insert(TlsPort::Peers, port);
+    observation
+        .state
+        .security
+        .ports
+        .insert(TlsPort::Peers, port);
     let known = serde_json::from_value(metadata("1")).unwrap();
-    seen.children.insert("Certificate", known);
-    let seen = suspended(seen);
+    observation.resources.insert("Certificate", known);
+    let observation = suspended(observation);
     for (version, is_change) in [(Some("1"), false), (Some("2"), true), (None, true)] {
         let live = version.map(|version| json!({"metadata": metadata(version)}));
         let api = Api::new(move |_| list(live.as_slice()));
-        assert_eq!(triggers_reconcile(&api, &seen).await, is_change);
+        assert_eq!(triggers_reconcile(&api, &observation).await, is_change);
         assert_eq!(api.sent().len(), 1);
     }
 }
