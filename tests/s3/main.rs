@@ -12,13 +12,13 @@ use dmq_harness::local::stores::{
 use dmq_harness::local::{
     Process, Quorum, QuorumOptions, free_port, server_binary, start_fake_brokers, wait_until,
 };
+use dmq_operator::access::Token;
 use dmq_operator::args::{EgressArgs, FetchArgs};
 use dmq_operator::backup::copy::copy;
 use dmq_operator::backup::fetch::fetch;
 use dmq_operator::backup::store::BackupTarget;
 use dmq_operator::backup::web_identity::Role;
 use dmq_operator::error::Error;
-use dmq_operator::observe::Token;
 use dmq_operator::settings::Egress;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;

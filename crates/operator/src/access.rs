@@ -1,6 +1,8 @@
 //! Connection settings for the nodes of one quorum: each pod's URL scheme, the CAs of the REST
 //! port, and the token.
 
+mod token;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -17,10 +19,10 @@ use rustls::crypto::{
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, SignatureScheme};
 
+pub use self::token::Token;
 use crate::certificates::{certificates, store, verify, verify_host};
 use crate::desired::service_host;
 use crate::error::{Error, ErrorContext as _};
-use crate::observe::Token;
 use crate::observed::Protection;
 
 /// TLS settings and credentials for the nodes of one quorum. The default is plaintext with no

@@ -5,7 +5,6 @@
 //! versions), `create` (create-once resources), `pods` (labels and deletion), `secrets`, `task`,
 //! `pvcs`, `volumes` (expansion), `quorum` (requests to nodes) and `status`.
 
-pub mod applied;
 mod apply;
 mod configs;
 mod create;

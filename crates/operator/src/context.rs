@@ -1,20 +1,27 @@
 //! State shared by all reconciles.
 
+mod applied;
+mod backoff;
+mod failures;
+pub mod metrics;
+mod ownership;
+pub(crate) mod quiescent;
+
 use std::sync::Arc;
 
 use kube::Client;
 use kube::runtime::events::{Recorder, Reporter};
 use tokio::sync::mpsc;
 
-use crate::act::applied::AppliedManifests;
+use self::applied::AppliedManifests;
+use self::backoff::Backoff;
+use self::failures::Failures;
+use self::metrics::Metrics;
+use self::ownership::Ownership;
+use self::quiescent::Quiescent;
 use crate::key::Key;
 use crate::member_client::MemberClient;
 use crate::node_index::Placements;
-use crate::runtime::backoff::Backoff;
-use crate::runtime::failures::Failures;
-use crate::runtime::metrics::Metrics;
-use crate::runtime::ownership::Ownership;
-use crate::runtime::quiescent::Quiescent;
 use crate::settings::Settings;
 use crate::streams::Streams;
 

@@ -10,12 +10,13 @@ use serde_json::{Value, json};
 use tokio::sync::mpsc;
 
 use crate::context::Context;
+use crate::context::metrics::Metrics;
+use crate::convert;
 use crate::desired::Size;
 use crate::key::Key;
 use crate::member_client::MemberClient;
-use crate::observe::{Observation, OwnedResources, live_pods};
+use crate::observe::{Observation, OwnedResources};
 use crate::observed::{CreateOnce, Observed, StatefulSet};
-use crate::runtime::metrics::Metrics;
 use crate::settings::{Egress, Settings};
 
 /// A recorded request.
@@ -169,7 +170,7 @@ pub(crate) fn observation(ready: [bool; 3]) -> Observation {
             applied: true,
             template_change: None,
         }),
-        pods: live_pods(&pods, "set"),
+        pods: convert::pods(&pods, "set"),
         k8s_nodes: BTreeMap::new(),
         tasks: BTreeMap::new(),
         refused: BTreeMap::new(),

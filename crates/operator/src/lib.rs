@@ -5,11 +5,16 @@
 //! disruptive action.
 //!
 //! The pure decision logic lives in `dmq-operator-core`: [`observed`], [`plan`], [`desired`] (owned
-//! resources) and [`report`]. This crate does the I/O: [`observe`], [`act`], [`member_client`] and
-//! [`access`] (the members' REST API), [`certificates`], [`streams`] (member events),
-//! [`node_index`] (pod placement) and [`runtime`] (leader election, health and metrics).
+//! resources) and [`report`]. This crate does the I/O. Outside tests, a module uses only those
+//! listed after it:
 //!
-//! [`backup`] runs its own independent controllers.
+//! - [`runtime`]: the controllers, leader election and health checks
+//! - [`act`]: executes a plan
+//! - [`context`]: metrics, and the state that is kept between reconciles
+//! - [`observe`]: live reads
+//! - [`backup`]: independent controllers for backups
+//! - [`streams`], [`member_client`] and [`access`]: the members' events and REST API
+//! - [`certificates`], `convert` (pods and PVCs as the plan sees them) and small helpers
 
 pub mod access;
 pub mod act;
@@ -18,6 +23,7 @@ pub mod backup;
 pub mod certificates;
 mod connector;
 pub mod context;
+mod convert;
 pub mod error;
 #[cfg(test)]
 mod fixture;

@@ -1,28 +1,21 @@
 //! Observes a quorum through concurrent live reads, never from a cache.
 //!
 //! Start with [`observe`]. The submodules are `reads` (Kubernetes API), `members` (node queries),
-//! `pods`, `tasks` and `problem` (conversion to `Observed`), `k8s_nodes` (Kubernetes nodes),
-//! `volumes` (node affinity), `security` (certificates and accounts) and `events` (why members are
-//! missing).
+//! `k8s_nodes` (Kubernetes nodes), `volumes` (node affinity), `security` (certificates and
+//! accounts) and `events` (why members are missing).
 
 mod affinity;
 mod backup;
 mod cert_manager;
 mod events;
-mod expansion;
 mod k8s_nodes;
 mod kafka;
 pub mod members;
 pub mod owned_resources;
-mod pods;
-mod problem;
 mod reads;
 mod retention;
 pub(crate) mod secrets;
 mod security;
-mod tasks;
-mod termination;
-mod token;
 mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,26 +26,24 @@ use dmq_crd::{BackupFile, DmqMetadataCluster, MemberReplacement, Reason};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::ResourceExt;
+use kube::{Client, ResourceExt};
 
 use self::events::EventQueries;
 pub(crate) use self::k8s_nodes::has_colocated_pods;
 pub use self::kafka::broker_source_name;
 use self::members::{QueryOptions, Target};
 pub use self::owned_resources::{Fingerprint, OwnedResources, instance};
-pub use self::pods::pods as live_pods;
 use self::reads::{FirstReads, Reader};
 pub use self::security::{Secrets, source_name};
-pub(crate) use self::tasks::task;
-pub use self::token::Token;
-use crate::access::{Access, pods_with_tls};
-use crate::context::Context;
+use crate::access::{Access, Token, pods_with_tls};
+use crate::convert;
 use crate::desired::{self, Desired, MarkedStatefulSet, Size};
 use crate::error::{Error, ErrorContext as _};
 use crate::key::Key;
 use crate::member_client::{self, MemberClient};
 use crate::observed::{CreateOnce, Observed, Pod, Problem};
 use crate::plan;
+use crate::settings::Settings;
 use crate::streams::FollowedPod;
 
 /// The observed state of a quorum, plus everything needed to execute a plan.
@@ -118,23 +109,21 @@ impl Observation {
 }
 
 /// Observes a custom resource and everything it owns. Returns `None` if it does not exist.
-pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>, Error> {
-    let reader = Reader::new(&context.client, key);
+pub async fn observe(
+    client: &Client,
+    member_client: &Arc<MemberClient>,
+    settings: &Arc<Settings>,
+    key: &Key,
+) -> Result<Option<Observation>, Error> {
+    let reader = Reader::new(client, key);
     let Some(first) = Box::pin(reader.first()).await? else {
         return Ok(None);
     };
-    let access = Access::read(
-        &context.client,
-        &first.cluster,
-        &first.pods,
-        first.token.as_ref(),
-    )
-    .await?;
-    let member_client = context
-        .member_client
+    let access = Access::read(client, &first.cluster, &first.pods, first.token.as_ref()).await?;
+    let member_client = member_client
         .with(&access)
         .doing("building the node client")?;
-    let (mut observation, targets) = partial_observation(first, context, access, member_client);
+    let (mut observation, targets) = partial_observation(first, settings, access, member_client);
     let (cluster, cluster_id) = (
         Arc::clone(&observation.state.cluster),
         observation.cluster_id(),
@@ -156,7 +145,7 @@ pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>
         || observation.state.stateful_set.is_some();
     let (responses, k8s_nodes, resources, claims, missing, restore_from) = tokio::join!(
         members::query_all(&observation.member_client, &targets, options),
-        k8s_nodes::read(&context.client, k8s_nodes),
+        k8s_nodes::read(client, k8s_nodes),
         reader.with_unlisted(observation.resources, &wanted),
         reader.with_classes(observation.state.claims, &cluster.spec),
         reader.missing_secrets(&cluster.spec),
@@ -170,8 +159,8 @@ pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>
     observation.state.leader = responses.leader;
     observation.size = plan::size(&observation.state);
     k8s_nodes::record(&mut observation.state, &k8s_nodes);
-    volumes::record(&context.client, &mut observation.state).await;
-    volumes::record_reach(&context.client, &mut observation.state, &k8s_nodes).await;
+    volumes::record(client, &mut observation.state).await;
+    volumes::record_reach(client, &mut observation.state, &k8s_nodes).await;
     record_foreign_nodes(&mut observation.state, responses.foreign_nodes);
     explain(&reader, &mut observation).await;
     observation.state.conflicts = observation
@@ -193,7 +182,7 @@ pub async fn observe(context: &Context, key: &Key) -> Result<Option<Observation>
 /// Builds a partial observation from the first round of reads, and lists the nodes to query.
 fn partial_observation(
     first: FirstReads,
-    context: &Context,
+    settings: &Arc<Settings>,
     access: Access,
     member_client: Arc<MemberClient>,
 ) -> (Observation, Vec<Target>) {
@@ -201,7 +190,7 @@ fn partial_observation(
     let port = cluster.spec.service.rest_port;
     let set = first.stateful_set.as_ref();
     let owner = set.and_then(ResourceExt::uid);
-    let pods = pods::pods(&first.pods, owner.as_deref().unwrap_or_default());
+    let pods = convert::pods(&first.pods, owner.as_deref().unwrap_or_default());
     let with_tls = pods_with_tls(&first.pods);
     let url =
         |pod: &Pod| member_client::url(pod.ip.as_deref()?, port, with_tls.contains(&pod.name));
@@ -218,13 +207,13 @@ fn partial_observation(
     let living = set.filter(|set| set.metadata.deletion_timestamp.is_none());
     let owners = [cluster.uid(), living.and_then(ResourceExt::uid)];
     let owners: Vec<String> = owners.into_iter().flatten().collect();
-    let claims = pods::claims(&first.claims, cluster.instance(), &owners);
-    let settings = desired::kept_settings(first.identity.as_ref(), &context.settings);
+    let claims = convert::claims(&first.claims, cluster.instance(), &owners);
+    let settings = desired::kept_settings(first.identity.as_ref(), settings);
     let mut invalid = desired::invalid(&cluster, &settings);
     invalid.extend(desired::restore_conflict(first.identity.as_ref(), &cluster));
     let all_pods = first.pods.iter().chain(&first.tasks);
-    let mounted = pods::mounted_config_maps(all_pods, set);
-    let lost_restart_annotation = pods::lost_restart_annotation(&first.pods, set);
+    let mounted = convert::mounted_config_maps(all_pods, set);
+    let lost_restart_annotation = convert::lost_restart_annotation(&first.pods, set);
     let observed = Observed {
         invalid,
         settings,
@@ -234,9 +223,9 @@ fn partial_observation(
         voters: desired::parse_voters(first.voters.as_ref()),
         token: first.token.is_some(),
         security: security::of_pods(set, &first.pods, &pods),
-        stateful_set: set.map(pods::stateful_set),
+        stateful_set: set.map(convert::stateful_set),
         claims,
-        tasks: tasks::tasks(&first.tasks, cluster.object_uid()),
+        tasks: convert::tasks(&first.tasks, cluster.object_uid()),
         pods,
         k8s_nodes: BTreeMap::new(),
         refused: BTreeMap::new(),

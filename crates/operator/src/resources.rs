@@ -1,11 +1,16 @@
 //! Kubernetes API helpers shared by the quorum, backup and monitoring controllers.
 
-use kube::core::{NamespaceResourceScope, PartialObjectMeta};
+use dmq_crd::DmqMetadataCluster;
+use k8s_openapi::api::core::v1::Secret;
+use kube::core::{DeserializeGuard, NamespaceResourceScope, PartialObjectMeta};
 use kube::runtime::controller::Controller;
 use kube::runtime::reflector;
 use kube::runtime::watcher::{self, watcher};
 use kube::runtime::{Predicate as _, PredicateConfig, WatchStreamExt as _, predicates};
 use kube::{Api, Client, Resource};
+
+/// The watched type. The guard keeps the watch running when a resource fails to deserialise.
+pub(crate) type Guarded = DeserializeGuard<DmqMetadataCluster>;
 
 /// Returns an API handle for one namespace, or for all namespaces if `namespace` is `None`.
 pub(crate) fn api<K>(client: &Client, namespace: Option<&str>) -> Api<K>
@@ -54,4 +59,70 @@ where
         .applied_objects()
         .predicate_filter(wanted, PredicateConfig::default());
     Controller::for_stream(objects, store)
+}
+
+/// A Secret that a spec references.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct RequiredSecret {
+    /// The path of the referencing field.
+    pub field: &'static str,
+    pub name: String,
+    /// The required keys.
+    pub keys: &'static [&'static str],
+}
+
+/// Describes the problem if the Secret is missing or incomplete.
+pub(crate) fn secret_problem(wanted: &RequiredSecret, found: Option<&Secret>) -> Option<String> {
+    let Some(found) = found else {
+        return Some(format!("Secret {} does not exist", wanted.name));
+    };
+    let holds = |key: &str| {
+        found
+            .data
+            .as_ref()
+            .and_then(|data| data.get(key))
+            .is_some_and(|value| !value.0.is_empty())
+    };
+    let lacking: Vec<&str> = wanted
+        .keys
+        .iter()
+        .copied()
+        .filter(|key| !holds(key))
+        .collect();
+    (!lacking.is_empty()).then(|| {
+        format!(
+            "Secret {} has no value for {}",
+            wanted.name,
+            lacking.join(" and ")
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn missing_or_incomplete_secret_is_reported() {
+        let login = RequiredSecret {
+            field: "f",
+            name: "login".to_owned(),
+            keys: &["username", "password"],
+        };
+        assert_eq!(
+            secret_problem(&login, None).unwrap(),
+            "Secret login does not exist"
+        );
+        let half: Secret = serde_json::from_value(json!({"data": {"username": "YQ=="}})).unwrap();
+        assert_eq!(
+            secret_problem(&login, Some(&half)).unwrap(),
+            "Secret login has no value for password"
+        );
+        let whole: Secret =
+            serde_json::from_value(json!({"data": {"username": "YQ==", "password": "Yg=="}}))
+                .unwrap();
+        assert_eq!(secret_problem(&login, Some(&whole)), None);
+    }
 }

@@ -1,23 +1,18 @@
 //! The operator's lifecycle: connect, wait for the CRD and the Lease, run the controllers, and shut
 //! down gracefully.
 //!
-//! Start with [`main`], then `controller` (watches), `reconcile`, `quiescent` (quorums at rest),
-//! `lease` (leader election), `ownership` (which release manages a resource) and `health`.
+//! Start with [`main`], then `controller` (watches), `reconcile`, `lease` (leader election) and
+//! `health`.
 
-pub mod backoff;
 mod check;
 mod client;
 mod controller;
 mod crd;
 mod events;
-pub mod failures;
 pub mod health;
 mod lease;
 mod logging;
-pub mod metrics;
 mod monitoring;
-pub mod ownership;
-pub mod quiescent;
 mod reconcile;
 
 use std::io::Write as _;
@@ -35,10 +30,10 @@ use uuid::Uuid;
 use self::controller::ScopedController;
 use self::health::Readiness;
 use self::lease::Lease;
-use self::metrics::Metrics;
 use crate::args::{Args, Command, Task};
 use crate::backup;
 use crate::context::Context;
+use crate::context::metrics::Metrics;
 use crate::error::Error;
 use crate::member_client::MemberClient;
 use crate::settings::Settings;

@@ -10,9 +10,9 @@ use kube::{Resource, ResourceExt};
 use uuid::Uuid;
 
 use super::{Actor, post_params};
+use crate::access::Token;
 use crate::desired::{parse_identity, parse_voters};
 use crate::error::{Error, ErrorContext as _};
-use crate::observe::Token;
 use crate::observed::{CreateOnce, Identity, Recovery, Voter};
 
 impl Actor<'_> {

@@ -10,8 +10,8 @@ use kube::api::{Api, DeleteParams, ListParams, Patch, Preconditions};
 use serde_json::{Value, json};
 
 use super::{Actor, patch_params};
+use crate::convert;
 use crate::error::{Error, ErrorContext as _};
-use crate::observe::live_pods;
 use crate::observed;
 
 impl Actor<'_> {
@@ -177,7 +177,7 @@ impl Actor<'_> {
         };
         let ours = ListParams::default().labels(&names::selector(&self.key.name));
         let live = self.pods().list(&ours).await;
-        let live = live_pods(&live.doing("listing pods before deletion")?.items, &set.uid);
+        let live = convert::pods(&live.doing("listing pods before deletion")?.items, &set.uid);
         for (ordinal, before) in &state.pods {
             if before.name == candidate || !before.ready || before.terminating {
                 continue;

@@ -6,9 +6,9 @@ use std::time::Duration;
 use dmq_api::client::Client;
 
 use super::Actor;
+use crate::access::Token;
 use crate::error::{Error, ErrorContext as _};
 use crate::member_client;
-use crate::observe::Token;
 use crate::observed::Voter;
 use crate::plan::MemberChange;
 

@@ -16,9 +16,9 @@ use tokio::io::AsyncWriteExt as _;
 use super::store::{BackupTarget, path_in};
 use super::volume::sha256;
 use super::web_identity::Role;
+use crate::access::Token;
 use crate::args::FetchArgs;
 use crate::error::Error;
-use crate::observe::Token;
 
 /// Downloads the backup and verifies its checksum.
 pub async fn fetch(args: &FetchArgs) -> Result<(), Error> {

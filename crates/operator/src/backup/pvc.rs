@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep};
 use super::files::SavedFile;
 use super::{Backups, store};
 use crate::access::pods_with_tls;
+use crate::convert::task;
 use crate::desired::{BackupTask, Desired};
 use crate::error::{Error, ErrorContext as _};
-use crate::observe::task;
 
 /// Timeout for the pod to start, including the volume attachment and image pull.
 const START_MAX: Duration = Duration::from_mins(3);

@@ -7,10 +7,10 @@ use k8s_openapi::api::core::v1::{Pod, Secret};
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 
-use crate::access::{Access, pods_with_tls};
+use crate::access::{Access, Token, pods_with_tls};
+use crate::convert;
 use crate::error::{Error, ErrorContext as _};
 use crate::member_client::url;
-use crate::observe::{Token, live_pods};
 
 /// Requests a fresh snapshot from each ready member in turn until one starts sending it.
 pub(super) async fn download(
@@ -63,7 +63,7 @@ async fn members(
     else {
         return Ok(Vec::new());
     };
-    let mut pods = live_pods(live, &owner);
+    let mut pods = convert::pods(live, &owner);
     pods.retain(|_, pod| pod.ready && !pod.terminating);
     let mut pods: Vec<_> = pods.into_values().collect();
     pods.sort_by_key(|pod| pod.labelled_controller);

@@ -23,7 +23,7 @@ use super::Backups;
 use super::transport::{Transport, root_cause};
 use super::web_identity::{Role, request_token};
 use crate::error::{Error, ErrorContext as _};
-use crate::observe::secrets::{RequiredSecret, problem};
+use crate::resources::{RequiredSecret, secret_problem};
 use crate::settings::Egress;
 
 /// A backup file in an object store, with the client that accesses it.
@@ -89,7 +89,7 @@ impl BackupTarget {
         path: Path,
     ) -> Result<Self, Error> {
         let wanted = self::secret(destination)?;
-        if let Some(problem) = problem(&wanted, secret) {
+        if let Some(problem) = secret_problem(&wanted, secret) {
             let field = wanted.field;
             return Err(Error::Unusable(format!("{field}: {problem}")));
         }

@@ -7,10 +7,10 @@ use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 
 use super::reads::Reader;
-use super::secrets::problem;
 use crate::backup::record::{Record, with_recorded_status};
 use crate::backup::{pvc, store};
 use crate::error::Error;
+use crate::resources::secret_problem;
 
 impl Reader<'_> {
     /// Returns the backup file, or the reason it is unavailable. The file itself is not read, so it
@@ -58,7 +58,8 @@ impl Reader<'_> {
             Err(error) => return Ok(Some(error.to_string())),
         };
         let found = self.get::<Secret>(&wanted.name).await?;
-        Ok(problem(&wanted, found.as_ref()).map(|problem| format!("{}: {problem}", wanted.field)))
+        Ok(secret_problem(&wanted, found.as_ref())
+            .map(|problem| format!("{}: {problem}", wanted.field)))
     }
 
     async fn file_of(

@@ -7,7 +7,7 @@ use dmq_crd::{Reason, names};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::events::v1::Event;
 
-use super::problem::in_one_line;
+use crate::convert::in_one_line;
 use crate::observed::{Observed, Pod, PodCreationFailure, Problem};
 
 /// Minimum pod age before its Events are read. Most pods start sooner.

@@ -9,7 +9,7 @@ use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 
 use super::affinity;
-use super::problem::in_one_line;
+use crate::convert::in_one_line;
 use crate::error::kubernetes;
 use crate::observed::{K8sNodeState, Observed, Problem};
 

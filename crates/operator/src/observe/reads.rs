@@ -17,13 +17,14 @@ use serde::de::DeserializeOwned;
 
 use super::events::{Causes, EventQueries};
 use super::owned_resources::{OwnedResources, instance, listed_kinds};
-use super::secrets::{problem, wanted};
-use super::token::Token;
+use super::secrets::wanted;
+use crate::access::Token;
 use crate::desired::OwnedResource;
 use crate::error::{Error, ErrorContext as _, kubernetes};
 use crate::key::Key;
 use crate::observed::Claim;
 use crate::plan;
+use crate::resources::secret_problem;
 
 /// Reads the resources that belong to one custom resource.
 pub(super) struct Reader<'a> {
@@ -179,7 +180,7 @@ impl<'a> Reader<'a> {
     ) -> Result<Vec<(String, String)>, Error> {
         let problems = try_join_all(wanted(spec).into_iter().map(|wanted| async move {
             let found = self.get::<Secret>(&wanted.name).await?;
-            let problem = problem(&wanted, found.as_ref());
+            let problem = secret_problem(&wanted, found.as_ref());
             Ok::<_, Error>(problem.map(|text| (wanted.field.to_owned(), text)))
         }));
         Ok(problems.await?.into_iter().flatten().collect())

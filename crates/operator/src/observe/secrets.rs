@@ -1,17 +1,8 @@
-//! Checks that the Secrets referenced by a spec exist and have the required keys.
+//! Lists the Secrets that a spec references.
 
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterSpec, StoreKind, TlsPort};
-use k8s_openapi::api::core::v1::Secret;
 
-/// A Secret that a spec references.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct RequiredSecret {
-    /// The path of the referencing field.
-    pub field: &'static str,
-    pub name: String,
-    /// The required keys.
-    pub keys: &'static [&'static str],
-}
+use crate::resources::RequiredSecret;
 
 /// Returns the Secrets that the spec references for an external database.
 pub(super) fn wanted(spec: &DmqMetadataClusterSpec) -> Vec<RequiredSecret> {
@@ -52,33 +43,6 @@ pub(crate) fn is_used_by(cluster: &DmqMetadataCluster, secret: &str) -> bool {
         || super::broker_source_name(cluster).is_some_and(|name| name == secret)
         || users.is_some_and(|users| users.name == secret)
         || wanted(spec).iter().any(|wanted| wanted.name == secret)
-}
-
-/// Describes the problem if the Secret is missing or incomplete.
-pub(crate) fn problem(wanted: &RequiredSecret, found: Option<&Secret>) -> Option<String> {
-    let Some(found) = found else {
-        return Some(format!("Secret {} does not exist", wanted.name));
-    };
-    let holds = |key: &str| {
-        found
-            .data
-            .as_ref()
-            .and_then(|data| data.get(key))
-            .is_some_and(|value| !value.0.is_empty())
-    };
-    let lacking: Vec<&str> = wanted
-        .keys
-        .iter()
-        .copied()
-        .filter(|key| !holds(key))
-        .collect();
-    (!lacking.is_empty()).then(|| {
-        format!(
-            "Secret {} has no value for {}",
-            wanted.name,
-            lacking.join(" and ")
-        )
-    })
 }
 
 #[cfg(test)]
@@ -127,27 +91,5 @@ mod tests {
         for name in ["meta", "metadata-token", "other"] {
             assert!(!is_used_by(&cluster, name), "{name}");
         }
-    }
-
-    #[test]
-    fn missing_or_incomplete_secret_is_reported() {
-        let login = RequiredSecret {
-            field: "f",
-            name: "login".to_owned(),
-            keys: &["username", "password"],
-        };
-        assert_eq!(
-            problem(&login, None).unwrap(),
-            "Secret login does not exist"
-        );
-        let half: Secret = serde_json::from_value(json!({"data": {"username": "YQ=="}})).unwrap();
-        assert_eq!(
-            problem(&login, Some(&half)).unwrap(),
-            "Secret login has no value for password"
-        );
-        let whole: Secret =
-            serde_json::from_value(json!({"data": {"username": "YQ==", "password": "Yg=="}}))
-                .unwrap();
-        assert_eq!(problem(&login, Some(&whole)), None);
     }
 }

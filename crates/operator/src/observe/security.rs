@@ -18,7 +18,8 @@ use serde_json::json;
 
 use super::cert_manager::unissued;
 use super::reads::Reader;
-use super::{Observation, Token, kafka};
+use super::{Observation, kafka};
+use crate::access::Token;
 use crate::certificates::{authorities, authority_of, bundle, usable_bundle, value};
 use crate::desired::{APPLIED, Desired, OwnedResource};
 use crate::error::{Error, ErrorContext as _};

@@ -89,8 +89,8 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::convert::claims;
     use crate::fixture::{self, failure};
-    use crate::observe::pods::claims;
     use crate::observed::{CreateOnce, Voter};
 
     fn tied_to(values: &[&str]) -> Vec<String> {

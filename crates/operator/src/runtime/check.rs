@@ -7,9 +7,9 @@ use dmq_crd::DmqMetadataCluster;
 use k8s_openapi::api::coordination::v1::Lease;
 use kube::Api;
 
-use super::metrics::Metrics;
 use super::{client, lease};
 use crate::args::Args;
+use crate::context::metrics::Metrics;
 use crate::resources::is_served;
 
 /// Succeeds if the CRD is installed and a replica holds the Lease.

@@ -14,8 +14,8 @@ use tower::timeout::TimeoutLayer;
 use tower::util::MapResultLayer;
 use tower::{BoxError, ServiceBuilder};
 
-use super::metrics::Metrics;
 use crate::connector::connector;
+use crate::context::metrics::Metrics;
 
 /// Timeout for receiving the response headers. It also applies to watches.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -20,15 +20,16 @@ use kube::runtime::watcher::{self, watcher};
 use kube::runtime::{Predicate as _, PredicateConfig, WatchStreamExt as _};
 use kube::{Api, Resource, ResourceExt};
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 
-use super::reconcile::{Guarded, on_error, reconcile};
-use super::{monitoring, quiescent};
-use crate::context::Context;
+use super::monitoring;
+use super::reconcile::{IDLE, on_error, reconcile};
+use crate::context::{Context, quiescent};
 use crate::key::Key;
 use crate::node_index::NodeChanges;
 use crate::observe::instance;
 use crate::observe::secrets::is_used_by;
-use crate::resources::api;
+use crate::resources::{Guarded, api};
 use crate::shutdown::Shutdown;
 use crate::streams;
 
@@ -100,7 +101,7 @@ impl ScopedController {
         );
         let (store, stopped) = (self.store(), stop.clone());
         let checks = async {
-            tokio::select! { () = quiescent::run(&context, &store) => {} () = stopped => {} }
+            tokio::select! { () = check_quorums_at_rest(&context, &store) => {} () = stopped => {} }
         };
         let quorums = self
             .controller
@@ -111,6 +112,14 @@ impl ScopedController {
                 ready(())
             });
         tokio::join!(quorums, monitoring, checks);
+    }
+}
+
+/// Runs until the future is dropped.
+async fn check_quorums_at_rest(context: &Context, store: &Store<Guarded>) {
+    loop {
+        sleep(IDLE).await;
+        quiescent::check_all(context, store).await;
     }
 }
 

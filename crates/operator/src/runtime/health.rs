@@ -12,7 +12,7 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use tokio::net::TcpListener;
 
-use super::metrics::Metrics;
+use crate::context::metrics::Metrics;
 
 /// Whether the process is ready and, if not, what it is waiting for.
 #[derive(Debug)]

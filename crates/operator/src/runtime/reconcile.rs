@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_crd::{DmqMetadataCluster, DmqMetadataClusterStatus};
-use kube::core::DeserializeGuard;
 use kube::runtime::controller::Action as Next;
 use tokio::time::timeout;
 
@@ -16,9 +15,7 @@ use crate::key::Key;
 use crate::observe::{Observation, has_colocated_pods, observe};
 use crate::plan::{Plan, Requeue, plan};
 use crate::report;
-
-/// The watched type. The guard keeps the watch running when a resource fails to deserialise.
-pub(super) type Guarded = DeserializeGuard<DmqMetadataCluster>;
+use crate::resources::Guarded;
 
 /// A reconcile that exceeds this timeout is cancelled and retried.
 const RECONCILE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -86,7 +83,13 @@ async fn reconcile_once(
     if names_other && defers_to_another_operator(context, key, watched).await? {
         return Ok(Next::requeue(IDLE));
     }
-    let Some(observation) = Box::pin(observe(context, key)).await? else {
+    let observation = observe(
+        &context.client,
+        &context.member_client,
+        &context.settings,
+        key,
+    );
+    let Some(observation) = Box::pin(observation).await? else {
         context.forget(key);
         return Ok(Next::await_change());
     };

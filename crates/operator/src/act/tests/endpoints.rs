@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::act;
+use crate::convert;
 use crate::fixture::{Api, failure, observation, pod};
-use crate::observe::live_pods;
 use crate::plan::Action;
 
 fn mark() -> Action {
@@ -25,7 +25,7 @@ async fn marked_pod_is_observed_as_not_ready() {
     assert_eq!(sent[0].body["metadata"], json!({"resourceVersion": "11"}));
     let mut stored = pod(1, true);
     stored["status"] = sent[0].body["status"].clone();
-    let pods = live_pods(&[serde_json::from_value(stored).unwrap()], "set");
+    let pods = convert::pods(&[serde_json::from_value(stored).unwrap()], "set");
     assert!(!pods[&1].ready && pods[&1].is_marked_unready());
     assert_eq!(
         pods[&1].unready_since,

@@ -11,14 +11,15 @@ use tokio::sync::mpsc::Receiver;
 
 use super::{guarded, object, two_of_three_nodes};
 use crate::context::Context;
+use crate::context::quiescent::check_all;
 use crate::fixture::{Api, failure, observation};
 use crate::key::Key;
 use crate::observe::Observation;
 use crate::observed::{PortSecrets, Source};
 use crate::plan::plan;
 use crate::report;
-use crate::runtime::quiescent::check_all;
-use crate::runtime::reconcile::{Guarded, IDLE, RESYNC, reconcile};
+use crate::resources::Guarded;
+use crate::runtime::reconcile::{IDLE, RESYNC, reconcile};
 
 fn list(items: &[Value]) -> (u16, Value) {
     let list = json!({"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items});

@@ -1,7 +1,7 @@
 //! Checks quorums that are at rest without polling the Kubernetes API.
 //!
 //! Watches report changes to Kubernetes resources, but not the members' health or the passing of
-//! time. So every [`IDLE`], the last observation is updated with those two and planned again. The
+//! time. So the last observation is periodically updated with those two and planned again. The
 //! check never acts. It can only trigger a reconcile, which reads everything live.
 
 use std::collections::HashMap;
@@ -16,16 +16,15 @@ use kube::api::{DynamicObject, ListParams};
 use kube::core::{ApiResource, GroupVersionKind};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Client, ResourceExt as _};
-use tokio::time::sleep;
 
-use super::reconcile::{Guarded, IDLE};
-use crate::context::Context;
+use super::Context;
 use crate::key::Key;
 use crate::member_client::MemberClient;
 use crate::observe::Observation;
 use crate::observe::members::{QueryOptions, Target, query_all};
 use crate::observed::Observed;
 use crate::quiescence::is_quiescent;
+use crate::resources::Guarded;
 
 /// How long the watches are distrusted after one has failed. This exceeds their longest backoff, so
 /// a watch that keeps failing is never trusted in between.
@@ -57,7 +56,7 @@ struct LastObservation {
 
 impl Quiescent {
     /// Remembers the observation if the quorum is at rest, and returns whether it is.
-    pub(super) fn record(&self, key: &Key, observation: &Observation) -> bool {
+    pub(crate) fn record(&self, key: &Key, observation: &Observation) -> bool {
         if !is_quiescent(&observation.state) {
             return false;
         }
@@ -71,7 +70,7 @@ impl Quiescent {
     }
 
     /// Records that a watch failed or was denied, and may therefore have missed a change.
-    pub(super) fn watch_failed(&self) {
+    pub(crate) fn watch_failed(&self) {
         self.state().watch_failed_at = Some(Instant::now());
     }
 
@@ -85,16 +84,8 @@ impl Quiescent {
     }
 }
 
-/// Checks the quorums at rest until the future is dropped.
-pub(super) async fn run(context: &Context, store: &Store<Guarded>) {
-    loop {
-        sleep(IDLE).await;
-        check_all(context, store).await;
-    }
-}
-
 /// Triggers a reconcile of each quorum that may no longer be at rest.
-pub(super) async fn check_all(context: &Context, store: &Store<Guarded>) {
+pub(crate) async fn check_all(context: &Context, store: &Store<Guarded>) {
     let quorums = context.quiescent.state().quorums.clone();
     let checks = iter(quorums).for_each_concurrent(CHECKS_MAX, |(key, last)| async move {
         // The watch ignores status changes, which someone else may have made.

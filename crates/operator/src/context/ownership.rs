@@ -51,17 +51,17 @@ struct LeaseVersion {
 
 /// Another operator that manages a custom resource.
 #[derive(Debug, PartialEq)]
-pub(super) struct OtherOperator {
+pub(crate) struct OtherOperator {
     /// The namespace and name of its Lease.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Whether it has just been detected.
-    pub(super) is_new: bool,
+    pub(crate) is_new: bool,
 }
 
 impl Ownership {
     /// Returns the other operator that manages this resource, or `None` if this one should.
     /// `release` identifies this operator.
-    pub(super) async fn other(
+    pub(crate) async fn other(
         &self,
         client: &Client,
         release: &str,

@@ -1,5 +1,10 @@
 //! Converts pods, PVCs and the StatefulSet into the types of `operator-core`.
 
+mod expansion;
+mod problem;
+mod tasks;
+mod termination;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use dmq_crd::names::{self, annotation, label};
@@ -8,8 +13,10 @@ use k8s_openapi::api::apps::v1 as apps;
 use k8s_openapi::api::core::v1 as core;
 use kube::ResourceExt;
 
-use super::expansion::growth;
-use super::problem::{last_crash, problem};
+use self::expansion::growth;
+pub(crate) use self::problem::in_one_line;
+use self::problem::{last_crash, problem};
+pub(crate) use self::tasks::{task, tasks};
 use crate::desired::{KUBECTL_RESTARTED_AT, NODE, first_uid};
 use crate::observed::{Claim, Pod, StatefulSet};
 
@@ -17,7 +24,7 @@ use crate::observed::{Claim, Pod, StatefulSet};
 const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 
 /// Converts the StatefulSet. `applied` stays false until it is compared with the desired one.
-pub(super) fn stateful_set(live: &apps::StatefulSet) -> StatefulSet {
+pub(crate) fn stateful_set(live: &apps::StatefulSet) -> StatefulSet {
     let spec = live.spec.as_ref();
     let status = live.status.as_ref();
     let templates = spec.and_then(|spec| spec.volume_claim_templates.as_ref());
@@ -41,7 +48,7 @@ pub(super) fn stateful_set(live: &apps::StatefulSet) -> StatefulSet {
 }
 
 /// Returns the ConfigMaps referenced by the pods or by the StatefulSet's pod template.
-pub(super) fn mounted_config_maps<'a>(
+pub(crate) fn mounted_config_maps<'a>(
     live: impl Iterator<Item = &'a core::Pod>,
     set: Option<&'a apps::StatefulSet>,
 ) -> BTreeSet<String> {
@@ -54,7 +61,7 @@ pub(super) fn mounted_config_maps<'a>(
 
 /// Returns the latest `kubectl rollout restart` time on the pods, or `None` if the pod template
 /// still has that annotation.
-pub(super) fn lost_restart_annotation(
+pub(crate) fn lost_restart_annotation(
     live: &[core::Pod],
     set: Option<&apps::StatefulSet>,
 ) -> Option<String> {
@@ -70,7 +77,7 @@ pub(super) fn lost_restart_annotation(
 
 /// Returns the StatefulSet's pods by ordinal, including orphans of a deleted StatefulSet, which
 /// Kubernetes will adopt into the next one. `owner` is empty while no StatefulSet exists.
-pub fn pods(live: &[core::Pod], owner: &str) -> BTreeMap<i32, Pod> {
+pub(crate) fn pods(live: &[core::Pod], owner: &str) -> BTreeMap<i32, Pod> {
     live.iter()
         .filter(|pod| is_controlled(pod, owner))
         .filter_map(|live| Some((ordinal(live)?, pod(live)?)))
@@ -165,7 +172,7 @@ fn address(live: &core::Pod) -> Option<String> {
 ///
 /// `owners` holds the UIDs of the current custom resource and StatefulSet. PVCs of previous owners
 /// count as terminating even before garbage collection starts.
-pub(super) fn claims(
+pub(crate) fn claims(
     live: &[core::PersistentVolumeClaim],
     name: &str,
     owners: &[String],

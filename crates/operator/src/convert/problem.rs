@@ -190,7 +190,7 @@ fn quoted(output: &str) -> String {
 
 /// Builds a problem with a single-line message. Container and driver output often spans several
 /// lines.
-pub(super) fn in_one_line(reason: Reason, message: &str) -> Problem {
+pub(crate) fn in_one_line(reason: Reason, message: &str) -> Problem {
     let output: Vec<&str> = message.split_whitespace().collect();
     Problem::new(reason, output.join(" "))
 }

@@ -14,7 +14,7 @@ use crate::observed::TaskPod;
 /// A pod that an earlier custom resource orphaned counts as failed, so that it is deleted and, if
 /// necessary, run again. It may have been built from a different spec, and it blocks the deletion
 /// of its PVCs.
-pub(super) fn tasks(live: &[Pod], owner: &str) -> BTreeMap<String, TaskPod> {
+pub(crate) fn tasks(live: &[Pod], owner: &str) -> BTreeMap<String, TaskPod> {
     let orphans = live.iter().filter(|pod| pod.owner_references().is_empty());
     let orphans = orphans.map(|pod| {
         let failed = TaskPod {

@@ -13,9 +13,9 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde_json::json;
 
+use crate::context::metrics::Metrics;
 use crate::key::Key;
 use crate::observed::{Bundle, Certificate, PortSecrets, Security, Source};
-use crate::runtime::metrics::Metrics;
 
 /// Set `DMQ_WRITE=1` to regenerate the table instead of checking it.
 #[test]
