@@ -7,7 +7,8 @@ pub mod metrics;
 mod ownership;
 pub(crate) mod quiescent;
 
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use kube::Client;
 use kube::runtime::events::{Recorder, Reporter};
@@ -15,13 +16,12 @@ use tokio::sync::mpsc;
 
 use self::applied::AppliedManifests;
 use self::backoff::Backoff;
-use self::failures::Failures;
+use self::failures::LastFailure;
 use self::metrics::Metrics;
 use self::ownership::Ownership;
-use self::quiescent::Quiescent;
+use self::quiescent::{LastObservation, WatchHealth};
 use crate::key::Key;
 use crate::member_client::MemberClient;
-use crate::node_index::Placements;
 use crate::settings::Settings;
 use crate::streams::Streams;
 
@@ -37,22 +37,67 @@ pub struct Context {
     pub member_client: Arc<MemberClient>,
     /// Event streams from the nodes.
     pub streams: Streams,
-    /// The Kubernetes nodes that each quorum runs on.
-    pub places: Arc<Placements>,
-    /// Cache of the last applied manifests.
-    pub applied: AppliedManifests,
     /// Publishes Kubernetes Events.
     pub recorder: Recorder,
     pub metrics: Arc<Metrics>,
     /// Identifies this operator in `status.operator`: the namespace and name of its Lease.
     pub release: String,
     /// Tracks which operator manages each custom resource.
-    pub ownership: Ownership,
-    /// The last failure of each custom resource.
-    pub failures: Failures,
-    pub backoff: Backoff,
-    /// The quorums that are at rest.
-    pub quiescent: Quiescent,
+    pub(crate) ownership: Ownership,
+    pub(crate) quorums: Quorums,
+    pub(crate) watches: WatchHealth,
+}
+
+/// What the operator remembers about a quorum between reconciles.
+#[derive(Debug, Default)]
+pub(crate) struct QuorumState {
+    /// The Kubernetes nodes that the last reconcile read.
+    pub(crate) k8s_nodes: Vec<String>,
+    /// Whether pods share a Kubernetes node. Any other one could then make room, including one that
+    /// does not exist yet.
+    pub(crate) is_colocated: bool,
+    pub(crate) applied: AppliedManifests,
+    pub(crate) failure: LastFailure,
+    pub(crate) backoff: Backoff,
+    /// Set if the quorum was at rest in its last reconcile.
+    pub(crate) at_rest: Option<Arc<LastObservation>>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Quorums(Mutex<HashMap<Key, QuorumState>>);
+
+impl Quorums {
+    /// Reads or changes a quorum's state, which is created if necessary.
+    pub(crate) fn with<T>(&self, key: &Key, access: impl FnOnce(&mut QuorumState) -> T) -> T {
+        access(self.lock().entry(key.clone()).or_default())
+    }
+
+    /// Like `with`, but does not bring back the state of a quorum that has been forgotten.
+    pub(crate) fn if_known(&self, key: &Key, change: impl FnOnce(&mut QuorumState)) {
+        if let Some(quorum) = self.lock().get_mut(key) {
+            change(quorum);
+        }
+    }
+
+    /// Returns the quorums that a change to this Kubernetes node affects.
+    pub(crate) fn affected_by(&self, k8s_node: &str) -> Vec<Key> {
+        let all = self.lock();
+        let affected = all.iter().filter(|(_, quorum)| {
+            quorum.is_colocated || quorum.k8s_nodes.iter().any(|name| name == k8s_node)
+        });
+        affected.map(|(key, _)| key.clone()).collect()
+    }
+
+    fn at_rest(&self) -> Vec<(Key, Arc<LastObservation>)> {
+        let all = self.lock();
+        all.iter()
+            .filter_map(|(key, quorum)| Some((key.clone(), quorum.at_rest.clone()?)))
+            .collect()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Key, QuorumState>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 impl Context {
@@ -74,14 +119,11 @@ impl Context {
             settings,
             member_client,
             streams,
-            places: Arc::default(),
-            applied: AppliedManifests::default(),
             metrics,
             release,
             ownership: Ownership::default(),
-            failures: Failures::default(),
-            backoff: Backoff::default(),
-            quiescent: Quiescent::default(),
+            quorums: Quorums::default(),
+            watches: WatchHealth::default(),
         };
         (context, triggers)
     }
@@ -95,12 +137,8 @@ impl Context {
     /// Drops all state for a custom resource, except the record of which operator manages it.
     pub fn leave(&self, key: &Key) {
         self.streams.forget(key);
-        self.places.forget(key);
-        self.applied.forget(key);
         self.metrics.forget(key);
-        self.failures.forget(key);
-        self.backoff.reset(key);
-        self.quiescent.forget(key);
+        self.quorums.lock().remove(key);
     }
 }
 
@@ -115,5 +153,30 @@ pub fn reporter(instance: &str) -> Reporter {
     Reporter {
         controller: CONTROLLER.to_owned(),
         instance: Some(instance.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Api, failure};
+
+    #[tokio::test]
+    async fn kubernetes_node_maps_to_the_quorums_running_on_it() {
+        let (context, _triggers) = Api::new(|_| failure(403, "Forbidden")).context();
+        let key = |name: &str| Key {
+            namespace: "n".to_owned(),
+            name: name.to_owned(),
+        };
+        let quorums = &context.quorums;
+        quorums.with(&key("a"), |a| a.k8s_nodes = vec!["1".into(), "2".into()]);
+        quorums.with(&key("b"), |b| b.k8s_nodes = vec!["2".into()]);
+        assert_eq!(quorums.affected_by("1"), [key("a")]);
+        assert_eq!(quorums.affected_by("2").len(), 2);
+        context.forget(&key("b"));
+        quorums.if_known(&key("b"), |b| b.is_colocated = true);
+        assert_eq!(quorums.affected_by("2"), [key("a")]);
+        quorums.if_known(&key("a"), |a| a.is_colocated = true);
+        assert_eq!(quorums.affected_by("new"), [key("a")]);
     }
 }

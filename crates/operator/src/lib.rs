@@ -29,7 +29,6 @@ pub mod error;
 mod fixture;
 pub mod key;
 pub mod member_client;
-pub mod node_index;
 pub mod observe;
 mod resources;
 pub mod runtime;

@@ -13,6 +13,7 @@ pub mod health;
 mod lease;
 mod logging;
 mod monitoring;
+mod node_changes;
 mod reconcile;
 
 use std::io::Write as _;

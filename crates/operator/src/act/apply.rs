@@ -81,16 +81,18 @@ impl Actor<'_> {
     ) -> Result<bool, Error> {
         let (kind, name) = (&manifest.resource.kind, &manifest.name);
         let before = self.observation.resources.fingerprint(kind, name);
-        let memory = &self.context.applied;
-        if memory.is_current(self.key, kind, name, &manifest.body, before.as_ref()) {
+        let (quorums, body) = (&self.context.quorums, &manifest.body);
+        if quorums.with(self.key, |quorum| {
+            quorum.applied.is_current(kind, name, body, before.as_ref())
+        }) {
             return Ok(false);
         }
         let params = PatchParams::apply(FIELD_MANAGER).force();
-        let mut body = manifest.body.clone();
+        let mut conditional = body.clone();
         if let Some(version) = version {
-            body["metadata"]["resourceVersion"] = version.into();
+            conditional["metadata"]["resourceVersion"] = version.into();
         }
-        let patch = Patch::Apply(&body);
+        let patch = Patch::Apply(&conditional);
         let after = self
             .dynamic(&manifest.resource)
             .patch(name, &params, &patch)
@@ -98,7 +100,9 @@ impl Actor<'_> {
         let after = after.doing(format!("applying {kind} {name}"))?;
         let after = Fingerprint::of(&after.metadata);
         let changed = before.as_ref() != Some(&after);
-        memory.record(self.key, kind, name, &manifest.body, after);
+        quorums.with(self.key, |quorum| {
+            quorum.applied.record(kind, name, body, after);
+        });
         Ok(changed)
     }
 

@@ -2,23 +2,20 @@
 //! the cache, handling each node event would wait for ten writes.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
 use crate::desired::digest;
-use crate::key::Key;
 use crate::observe::Fingerprint;
 
 /// Unchanged resources are reapplied at this interval.
 const REFRESH: Duration = Duration::from_mins(10);
 
-/// Digests of the last applied manifests. The cache is not persisted across restarts.
+/// Digests of the last applied manifests, by kind and name. The cache is not persisted across
+/// restarts.
 #[derive(Debug, Default)]
-pub struct AppliedManifests(Mutex<HashMap<Key, HashMap<ResourceKey, Entry>>>);
-
-type ResourceKey = (String, String);
+pub(crate) struct AppliedManifests(HashMap<(String, String), Entry>);
 
 #[derive(Debug)]
 struct Entry {
@@ -29,17 +26,14 @@ struct Entry {
 
 impl AppliedManifests {
     /// Whether this manifest was applied to the live resource and neither has changed since.
-    pub fn is_current(
+    pub(crate) fn is_current(
         &self,
-        key: &Key,
         kind: &str,
         name: &str,
         document: &Value,
         live: Option<&Fingerprint>,
     ) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let resource = (kind.to_owned(), name.to_owned());
-        let Some(entry) = all.get(key).and_then(|own| own.get(&resource)) else {
+        let Some(entry) = self.0.get(&(kind.to_owned(), name.to_owned())) else {
             return false;
         };
         entry.at.elapsed() < REFRESH
@@ -48,20 +42,13 @@ impl AppliedManifests {
     }
 
     /// Records an applied manifest and the fingerprint of the resulting resource.
-    pub fn record(&self, key: &Key, kind: &str, name: &str, document: &Value, live: Fingerprint) {
+    pub(crate) fn record(&mut self, kind: &str, name: &str, document: &Value, live: Fingerprint) {
         let entry = Entry {
             document: digest(document),
             live,
             at: Instant::now(),
         };
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let own = all.entry(key.clone()).or_default();
-        own.insert((kind.to_owned(), name.to_owned()), entry);
-    }
-
-    pub fn forget(&self, key: &Key) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.remove(key);
+        self.0.insert((kind.to_owned(), name.to_owned()), entry);
     }
 }
 
@@ -72,13 +59,6 @@ mod tests {
 
     use super::*;
 
-    fn key() -> Key {
-        Key {
-            namespace: "n".to_owned(),
-            name: "meta".to_owned(),
-        }
-    }
-
     fn live(version: &str) -> Fingerprint {
         Fingerprint::of(&ObjectMeta {
             resource_version: Some(version.to_owned()),
@@ -88,22 +68,20 @@ mod tests {
 
     #[test]
     fn cached_apply_is_valid_until_the_resource_or_manifest_changes() {
-        let applied = AppliedManifests::default();
+        let mut applied = AppliedManifests::default();
         let document = json!({"a": 1});
+        assert!(!applied.is_current("Service", "meta", &document, Some(&live("1"))));
+        applied.record("Service", "meta", &document, live("1"));
         let current = |document: &Value, version: &str| {
-            applied.is_current(&key(), "Service", "meta", document, Some(&live(version)))
+            applied.is_current("Service", "meta", document, Some(&live(version)))
         };
-        assert!(!current(&document, "1"));
-        applied.record(&key(), "Service", "meta", &document, live("1"));
         assert!(current(&document, "1"));
         assert!(!current(&document, "2"), "the live resource changed");
         assert!(!current(&json!({"a": 2}), "1"), "the spec changed");
         assert!(
-            !applied.is_current(&key(), "Service", "meta", &document, None),
+            !applied.is_current("Service", "meta", &document, None),
             "the resource was deleted"
         );
-        assert!(!applied.is_current(&key(), "Service", "meta-raft", &document, Some(&live("1"))));
-        applied.forget(&key());
-        assert!(!current(&document, "1"));
+        assert!(!applied.is_current("Service", "meta-raft", &document, Some(&live("1"))));
     }
 }

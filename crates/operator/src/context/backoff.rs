@@ -1,13 +1,9 @@
 //! Exponential backoff for failed reconciles, with jitter so that resources do not retry in
 //! lockstep.
 
-use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use uuid::Uuid;
-
-use crate::key::Key;
 
 const INITIAL_DELAY: Duration = Duration::from_millis(500);
 const MAX_DELAY: Duration = Duration::from_mins(1);
@@ -16,33 +12,28 @@ const CONFLICT_DELAY: Duration = Duration::from_millis(100);
 /// Number of consecutive conflicts before exponential backoff applies.
 const FAST_RETRIES_MAX: u32 = 5;
 
-/// Counts consecutive failures per custom resource.
+/// Counts consecutive failures.
 #[derive(Debug, Default)]
-pub struct Backoff(Mutex<HashMap<Key, u32>>);
+pub(crate) struct Backoff(u32);
 
 impl Backoff {
     /// Records a failure and returns the retry delay.
-    pub fn failed(&self, key: &Key) -> Duration {
-        let mut failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = failures.entry(key.clone()).or_default();
-        *count = count.saturating_add(1);
-        delay(*count, random_byte())
+    pub(crate) fn failed(&mut self) -> Duration {
+        self.0 = self.0.saturating_add(1);
+        delay(self.0, random_byte())
     }
 
     /// Records a conflict and returns the retry delay.
-    pub fn conflicted(&self, key: &Key) -> Duration {
-        let mut failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let count = failures.entry(key.clone()).or_default();
-        *count = count.saturating_add(1);
-        match count.saturating_sub(FAST_RETRIES_MAX) {
+    pub(crate) fn conflicted(&mut self) -> Duration {
+        self.0 = self.0.saturating_add(1);
+        match self.0.saturating_sub(FAST_RETRIES_MAX) {
             0 => CONFLICT_DELAY,
             more => delay(more, random_byte()),
         }
     }
 
-    pub fn reset(&self, key: &Key) {
-        let mut failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        failures.remove(key);
+    pub(crate) fn reset(&mut self) {
+        self.0 = 0;
     }
 }
 
@@ -72,32 +63,24 @@ mod tests {
 
     #[test]
     fn reset_restores_the_initial_delay() {
-        let backoff = Backoff::default();
-        let key = Key {
-            namespace: "n".to_owned(),
-            name: "meta".to_owned(),
-        };
+        let mut backoff = Backoff::default();
         for _ in 0..6 {
-            backoff.failed(&key);
+            backoff.failed();
         }
-        assert!(backoff.failed(&key) > Duration::from_secs(20));
-        backoff.reset(&key);
-        assert!(backoff.failed(&key) < Duration::from_secs(1));
+        assert!(backoff.failed() > Duration::from_secs(20));
+        backoff.reset();
+        assert!(backoff.failed() < Duration::from_secs(1));
     }
 
     #[test]
     fn conflicts_retry_quickly_before_backing_off() {
-        let backoff = Backoff::default();
-        let key = Key {
-            namespace: "n".to_owned(),
-            name: "meta".to_owned(),
-        };
+        let mut backoff = Backoff::default();
         for _ in 0..FAST_RETRIES_MAX {
-            assert_eq!(backoff.conflicted(&key), CONFLICT_DELAY);
+            assert_eq!(backoff.conflicted(), CONFLICT_DELAY);
         }
         for _ in 0..6 {
-            backoff.conflicted(&key);
+            backoff.conflicted();
         }
-        assert!(backoff.conflicted(&key) > Duration::from_secs(10));
+        assert!(backoff.conflicted() > Duration::from_secs(10));
     }
 }

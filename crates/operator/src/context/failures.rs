@@ -1,20 +1,17 @@
 //! Carries each failure over to the next status update, because a reconcile writes the status
 //! before it executes the plan.
 
-use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_crd::Reason;
 
 use crate::error::Error;
-use crate::key::Key;
 use crate::observed::Problem;
 use crate::plan::Report;
 
-/// The last failure of each custom resource whose plan could not be executed.
+/// Why a quorum's last plan could not be executed, if it failed.
 #[derive(Debug, Default)]
-pub struct Failures(Mutex<HashMap<Key, Failure>>);
+pub(crate) struct LastFailure(Option<Failure>);
 
 #[derive(Clone, Debug)]
 struct Failure {
@@ -24,35 +21,30 @@ struct Failure {
     since: Instant,
 }
 
-impl Failures {
+impl LastFailure {
     /// Records the outcome of executing a plan. Conflicts are ignored.
-    pub fn record(&self, key: &Key, outcome: &Result<(), Error>) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    pub(crate) fn record(&mut self, outcome: &Result<(), Error>) {
         let error = match outcome {
             Ok(()) => {
-                all.remove(key);
+                self.0 = None;
                 return;
             }
             Err(error) if error.is_conflict() => return,
             Err(error) => error,
         };
-        let since = all
-            .get(key)
-            .map_or_else(Instant::now, |failure| failure.since);
-        let failure = Failure {
+        let since = self.0.take().map_or_else(Instant::now, |last| last.since);
+        self.0 = Some(Failure {
             problem: Problem::new(Reason::ApplyFailed, error.to_string()),
             is_permanent: error.is_permanent(),
             since,
-        };
-        all.insert(key.clone(), failure);
+        });
     }
 
     /// Adds the last failure to the report, and returns whether there was one. A transient failure,
     /// such as an overloaded API server, only counts as stalled after `deadline`. A stall reported
     /// by the plan takes precedence.
-    pub fn add_to(&self, report: &mut Report, key: &Key, deadline: Duration) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(failure) = all.get(key) else {
+    pub(crate) fn add_to(&self, report: &mut Report, deadline: Duration) -> bool {
+        let Some(failure) = &self.0 else {
             return false;
         };
         report.progress = Some(failure.problem.clone());
@@ -63,23 +55,11 @@ impl Failures {
         }
         true
     }
-
-    pub fn forget(&self, key: &Key) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.remove(key);
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn key() -> Key {
-        Key {
-            namespace: "n".to_owned(),
-            name: "meta".to_owned(),
-        }
-    }
 
     fn api_error(code: u16, reason: &str) -> Result<(), Error> {
         let mut status = kube::core::response::Status::failure("no such class", reason);
@@ -90,42 +70,39 @@ mod tests {
         })
     }
 
-    fn reported(failures: &Failures, deadline: Duration) -> (Option<String>, Option<String>) {
+    fn reported(last: &LastFailure, deadline: Duration) -> (Option<String>, Option<String>) {
         let mut report = Report::default();
-        failures.add_to(&mut report, &key(), deadline);
+        last.add_to(&mut report, deadline);
         let message = |problem: Option<Problem>| problem.map(|problem| problem.message);
         (message(report.progress), message(report.stalled))
     }
 
     #[test]
     fn permanent_failure_is_reported_as_stalled_until_the_next_success() {
-        let failures = Failures::default();
-        failures.record(&key(), &api_error(422, "Invalid"));
+        let mut last = LastFailure::default();
+        last.record(&api_error(422, "Invalid"));
         let expected = Some("error applying StatefulSet meta: no such class".to_owned());
-        assert_eq!(
-            reported(&failures, Duration::MAX),
-            (expected.clone(), expected)
-        );
-        failures.record(&key(), &Ok(()));
-        assert_eq!(reported(&failures, Duration::ZERO), (None, None));
+        assert_eq!(reported(&last, Duration::MAX), (expected.clone(), expected));
+        last.record(&Ok(()));
+        assert_eq!(reported(&last, Duration::ZERO), (None, None));
     }
 
     #[test]
     fn transient_failure_is_reported_as_stalled_only_after_the_deadline() {
-        let failures = Failures::default();
+        let mut last = LastFailure::default();
         for _ in 0..9 {
-            failures.record(&key(), &api_error(503, "ServiceUnavailable"));
-            let (progress, stalled) = reported(&failures, Duration::MAX);
+            last.record(&api_error(503, "ServiceUnavailable"));
+            let (progress, stalled) = reported(&last, Duration::MAX);
             assert!(progress.is_some() && stalled.is_none());
         }
-        assert!(reported(&failures, Duration::ZERO).1.is_some());
+        assert!(reported(&last, Duration::ZERO).1.is_some());
     }
 
     #[test]
     fn conflict_is_not_reported_as_failure() {
-        let failures = Failures::default();
-        failures.record(&key(), &api_error(409, "Conflict"));
-        failures.record(&key(), &Err(Error::Changed(String::new())));
-        assert_eq!(reported(&failures, Duration::ZERO), (None, None));
+        let mut last = LastFailure::default();
+        last.record(&api_error(409, "Conflict"));
+        last.record(&Err(Error::Changed(String::new())));
+        assert_eq!(reported(&last, Duration::ZERO), (None, None));
     }
 }

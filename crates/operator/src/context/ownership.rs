@@ -27,7 +27,7 @@ const OLDER_OPERATOR: &str = "an older dmq-operator release";
 
 /// Tracks which operator is known to manage each custom resource.
 #[derive(Debug, Default)]
-pub struct Ownership {
+pub(crate) struct Ownership {
     objects: Mutex<HashMap<Key, Manager>>,
     leases: Mutex<HashMap<String, LeaseVersion>>,
 }
@@ -85,7 +85,7 @@ impl Ownership {
             .then(|| self.record_other(key, name, now)))
     }
 
-    pub fn forget(&self, key: &Key) {
+    pub(super) fn forget(&self, key: &Key) {
         let mut objects = self.objects.lock().unwrap_or_else(PoisonError::into_inner);
         objects.remove(key);
     }

@@ -4,8 +4,7 @@
 //! time. So the last observation is periodically updated with those two and planned again. The
 //! check never acts. It can only trigger a reconcile, which reads everything live.
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_crd::{CertificateSource, TlsPort, names};
@@ -18,7 +17,6 @@ use kube::runtime::reflector::{ObjectRef, Store};
 use kube::{Api, Client, ResourceExt as _};
 
 use super::Context;
-use crate::key::Key;
 use crate::member_client::MemberClient;
 use crate::observe::Observation;
 use crate::observe::members::{QueryOptions, Target, query_all};
@@ -33,19 +31,24 @@ const DISTRUST: Duration = Duration::from_secs(90);
 const CHECKS_MAX: usize = 32;
 const CERTIFICATE: &str = "Certificate";
 
-/// The quorums that were at rest in their last reconcile.
+/// When a watch last failed or was denied, and may therefore have missed a change.
 #[derive(Debug, Default)]
-pub struct Quiescent(Mutex<State>);
+pub(crate) struct WatchHealth(Mutex<Option<Instant>>);
 
-#[derive(Debug, Default)]
-struct State {
-    quorums: HashMap<Key, Arc<LastObservation>>,
-    watch_failed_at: Option<Instant>,
+impl WatchHealth {
+    pub(crate) fn record_failure(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    fn is_trusted(&self) -> bool {
+        let failed_at = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        failed_at.is_none_or(|then| then.elapsed() > DISTRUST)
+    }
 }
 
 /// What a check needs from the last observation. It holds no private keys.
 #[derive(Debug)]
-struct LastObservation {
+pub(crate) struct LastObservation {
     observed: Observed,
     member_client: Arc<MemberClient>,
     targets: Vec<Target>,
@@ -54,44 +57,14 @@ struct LastObservation {
     certificates: Vec<(String, Option<String>)>,
 }
 
-impl Quiescent {
-    /// Remembers the observation if the quorum is at rest, and returns whether it is.
-    pub(crate) fn record(&self, key: &Key, observation: &Observation) -> bool {
-        if !is_quiescent(&observation.state) {
-            return false;
-        }
-        let last = Arc::new(LastObservation::of(observation));
-        self.state().quorums.insert(key.clone(), last);
-        true
-    }
-
-    pub fn forget(&self, key: &Key) {
-        self.state().quorums.remove(key);
-    }
-
-    /// Records that a watch failed or was denied, and may therefore have missed a change.
-    pub(crate) fn watch_failed(&self) {
-        self.state().watch_failed_at = Some(Instant::now());
-    }
-
-    fn trusts_watches(&self) -> bool {
-        let failed_at = self.state().watch_failed_at;
-        failed_at.is_none_or(|then| then.elapsed() > DISTRUST)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// Triggers a reconcile of each quorum that may no longer be at rest.
 pub(crate) async fn check_all(context: &Context, store: &Store<Guarded>) {
-    let quorums = context.quiescent.state().quorums.clone();
+    let quorums = context.quorums.at_rest();
     let checks = iter(quorums).for_each_concurrent(CHECKS_MAX, |(key, last)| async move {
         // The watch ignores status changes, which someone else may have made.
         let object = store.get(&ObjectRef::new(&key.name).within(&key.namespace));
         let version = object.and_then(|object| object.resource_version());
-        if context.quiescent.trusts_watches()
+        if context.watches.is_trusted()
             && version == last.observed.cluster.resource_version()
             && last.has_same_certificates(&context.client).await
             && is_quiescent(&last.updated().await)
@@ -105,8 +78,12 @@ pub(crate) async fn check_all(context: &Context, store: &Store<Guarded>) {
 }
 
 impl LastObservation {
-    fn of(observation: &Observation) -> Self {
+    /// Returns `None` unless the quorum is at rest.
+    pub(crate) fn at_rest(observation: &Observation) -> Option<Arc<Self>> {
         let observed = &observation.state;
+        if !is_quiescent(observed) {
+            return None;
+        }
         let targets = observation.urls.iter().map(|(ordinal, url)| Target {
             ordinal: *ordinal,
             url: url.clone(),
@@ -125,12 +102,12 @@ impl LastObservation {
             let version = live.and_then(|live| live.resource_version.clone());
             (name, version)
         });
-        Self {
+        Some(Arc::new(Self {
             observed: observed.clone(),
             member_client: Arc::clone(&observation.member_client),
             targets: targets.collect(),
             certificates: certificates.collect(),
-        }
+        }))
     }
 
     /// Returns the observation with the current time and the members' current responses.

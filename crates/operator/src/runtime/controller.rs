@@ -23,10 +23,10 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::monitoring;
+use super::node_changes::NodeChanges;
 use super::reconcile::{IDLE, on_error, reconcile};
 use crate::context::{Context, quiescent};
 use crate::key::Key;
-use crate::node_index::NodeChanges;
 use crate::observe::instance;
 use crate::observe::secrets::is_used_by;
 use crate::resources::{Guarded, api};
@@ -135,7 +135,7 @@ fn handle(
         }),
         Some(controller::Error::QueueError(error)) => {
             tracing::warn!(%error, "watch failed");
-            context.quiescent.watch_failed();
+            context.watches.record_failure();
         }
         Some(controller::Error::RunnerError(error)) => {
             tracing::error!(%error, "controller failed");
@@ -194,9 +194,9 @@ fn with_k8s_nodes(controller: Controller<Guarded>, context: &Arc<Context>) -> Co
     let mut filter = NodeChanges::default();
     let changed = watcher(nodes, watcher::Config::default().page_size(PAGE))
         .try_filter_map(move |event| ready(Ok(filter.changed(event))));
-    let places = Arc::clone(&context.places);
-    controller.watches_stream(retried(changed, Arc::clone(context)), move |node: Node| {
-        let keys = places.on(&node.name_any()).into_iter();
+    let context = Arc::clone(context);
+    controller.watches_stream(retried(changed, Arc::clone(&context)), move |node: Node| {
+        let keys = context.quorums.affected_by(&node.name_any()).into_iter();
         keys.map(|key| ObjectRef::new(&key.name).within(&key.namespace))
     })
 }
@@ -230,7 +230,7 @@ fn retried<K: Send>(
     changes.default_backoff().filter(move |change| {
         let is_denied = change.as_ref().is_err_and(is_forbidden);
         if is_denied {
-            context.quiescent.watch_failed();
+            context.watches.record_failure();
         }
         ready(!is_denied)
     })

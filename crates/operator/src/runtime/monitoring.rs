@@ -112,10 +112,17 @@ async fn sync_resource(
         ))),
         (Some(wanted), _) => {
             let (key, body) = (Key::of(cluster), json!(wanted));
-            let memory = &context.applied;
-            if !memory.is_current(&key, kind, name, &body, before.as_ref()) {
+            let quorums = &context.quorums;
+            if !quorums.with(&key, |quorum| {
+                quorum
+                    .applied
+                    .is_current(kind, name, &body, before.as_ref())
+            }) {
                 let after = apply(&api, kind, name, &body).await?;
-                memory.record(&key, kind, name, &body, Fingerprint::of(&after.metadata));
+                let after = Fingerprint::of(&after.metadata);
+                quorums.with(&key, |quorum| {
+                    quorum.applied.record(kind, name, &body, after);
+                });
             }
             Ok(())
         }

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use super::events;
 use crate::act::{Actor, status};
 use crate::context::Context;
+use crate::context::quiescent::LastObservation;
 use crate::error::Error;
 use crate::key::Key;
 use crate::observe::{Observation, has_colocated_pods, observe};
@@ -32,7 +33,8 @@ const RESYNC: Duration = Duration::from_mins(10);
 pub(super) async fn reconcile(object: Arc<Guarded>, context: Arc<Context>) -> Result<Next, Error> {
     let key = Key::of(object.as_ref());
     let began = Instant::now();
-    context.quiescent.forget(&key);
+    let quorums = &context.quorums;
+    quorums.if_known(&key, |quorum| quorum.at_rest = None);
     let result = match &object.0 {
         Ok(watched) => timeout(RECONCILE_TIMEOUT, reconcile_once(&context, &key, watched))
             .await
@@ -48,7 +50,7 @@ pub(super) async fn reconcile(object: Arc<Guarded>, context: Arc<Context>) -> Re
     let failure = result.as_ref().err().map(Error::reason);
     context.metrics.record_reconcile(began.elapsed(), failure);
     if result.is_ok() {
-        context.backoff.reset(&key);
+        quorums.if_known(&key, |quorum| quorum.backoff.reset());
     }
     result
 }
@@ -61,12 +63,12 @@ pub(super) async fn reconcile(object: Arc<Guarded>, context: Arc<Context>) -> Re
 pub(super) fn on_error(object: Arc<Guarded>, error: &Error, context: Arc<Context>) -> Next {
     let key = Key::of(object.as_ref());
     let (namespace, name) = (key.namespace.as_str(), key.name.as_str());
-    let reason = error.reason();
+    let (reason, quorums) = (error.reason(), &context.quorums);
     if error.is_conflict() {
         tracing::debug!(namespace, name, reason, %error, "observed state is stale; retrying");
-        return Next::requeue(context.backoff.conflicted(&key));
+        return Next::requeue(quorums.with(&key, |quorum| quorum.backoff.conflicted()));
     }
-    let delay = context.backoff.failed(&key);
+    let delay = quorums.with(&key, |quorum| quorum.backoff.failed());
     tracing::warn!(namespace, name, reason, %error, again_in = ?delay, "reconcile failed");
     Next::requeue(delay)
 }
@@ -98,21 +100,22 @@ async fn reconcile_once(
         return Ok(Next::requeue(IDLE));
     }
     context.streams.follow(key, &observation.followed());
-    let is_colocated = has_colocated_pods(&observation.state);
-    context
-        .places
-        .record(key, &observation.state.k8s_nodes, is_colocated);
     let mut plan = plan(&observation.state);
     let strategy = &observation.state.cluster.spec.update_strategy;
     let seconds = u64::try_from(strategy.progress_deadline_seconds).unwrap_or_default();
     let deadline = Duration::from_secs(seconds);
-    let had_failed = context.failures.add_to(&mut plan.report, key, deadline);
+    let quorums = &context.quorums;
+    let had_failed = quorums.with(key, |quorum| {
+        quorum.k8s_nodes = observation.state.k8s_nodes.keys().cloned().collect();
+        quorum.is_colocated = has_colocated_pods(&observation.state);
+        quorum.failure.add_to(&mut plan.report, deadline)
+    });
     let (next, outcome) = execute(context, key, &observation, &plan).await?;
     context.metrics.show(key, &next);
     context.metrics.show_backups(key, cluster.status.as_ref());
     let security = &observation.state.security;
     context.metrics.certificates.show(key, security, &next);
-    context.failures.record(key, &outcome);
+    quorums.with(key, |quorum| quorum.failure.record(&outcome));
     // The status still shows the previous failure, so requeue immediately to clear it.
     let when = if had_failed {
         Requeue::Now
@@ -120,7 +123,10 @@ async fn reconcile_once(
         plan.requeue
     };
     outcome?;
-    if when == Requeue::Idle && context.quiescent.record(key, &observation) {
+    if when == Requeue::Idle
+        && let Some(last) = LastObservation::at_rest(&observation)
+    {
+        quorums.with(key, |quorum| quorum.at_rest = Some(last));
         return Ok(Next::requeue(RESYNC));
     }
     Ok(requeue(when))

@@ -186,7 +186,8 @@ async fn api_errors_back_off_and_conflicts_retry_quickly() {
         on_error(Arc::clone(&object), &error, Arc::clone(&context))
     );
     let conflict = Error::Changed(String::new());
-    context.backoff.reset(&Key::of(object.as_ref()));
+    let key = Key::of(object.as_ref());
+    context.quorums.with(&key, |quorum| quorum.backoff.reset());
     let soon = Next::requeue(Duration::from_millis(100));
     assert_eq!(on_error(object, &conflict, context), soon);
 }

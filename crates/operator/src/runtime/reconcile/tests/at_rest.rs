@@ -11,7 +11,7 @@ use tokio::sync::mpsc::Receiver;
 
 use super::{guarded, object, two_of_three_nodes};
 use crate::context::Context;
-use crate::context::quiescent::check_all;
+use crate::context::quiescent::{LastObservation, check_all};
 use crate::fixture::{Api, failure, observation};
 use crate::key::Key;
 use crate::observe::Observation;
@@ -113,7 +113,7 @@ async fn failed_watch_brings_back_periodic_reconciles() {
     let mut quorum = HibernatedQuorum::new().await;
     let store = watched(quorum.object.clone());
     assert!(!quorum.is_woken(&store).await);
-    quorum.context.quiescent.watch_failed();
+    quorum.context.watches.record_failure();
     assert!(quorum.is_woken(&store).await);
 }
 
@@ -133,7 +133,13 @@ fn suspended(mut observation: Observation) -> Observation {
 async fn triggers_reconcile(api: &Api, observation: &Observation) -> bool {
     let (context, mut triggers) = api.context();
     let cluster = observation.state.cluster.as_ref();
-    assert!(context.quiescent.record(&Key::of(cluster), observation));
+    let (key, last) = (
+        Key::of(cluster),
+        LastObservation::at_rest(observation).unwrap(),
+    );
+    context
+        .quorums
+        .with(&key, |quorum| quorum.at_rest = Some(last));
     check_all(&context, &watched(json!(cluster))).await;
     triggers.try_recv().is_ok()
 }
