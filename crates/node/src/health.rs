@@ -4,8 +4,8 @@
 //! their version, certificate expiry and disk usage in the same call. They use the peer connection,
 //! which works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
 
+mod assessment;
 mod events;
-mod verdict;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -35,22 +35,22 @@ const VERSION_CHARS_MAX: usize = 64;
 pub(crate) struct Health {
     /// The latest measurement of the log's disk.
     pub(crate) disk: watch::Sender<Option<DiskResponse>>,
-    known: Mutex<Known>,
+    observations: Mutex<Observations>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct Observations {
     /// What the members reported when they last polled this node.
     details: BTreeMap<MemberId, (MemberDetails, Instant)>,
-    polled: Option<Polled>,
+    polled: Option<PollResult>,
     events: Recorder,
 }
 
 /// The result of the last poll that the controller responded to.
 #[derive(Debug)]
-struct Polled {
+struct PollResult {
     controller: MemberId,
     /// `None` if the controller's release gives no verdict.
     verdict: Option<QuorumHealth>,
@@ -60,7 +60,7 @@ struct Polled {
 impl Health {
     /// Returns the controller's verdict, or the reason why this node does not have it.
     pub(crate) fn verdict(&self, status: &PublishedStatus, tls: &NodeTls) -> QuorumHealth {
-        self.known()
+        self.observations()
             .verdict(status, self.own_details(tls), Instant::now())
     }
 
@@ -76,15 +76,17 @@ impl Health {
             return None;
         }
         details.version = details.version.chars().take(VERSION_CHARS_MAX).collect();
-        let (mut known, now) = (self.known(), Instant::now());
-        known.details.insert(from, (details, now));
+        let (mut observations, now) = (self.observations(), Instant::now());
+        observations.details.insert(from, (details, now));
         let (_, members) = &status.configuration;
-        known.details.retain(|member, _| members.is_member(member));
-        Some(known.verdict(status, self.own_details(tls), now))
+        observations
+            .details
+            .retain(|member, _| members.is_member(member));
+        Some(observations.verdict(status, self.own_details(tls), now))
     }
 
     pub(crate) fn events(&self) -> HealthEvents {
-        self.known().events.history()
+        self.observations().events.history()
     }
 
     /// Counts the partition states in `view` on a blocking thread, unless they have already been
@@ -115,33 +117,36 @@ impl Health {
         }
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn observations(&self) -> MutexGuard<'_, Observations> {
+        self.observations
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Known {
+impl Observations {
     fn verdict(&self, status: &PublishedStatus, own: MemberDetails, now: Instant) -> QuorumHealth {
         let is_recent = |time: Instant| now.saturating_duration_since(time) <= AGE_MAX;
         let mut details = BTreeMap::from([(status.identity.member, own)]);
         let node = status.node();
-        let unknown = |problem| verdict::missing(status, &details, QuorumStatus::Unknown, problem);
+        let unknown =
+            |problem| assessment::missing(status, &details, QuorumStatus::Unknown, problem);
         if let Some(reason) = status.out_of_service() {
             return unknown(format!("node {node} is out of service: {reason}"));
         }
         if status.is_leader() {
             let recent = self.details.iter().filter(|(_, (_, at))| is_recent(*at));
             details.extend(recent.map(|(member, (reported, _))| (*member, reported.clone())));
-            return verdict::assess(status, &details);
+            return assessment::assess(status, &details);
         }
         let Some(controller) = status.leader else {
             let problem = format!(
                 "node {node} has no controller; check that a majority of the voters is running \
                  and reachable"
             );
-            return verdict::missing(status, &details, QuorumStatus::Unavailable, problem);
+            return assessment::missing(status, &details, QuorumStatus::Unavailable, problem);
         };
-        let is_valid = |it: &&Polled| it.controller == controller && is_recent(it.asked_at);
+        let is_valid = |it: &&PollResult| it.controller == controller && is_recent(it.asked_at);
         let polled = self.polled.as_ref().filter(is_valid);
         match polled.map(|polled| &polled.verdict) {
             Some(Some(verdict)) => QuorumHealth {
@@ -176,15 +181,19 @@ pub(crate) async fn watch_members(
         if let Some(connection) = controller.and_then(|member| links.connection(member))
             && let Some(polled) = poll(connection, &own, details).await
         {
-            handle.health().known().polled = Some(polled);
+            handle.health().observations().polled = Some(polled);
         }
         let verdict = handle.health().verdict(&handle.status(), &tls);
-        let mut known = handle.health().known();
-        known.events.observe_members(&verdict, now_ms());
+        let mut observations = handle.health().observations();
+        observations.events.observe_members(&verdict, now_ms());
     }
 }
 
-async fn poll(connection: Connection, own: &LocalPeer, details: MemberDetails) -> Option<Polled> {
+async fn poll(
+    connection: Connection,
+    own: &LocalPeer,
+    details: MemberDetails,
+) -> Option<PollResult> {
     let (controller, asked_at) = (connection.member, Instant::now());
     let request = HealthRequest {
         address: Some(own.address(controller)),
@@ -200,7 +209,7 @@ async fn poll(connection: Connection, own: &LocalPeer, details: MemberDetails) -
             return None;
         }
     };
-    Some(Polled {
+    Some(PollResult {
         controller,
         verdict,
         asked_at,
@@ -225,8 +234,8 @@ pub(crate) async fn watch_brokers(handle: Handle) {
             .map(|broker| (broker.id.0, (broker.epoch.0, broker.fenced)))
             .collect();
         seen = Some(brokers);
-        let mut known = handle.health().known();
-        known.events.observe_brokers(sessions, now_ms());
+        let mut observations = handle.health().observations();
+        observations.events.observe_brokers(sessions, now_ms());
     }
 }
 
@@ -240,7 +249,7 @@ mod tests {
     use dmq_raft::Role;
     use dmq_replica::AlarmKind;
 
-    use super::verdict::tests::{controller, member};
+    use super::assessment::tests::{controller, member};
     use super::*;
 
     /// Returns the status of node 2, which follows `leader`.
@@ -252,24 +261,24 @@ mod tests {
         published
     }
 
-    fn polled(verdict: Option<QuorumHealth>, asked_at: Instant) -> Known {
-        Known {
-            polled: Some(Polled {
+    fn polled(verdict: Option<QuorumHealth>, asked_at: Instant) -> Observations {
+        Observations {
+            polled: Some(PollResult {
                 controller: member(1),
                 verdict,
                 asked_at,
             }),
-            ..Known::default()
+            ..Observations::default()
         }
     }
 
     #[test]
     fn follower_relays_only_a_recent_verdict_of_its_current_controller() {
         let now = Instant::now();
-        let healthy = verdict::assess(&controller(3), &BTreeMap::new());
-        let known = polled(Some(healthy.clone()), now);
+        let healthy = assessment::assess(&controller(3), &BTreeMap::new());
+        let observations = polled(Some(healthy.clone()), now);
         let ask = |status: &PublishedStatus, age: Duration| {
-            known.verdict(status, MemberDetails::default(), now + age)
+            observations.verdict(status, MemberDetails::default(), now + age)
         };
         let relayed = ask(&follower(Some(1)), AGE_MAX);
         assert_eq!(
@@ -345,10 +354,12 @@ mod tests {
             [Some(env!("CARGO_PKG_VERSION")), Some("9.9.9"), None]
         );
         assert_eq!(members[1].certificate_expires_at, Some(7));
-        assert_eq!(health.known().details.len(), 1);
+        assert_eq!(health.observations().details.len(), 1);
 
         let later = Instant::now() + AGE_MAX * 2;
-        let got = health.known().verdict(&status, details.clone(), later);
+        let got = health
+            .observations()
+            .verdict(&status, details.clone(), later);
         assert_eq!(got.members[1].version, None);
         assert_eq!(
             health.serve_poll(&follower(Some(1)), &tls, member(3), details),

@@ -5,7 +5,7 @@ mod admission;
 mod calls;
 mod connection;
 mod denials;
-mod fetching;
+mod fetch;
 mod frames;
 mod heartbeats;
 mod lanes;
@@ -25,7 +25,7 @@ use dmq_replica::{FeedInput, View};
 use tokio::sync::watch;
 
 use self::denials::DenialLog;
-use self::fetching::SnapshotCache;
+use self::fetch::SnapshotCache;
 pub(crate) use self::login::Authentication;
 use self::positions::Positions;
 pub(crate) use self::server::{connections_max, serve};
@@ -92,7 +92,7 @@ impl Kafka {
     }
 
     /// Records the applier's output, and wakes the fetches that are waiting for it.
-    pub(crate) fn note(&self, feed: &FeedInput) {
+    pub(crate) fn record(&self, feed: &FeedInput) {
         let (sets, view) = match feed {
             FeedInput::Changes { sets, view } => (Some(sets), view),
             FeedInput::Replaced(view) => (None, view),

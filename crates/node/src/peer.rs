@@ -8,27 +8,27 @@
 //! With [`PeerTls`], both ends of a connection are authenticated before any message is exchanged.
 
 mod address_book;
+pub mod bootstrap;
 mod connect;
 mod connection_log;
 mod convert;
+mod discovered;
 pub mod discovery;
 mod handshake;
 mod inbound;
 mod inputs;
 pub mod join;
 mod lane;
-mod learned;
 mod links;
 mod outbound;
 mod outbox;
-pub mod pins;
 pub mod removal;
 mod report;
-mod rival;
 mod server;
 mod snapshot_receive;
 pub mod snapshot_send;
 mod socket;
+mod split_brain;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -39,12 +39,12 @@ pub use address_book::AddressBook;
 pub use convert::{
     ConvertError, member_from_proto, member_to_proto, message_from_proto, message_to_proto,
 };
+pub use discovered::Offer;
 pub use handshake::{HandshakeError, LocalPeer, PeerInfo, check_address, check_hello};
 pub use inbound::{Inbound, RaftService};
 #[doc(hidden)]
 pub use inputs::inputs_of;
 pub use lane::Filler;
-pub use learned::Offer;
 pub use links::Links;
 pub use outbound::{Connection, LinkContext, PeerLink};
 pub use outbox::{Lane, Outbox};

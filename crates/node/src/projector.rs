@@ -3,9 +3,9 @@
 //! without affecting consensus.
 
 mod batches;
-mod demand;
 mod feed;
-mod opening;
+mod startup_check;
+mod waiters;
 
 use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
@@ -21,11 +21,11 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, Sleep, sleep, timeout_at};
 
+use crate::log_throttle::LogThrottle;
 use crate::metrics::Metrics;
-use crate::reminder::Reminder;
 
-pub use demand::{Demand, Waiting};
 pub use feed::{FeedInlet, FeedOutlet, feed};
+pub use waiters::{Waiters, Waiting};
 
 /// Initial backoff when the database is unreachable. Doubles up to [`RETRY_BACKOFF_MAX`].
 const RETRY_BACKOFF_MIN: Duration = Duration::from_millis(100);
@@ -58,7 +58,7 @@ pub struct ProjectorContext<D: Disk> {
     /// Index of the latest snapshot.
     pub snapshot_index: watch::Receiver<LogIndex>,
     /// Tracks whether any request is waiting for a transaction.
-    pub demand: Demand,
+    pub waiters: Waiters,
     /// Highest log index that is durable on this node.
     pub durable: watch::Receiver<LogIndex>,
     pub metrics: Arc<Metrics>,
@@ -181,9 +181,9 @@ impl<'f, D: Disk> Projector<'f, D> {
     /// unusable.
     async fn open(&self, store: &mut dyn StateStore) -> Result<FeedStart, String> {
         let mut backoff = RETRY_BACKOFF_MIN;
-        let mut reminder = Reminder::starting_at(Instant::now().into_std());
+        let mut throttle = LogThrottle::starting_at(Instant::now().into_std());
         loop {
-            match opening::prepare(store, &self.context).await {
+            match startup_check::prepare(store, &self.context).await {
                 Ok(PrepareOutcome::Resume { from }) => {
                     let at = from.previous();
                     return Ok(FeedStart::Resume { at });
@@ -197,7 +197,7 @@ impl<'f, D: Disk> Projector<'f, D> {
                 }
                 Err(error) if !error.retryable() => return Err(error.to_string()),
                 Err(error) => {
-                    if reminder.is_due(Instant::now().into_std()) {
+                    if throttle.is_due(Instant::now().into_std()) {
                         tracing::warn!(%error, "failed to open the database; retrying");
                     }
                     // Report only the first failure to the feed.
@@ -269,9 +269,9 @@ impl<'f, D: Disk> Projector<'f, D> {
 
     /// Delays the next transaction unless a request is waiting for it.
     async fn wait_for_pace(&self) {
-        let demand = &self.context.demand;
-        while !demand.is_urgent() && self.next_work_at > Instant::now() {
-            drop(timeout_at(self.next_work_at, demand.arrived()).await);
+        let waiters = &self.context.waiters;
+        while !waiters.is_urgent() && self.next_work_at > Instant::now() {
+            drop(timeout_at(self.next_work_at, waiters.arrived()).await);
         }
     }
 

@@ -1,11 +1,11 @@
 //! Wires all components together and runs a node from startup to shutdown.
 
+mod components;
 mod data;
-mod exposure;
 mod file_alarms;
 mod housekeeping;
 pub mod lifecycle;
-mod parts;
+mod open_ports;
 mod ports;
 mod preflight;
 pub mod runtimes;
@@ -30,8 +30,8 @@ use crate::rest::auth::Accounts;
 use crate::rest::{self, Forwarding, Java, Rest, Surface};
 use crate::runtime::queue::Sender;
 use crate::runtime::status::PublishedStatus;
-use crate::runtime::threads::Ended;
-use parts::Parts;
+use crate::runtime::threads::ExitCause;
+use components::Components;
 use ports::Ports;
 use shutdown::Signals;
 
@@ -71,20 +71,20 @@ pub async fn serve(
         .map_err(|error| Failure::new(Exit::Usage, error))?;
     let java = config.java.clone().map(Java::load).transpose();
     let java = java.map_err(|error| Failure::new(Exit::Usage, error))?;
-    exposure::warn(&config);
+    open_ports::warn(&config);
     preflight::warn_without_ca_file(&config, &accounts);
     let ports = Ports::bind(&config)?;
-    let opened = tokio::select! {
-        opened = data::open(&config, options.bootstrap) => opened?,
+    let recovered = tokio::select! {
+        recovered = data::open(&config, options.bootstrap) => recovered?,
         () = signals.next() => {
             tracing::info!("stopped during startup");
             return Ok(());
         }
     };
-    if options.bootstrap && opened.is_untouched() {
+    if options.bootstrap && recovered.is_untouched() {
         preflight::check_voters(&config)?;
     }
-    if opened.awaits_restored_quorum() {
+    if recovered.awaits_restored_quorum() {
         preflight::check_restored_voters(&config)?;
         options.bootstrap = true;
     }
@@ -94,57 +94,61 @@ pub async fn serve(
         .as_ref()
         .map(|_| runtimes::for_kafka())
         .transpose()?;
-    let mut parts = Parts::start(&config, opened)?;
+    let mut components = Components::start(&config, recovered)?;
     let servers = Servers::start(
         &config,
         accounts,
         java,
         ports,
-        &parts,
+        &components,
         &clients,
         brokers.as_ref(),
     );
-    let mut background = parts.background(&config, sources, &options);
-    background.push(parts.watch_stalls(brokers, clients));
+    let mut background = components.background(&config, sources, &options);
+    background.push(components.watch_stalls(brokers, clients));
     tracing::info!(
         node = config.node_id.0,
         rest = config.server.advertised_url,
         peers = config.own().authority(),
         "serving"
     );
-    let ended = wait_for_exit(&mut parts, &servers.rest, &options, &mut signals).await;
+    let ended = wait_for_exit(&mut components, &servers.rest, &options, &mut signals).await;
     for task in background {
         task.abort();
     }
     servers.stop().await;
-    parts.stop(&ended);
+    components.stop(&ended);
     ended.into_result()
 }
 
 /// Waits for a stop request or for a component to exit. A second signal aborts the graceful
 /// shutdown.
 async fn wait_for_exit(
-    parts: &mut Parts,
+    components: &mut Components,
     rest: &Rest,
     options: &ServeOptions,
     signals: &mut Signals,
-) -> Ended {
+) -> ExitCause {
     tokio::select! {
-        ended = parts.ended() => return ended,
+        ended = components.ended() => return ended,
         () = signals.next() => {}
         () = shutdown::stdin_closed(), if options.stop_when_stdin_closes => {}
     }
     tracing::info!("stopping");
-    parts.driver.push_always(DriverInput::Stop);
-    let driver = parts.driver.clone();
-    let drained = notify_when_drained(|| rest.connections(), parts.handle.watch_status(), driver);
+    components.driver.push_always(DriverInput::Stop);
+    let driver = components.driver.clone();
+    let drained = notify_when_drained(
+        || rest.connections(),
+        components.handle.watch_status(),
+        driver,
+    );
     tokio::select! {
-        ended = parts.ended() => ended,
+        ended = components.ended() => ended,
         never = drained => match never {},
-        () = signals.next() => Ended::Requested(ExitReason::Stopped),
+        () = signals.next() => ExitCause::Requested(ExitReason::Stopped),
         () = tokio::time::sleep(STOP_TIMEOUT) => {
             tracing::warn!("graceful shutdown timed out");
-            Ended::Requested(ExitReason::Stopped)
+            ExitCause::Requested(ExitReason::Stopped)
         }
     }
 }
@@ -181,7 +185,7 @@ impl Servers {
         accounts: Accounts,
         java: Option<Java>,
         ports: Ports<Listener>,
-        parts: &Parts,
+        components: &Components,
         clients: &runtime::Handle,
         brokers: Option<&runtime::Handle>,
     ) -> Self {
@@ -189,18 +193,22 @@ impl Servers {
         let settings = rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
             accounts,
-            reloads: parts.reloads.clone(),
+            reloads: components.reloads.clone(),
             java,
             wrong_tokens_per_second: config.wrong_tokens_per_second,
-            tls: parts.tls.clone(),
+            tls: components.tls.clone(),
             idle_timeout: config.server.idle_timeout,
-            forwarding: parts.forwarding(config),
+            forwarding: components.forwarding(config),
             directory: config.node_dir(),
             has_page: config.server.has_page,
         };
         let rest = {
             let _on_clients = clients.enter();
-            Rest::new(parts.handle.clone(), Arc::clone(&parts.metrics), settings)
+            Rest::new(
+                components.handle.clone(),
+                Arc::clone(&components.metrics),
+                settings,
+            )
         };
         let surface = match ports.management {
             Some(_) => Surface::Api,
@@ -214,9 +222,9 @@ impl Servers {
                 stopped.clone(),
             )),
             tokio::spawn(serve_peers(
-                parts.service(),
+                components.service(),
                 ports.peers,
-                parts.tls.peers.clone(),
+                components.tls.peers.clone(),
                 clients.clone(),
                 stopped.clone(),
             )),
@@ -233,11 +241,11 @@ impl Servers {
         if let (Some(listener), Some(kafka), Some(brokers)) = (ports.kafka, &config.kafka, brokers)
         {
             let authentication = crate::kafka::Authentication {
-                tls: parts.tls.kafka.clone(),
+                tls: components.tls.kafka.clone(),
                 mechanisms: kafka.sasl_mechanisms.clone(),
                 gate: rest.gate(),
             };
-            let (handle, budget) = (parts.handle.clone(), config.memory.kafka_budget());
+            let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
             let serving = crate::kafka::serve(listener, handle, authentication, budget, stopped);
             tasks.push(brokers.spawn(serving));
         }
@@ -279,7 +287,7 @@ async fn serve_peers(
     }
 }
 
-impl Parts {
+impl Components {
     fn watch_stalls(
         &self,
         kafka: Option<runtime::Handle>,
@@ -371,7 +379,7 @@ impl Parts {
     }
 }
 
-impl Ended {
+impl ExitCause {
     fn into_result(self) -> Result<(), Failure> {
         match self {
             Self::Requested(ExitReason::Stopped) => {

@@ -2,12 +2,12 @@
 //! by killing one.
 
 mod brokers;
-mod children;
 mod console;
 mod kafka;
 mod kafka_install;
-mod plan;
+mod layout;
 mod postgres;
+mod processes;
 mod status_view;
 mod watch;
 
@@ -19,10 +19,10 @@ use tokio::io::AsyncBufReadExt;
 use super::{DevArgs, progress};
 use crate::exit::Failure;
 use crate::server::shutdown::Signals;
-use children::Children;
 use console::{Command, Console};
 use kafka::KafkaBrokers;
-use plan::Plan;
+use layout::Layout;
+use processes::Processes;
 use status_view::StatusView;
 
 /// How often the nodes are polled.
@@ -33,30 +33,30 @@ const INITIAL_LEADER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the quorum until Ctrl-C or `q`, then stops every node.
 pub async fn run(args: DevArgs) -> Result<(), Failure> {
-    let mut plan = Plan::new(&args)?;
-    plan.check_ports()?;
+    let mut layout = Layout::new(&args)?;
+    layout.check_ports()?;
     // Before anything is deleted, so that a missing Java does not cost the previous run's data.
     let installation = if args.kafka {
         Some(kafka_install::find().await?)
     } else {
         None
     };
-    plan.prepare_directory(args.fresh)?;
-    plan.check_earlier()?;
-    let database = postgres::start(&args, &mut plan).await?;
-    plan.write_configuration()?;
-    let mut children = Children::new(plan.clone())?;
-    children.start_all()?;
+    layout.prepare_directory(args.fresh)?;
+    layout.check_earlier()?;
+    let database = postgres::start(&args, &mut layout).await?;
+    layout.write_configuration()?;
+    let mut processes = Processes::new(layout.clone())?;
+    processes.start_all()?;
     let fakes = if args.kafka { 0 } else { args.brokers };
-    let mut brokers = brokers::spawn_fakes(fakes, &plan)?;
-    let mut kafka = KafkaBrokers::start(&plan, installation)?;
-    let result = supervise(&plan, &mut children, &mut kafka, fakes).await;
+    let mut brokers = brokers::spawn_fakes(fakes, &layout)?;
+    let mut kafka = KafkaBrokers::start(&layout, installation)?;
+    let result = supervise(&layout, &mut processes, &mut kafka, fakes).await;
     brokers.abort_all();
     // A broker needs the controller to shut down gracefully.
     kafka.stop().await;
     console::print_line("stopping all nodes");
     let line = progress::step("waiting for the nodes to exit");
-    children.stop_all().await;
+    processes.stop_all().await;
     drop(line);
     postgres::stop(database).await;
     result
@@ -64,24 +64,24 @@ pub async fn run(args: DevArgs) -> Result<(), Failure> {
 
 /// Polls the nodes, updates the display and handles typed commands until the user quits.
 async fn supervise(
-    plan: &Plan,
-    children: &mut Children,
+    layout: &Layout,
+    processes: &mut Processes,
     kafka: &mut KafkaBrokers,
     fakes: u32,
 ) -> Result<(), Failure> {
     let mut console = Console::new();
-    let mut status = StatusView::new(plan, fakes);
-    let watcher = watch::Watcher::new(plan)?;
+    let mut status = StatusView::new(layout, fakes);
+    let watcher = watch::Watcher::new(layout)?;
     let mut lines = Some(tokio::io::BufReader::new(tokio::io::stdin()).lines());
     let mut poll = tokio::time::interval(POLL_INTERVAL);
     poll.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
     let mut signals = Signals::listen()?;
-    let mut initial_leader = InitialLeader::new(plan)?;
+    let mut initial_leader = InitialLeader::new(layout)?;
     loop {
         tokio::select! {
             () = signals.next() => return Ok(()),
             _ = poll.tick() => {
-                status.observe_processes(&children.poll());
+                status.observe_processes(&processes.poll());
                 status.observe_nodes(watcher.poll().await);
                 status.observe_brokers(kafka.poll().await);
                 console.show(&mut status);
@@ -92,12 +92,12 @@ async fn supervise(
                 Some(Ok(Command::Quit)) => return Ok(()),
                 Some(Ok(command)) => {
                     // Refresh first, so that `k` kills the current controller and not a former one.
-                    status.observe_processes(&children.poll());
+                    status.observe_processes(&processes.poll());
                     status.observe_nodes(watcher.poll().await);
                     initial_leader.end();
-                    execute(command, children, kafka, &mut status);
+                    execute(command, processes, kafka, &mut status);
                 }
-                Some(Err(help)) => status.note(help),
+                Some(Err(help)) => status.add_note(help),
             },
         }
     }
@@ -112,11 +112,11 @@ struct InitialLeader {
 }
 
 impl InitialLeader {
-    fn new(plan: &Plan) -> Result<Self, Failure> {
-        let client = dmq_api::client::Client::new(plan.nodes.iter().map(plan::NodePlan::url))
+    fn new(layout: &Layout) -> Result<Self, Failure> {
+        let client = dmq_api::client::Client::new(layout.nodes.iter().map(layout::NodeLayout::url))
             .map_err(Failure::failed)?
             .with_deadline(POLL_INTERVAL);
-        let first = plan.nodes.first().map_or(1, |node| node.id);
+        let first = layout.nodes.first().map_or(1, |node| node.id);
         let until = Some(Instant::now() + INITIAL_LEADER_TIMEOUT);
         Ok(Self {
             client,
@@ -159,17 +159,17 @@ async fn next_line(
 
 fn execute(
     command: Command,
-    children: &mut Children,
+    processes: &mut Processes,
     kafka: &mut KafkaBrokers,
     status: &mut StatusView,
 ) {
     let notes = match command {
-        Command::Restart(None) => [children.restart(None), kafka.restart()].concat(),
-        Command::Restart(node) => children.restart(node),
-        Command::Kill(node) => children.kill(node.or_else(|| status.controller())),
+        Command::Restart(None) => [processes.restart(None), kafka.restart()].concat(),
+        Command::Restart(node) => processes.restart(node),
+        Command::Kill(node) => processes.kill(node.or_else(|| status.controller())),
         Command::Nothing | Command::Quit => Vec::new(),
     };
     for note in notes {
-        status.note(note);
+        status.add_note(note);
     }
 }

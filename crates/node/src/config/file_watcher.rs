@@ -45,7 +45,7 @@ impl Reloads {
         C: PartialEq + Send + 'static,
         E: Display + Send + 'static,
     {
-        let mut last = Last::Nothing;
+        let mut last = LastRead::Nothing;
         loop {
             tokio::time::sleep(INTERVAL).await;
             let Ok(content) = tokio::task::spawn_blocking(read.clone()).await else {
@@ -84,13 +84,13 @@ impl Reloads {
 
 /// The outcome of the previous poll.
 #[derive(PartialEq)]
-enum Last<C> {
+enum LastRead<C> {
     Nothing,
     Used(C),
     Failed,
 }
 
-impl<C: PartialEq> Last<C> {
+impl<C: PartialEq> LastRead<C> {
     /// Applies the contents if they have changed. Reports an error only from the second consecutive
     /// failure, because a certificate and its key are not updated atomically.
     fn reload<E: Display>(
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn reload_failure_is_reported_from_the_second_attempt_until_fixed() {
-        let (mut last, mut taken) = (Last::Nothing, Vec::new());
+        let (mut last, mut taken) = (LastRead::Nothing, Vec::new());
         let polls = [Ok(1), Ok(1), Ok(0), Ok(2), Ok(0), Err("gone"), Ok(0), Ok(2)];
         let failures = polls.map(|content| {
             last.reload("a.file", content, |content: &u32| {

@@ -8,7 +8,7 @@ use dmq_settings::table::SETTINGS;
 use dmq_settings::{Kind, Setting};
 use serde_json::Value;
 
-use super::sources::{Given, Sources, Table};
+use super::sources::{RawValue, Sources, Table};
 use super::values::display;
 use super::{Config, ConfigError, Origin, environment, validate};
 
@@ -92,7 +92,7 @@ fn flatten(
         let (value, origin) = (normalize_list(key, tree), origin.clone());
         if value.is_null() {
             ignored.empty.push(path.to_owned());
-        } else if table.insert(key.path, Given { value, origin }).is_some() {
+        } else if table.insert(key.path, RawValue { value, origin }).is_some() {
             ignored.repeated.push(key.path);
         }
         return Ok(());
@@ -153,7 +153,7 @@ fn read_environment(
             let origin = Origin::Environment(variable);
             table.insert(
                 key.path,
-                Given {
+                RawValue {
                     value: parse(key, text, &origin)?,
                     origin,
                 },
@@ -169,7 +169,7 @@ fn read_flags(flags: &[(String, String)], table: &mut Table) -> Result<(), Confi
         let key = find(path).ok_or_else(|| unknown(path, origin.clone()))?;
         table.insert(
             key.path,
-            Given {
+            RawValue {
                 value: parse(key, text, &origin)?,
                 origin,
             },

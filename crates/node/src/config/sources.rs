@@ -35,10 +35,10 @@ impl Sources {
 
 /// A value and its origin.
 #[derive(Clone, Debug)]
-pub(super) struct Given {
+pub(super) struct RawValue {
     pub(super) value: Value,
     pub(super) origin: Origin,
 }
 
 /// The values of known settings, keyed by path.
-pub(super) type Table = BTreeMap<&'static str, Given>;
+pub(super) type Table = BTreeMap<&'static str, RawValue>;

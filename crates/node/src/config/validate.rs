@@ -19,7 +19,8 @@ use super::sources::Table;
 use super::values::{Values, narrow};
 use super::{
     Bind, Config, ConfigError, JavaConfig, LogConfig, LogFormat, MemoryConfig, NodeAddress,
-    RaftConfig, ServerConfig, authority, kafka, level, node_dir, node_id, own_entry, tls, warnings,
+    RaftConfig, ServerConfig, authority, kafka, log_level, node_dir, node_id, own_entry, tls,
+    warnings,
 };
 
 /// Validates each key and the constraints between keys. `empty` lists the paths that appear in the
@@ -240,8 +241,8 @@ fn log(values: &Values<'_>) -> Result<LogConfig, ConfigError> {
     let text = values
         .text(LOG_LEVEL)?
         .unwrap_or_else(|| LOG_LEVEL.default.to_owned());
-    let level =
-        level::filter(&text).ok_or_else(|| values.invalid(LOG_LEVEL, text, LOG_LEVEL.rule()))?;
+    let level = log_level::filter(&text)
+        .ok_or_else(|| values.invalid(LOG_LEVEL, text, LOG_LEVEL.rule()))?;
     Ok(LogConfig { format, level })
 }
 

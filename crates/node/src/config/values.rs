@@ -13,7 +13,7 @@ use dmq_settings::{Kind, Setting};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use serde_json::Value;
 
-use super::sources::{Given, Table};
+use super::sources::{RawValue, Table};
 use super::{ConfigError, NodeAddress, Origin};
 
 /// A quorum has at most 7 voters, but the address book may also list members that are joining or
@@ -47,7 +47,7 @@ impl Values<'_> {
     }
 
     pub(super) fn optional(&self, key: Setting) -> Result<Option<u64>, ConfigError> {
-        let Some(Given { value, .. }) = self.table.get(key.path) else {
+        let Some(RawValue { value, .. }) = self.table.get(key.path) else {
             return Ok(None);
         };
         let text = display(value);
@@ -69,7 +69,7 @@ impl Values<'_> {
 
     /// Returns the value as a trimmed string. YAML numbers are accepted too.
     pub(super) fn text(&self, key: Setting) -> Result<Option<String>, ConfigError> {
-        let Some(Given { value, .. }) = self.table.get(key.path) else {
+        let Some(RawValue { value, .. }) = self.table.get(key.path) else {
             return Ok(None);
         };
         let text = display(value).trim().to_owned();
@@ -121,7 +121,7 @@ impl Values<'_> {
 
     pub(super) fn nodes(&self) -> Result<Vec<NodeAddress>, ConfigError> {
         let rule = "a list of {id, host, port}, one for each node of the quorum";
-        let Some(Given { value, .. }) = self.table.get(CLUSTER_NODES.path) else {
+        let Some(RawValue { value, .. }) = self.table.get(CLUSTER_NODES.path) else {
             return Err(ConfigError::Missing {
                 key: CLUSTER_NODES.path,
                 rule,

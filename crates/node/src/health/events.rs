@@ -91,8 +91,8 @@ impl Recorder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::health::verdict::assess;
-    use crate::health::verdict::tests::controller;
+    use crate::health::assessment::assess;
+    use crate::health::assessment::tests::controller;
 
     fn recorded(recorder: &Recorder) -> Vec<(Kind, u32)> {
         recorder.events.iter().map(|it| (it.kind, it.id)).collect()

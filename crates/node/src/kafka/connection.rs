@@ -20,8 +20,8 @@ use super::frames::{self, TRANSFER_TIMEOUT};
 use super::login::{Authentication, Login, principal_of};
 use super::server::wait_for_stop;
 use super::service::Service;
+use crate::net::connection_limit::{Activity, InFlight};
 use crate::net::rejection_log::RejectionLog;
-use crate::net::slots::{Activity, InFlight};
 use crate::net::tls::HANDSHAKE;
 
 /// The time from the end of the TLS handshake to the end of the SASL exchange.
@@ -184,7 +184,7 @@ impl Connection<'_> {
         let (kafka, api) = (&self.service.kafka, request.responder.name());
         let is_heartbeat = matches!(request.body, Body::Heartbeat(_));
         let is_fetch = matches!(request.body, Body::Fetch(_));
-        let read_from = super::fetching::offset_of(&request.body);
+        let read_from = super::fetch::offset_of(&request.body);
         let step = self.session.step(&request, &self.login);
         let (response, closing) = match step.map_err(io::Error::other)? {
             Step::Serve => tokio::select! {

@@ -14,13 +14,13 @@ const INTERVAL: Duration = Duration::from_mins(1);
 const LINES_MAX: usize = 100;
 
 pub(super) struct DenialLog {
-    logged: Mutex<Logged>,
+    logged: Mutex<RecentLines>,
     denials: Counter,
 }
 
 /// The lines of the current interval.
 #[derive(Default)]
-struct Logged {
+struct RecentLines {
     since: Option<Instant>,
     lines: BTreeSet<String>,
     /// Outlasts the interval.
@@ -76,7 +76,7 @@ impl Audit for DenialLog {
     }
 }
 
-impl Logged {
+impl RecentLines {
     /// Builds the line only if there is room for it, because one request can be denied many times.
     fn is_due(&mut self, line: impl FnOnce() -> String, now: Instant) -> bool {
         if self.since.is_none_or(|since| now >= since + INTERVAL) {
@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn denial_log_skips_repeats_and_limits_the_lines_per_minute() {
-        let (mut logged, now) = (Logged::default(), Instant::now());
+        let (mut logged, now) = (RecentLines::default(), Instant::now());
         let mut count = |distinct: usize, at: Instant| {
             let due = (0..1_000_usize).filter(|n| logged.is_due(|| (n % distinct).to_string(), at));
             due.count()

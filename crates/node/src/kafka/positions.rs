@@ -29,7 +29,7 @@ pub(super) enum FetchState {
 
 /// A broker's last fetch.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Fetched {
+pub(super) struct LastFetch {
     pub(super) directory: DirectoryId,
     pub(super) offset: u64,
     pub(super) state: FetchState,
@@ -38,7 +38,7 @@ pub(super) struct Fetched {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Position {
-    pub(super) last: Fetched,
+    pub(super) last: LastFetch,
     pub(super) caught_up_at: Option<Instant>,
 }
 
@@ -46,14 +46,14 @@ pub(super) struct Position {
 pub(super) struct Positions {
     brokers: BTreeMap<u32, Position>,
     /// The held processes that use the ID of a broker, but are known not to be that broker.
-    duplicates: BTreeMap<u32, Fetched>,
+    duplicates: BTreeMap<u32, LastFetch>,
     /// When each broker's session was last renewed by a heartbeat.
     heartbeats: BTreeMap<u32, Instant>,
     /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Instant>,
 }
 
-impl Fetched {
+impl LastFetch {
     fn is_served(&self) -> bool {
         matches!(self.state, FetchState::CaughtUp | FetchState::Behind)
     }
@@ -74,7 +74,7 @@ impl Positions {
     pub(super) fn record(
         &mut self,
         broker: u32,
-        last: Fetched,
+        last: LastFetch,
         registered: Option<&[DirectoryId]>,
     ) {
         let before = self.brokers.get(&broker);
@@ -84,7 +84,7 @@ impl Positions {
         // A separate metadata directory is not registered, so an unknown directory proves nothing
         // until the broker has fetched from a known one.
         let is_registered =
-            |it: &Fetched| registered.is_some_and(|all| all.contains(&it.directory));
+            |it: &LastFetch| registered.is_some_and(|all| all.contains(&it.directory));
         if !last.is_served()
             && !is_registered(&last)
             && before.is_some_and(|before| is_registered(&before.last))
@@ -158,7 +158,7 @@ impl Positions {
     /// Forgets the brokers that stopped fetching long ago, unless they must not be served or must
     /// be told from a duplicate.
     pub(super) fn expire(&mut self, is_lost: impl Fn(u64) -> bool, now: Instant) {
-        let is_recent = |last: &Fetched| now.duration_since(last.at) < LISTED_FOR;
+        let is_recent = |last: &LastFetch| now.duration_since(last.at) < LISTED_FOR;
         self.duplicates.retain(|_, last| is_recent(last));
         self.brokers.retain(|id, Position { last, .. }| {
             is_recent(last)
@@ -182,8 +182,8 @@ mod tests {
 
     const DIRECTORY: DirectoryId = DirectoryId::from_u128(100);
 
-    fn fetched(state: FetchState, at: Instant) -> Fetched {
-        Fetched {
+    fn fetched(state: FetchState, at: Instant) -> LastFetch {
+        LastFetch {
             directory: DIRECTORY,
             offset: 7,
             state,
@@ -228,7 +228,7 @@ mod tests {
     fn process_with_a_brokers_id_is_a_duplicate_only_once_the_broker_has_fetched() {
         let (mut positions, start) = (Positions::default(), Instant::now());
         let own = fetched(FetchState::CaughtUp, start);
-        let other = |at| Fetched {
+        let other = |at| LastFetch {
             directory: DirectoryId::from_u128(101),
             ..fetched(FetchState::Foreign, at)
         };

@@ -14,8 +14,8 @@ use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
+use crate::net::connection_limit::{Slot, Slots};
 use crate::net::listener::Listener;
-use crate::net::slots::{Slot, Slots};
 use crate::runtime::handle::Handle;
 
 /// A broker opens about six connections.

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 
 use super::PeerInfo;
 use super::connect::fallback;
-use super::learned::{LEARNED_MAX, Offer};
+use super::discovered::{LEARNED_MAX, Offer};
 use crate::config::{NodeAddress, authority};
 
 /// Peer addresses and the latest handshake from each peer. Clones share the same state.
@@ -127,7 +127,7 @@ impl AddressBook {
 
     /// Records the IP address that a peer connected from. A recreated pod has a new address, and
     /// DNS caches keep returning the old one for a few seconds.
-    pub fn note_source(&self, node: NodeId, source: IpAddr) {
+    pub fn record_source(&self, node: NodeId, source: IpAddr) {
         self.sources
             .send_if_modified(|sources| sources.insert(node, source) != Some(source));
     }
@@ -139,7 +139,7 @@ impl AddressBook {
 
     /// Records a peer's handshake. Only replies to `Hello` include `initialized` and `kafka`, so
     /// other handshakes keep the previous values.
-    pub fn note(&self, mut info: PeerInfo) {
+    pub fn record(&self, mut info: PeerInfo) {
         let mut heard = self.heard.write().unwrap_or_else(PoisonError::into_inner);
         let before = heard
             .get(&info.member.node)
@@ -200,7 +200,7 @@ mod tests {
     fn kafka_address_changes_only_with_a_reply_to_hello() {
         let book = AddressBook::new(&[]);
         let note = |initialized, kafka| {
-            book.note(PeerInfo {
+            book.record(PeerInfo {
                 member: MemberId {
                     node: NodeId(2),
                     directory: DirectoryId::from_u128(20),
@@ -244,11 +244,11 @@ mod tests {
             initialized: None,
             kafka: None,
         };
-        book.note(heard(None));
+        book.record(heard(None));
         assert_eq!(book.rest_addresses(node), ["https://meta.example"]);
-        book.note(heard(Some(8080)));
+        book.record(heard(Some(8080)));
         assert_eq!(book.rest_addresses(node), ["http://meta-1.meta:8080"]);
-        book.note_source(node, "10.1.2.3".parse().unwrap());
+        book.record_source(node, "10.1.2.3".parse().unwrap());
         assert_eq!(
             book.rest_addresses(node),
             ["http://meta-1.meta:8080", "http://10.1.2.3:8080"]

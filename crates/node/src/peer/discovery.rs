@@ -15,7 +15,7 @@ use dmq_replica::Status;
 use futures::future::join_all;
 
 use super::connect::within;
-use super::learned::{LEARNED_MAX, Learned, Offer, Peers};
+use super::discovered::{DiscoveredAddresses, LEARNED_MAX, Offer, Peers};
 use super::{AddressBook, Connection, Links, LocalPeer};
 use crate::runtime::handle::Handle;
 
@@ -39,7 +39,7 @@ pub struct Discovery {
 impl Discovery {
     /// Runs until the node exits.
     pub async fn run(self) {
-        let mut learned = Learned::parse(&load(&self.directory), Instant::now());
+        let mut learned = DiscoveredAddresses::parse(&load(&self.directory), Instant::now());
         self.book.set_learned(learned.addresses());
         let (mut saved, mut has_failed) = (learned.text(), false);
         loop {
@@ -73,14 +73,14 @@ impl Discovery {
             let peer = connection.member;
             let is_trusted =
                 configured.contains(&peer.node) || status.members().any(|member| member == peer);
-            Box::pin(async move { self.ask(connection).await.filter(|_| is_trusted) })
+            Box::pin(async move { self.query(connection).await.filter(|_| is_trusted) })
         };
         let replies = join_all(self.links.connections().into_iter().map(ask)).await;
         replies.into_iter().flatten().flatten().collect()
     }
 
     /// Returns `None` if the call fails, as it does if the peer runs a release without it.
-    async fn ask(&self, connection: Connection) -> Option<Vec<Offer>> {
+    async fn query(&self, connection: Connection) -> Option<Vec<Offer>> {
         let own = self.book.address(self.own.identity.member.node)?;
         let request = proto::AddressesRequest {
             address: Some(self.own.address(connection.member)),

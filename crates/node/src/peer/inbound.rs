@@ -13,17 +13,17 @@ use futures::future::BoxFuture;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::convert::message_from_proto;
+use super::discovered::Offer;
 use super::handshake::{
     HandshakeError, LocalPeer, check_address, check_hello, incarnation_to_proto,
 };
 use super::inputs::inputs_of;
-use super::learned::Offer;
-use super::rival;
 use super::snapshot_receive::{self, SnapshotReceiver};
 use super::socket::RemoteEnd;
+use super::split_brain;
 use super::{AddressBook, ConvertError, PeerInfo};
 use crate::runtime::queue::Sender;
-use crate::runtime::threads::{PEER_QUEUE_MAX, ask};
+use crate::runtime::threads::{PEER_QUEUE_MAX, call};
 
 /// Dependencies of the peer service.
 pub struct Inbound {
@@ -77,12 +77,12 @@ impl Raft for RaftService {
         request: Request<proto::HelloRequest>,
     ) -> Result<Response<proto::HelloReply>, Status> {
         let end = end_of(&request);
-        if let Some((rival, info)) = rival::caller(&self.0.own, request.get_ref()) {
+        if let Some((rival, info)) = split_brain::caller(&self.0.own, request.get_ref()) {
             check_certificate(info.member.node, &end)?;
             // Safe to drop if the queue is full, because the rival will call again.
             drop(self.0.driver.push(DriverInput::RivalCalled(rival)));
             return Ok(Response::new(proto::HelloReply {
-                claim: (self.0.claim)().map(rival::claim_to_proto),
+                claim: (self.0.claim)().map(split_brain::claim_to_proto),
                 ..self.0.hello_reply()
             }));
         }
@@ -91,10 +91,10 @@ impl Raft for RaftService {
         if let Some(source) = end.address {
             self.0
                 .book
-                .note_source(info.member.node, source.ip().to_canonical());
+                .record_source(info.member.node, source.ip().to_canonical());
         }
         let excluded_at = (self.0.excludes)(info.member).map_or(0, |index| index.0);
-        self.0.note(info);
+        self.0.record(info);
         Ok(Response::new(proto::HelloReply {
             excluded_at,
             ..self.0.hello_reply()
@@ -115,7 +115,7 @@ impl Raft for RaftService {
             })
         })?;
         let pin = |reply| DriverInput::PinRequest(digest, reply);
-        match ask(&self.0.driver, pin).await {
+        match call(&self.0.driver, pin).await {
             Ok(()) => Ok(Response::new(proto::PinReply {})),
             Err(error) if error.retriable() => Err(Status::unavailable(error.to_string())),
             Err(error) => Err(Status::already_exists(error.to_string())),
@@ -247,16 +247,16 @@ impl Inbound {
     ) -> Result<MemberId, Status> {
         let info = self.identify(address, end)?;
         let member = info.member;
-        self.note(info);
+        self.record(info);
         Ok(member)
     }
 
-    fn note(&self, info: PeerInfo) {
+    fn record(&self, info: PeerInfo) {
         let node = info.member.node;
         // Safe to drop if the queue is full, because the peer's reports also carry its feature
         // levels.
         drop(self.driver.push(info.features_input()));
-        self.book.note(info);
+        self.book.record(info);
         (self.heard)(node);
     }
 

@@ -38,7 +38,9 @@ pub async fn incarnation(
 ) -> Result<Incarnation, String> {
     let (started, mut on_wait) = (Instant::now(), Some(on_wait));
     loop {
-        let calls = peers.iter().map(|to| Box::pin(ask(cluster, own, to, tls)));
+        let calls = peers
+            .iter()
+            .map(|to| Box::pin(query(cluster, own, to, tls)));
         let reports = join_all(calls).await;
         let mut found = reports.iter().flatten().flatten().copied();
         if let Some(first) = found.next() {
@@ -65,7 +67,7 @@ pub async fn incarnation(
     }
 }
 
-async fn ask(cluster: &ClusterId, own: NodeId, peer: &NodeAddress, tls: &PeerTls) -> Report {
+async fn query(cluster: &ClusterId, own: NodeId, peer: &NodeAddress, tls: &PeerTls) -> Report {
     let target = Target {
         node: peer.id,
         address: peer.authority(),

@@ -20,7 +20,7 @@ use super::connection_log::{ConnectionLog, LinkError};
 use super::handshake::check_hello_reply;
 use super::lane::{Filler, LaneBatches};
 use super::outbox::{Lane, Outbox};
-use super::rival;
+use super::split_brain;
 use super::{
     AddressBook, LocalPeer, PeerInfo, PeerTls, RECONNECT_BACKOFF_MAX, RECONNECT_BACKOFF_MIN,
 };
@@ -104,7 +104,7 @@ pub(super) fn connect(node: NodeId, context: LinkContext) -> PeerLink {
 }
 
 /// A peer that has replied to `Hello`.
-struct Reached {
+struct ConnectedPeer {
     client: RaftClient<Channel>,
     target: Target,
     info: PeerInfo,
@@ -169,7 +169,7 @@ impl Link {
         let mut data = raft_client(channel.clone());
         let member = peer.info.member;
         self.context.driver.push_always(peer.info.features_input());
-        self.context.book.note(peer.info.clone());
+        self.context.book.record(peer.info.clone());
         let mut streams = Box::pin(self.open_streams(&mut peer, &mut data)).await?;
         *lock(&self.connection) = Some(Connection {
             member,
@@ -188,7 +188,11 @@ impl Link {
 
     /// Connects to the peer at its configured address, falling back to the IP address it last
     /// connected from.
-    async fn reach(&self, authority: &str, source: Option<IpAddr>) -> Result<Reached, LinkError> {
+    async fn reach(
+        &self,
+        authority: &str,
+        source: Option<IpAddr>,
+    ) -> Result<ConnectedPeer, LinkError> {
         let hello = |address: String| {
             Box::pin(async move {
                 let target = Target {
@@ -198,7 +202,7 @@ impl Link {
                 };
                 let mut client = dial(&target).await?;
                 let info = self.hello(&mut client).await?;
-                Ok(Reached {
+                Ok(ConnectedPeer {
                     client,
                     target,
                     info,
@@ -214,7 +218,7 @@ impl Link {
         let reply = within(client.hello(self.context.own.hello(self.node)))
             .await?
             .into_inner();
-        if let Some(input) = rival::reached(&self.context.own, self.node, &reply) {
+        if let Some(input) = split_brain::reached(&self.context.own, self.node, &reply) {
             self.context.driver.push_always(input);
         }
         Ok(check_hello_reply(&self.context.own, self.node, &reply)?)
@@ -224,7 +228,7 @@ impl Link {
     /// ends.
     async fn open_streams(
         &self,
-        peer: &mut Reached,
+        peer: &mut ConnectedPeer,
         data: &mut RaftClient<Channel>,
     ) -> Result<JoinSet<LinkError>, LinkError> {
         let session = self.sessions.fetch_add(1, Ordering::Relaxed) + 1;

@@ -25,7 +25,7 @@ fn row_to_proto(row: ReportRow) -> proto::ReportRow {
     let (min, max) = row.features;
     proto::ReportRow {
         member: Some(member_to_proto(row.member)),
-        hashes: row.hashes.into_iter().map(note_to_proto).collect(),
+        hashes: row.hashes.into_iter().map(hash_to_proto).collect(),
         features: Some(proto::FeatureRange {
             min: min.0,
             max: max.0,
@@ -45,7 +45,7 @@ fn budget_to_proto((member, bytes): (MemberId, u64)) -> proto::StateBudget {
     }
 }
 
-fn note_to_proto(note: StateHashAt) -> proto::StateHashNote {
+fn hash_to_proto(note: StateHashAt) -> proto::StateHashNote {
     proto::StateHashNote {
         index: note.index.0,
         state_hash: note.hash.0.to_be_bytes().to_vec().into(),
@@ -60,7 +60,7 @@ fn row_from_proto(row: &proto::ReportRow) -> Result<ReportRow, ConvertError> {
         hashes: row
             .hashes
             .iter()
-            .map(note_from_proto)
+            .map(hash_from_proto)
             .collect::<Result<_, _>>()?,
         features: (FeatureLevel(features.min), FeatureLevel(features.max)),
         projection_healthy: row.projection_healthy,
@@ -79,7 +79,7 @@ fn budget_from_proto(budget: &proto::StateBudget) -> Result<(MemberId, u64), Con
     Ok((member_from_proto(budget.member.as_ref())?, budget.bytes))
 }
 
-fn note_from_proto(note: &proto::StateHashNote) -> Result<StateHashAt, ConvertError> {
+fn hash_from_proto(note: &proto::StateHashNote) -> Result<StateHashAt, ConvertError> {
     let bytes: [u8; 16] =
         note.state_hash
             .as_ref()

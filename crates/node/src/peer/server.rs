@@ -16,9 +16,9 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
 use tonic::{Request, Status};
 
+use crate::net::connection_limit::Slots;
 use crate::net::listener::Listener;
 use crate::net::rejection_log::RejectionLog;
-use crate::net::slots::Slots;
 use crate::net::tls::HANDSHAKE;
 
 use super::socket::{RemoteEnd, Socket};

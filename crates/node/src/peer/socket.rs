@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 use tonic::transport::server::Connected;
 
-use crate::net::slots::{Activity, Slot};
+use crate::net::connection_limit::{Activity, Slot};
 
 #[derive(Debug)]
 pub(super) struct Socket {

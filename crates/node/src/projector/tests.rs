@@ -22,7 +22,7 @@ use crate::runtime::queue::{self, Receiver};
 struct Fixture {
     applier: FeedInlet,
     durable: watch::Sender<LogIndex>,
-    demand: Demand,
+    waiters: Waiters,
     driver: Receiver<DriverInput>,
     image: Image,
     directory: TempDir,
@@ -42,7 +42,7 @@ impl Fixture {
         dmq_metadata::advance(&mut image, LogIndex(1)).unwrap();
         let (sender, driver) = queue::bounded(0);
         let (applier, feed) = feed(ProjectorFeed::new(view(&image)), sender);
-        let (durable, demand) = (watch::Sender::new(LogIndex(1)), Demand::default());
+        let (durable, waiters) = (watch::Sender::new(LogIndex(1)), Waiters::default());
         let context = ProjectorContext {
             reader: empty_log(&owner),
             owner,
@@ -51,7 +51,7 @@ impl Fixture {
             directory: directory.path().to_owned(),
             changes_after: LogIndex(0),
             snapshot_index: watch::Sender::new(LogIndex(0)).subscribe(),
-            demand: demand.clone(),
+            waiters: waiters.clone(),
             durable: durable.subscribe(),
             metrics: Arc::new(Metrics::new()),
             lost_entries: Box::new(|reason| panic!("{reason}")),
@@ -59,7 +59,7 @@ impl Fixture {
         let fixture = Self {
             applier,
             durable,
-            demand,
+            waiters,
             driver,
             image,
             directory,
@@ -152,7 +152,7 @@ fn empty_log(owner: &Owner) -> LogReader<SimDisk> {
 #[tokio::test(flavor = "multi_thread")]
 async fn applied_entries_are_projected_once_durable() {
     let (mut fixture, context, feed) = Fixture::new();
-    let _waiting = fixture.demand.enter();
+    let _waiting = fixture.waiters.enter();
     spawn(context, feed);
     fixture.reports_until(LogIndex(1));
     let index = fixture.apply();
@@ -170,7 +170,7 @@ async fn applied_entries_are_projected_once_durable() {
 #[tokio::test(flavor = "multi_thread")]
 async fn applier_never_waits_for_the_database() {
     let (mut fixture, context, feed) = Fixture::new();
-    let _waiting = fixture.demand.enter();
+    let _waiting = fixture.waiters.enter();
     spawn(context, feed);
     fixture.reports_until(LogIndex(1));
     let file = fixture.directory.path().join("metadata.db");

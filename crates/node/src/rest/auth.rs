@@ -4,7 +4,7 @@
 
 mod accounts;
 pub(super) mod admission;
-mod guesses;
+mod rate_limit;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -21,13 +21,13 @@ use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 pub use accounts::{Accounts, UnusableAccounts};
-use guesses::{TokenAttempt, TokenRateLimiter};
+use rate_limit::{TokenAttempt, TokenRateLimiter};
 
 /// Authenticates and authorises requests for all endpoints.
 pub struct Gate {
     admins: AdminAuth,
     accounts: Accounts,
-    guesses: Mutex<TokenRateLimiter>,
+    rate_limit: Mutex<TokenRateLimiter>,
 }
 
 /// The remote address of a connection.
@@ -116,11 +116,11 @@ impl Caller {
 
 impl Gate {
     pub fn new(admins: AdminAuth, accounts: Accounts, wrong_tokens_per_second: u64) -> Self {
-        let guesses = Mutex::new(TokenRateLimiter::new(wrong_tokens_per_second));
+        let rate_limit = Mutex::new(TokenRateLimiter::new(wrong_tokens_per_second));
         Self {
             admins,
             accounts,
-            guesses,
+            rate_limit,
         }
     }
 
@@ -142,12 +142,12 @@ impl Gate {
             return self.check(presented, needed).await;
         };
         let attempt = TokenAttempt::new(peer.ip(), token);
-        if !self.guesses().allow(attempt, Instant::now()) {
+        if !self.rate_limit().allow(attempt, Instant::now()) {
             return Err(AuthError::TooManyWrongTokens);
         }
         let checked = self.check(presented, needed).await;
         let is_invalid = matches!(checked, Err(AuthError::Unauthenticated(_)));
-        self.guesses().record(attempt, !is_invalid);
+        self.rate_limit().record(attempt, !is_invalid);
         checked
     }
 
@@ -167,16 +167,18 @@ impl Gate {
         secret: &[u8],
         is_valid: bool,
     ) -> Result<(), AuthError> {
-        let (attempt, mut guesses) = (TokenAttempt::new(peer, secret), self.guesses());
-        if !guesses.allow(attempt, Instant::now()) {
+        let (attempt, mut rate_limit) = (TokenAttempt::new(peer, secret), self.rate_limit());
+        if !rate_limit.allow(attempt, Instant::now()) {
             return Err(AuthError::TooManyWrongTokens);
         }
-        guesses.record(attempt, is_valid);
+        rate_limit.record(attempt, is_valid);
         Ok(())
     }
 
-    fn guesses(&self) -> MutexGuard<'_, TokenRateLimiter> {
-        self.guesses.lock().unwrap_or_else(PoisonError::into_inner)
+    fn rate_limit(&self) -> MutexGuard<'_, TokenRateLimiter> {
+        self.rate_limit
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Finds the account for a request without a token, or explains what is missing.

@@ -6,12 +6,12 @@
 //! handle restarts and heartbeats, and `pushes` and `updates` send metadata to the brokers.
 
 mod brokers;
-mod contacts;
 mod error;
 mod files;
 #[cfg(test)]
 mod fixtures;
 mod groups;
+mod liveness;
 mod login;
 mod pushes;
 pub(super) mod router;

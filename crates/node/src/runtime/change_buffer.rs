@@ -18,7 +18,7 @@ pub struct ChangeLog {
 
 /// The changes made by one log entry.
 #[derive(Debug)]
-pub struct Logged {
+pub struct ChangeRecord {
     pub index: LogIndex,
     /// The changed rows in order, excluding idempotency records.
     pub rows: Vec<LoggedRow>,
@@ -37,7 +37,7 @@ pub enum LoggedRow {
 #[derive(Debug)]
 pub enum Next {
     /// The first entry at or after the requested index that changed something.
-    Entry(Arc<Logged>),
+    Entry(Arc<ChangeRecord>),
     /// There are no further changes up to this index.
     NothingUpTo(LogIndex),
     /// The requested index has been evicted. Only entries after this index are retained.
@@ -50,7 +50,7 @@ struct Retained {
     after: LogIndex,
     /// Index of the last applied entry.
     last: LogIndex,
-    entries: VecDeque<Arc<Logged>>,
+    entries: VecDeque<Arc<ChangeRecord>>,
     weight: usize,
 }
 
@@ -70,7 +70,7 @@ impl ChangeLog {
     }
 
     /// Records the entries that turned `before` into `after`.
-    pub fn note<'a>(
+    pub fn record<'a>(
         &self,
         before: &Image,
         after: &Image,
@@ -90,7 +90,7 @@ impl ChangeLog {
                 rows.push(LoggedRow::Level(level));
             }
             if !rows.is_empty() {
-                new.push(Arc::new(Logged { index, rows }));
+                new.push(Arc::new(ChangeRecord { index, rows }));
             }
         }
         // Free the evicted rows after releasing the lock.
@@ -140,7 +140,7 @@ impl LoggedRow {
     }
 }
 
-impl Logged {
+impl ChangeRecord {
     fn weight(&self) -> usize {
         1 + self.rows.iter().map(LoggedRow::weight).sum::<usize>()
     }
@@ -159,10 +159,10 @@ impl Retained {
     /// limit, so a reader that keeps up never misses any.
     fn extend(
         &mut self,
-        new: Vec<Arc<Logged>>,
+        new: Vec<Arc<ChangeRecord>>,
         last: LogIndex,
         weight_max: usize,
-    ) -> Vec<Arc<Logged>> {
+    ) -> Vec<Arc<ChangeRecord>> {
         self.last = last;
         let mut dropped = Vec::new();
         if new.is_empty() {

@@ -15,11 +15,11 @@ use super::queue::Sender;
 use super::status::{PublishedStatus, StatusView};
 use crate::metrics::Metrics;
 use crate::peer::snapshot_send::{self, SendError};
-use crate::peer::{Links, LocalPeer, pins};
-use crate::projector::Demand;
+use crate::peer::{Links, LocalPeer, bootstrap};
+use crate::projector::Waiters;
 
 /// The parts of the process that the driver's outputs act on.
-pub(crate) struct NodeShell {
+pub(crate) struct OutputPorts {
     pub links: Arc<Links>,
     pub own: Arc<LocalPeer>,
     /// Stores the pinned digest and the superseded marker.
@@ -34,13 +34,13 @@ pub(crate) struct NodeShell {
     pub published: watch::Sender<Arc<PublishedStatus>>,
     /// Index of the latest snapshot, for the projector.
     pub snapshot_index: watch::Sender<LogIndex>,
-    pub demand: Demand,
+    pub waiters: Waiters,
     pub metrics: Arc<Metrics>,
     /// Requests process exit.
     pub exits: mpsc::UnboundedSender<ExitReason>,
 }
 
-impl NodeShell {
+impl OutputPorts {
     /// Queues a message for a peer. Returns `false` if its outbox overflowed.
     pub(crate) fn send(&self, to: MemberId, message: PeerMessage) -> bool {
         self.links.send(to.node, message)
@@ -77,7 +77,7 @@ impl NodeShell {
         let (own, driver) = (Arc::clone(&self.own), self.driver.clone());
         let connection = self.links.connection(to);
         self.runtime.spawn(async move {
-            let result = pins::request(connection, &own, digest).await;
+            let result = bootstrap::request(connection, &own, digest).await;
             driver.push_always(DriverInput::PinReply { from: to, result });
         });
     }
@@ -117,7 +117,7 @@ impl NodeShell {
             _ => tracing::info!(?role, term, leader, stopping, "quorum state changed"),
         }
         if stopping {
-            self.demand.stop();
+            self.waiters.stop();
         }
     }
 

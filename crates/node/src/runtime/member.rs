@@ -25,11 +25,11 @@ use super::change_buffer::ChangeLog;
 use super::handle::{CommandRequest, HandleError, Member, SnapshotFile};
 use super::queue::Sender;
 use super::status::PublishedStatus;
-use super::threads::{Beat, DRIVER_QUEUE_MAX, HashRing, STUCK_AFTER, ask};
+use super::threads::{DRIVER_QUEUE_MAX, HashRing, LastProgress, STUCK_AFTER, call};
 use crate::config::Config;
 use crate::kafka::Kafka;
 use crate::metrics::Metrics;
-use crate::projector::Demand;
+use crate::projector::Waiters;
 
 /// Timeout for initialisation, which waits for the voters to pin. The driver normally gives up
 /// first.
@@ -59,13 +59,13 @@ pub struct RunningMember<D: Disk> {
     pub(crate) kafka: Option<Arc<Kafka>>,
     pub snapshots: Arc<SnapshotStore<D>>,
     pub metrics: Arc<Metrics>,
-    pub demand: Demand,
+    pub waiters: Waiters,
     /// Default timeouts for requests that do not specify one.
     pub deadlines: Deadlines,
     /// When the driver last completed a turn.
-    pub driver_beat: Arc<Beat>,
+    pub driver_progress: Arc<LastProgress>,
     /// When the log writer last completed a batch.
-    pub log_beat: Arc<Beat>,
+    pub log_progress: Arc<LastProgress>,
 }
 
 impl<D: Disk> RunningMember<D> {
@@ -99,10 +99,10 @@ impl<D: Disk> RunningMember<D> {
             }),
             snapshots: Arc::new(member.snapshots.clone()),
             metrics,
-            demand: Demand::default(),
+            waiters: Waiters::default(),
             deadlines: Deadlines::of_election(config.raft.election_timeout),
-            driver_beat: Arc::default(),
-            log_beat: Arc::default(),
+            driver_progress: Arc::default(),
+            log_progress: Arc::default(),
         }
     }
 
@@ -115,7 +115,7 @@ impl<D: Disk> RunningMember<D> {
         on_timeout: impl FnOnce() -> RequestError,
         build: impl FnOnce(Reply<T>) -> DriverInput,
     ) -> Result<T, HandleError> {
-        match tokio::time::timeout(timeout, ask(queue, build)).await {
+        match tokio::time::timeout(timeout, call(queue, build)).await {
             Ok(result) => result.map_err(|error| self.with_address(error)),
             Err(_) => Err(on_timeout().into()),
         }
@@ -194,7 +194,7 @@ impl<D: Disk> Member for RunningMember<D> {
                 reply,
             )
         };
-        let _waiting = (ack == Ack::Projected).then(|| self.demand.enter());
+        let _waiting = (ack == Ack::Projected).then(|| self.waiters.enter());
         let started = Instant::now();
         let timeout = timeout.unwrap_or(self.deadlines.write);
         let on_timeout = || RequestError::OutcomeUnknown;
@@ -318,11 +318,12 @@ impl<D: Disk> Member for RunningMember<D> {
     }
 
     async fn liveness(&self) -> Result<(), String> {
-        let stuck = |what: &str, beat: &Beat| {
+        let stuck = |what: &str, beat: &LastProgress| {
             let age = beat.age();
             (age > STUCK_AFTER).then(|| format!("the {what} has made no progress for {age:?}"))
         };
-        let stuck = stuck("driver", &self.driver_beat).or_else(|| stuck("log", &self.log_beat));
+        let stuck =
+            stuck("driver", &self.driver_progress).or_else(|| stuck("log", &self.log_progress));
         stuck.map_or(Ok(()), Err)
     }
 }

@@ -465,7 +465,7 @@ mod tests {
         for is_cancelled in [false, true] {
             let (driver, inbox) = bounded(8);
             driver.shared.lock().reader_waits = true;
-            let mut asking = Box::pin(crate::runtime::threads::ask(
+            let mut asking = Box::pin(crate::runtime::threads::call(
                 &driver,
                 dmq_replica::DriverInput::TakeSnapshot,
             ));

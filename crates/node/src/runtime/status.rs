@@ -96,7 +96,7 @@ impl StatusView {
 
     /// Builds the status to publish.
     pub fn update(&mut self, status: Status) -> PublishedStatus {
-        self.note_caught_up(&status);
+        self.record_caught_up(&status);
         let contact = |member| (member, self.contact(member, &status));
         PublishedStatus {
             url: self.url.clone(),
@@ -118,7 +118,7 @@ impl StatusView {
     /// Records when each peer was last caught up. Under constant writes a peer rarely has the very
     /// latest entry, so one that has everything from the previous update counts as caught up at
     /// that time.
-    fn note_caught_up(&mut self, status: &Status) {
+    fn record_caught_up(&mut self, status: &Status) {
         if self.term != status.term || !status.is_leader() {
             self.term = status.term;
             self.caught_up.clear();

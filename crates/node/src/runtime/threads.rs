@@ -15,9 +15,9 @@
 //! entries only while the applier thread is blocked writing the commit hint.
 
 mod applier;
-mod ask;
 mod audit_log;
-mod commit_note;
+mod call;
+mod commit_hint;
 mod commit_times;
 mod driver;
 mod group;
@@ -27,11 +27,11 @@ mod snapshots;
 use std::time::Duration;
 
 pub use applier::{ApplierPorts, HashRing, spawn as spawn_applier};
-pub use ask::ask;
 pub use audit_log::AuditLog;
-pub use driver::Beat;
+pub use call::call;
+pub use driver::LastProgress;
 pub(crate) use driver::{DriverPorts, spawn as spawn_driver};
-pub use group::{Ended, Threads};
+pub use group::{ExitCause, Threads};
 pub use log_writer::spawn as spawn_log_writer;
 pub use snapshots::{SnapshotWork, spawn as spawn_snapshots};
 

@@ -17,7 +17,7 @@ use crate::identity::NodeIdentity;
 const CLUSTER_ID_DEFAULT: &str = "dmq";
 
 /// A node's state, recovered from disk.
-pub(super) struct Opened {
+pub(super) struct RecoveredState {
     /// Holds the lock on the directory.
     pub(super) data_dir: DataDir<FileDisk>,
     /// The identity stored in the directory.
@@ -25,7 +25,7 @@ pub(super) struct Opened {
     pub(super) member: Member<FileDisk>,
 }
 
-impl Opened {
+impl RecoveredState {
     /// Whether the log is empty, meaning that the node has not yet joined or bootstrapped a quorum.
     pub(super) fn is_log_empty(&self) -> bool {
         self.member.reader.last().index.0 == 0
@@ -45,14 +45,14 @@ impl Opened {
 
 /// Opens the data directory on a blocking thread. With `bootstrap`, formats it first if it is
 /// empty.
-pub(super) async fn open(config: &Config, bootstrap: bool) -> Result<Opened, Failure> {
+pub(super) async fn open(config: &Config, bootstrap: bool) -> Result<RecoveredState, Failure> {
     let config = config.clone();
     tokio::task::spawn_blocking(move || open_blocking(&config, bootstrap))
         .await
         .map_err(|error| Failure::new(Exit::Defect, error))?
 }
 
-fn open_blocking(config: &Config, bootstrap: bool) -> Result<Opened, Failure> {
+fn open_blocking(config: &Config, bootstrap: bool) -> Result<RecoveredState, Failure> {
     let disk = FileDisk;
     let root = node_dir(&config.raft.log_dir, config.node_id);
     let found = DataDir::open(&disk, &root);
@@ -64,21 +64,21 @@ fn open_blocking(config: &Config, bootstrap: bool) -> Result<Opened, Failure> {
             format_new(config, &cluster)?;
             DataDir::open(&disk, &root).map_err(data_dir_error)?
         }
-        opened => opened.map_err(data_dir_error)?,
+        recovered => recovered.map_err(data_dir_error)?,
     };
     let identity = identity_of(config, &data_dir)?;
     let settings = settings(config, identity.member, random());
     let member = Member::open(&data_dir, settings, LogOptions::default()).map_err(not_opened)?;
     report(&member);
-    let opened = Opened {
+    let recovered = RecoveredState {
         data_dir,
         identity,
         member,
     };
-    if bootstrap && is_formatted && opened.is_log_empty() {
-        stale_database::check(config, &opened.identity.cluster)?;
+    if bootstrap && is_formatted && recovered.is_log_empty() {
+        stale_database::check(config, &recovered.identity.cluster)?;
     }
-    Ok(opened)
+    Ok(recovered)
 }
 
 /// Returns the cluster ID for a quorum created by `--bootstrap`.

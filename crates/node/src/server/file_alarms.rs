@@ -12,7 +12,7 @@ use dmq_settings::table::{ADMIN_TOKEN_FILE, STORE_PASSWORD_FILE};
 use rustls::pki_types::UnixTime;
 use tokio::task::JoinHandle;
 
-use super::parts::Parts;
+use super::components::Components;
 use crate::config::{Config, Reloads};
 use crate::metrics::Metrics;
 use crate::rest::NodeTls;
@@ -22,10 +22,15 @@ use crate::runtime::queue::Sender;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Spawns the task that updates the alarms, plus checks for the files that nothing else watches.
-pub(super) fn spawn(config: &Config, parts: &Parts) -> Vec<JoinHandle<()>> {
-    let reloads = || parts.reloads.clone();
-    let metrics = Arc::clone(&parts.metrics);
-    let updates = update(reloads(), parts.tls.clone(), metrics, parts.driver.clone());
+pub(super) fn spawn(config: &Config, components: &Components) -> Vec<JoinHandle<()>> {
+    let reloads = || components.reloads.clone();
+    let metrics = Arc::clone(&components.metrics);
+    let updates = update(
+        reloads(),
+        components.tls.clone(),
+        metrics,
+        components.driver.clone(),
+    );
     let mut tasks = vec![tokio::spawn(updates)];
     if let Some(file) = config.admin_token_file.clone() {
         tasks.push(tokio::spawn(check_token_file(file, reloads())));

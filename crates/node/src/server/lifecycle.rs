@@ -12,8 +12,8 @@ use dmq_settings::table::CLUSTER_NODES;
 
 use crate::config::{self, ConfigError, Reloads, Sources};
 use crate::identity::NodeIdentity;
+use crate::log_throttle::LogThrottle;
 use crate::peer::{AddressBook, Links, PeerInfo};
-use crate::reminder::Reminder;
 use crate::runtime::handle::Handle;
 
 /// How often the node that initialises the quorum checks whether its peers are up.
@@ -67,7 +67,7 @@ impl EmptyNode {
             SLOW_POLL_INTERVAL
         };
         let mut logged = None;
-        let mut reminder = Reminder::starting_at(started + READY_WITHIN);
+        let mut throttle = LogThrottle::starting_at(started + READY_WITHIN);
         while self.handle.status().role == Role::Uninitialized {
             tokio::time::sleep(interval).await;
             let seen = self.observe();
@@ -79,7 +79,7 @@ impl EmptyNode {
                 }
             };
             let has_changed = should_log && logged.as_ref() != Some(&seen);
-            if reminder.is_due(Instant::now()) || has_changed {
+            if throttle.is_due(Instant::now()) || has_changed {
                 self.warn_waiting(&seen);
                 logged = Some(seen.clone());
             }
@@ -162,7 +162,7 @@ fn name(book: &AddressBook, node: NodeId) -> String {
 /// Periodically logs why a member is not ready, until it first becomes ready. [`EmptyNode`] does
 /// the same for a node that is not a member yet.
 pub async fn warn_until_ready(handle: Handle, book: AddressBook, links: Arc<Links>) {
-    let mut reminder = Reminder::starting_at(Instant::now() + READY_WITHIN);
+    let mut throttle = LogThrottle::starting_at(Instant::now() + READY_WITHIN);
     loop {
         tokio::time::sleep(SLOW_POLL_INTERVAL).await;
         let status = handle.status();
@@ -172,7 +172,7 @@ pub async fn warn_until_ready(handle: Handle, book: AddressBook, links: Arc<Link
         let is_member = status
             .members()
             .any(|member| member == status.identity.member);
-        if !is_member || !reminder.is_due(Instant::now()) {
+        if !is_member || !throttle.is_due(Instant::now()) {
             continue;
         }
         if let Some(controller) = status.leader_node() {

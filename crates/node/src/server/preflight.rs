@@ -152,10 +152,10 @@ mod tests {
         .unwrap()
     }
 
-    fn assert_rejected(result: Result<(), Failure>, parts: &[&str]) {
+    fn assert_rejected(result: Result<(), Failure>, components: &[&str]) {
         let failure = result.unwrap_err();
         assert_eq!(failure.exit, Exit::Usage);
-        for part in parts {
+        for part in components {
             assert!(
                 failure.message.contains(part),
                 "expected `{part}` in: {failure}"

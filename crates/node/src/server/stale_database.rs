@@ -9,7 +9,7 @@ use dmq_store::{DatabaseState, StateStore, StoreError};
 
 use crate::config::Config;
 use crate::exit::{Exit, Failure};
-use crate::reminder::Reminder;
+use crate::log_throttle::LogThrottle;
 
 /// How long to wait for an unreachable database, which may still be starting after a power cut.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -22,9 +22,9 @@ const SLOW: Duration = Duration::from_secs(2);
 /// thread.
 pub(super) fn check(config: &Config, cluster: &ClusterId) -> Result<(), Failure> {
     let directory = config.node_dir();
-    let opened = dmq_store::open_as(&config.store_url, &directory, &config.store_credentials);
+    let recovered = dmq_store::open_as(&config.store_url, &directory, &config.store_credentials);
     // Leave an invalid URL for the projector to report.
-    let Ok(mut store) = opened else {
+    let Ok(mut store) = recovered else {
         return Ok(());
     };
     let found = tokio::runtime::Handle::current().block_on(read_position(&mut *store));
@@ -49,9 +49,9 @@ pub(super) fn check(config: &Config, cluster: &ClusterId) -> Result<(), Failure>
 async fn read_position(store: &mut dyn StateStore) -> Result<DatabaseState, StoreError> {
     let started = Instant::now();
     let database = store.describe();
-    let mut reminder = Reminder::starting_at(started);
+    let mut throttle = LogThrottle::starting_at(started);
     let mut warn = |cause: &str| {
-        if reminder.is_due(Instant::now()) {
+        if throttle.is_due(Instant::now()) {
             tracing::warn!(
                 %database,
                 cause,

@@ -30,7 +30,9 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
         reject_other_nodes(&config.log_dir, config.node_id)?;
     }
     let incarnation = if args.replace {
-        make_room(&root, &config, || ask_quorum(&sources, &config.cluster_id))?
+        make_room(&root, &config, || {
+            query_quorum(&sources, &config.cluster_id)
+        })?
     } else if !args.join {
         args.incarnation
     } else if args.if_empty
@@ -39,7 +41,7 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
         // This may run before every start, so it must succeed while the whole quorum is down.
         existing.identity().incarnation
     } else {
-        ask_quorum(&sources, &config.cluster_id)?
+        query_quorum(&sources, &config.cluster_id)?
     };
     let formatted = format_directory(
         &root,
@@ -57,7 +59,7 @@ pub fn format(args: &FormatArgs) -> Result<(), Failure> {
 
 /// Asks the other configured nodes for the incarnation, with this node's peer certificate. Blocks
 /// the calling thread.
-fn ask_quorum(sources: &Sources, cluster: &ClusterId) -> Result<Incarnation, Failure> {
+fn query_quorum(sources: &Sources, cluster: &ClusterId) -> Result<Incarnation, Failure> {
     let mut config = config::load(sources)?;
     let node = config.node_id;
     config.nodes.retain(|peer| peer.id != node);
@@ -92,7 +94,7 @@ fn ask_quorum(sources: &Sources, cluster: &ClusterId) -> Result<Incarnation, Fai
 fn make_room(
     root: &Path,
     config: &IdentityConfig,
-    ask_quorum: impl FnOnce() -> Result<Incarnation, Failure>,
+    query_quorum: impl FnOnce() -> Result<Incarnation, Failure>,
 ) -> Result<Incarnation, Failure> {
     let failure = |reason: &dyn std::fmt::Display| {
         let message = format!("cannot replace {}: {reason}", root.display());
@@ -111,7 +113,7 @@ fn make_room(
     };
     // An empty directory stays in place, because it may be the mount point of a new disk.
     if !has_data(root) {
-        return ask_quorum();
+        return query_quorum();
     }
     if root.is_symlink() {
         return Err(failure(
@@ -123,7 +125,7 @@ fn make_room(
         .lock(&root.join("lock"))
         .map_err(|error| failure(&error))?
         .ok_or_else(|| failure(&"it is locked by another process; stop the node first"))?;
-    let incarnation = ask_quorum()?;
+    let incarnation = query_quorum()?;
     if let Some(previous) = previous.filter(|previous| previous.number > incarnation.number) {
         return Err(failure(&format!(
             "its incarnation {previous} is newer than the running quorum's {incarnation}, so it \

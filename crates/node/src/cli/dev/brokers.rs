@@ -9,7 +9,7 @@ use dmq_api::rest::brokers::{HeartbeatRequest, RegisterBrokerRequest};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::plan::{NodePlan, Plan};
+use super::layout::{Layout, NodeLayout};
 use crate::exit::Failure;
 
 const FIRST_BROKER_ID: u32 = 101;
@@ -23,8 +23,8 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Runs `count` fake brokers until the returned set is dropped.
-pub(super) fn spawn_fakes(count: u32, plan: &Plan) -> Result<JoinSet<()>, Failure> {
-    let client = Client::new(plan.nodes.iter().map(NodePlan::url)).map_err(Failure::failed)?;
+pub(super) fn spawn_fakes(count: u32, layout: &Layout) -> Result<JoinSet<()>, Failure> {
+    let client = Client::new(layout.nodes.iter().map(NodeLayout::url)).map_err(Failure::failed)?;
     let client = Arc::new(client);
     let mut brokers = JoinSet::new();
     for (number, port) in (0..count).zip(FIRST_BROKER_PORT..) {

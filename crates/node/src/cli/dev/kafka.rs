@@ -12,10 +12,10 @@ use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{Instant, timeout_at};
 
-use super::children::{describe, terminate};
 use super::console;
 use super::kafka_install::Installation;
-use super::plan::{BROKER_PREFIX, KAFKA_BROKERS, Plan};
+use super::layout::{BROKER_PREFIX, KAFKA_BROKERS, Layout};
+use super::processes::{describe, terminate};
 use crate::cli::progress;
 use crate::exit::Failure;
 
@@ -67,7 +67,7 @@ pub(super) enum BrokerState {
     /// Accepts client connections.
     Ready,
     /// Holds a human-readable description of how it exited.
-    Ended(String),
+    ExitCause(String),
 }
 
 /// The broker processes, indexed by broker ID. Dropping this kills them.
@@ -91,21 +91,24 @@ struct Launch {
 
 impl KafkaBrokers {
     /// Writes the brokers' files and starts them. Without an installation, there are no brokers.
-    pub(super) fn start(plan: &Plan, installation: Option<Installation>) -> Result<Self, Failure> {
+    pub(super) fn start(
+        layout: &Layout,
+        installation: Option<Installation>,
+    ) -> Result<Self, Failure> {
         let mut brokers = Self(Vec::new());
         let Some(installation) = installation else {
             return Ok(brokers);
         };
-        write_tools(&plan.data_dir, &installation).map_err(|error| plan.unusable(&error))?;
-        for (id, port) in plan.broker_ports.iter().copied().enumerate() {
+        write_tools(&layout.data_dir, &installation).map_err(|error| layout.unusable(&error))?;
+        for (id, port) in layout.broker_ports.iter().copied().enumerate() {
             let name = format!("{BROKER_PREFIX}{id}");
-            let file = plan.data_dir.join(format!("{name}.properties"));
-            std::fs::write(file, properties(plan, id, port))
-                .map_err(|error| plan.unusable(&error))?;
+            let file = layout.data_dir.join(format!("{name}.properties"));
+            std::fs::write(file, properties(layout, id, port))
+                .map_err(|error| layout.unusable(&error))?;
             let mut broker = Broker {
                 launch: Launch {
                     installation: installation.clone(),
-                    data_dir: plan.data_dir.clone(),
+                    data_dir: layout.data_dir.clone(),
                     name,
                 },
                 port,
@@ -176,7 +179,7 @@ impl Broker {
             return;
         };
         if let Ok(Some(status)) = child.try_wait() {
-            self.state = BrokerState::Ended(describe(status));
+            self.state = BrokerState::ExitCause(describe(status));
             self.process = None;
         } else if self.state == BrokerState::Starting
             && TcpStream::connect((Ipv4Addr::LOCALHOST, self.port))
@@ -224,8 +227,8 @@ fn java(installation: &Installation, log_level: &str) -> Vec<String> {
 }
 
 /// Returns a broker's configuration. Its directory is relative to the data directory.
-fn properties(plan: &Plan, id: usize, port: u16) -> String {
-    let controllers = plan.nodes.iter().filter_map(|node| node.kafka_port);
+fn properties(layout: &Layout, id: usize, port: u16) -> String {
+    let controllers = layout.nodes.iter().filter_map(|node| node.kafka_port);
     let controllers: Vec<String> = controllers.map(|at| format!("localhost:{at}")).collect();
     format!(
         "# Overwritten whenever `dmq-metadata dev --kafka` starts.\n\
@@ -284,7 +287,7 @@ mod tests {
         let CliCommand::Dev(args) = Cli::parse_from(line).command else {
             panic!("dev")
         };
-        let text = properties(&Plan::new(&args).unwrap(), 2, 19_094);
+        let text = properties(&Layout::new(&args).unwrap(), 2, 19_094);
         for line in [
             "node.id=2",
             "controller.quorum.bootstrap.servers=localhost:7000,localhost:7001,localhost:7002",

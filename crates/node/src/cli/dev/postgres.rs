@@ -3,27 +3,27 @@
 use dmq_store::local_postgres::PostgresServer;
 
 use super::console;
-use super::plan::Plan;
+use super::layout::Layout;
 use crate::cli::{DevArgs, progress};
 use crate::exit::Failure;
 
 /// Starts the server if `--postgres` is set, and points each node at its database.
 pub(super) async fn start(
     args: &DevArgs,
-    plan: &mut Plan,
+    layout: &mut Layout,
 ) -> Result<Option<PostgresServer>, Failure> {
     if !args.postgres {
         return Ok(None);
     }
     console::print_line("starting PostgreSQL");
     let _line = progress::step("waiting for PostgreSQL");
-    let server = PostgresServer::start_in(&plan.data_dir.join("postgres"))
+    let server = PostgresServer::start_in(&layout.data_dir.join("postgres"))
         .await
         .map_err(|error| Failure::failed(format!("--postgres: {error}")))?;
-    for node in &mut plan.nodes {
+    for node in &mut layout.nodes {
         node.store_url = Some(server.url(&format!("dmq_node_{}", node.id)));
     }
-    plan.database = Some(server.tcp_url("dmq_node_1"));
+    layout.database = Some(server.tcp_url("dmq_node_1"));
     Ok(Some(server))
 }
 

@@ -6,9 +6,9 @@ use std::time::Instant;
 
 use dmq_api::rest::controller::{ControllerResponse, NodeState};
 
-use super::children::Process;
 use super::kafka::{BrokerState, quoted};
-use super::plan::{BROKER_PREFIX, Plan};
+use super::layout::{BROKER_PREFIX, Layout};
+use super::processes::Process;
 
 /// Maximum number of recent events shown below the table.
 const NOTES_MAX: usize = 6;
@@ -40,12 +40,12 @@ struct Row {
 }
 
 impl StatusView {
-    pub(super) fn new(plan: &Plan, brokers: u32) -> Self {
-        let row = |node: &super::plan::NodePlan| Row {
+    pub(super) fn new(layout: &Layout, brokers: u32) -> Self {
+        let row = |node: &super::layout::NodeLayout| Row {
             id: node.id,
             rest_port: node.rest_port,
             grpc_port: node.grpc_port,
-            process: Process::Ended {
+            process: Process::ExitCause {
                 how: "starting".to_owned(),
             },
             view: None,
@@ -53,11 +53,11 @@ impl StatusView {
         let broker = |port: &u16| (*port, BrokerState::Starting);
         Self {
             started: Instant::now(),
-            data_dir: plan.data_dir.display().to_string(),
+            data_dir: layout.data_dir.display().to_string(),
             brokers,
-            database: plan.database.clone(),
-            rows: plan.nodes.iter().map(row).collect(),
-            kafka: plan.broker_ports.iter().map(broker).collect(),
+            database: layout.database.clone(),
+            rows: layout.nodes.iter().map(row).collect(),
+            kafka: layout.broker_ports.iter().map(broker).collect(),
             kafka_has_started: false,
             notes: VecDeque::new(),
             fresh_notes: Vec::new(),
@@ -66,7 +66,7 @@ impl StatusView {
     }
 
     /// Records an event, stamped with the time since startup.
-    pub(super) fn note(&mut self, text: impl Into<String>) {
+    pub(super) fn add_note(&mut self, text: impl Into<String>) {
         let note = format!(
             "{:>7.1} s  {}",
             self.started.elapsed().as_secs_f32(),
@@ -88,7 +88,7 @@ impl StatusView {
     pub(super) fn observe_processes(&mut self, processes: &[Process]) {
         let mut deaths = Vec::new();
         for (row, process) in self.rows.iter_mut().zip(processes) {
-            if let (Process::Running { .. }, Process::Ended { how }) = (&row.process, process) {
+            if let (Process::Running { .. }, Process::ExitCause { how }) = (&row.process, process) {
                 deaths.push(format!(
                     "node {} {how}; type r {} to restart it",
                     row.id, row.id
@@ -97,7 +97,7 @@ impl StatusView {
             row.process = process.clone();
         }
         for note in deaths {
-            self.note(note);
+            self.add_note(note);
         }
     }
 
@@ -113,12 +113,12 @@ impl StatusView {
             let note = match known {
                 BrokerState::Starting => continue,
                 BrokerState::Ready => format!("broker {id} is ready on localhost:{port}"),
-                BrokerState::Ended(how) => format!(
+                BrokerState::ExitCause(how) => format!(
                     "broker {id} {how}; its log is {}/{BROKER_PREFIX}{id}.log; type r to restart it",
                     self.data_dir
                 ),
             };
-            self.note(note);
+            self.add_note(note);
         }
     }
 
@@ -132,7 +132,7 @@ impl StatusView {
             && self.led_by != leads
         {
             self.led_by = leads;
-            self.note(format!("node {id} is the controller in term {term}"));
+            self.add_note(format!("node {id} is the controller in term {term}"));
         }
     }
 
@@ -183,7 +183,7 @@ impl StatusView {
             let state = match state {
                 BrokerState::Starting => "starting",
                 BrokerState::Ready => "ready",
-                BrokerState::Ended(_) => "DOWN",
+                BrokerState::ExitCause(_) => "DOWN",
             };
             format!("{id} on {port} {state}")
         };
@@ -266,7 +266,7 @@ impl Row {
             ..
         } = self;
         let (pid, state) = match &self.process {
-            Process::Ended { how } => ("-".to_owned(), how.clone()),
+            Process::ExitCause { how } => ("-".to_owned(), how.clone()),
             Process::Running { pid } => (pid.to_string(), self.state()),
         };
         let start = format!("  {id:<5}{pid:>8}  {rest_port:>5}  {grpc_port:>5}  {state:<14}");
@@ -300,11 +300,11 @@ mod tests {
     use super::*;
     use crate::cli::{Cli, CliCommand};
 
-    fn plan_of(line: &[&str]) -> Plan {
+    fn plan_of(line: &[&str]) -> Layout {
         let CliCommand::Dev(args) = Cli::parse_from(line).command else {
             panic!("dev")
         };
-        Plan::new(&args).unwrap()
+        Layout::new(&args).unwrap()
     }
 
     fn status_of(line: &[&str]) -> StatusView {
@@ -398,9 +398,9 @@ mod tests {
 
     #[test]
     fn postgres_view_suggests_a_psql_command() {
-        let mut plan = plan_of(&["dmq-metadata", "dev"]);
-        plan.database = Some("postgres://localhost/dmq_node_1".to_owned());
-        let mut status = StatusView::new(&plan, 0);
+        let mut layout = plan_of(&["dmq-metadata", "dev"]);
+        layout.database = Some("postgres://localhost/dmq_node_1".to_owned());
+        let mut status = StatusView::new(&layout, 0);
         status.observe_processes(&running());
         status.observe_nodes(vec![Some(view(1, NodeState::Leader, 1))]);
         let expected = "    psql 'postgres://localhost/dmq_node_1' -c 'TABLE topics'".to_owned();
@@ -425,7 +425,7 @@ mod tests {
                        localhost:19092 --topic orders --from-beginning";
         assert_eq!(status.suggestions()[4], consume);
         status.take_notes();
-        states[1] = BrokerState::Ended("killed (kill -9)".to_owned());
+        states[1] = BrokerState::ExitCause("killed (kill -9)".to_owned());
         status.observe_brokers(states);
         let notes = status.take_notes();
         assert!(
@@ -445,7 +445,7 @@ mod tests {
         status.observe_processes(&running());
         status.take_notes();
         let mut processes = running();
-        processes[2] = Process::Ended {
+        processes[2] = Process::ExitCause {
             how: "killed (kill -9)".into(),
         };
         status.observe_processes(&processes);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use dmq_api::rest::controller::ControllerResponse;
 use futures::future::join_all;
 
-use super::plan::Plan;
+use super::layout::Layout;
 use crate::exit::Failure;
 
 /// A node that takes longer than this is shown as unresponsive.
@@ -18,12 +18,12 @@ pub(super) struct Watcher {
 }
 
 impl Watcher {
-    pub(super) fn new(plan: &Plan) -> Result<Self, Failure> {
+    pub(super) fn new(layout: &Layout) -> Result<Self, Failure> {
         let client = dmq_api::client::http_builder()
             .timeout(REQUEST_TIMEOUT)
             .build()
             .map_err(Failure::failed)?;
-        let url = |node: &super::plan::NodePlan| {
+        let url = |node: &super::layout::NodeLayout| {
             format!(
                 "http://127.0.0.1:{}/api/v1/metadata/controller",
                 node.rest_port
@@ -31,16 +31,16 @@ impl Watcher {
         };
         Ok(Self {
             client,
-            urls: plan.nodes.iter().map(url).collect(),
+            urls: layout.nodes.iter().map(url).collect(),
         })
     }
 
     /// Returns each node's status, or `None` for a node that does not respond.
     pub(super) async fn poll(&self) -> Vec<Option<ControllerResponse>> {
-        join_all(self.urls.iter().map(|url| self.ask(url))).await
+        join_all(self.urls.iter().map(|url| self.query(url))).await
     }
 
-    async fn ask(&self, url: &str) -> Option<ControllerResponse> {
+    async fn query(&self, url: &str) -> Option<ControllerResponse> {
         self.client.get(url).send().await.ok()?.json().await.ok()
     }
 }

@@ -11,7 +11,7 @@ use http::HeaderValue;
 use http::request::Parts;
 
 use super::{AuthError, Caller, ClientCertificate, Credentials, PeerAddr, Role, bearer};
-use crate::net::slots::Activity;
+use crate::net::connection_limit::Activity;
 use crate::rest::error::ApiError;
 use crate::rest::state::App;
 

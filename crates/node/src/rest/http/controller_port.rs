@@ -19,7 +19,7 @@ use http::request::Parts;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::forward::{BufferedRequest, Sent};
+use super::forward::{BufferedRequest, ForwardOutcome};
 use crate::rest::error::ApiError;
 use crate::rest::extract::{body, query_pairs};
 use crate::rest::routes::{confirm, plans};
@@ -97,11 +97,11 @@ pub(in crate::rest) async fn send(
     app: &App,
     controller: NodeId,
     request: &BufferedRequest,
-) -> Sent {
+) -> ForwardOutcome {
     tokio::select! {
         sent = app.forwarder.send(app.handle.status().node(), controller, request) => sent,
         () = until_deposed_or_timeout(app.handle.watch_status(), controller) => {
-            Sent::Unanswered(format!("timed out waiting for a response from node {controller}"))
+            ForwardOutcome::Unanswered(format!("timed out waiting for a response from node {controller}"))
         }
     }
 }
@@ -110,11 +110,11 @@ pub(in crate::rest) async fn send(
 async fn forward_once(app: &App, controller: NodeId, request: &BufferedRequest) -> Attempt {
     let is_read = plans::is_read(&request.parts.method, request.parts.uri.path());
     match send(app, controller, request).await {
-        Sent::Answered(response) => classify(response).await,
-        Sent::Unanswered(reason) if !is_read => {
+        ForwardOutcome::Answered(response) => classify(response).await,
+        ForwardOutcome::Unanswered(reason) if !is_read => {
             Attempt::Done(ApiError::from(RequestError::Undecided(reason)).into_response())
         }
-        Sent::Not(reason) | Sent::Unanswered(reason) => {
+        ForwardOutcome::Not(reason) | ForwardOutcome::Unanswered(reason) => {
             Attempt::Retriable(ApiError::from(RequestError::Unavailable(reason)).into_response())
         }
     }

@@ -75,7 +75,7 @@ impl BufferedRequest {
 }
 
 /// The outcome of forwarding a request.
-pub(in crate::rest) enum Sent {
+pub(in crate::rest) enum ForwardOutcome {
     /// The other node responded. The body may still be streaming.
     Answered(Response),
     /// The request was definitely not sent.
@@ -137,7 +137,7 @@ impl Forwarder {
         by: NodeId,
         to: NodeId,
         request: &BufferedRequest,
-    ) -> Sent {
+    ) -> ForwardOutcome {
         let mut reason = format!("the address of node {to} is unknown");
         for address in (self.forwarding.addresses)(to) {
             let Some(request) = outgoing_request(request, &address, by) else {
@@ -148,7 +148,7 @@ impl Forwarder {
                 Ok(response) => {
                     let mut response = response.map(Body::new);
                     drop_hop_by_hop(response.headers_mut());
-                    return Sent::Answered(response);
+                    return ForwardOutcome::Answered(response);
                 }
                 Err(error) if error.is_connect() => {
                     let address = address.trim_start_matches("http://");
@@ -157,11 +157,13 @@ impl Forwarder {
                 }
                 Err(error) => {
                     tracing::debug!(%error, address, "no response to a forwarded request");
-                    return Sent::Unanswered(format!("no response from node {to} at {address}"));
+                    return ForwardOutcome::Unanswered(format!(
+                        "no response from node {to} at {address}"
+                    ));
                 }
             }
         }
-        Sent::Not(reason)
+        ForwardOutcome::Not(reason)
     }
 }
 

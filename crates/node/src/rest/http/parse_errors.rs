@@ -15,7 +15,7 @@ use dmq_api::status::Code;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-use crate::net::slots::Activity;
+use crate::net::connection_limit::Activity;
 
 /// A stream wrapper that replaces hyper's empty error responses and enforces a write timeout.
 pub(super) struct ProblemStream<S> {

@@ -27,7 +27,7 @@ pub(in crate::rest) struct Submitted {
 
 impl Submitted {
     /// Returns 200 with the body that `show` builds from the reply.
-    pub(in crate::rest) fn answer<T: Serialize>(
+    pub(in crate::rest) fn respond<T: Serialize>(
         &self,
         show: impl FnOnce(&Reply) -> Option<T>,
     ) -> Result<Response, ApiError> {

@@ -29,9 +29,9 @@ use tower::ServiceExt;
 
 use super::parse_errors::ProblemStream;
 use super::tls::HttpTls;
+use crate::net::connection_limit::{Activity, InFlight, Slot, Slots};
 use crate::net::listener::Listener;
 use crate::net::rejection_log::RejectionLog;
-use crate::net::slots::{Activity, InFlight, Slot, Slots};
 use crate::rest::Surface;
 use crate::rest::auth::PeerAddr;
 use crate::rest::error::ApiError;
@@ -205,7 +205,7 @@ async fn connection(
         }
         let (close_policy, handling) = (
             Arc::clone(&close_policy),
-            answer(shared.router.clone(), peer, request),
+            respond(shared.router.clone(), peer, request),
         );
         async move {
             let response = handling.await;
@@ -273,7 +273,7 @@ impl ClosePolicy {
 
 /// Handles one request. A panic in a handler fails only that request, not the connection or the
 /// process.
-async fn answer(
+async fn respond(
     router: Router,
     peer: SocketAddr,
     mut request: Request<Incoming>,

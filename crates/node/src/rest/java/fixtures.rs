@@ -57,7 +57,7 @@ impl Cluster {
         let applied = apply(&mut self.image, index, &envelope).unwrap();
         assert!(applied.outcome.is_ok(), "{:?}", applied.outcome);
         let entries = std::iter::once((index, &applied.changes));
-        self.log.note(&before, &self.image, entries);
+        self.log.record(&before, &self.image, entries);
     }
 
     pub(super) fn create(&mut self, name: &str, partitions: &[&[u32]]) {

@@ -60,7 +60,7 @@ pub(super) async fn find_or_create(
     let done = submit(&handle, on_behalf(user, command)).await;
     let done =
         done.map_err(|error| recast(error, Code::EligibleLeadersNotAvailable, Code::Unavailable))?;
-    Ok(done.answer(|reply| match reply {
+    Ok(done.respond(|reply| match reply {
         Reply::GroupFound(group) => Some(to_json(&handle.view().image, group)),
         _ => None,
     })?)

@@ -16,8 +16,8 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::contacts::{Contact, Contacts, java_broker};
 use super::files::{Services, StorageService};
+use super::liveness::{Contact, Contacts, java_broker};
 use super::sessions::Sessions;
 use super::updates;
 use crate::rest::routes::confirm;

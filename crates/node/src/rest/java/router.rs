@@ -17,7 +17,7 @@ use tower::ServiceExt;
 
 use super::{Java, brokers, groups, login, topics};
 use crate::metrics::RouteMetrics;
-use crate::net::slots::Activity;
+use crate::net::connection_limit::Activity;
 use crate::rest::Surface;
 use crate::rest::auth::{ClientCertificate, PeerAddr, bearer};
 use crate::rest::http::controller_port;

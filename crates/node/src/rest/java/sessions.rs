@@ -10,7 +10,7 @@ use dmq_api::rest::query::WriteQuery;
 use dmq_metadata::{BrokerEpoch, BrokerId, Command, FeatureLevel, LogIndex};
 use dmq_replica::{Heartbeat, HeartbeatOutcome};
 
-use super::contacts::{Contacts, Verdict, java_broker};
+use super::liveness::{Contacts, Verdict, java_broker};
 use crate::rest::error::ApiError;
 use crate::rest::extract::Write;
 use crate::rest::routes::brokers::{register_broker, to_register};

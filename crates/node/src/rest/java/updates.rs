@@ -46,7 +46,7 @@ struct PartitionUpdate {
 
 /// The rows that changed between two indexes.
 #[derive(Default)]
-struct Touched {
+struct ChangedRows {
     brokers: bool,
     deleted: BTreeSet<TopicName>,
     changed: BTreeSet<PartitionKey>,
@@ -108,7 +108,7 @@ pub(super) fn leader(partition: &Partition) -> Option<BrokerId> {
     convert::named_leader(partition)
 }
 
-fn incremental(image: &Image, touched: &Touched) -> Vec<Update> {
+fn incremental(image: &Image, touched: &ChangedRows) -> Vec<Update> {
     if touched.deleted.iter().any(|name| is_prefix(image, name)) {
         return vec![full_snapshot(image)];
     }
@@ -148,8 +148,8 @@ fn is_prefix(image: &Image, name: &TopicName) -> bool {
 
 /// Collects the rows that changed after `start`, or returns `None` if some of those changes have
 /// been compacted.
-fn touched(log: &ChangeLog, start: LogIndex, until: LogIndex) -> Option<Touched> {
-    let (mut touched, mut next) = (Touched::default(), start.next());
+fn touched(log: &ChangeLog, start: LogIndex, until: LogIndex) -> Option<ChangedRows> {
+    let (mut touched, mut next) = (ChangedRows::default(), start.next());
     loop {
         let entry = match log.next(next) {
             Next::Compacted(_) => return None,

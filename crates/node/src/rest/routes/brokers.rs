@@ -74,7 +74,7 @@ pub(in crate::rest) async fn register_broker(
     check_broker_id(&handle.view().image, register.broker_id)?;
     let command = Command::RegisterBroker(register);
     let done = submit(&handle, write.command(command)?).await?;
-    done.answer(|reply| match reply {
+    done.respond(|reply| match reply {
         Reply::BrokerRegistered(broker) => Some(convert::broker(broker)),
         _ => None,
     })
@@ -167,7 +167,7 @@ async fn allocate_producer_ids(
         epoch: BrokerEpoch(write.body.broker_epoch),
     });
     let done = submit(&handle, write.command(command)?).await?;
-    done.answer(|reply| match reply {
+    done.respond(|reply| match reply {
         Reply::ProducerIdsAllocated(first) => Some(ProducerIdsResponse {
             producer_id_start: *first,
             producer_id_len: PRODUCER_ID_BLOCK,

@@ -1,6 +1,6 @@
 //! `POST /reassignments:plan`, which plans reassignments without starting them.
 
-mod planned;
+mod translate;
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa_axum::routes;
 
-use self::planned::Planned;
+use self::translate::PlanWithState;
 use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Json, Params, timeout};
 use crate::rest::http::respond;
@@ -84,7 +84,7 @@ async fn plan_reassignments(
     let (index, term) = (view.last.index, view.last.term);
     // The thread holds the permit until it finishes, even if the client disconnects.
     let task = tokio::task::spawn_blocking(move || {
-        let planned = Planned::new(view, &goal, request.topics.as_deref());
+        let planned = PlanWithState::new(view, &goal, request.topics.as_deref());
         (planned, permit)
     });
     let (planned, permit) = task
@@ -105,7 +105,7 @@ async fn wait_for_turn() -> Result<SemaphorePermit<'static>, ApiError> {
 
 async fn write(
     mut chunks: ChunkWriter,
-    planned: Planned,
+    planned: PlanWithState,
     _permit: SemaphorePermit<'static>,
 ) -> Result<ChunkWriter, Disconnected> {
     let [head, tail] = around("moves", &planned.without_moves());

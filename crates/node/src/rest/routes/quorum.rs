@@ -23,7 +23,7 @@ use crate::controller::registration;
 use crate::identity::parse_incarnation;
 use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Json, Params, body, freshness, optional};
-use crate::rest::http::forward::{BufferedRequest, Sent};
+use crate::rest::http::forward::{BufferedRequest, ForwardOutcome};
 use crate::rest::http::{controller_port, respond};
 use crate::rest::openapi::{AuthErrors, ValidationFailed};
 use crate::rest::state::{App, Routes};
@@ -345,9 +345,9 @@ async fn forward_transfer(
         return Err(error.into());
     };
     match controller_port::send(app, controller, request).await {
-        Sent::Answered(response) if !is_auth_failure(response.status()) => Ok(response),
-        Sent::Unanswered(reason) => Err(RequestError::Undecided(reason).into()),
-        Sent::Answered(_) | Sent::Not(_) => Err(error.into()),
+        ForwardOutcome::Answered(response) if !is_auth_failure(response.status()) => Ok(response),
+        ForwardOutcome::Unanswered(reason) => Err(RequestError::Undecided(reason).into()),
+        ForwardOutcome::Answered(_) | ForwardOutcome::Not(_) => Err(error.into()),
     }
 }
 

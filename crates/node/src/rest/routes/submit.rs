@@ -163,7 +163,7 @@ pub(super) async fn submit_or_dry_run<B: Sync, T: Serialize>(
     if write.query.validate_only == Some(true) {
         return dry_run(handle, request, show).await;
     }
-    submit(handle, request).await?.answer(show)
+    submit(handle, request).await?.respond(show)
 }
 
 /// Responds as if the command were the next log entry, without writing anything.

@@ -85,7 +85,7 @@ pub(super) async fn create_topic(
     }
     let done = submit(&handle, request).await?;
     let view = handle.view();
-    done.answer(|reply| created_body(reply, Some(&view.image)))
+    done.respond(|reply| created_body(reply, Some(&view.image)))
 }
 
 /// Builds the response for a created topic from `image`. Falls back to the fields in `reply` if

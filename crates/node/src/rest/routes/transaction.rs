@@ -119,7 +119,7 @@ async fn transact(
     if is_dry_run {
         return dry_run(&handle, request, show).await;
     }
-    submit(&handle, request).await?.answer(show)
+    submit(&handle, request).await?.respond(show)
 }
 
 /// Converts a branch into its topic names, as given in the request, and its operations.

@@ -131,7 +131,7 @@ impl FakeMember {
         let mut image = self.image.lock().unwrap();
         let before = image.clone();
         let applied = commit(&mut image, command, request);
-        self.changes.note(
+        self.changes.record(
             &before,
             &image,
             [(image.index(), &applied.changes)].into_iter(),

@@ -31,7 +31,7 @@ const ACCOUNTS: &str = "accounts:
 - {name: board, role: reader, certificates: ['spiffe://example/board']}";
 
 /// A listening port, with its `http://` and `https://` URLs.
-struct Served {
+struct Endpoint {
     server: TestServer,
     plain: String,
     secure: String,
@@ -62,9 +62,9 @@ fn server(files: &Files, is_required: Option<bool>, peers: &[&str]) -> TestServe
     })
 }
 
-async fn serve(server: TestServer, surface: Surface) -> Served {
+async fn serve(server: TestServer, surface: Surface) -> Endpoint {
     let (plain, stop) = served_as(&server, surface).await;
-    Served {
+    Endpoint {
         server,
         secure: plain.replace("http:", "https:"),
         plain,
@@ -73,7 +73,7 @@ async fn serve(server: TestServer, surface: Surface) -> Served {
 }
 
 /// Serves the controller port of a node that follows `controller`.
-async fn follower(files: &Files, is_required: Option<bool>, controller: &Served) -> Served {
+async fn follower(files: &Files, is_required: Option<bool>, controller: &Endpoint) -> Endpoint {
     let server = server(files, is_required, &[&controller.plain]);
     follows(&server, Some(2));
     serve(server, Surface::Controller).await
@@ -188,7 +188,7 @@ async fn forwarded_identity_is_trusted_only_from_nodes() {
     let controller = serve(server(&node, Some(true), &[]), Surface::Full).await;
     let port = follower(&node, Some(true), &controller).await;
     let delete =
-        |client: &reqwest::Client, at: &Served| client.delete(format!("{}{TOPICS}/t", at.secure));
+        |client: &reqwest::Client, at: &Endpoint| client.delete(format!("{}{TOPICS}/t", at.secure));
     let (shop, board) = (
         with_client_cert(&files(&["shop.example"], &ours)),
         with_client_cert(&files(&["spiffe://example/board"], &ours)),

@@ -9,7 +9,7 @@ use dmq_log::{CommitHint, Disk};
 use dmq_metadata::{FeatureLevel, LogIndex, StateHash};
 use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, View};
 
-use super::commit_note::{NotedWork, Work};
+use super::commit_hint::{HintedWork, Work};
 use super::{AuditLog, Threads};
 use crate::exit::Failure;
 use crate::kafka::Kafka;
@@ -44,7 +44,7 @@ impl HashRing {
         ring.get(position).map(|(_, hash, level)| (*hash, *level))
     }
 
-    fn note(&self, feed: &FeedInput) {
+    fn record(&self, feed: &FeedInput) {
         let mut ring = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match feed {
             FeedInput::Changes { sets, .. } => {
@@ -88,14 +88,18 @@ pub fn spawn<D: Disk>(
         batch: Vec::new(),
         ports,
     };
-    let work = NotedWork::start(threads, applying)?;
+    let work = HintedWork::start(threads, applying)?;
     let queue = sender.clone();
     let close = move || queue.close();
     threads.start("applier", close, move || run(&work, &inbox, &note))?;
     Ok(sender)
 }
 
-fn run<D: Disk>(work: &NotedWork<impl Work>, inbox: &Receiver<ApplierInput>, note: &CommitHint<D>) {
+fn run<D: Disk>(
+    work: &HintedWork<impl Work>,
+    inbox: &Receiver<ApplierInput>,
+    note: &CommitHint<D>,
+) {
     while inbox.wait_until(None) && work.run(|last| note.write(last)).is_some() {}
     // Sync on graceful shutdown, so that the commit hint survives a power loss.
     note.sync();
@@ -147,13 +151,13 @@ fn count(output: &ApplierOutput, started: Instant, metrics: &Metrics) {
 
 /// Records the changes in the change buffer. Must run before the new view is published, because it
 /// needs the previous image.
-fn note_changes(feed: &FeedInput, ports: &ApplierPorts) {
+fn record_changes(feed: &FeedInput, ports: &ApplierPorts) {
     match feed {
         FeedInput::Changes { sets, view } => {
             let entries = sets.iter().map(|set| (set.id.index, &set.changes));
             ports
                 .changes
-                .note(&ports.view.load().image, &view.image, entries);
+                .record(&ports.view.load().image, &view.image, entries);
         }
         FeedInput::Replaced(view) => ports.changes.restart(view.last.index),
         FeedInput::Start(_) | FeedInput::Durable(_) | FeedInput::Stored(_) => {}
@@ -164,10 +168,10 @@ fn note_changes(feed: &FeedInput, ports: &ApplierPorts) {
 /// can find them. The view goes before the responses, so that clients can read their own writes.
 fn publish(output: ApplierOutput, ports: &ApplierPorts) {
     if let Some(feed) = &output.feed {
-        ports.hashes.note(feed);
-        note_changes(feed, ports);
+        ports.hashes.record(feed);
+        record_changes(feed, ports);
         if let Some(kafka) = &ports.kafka {
-            kafka.note(feed);
+            kafka.record(feed);
         }
     }
     // Free the old view only after the responses have been queued.

@@ -15,7 +15,7 @@ use super::commit_times::CommitTimes;
 use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
-use crate::runtime::driver_outputs::{self, NodeShell};
+use crate::runtime::driver_outputs::{self, OutputPorts};
 use crate::runtime::queue::{Receiver, Sender};
 
 /// Destinations of the driver's outputs. None of them blocks.
@@ -26,18 +26,18 @@ pub(crate) struct DriverPorts {
     /// Publishes the highest durable log index to the projector.
     pub durable: watch::Sender<LogIndex>,
     /// Handles all other outputs.
-    pub shell: NodeShell,
-    pub beat: Arc<Beat>,
+    pub outputs: OutputPorts,
+    pub beat: Arc<LastProgress>,
 }
 
 /// Records when a thread last made progress, for `/livez`.
 #[derive(Debug)]
-pub struct Beat {
+pub struct LastProgress {
     started: Instant,
     last_ms: AtomicU64,
 }
 
-impl Default for Beat {
+impl Default for LastProgress {
     fn default() -> Self {
         Self {
             started: Instant::now(),
@@ -46,7 +46,7 @@ impl Default for Beat {
     }
 }
 
-impl Beat {
+impl LastProgress {
     /// Records progress.
     pub fn touch(&self) {
         let now = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
@@ -73,7 +73,7 @@ pub(crate) fn spawn(
         next: Instant::now() + TICK,
         catch_up_ticks_max: u32::try_from(ticks).unwrap_or(u32::MAX) / CATCH_UP_TICKS_DIVISOR,
     };
-    let queue = ports.shell.driver.clone();
+    let queue = ports.outputs.driver.clone();
     let thread = DriverThread {
         driver,
         ports,
@@ -105,14 +105,14 @@ impl DriverThread {
             }
             let began = Instant::now();
             if let Some(wait) = inbox.longest_wait() {
-                let queue = &self.ports.shell.metrics.raft.queue;
+                let queue = &self.ports.outputs.metrics.raft.queue;
                 queue.observe(wait.as_secs_f64());
             }
             self.turn(&mut batch);
             let is_gathering = self.driver.pacing().groups_in_flight > 0;
             inbox.sleep_through(is_gathering.then_some(is_command));
             let (waited, worked) = (began.duration_since(idle_since), began.elapsed());
-            self.ports.shell.metrics.raft.observe_turn(waited, worked);
+            self.ports.outputs.metrics.raft.observe_turn(waited, worked);
         }
     }
 
@@ -135,7 +135,7 @@ impl DriverThread {
             self.send(to, message);
         }
         for message in output.send_snapshots {
-            self.ports.shell.send_snapshot(message);
+            self.ports.outputs.send_snapshot(message);
         }
         self.observe_commits();
         let ports = &self.ports;
@@ -146,28 +146,28 @@ impl DriverThread {
             ports.snapshots.push_always(image);
         }
         for digest in output.pins {
-            ports.shell.pin(digest);
+            ports.outputs.pin(digest);
         }
         for (to, digest) in output.request_pins {
-            ports.shell.request_pin(to, digest);
+            ports.outputs.request_pin(to, digest);
         }
         if let Some(reason) = output.superseded {
-            ports.shell.mark_superseded(reason);
+            ports.outputs.mark_superseded(reason);
         }
         output
             .alarms
             .into_iter()
             .for_each(driver_outputs::log_alarm);
         if let Some(event) = &output.event {
-            ports.shell.event(event);
+            ports.outputs.event(event);
         }
         if output.status {
-            self.ports.shell.status(self.driver.status());
+            self.ports.outputs.status(self.driver.status());
         }
         output.responses.into_iter().for_each(Response::deliver);
         if let Some(reason) = output.exit {
             self.exiting = true;
-            self.ports.shell.exit(reason);
+            self.ports.outputs.exit(reason);
         }
     }
 
@@ -187,7 +187,7 @@ impl DriverThread {
     fn observe_commits(&mut self) {
         let (index, now) = (self.driver.commit_index(), Instant::now());
         for took in self.commit_times.committed(index, now) {
-            let commit = &self.ports.shell.metrics.raft.commit;
+            let commit = &self.ports.outputs.metrics.raft.commit;
             commit.observe(took.as_secs_f64());
         }
     }
@@ -196,9 +196,9 @@ impl DriverThread {
     /// next turn, unless the message was only a member report.
     fn send(&self, to: MemberId, message: PeerMessage) {
         let may_be_lost = matches!(message, PeerMessage::Report(_));
-        if !self.ports.shell.send(to, message) && !may_be_lost {
+        if !self.ports.outputs.send(to, message) && !may_be_lost {
             let unreachable = DriverInput::Unreachable(to);
-            self.ports.shell.driver.push_always(unreachable);
+            self.ports.outputs.driver.push_always(unreachable);
         }
     }
 }

@@ -14,7 +14,7 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a node is exiting.
 #[derive(Debug)]
-pub enum Ended {
+pub enum ExitCause {
     /// The driver or a signal requested the exit.
     Requested(ExitReason),
     /// The database contains entries that the log has lost.
@@ -26,7 +26,7 @@ pub enum Ended {
 /// A member's threads, each with a callback that stops it.
 pub struct Threads {
     running: Vec<Running>,
-    ends: UnboundedSender<Ended>,
+    ends: UnboundedSender<ExitCause>,
 }
 
 struct Running {
@@ -36,7 +36,7 @@ struct Running {
 
 impl Threads {
     /// Creates an empty group. `ends` is notified whenever a thread exits.
-    pub fn new(ends: UnboundedSender<Ended>) -> Self {
+    pub fn new(ends: UnboundedSender<ExitCause>) -> Self {
         let running = Vec::new();
         Self { running, ends }
     }
@@ -96,11 +96,11 @@ impl Threads {
 /// Reports that a thread has exited, whether it returned or panicked.
 struct EndGuard {
     name: &'static str,
-    ends: UnboundedSender<Ended>,
+    ends: UnboundedSender<ExitCause>,
 }
 
 impl Drop for EndGuard {
     fn drop(&mut self) {
-        drop(self.ends.send(Ended::Defect(self.name)));
+        drop(self.ends.send(ExitCause::Defect(self.name)));
     }
 }

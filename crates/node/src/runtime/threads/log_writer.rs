@@ -6,7 +6,7 @@ use std::time::Instant;
 use dmq_log::Disk;
 use dmq_replica::{DriverInput, LogInput, LogWriter};
 
-use super::{Beat, Threads};
+use super::{LastProgress, Threads};
 use crate::exit::Failure;
 use crate::metrics::{LogMetrics, Metrics};
 use crate::runtime::queue::{Receiver, Sender};
@@ -17,7 +17,7 @@ pub fn spawn<D: Disk>(
     threads: &mut Threads,
     writer: LogWriter<D>,
     driver: Sender<DriverInput>,
-    beat: Arc<Beat>,
+    beat: Arc<LastProgress>,
     metrics: Arc<Metrics>,
 ) -> Result<Sender<LogInput>, Failure> {
     threads.with_queue("log-writer", move |inbox| {
@@ -29,7 +29,7 @@ fn run<D: Disk>(
     mut writer: LogWriter<D>,
     inbox: &Receiver<LogInput>,
     driver: &Sender<DriverInput>,
-    beat: &Beat,
+    beat: &LastProgress,
     metrics: &LogMetrics,
 ) {
     let mut batch = Vec::new();

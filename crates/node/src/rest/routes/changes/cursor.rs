@@ -11,7 +11,7 @@ use dmq_metadata::LogIndex;
 use super::encodings::{BLOCK_ROWS, Encodings};
 use super::filter::Filter;
 use super::history::History;
-use crate::runtime::change_buffer::{ChangeLog, Logged, Next};
+use crate::runtime::change_buffer::{ChangeLog, ChangeRecord, Next};
 
 /// A chunk ends with the row that takes it to this size, which bounds the memory used by a reader
 /// of a large entry.
@@ -40,7 +40,7 @@ pub(super) enum FillOutcome {
     /// The reader is ahead of this node, so the node has no progress to report.
     Ahead,
     /// The chunk contains the final event of the stream.
-    Ended,
+    ExitCause,
 }
 
 /// A reader's position in the change stream.
@@ -59,7 +59,7 @@ pub(super) struct Cursor {
 /// An entry whose event has been only partly written.
 #[derive(Debug)]
 struct Writing {
-    entry: Arc<Logged>,
+    entry: Arc<ChangeRecord>,
     /// Position of the next row.
     row: usize,
     /// Whether the start of the event has been written.
@@ -175,7 +175,7 @@ impl Cursor {
         match (log.next(self.next), self.until) {
             (Next::Compacted(after), _) if is_within(self.next) => {
                 self.end(compacted(self.next, after), chunk);
-                Some(FillOutcome::Ended)
+                Some(FillOutcome::ExitCause)
             }
             (Next::Entry(entry), _) if is_within(entry.index) => {
                 self.writing = Some(Writing {
@@ -193,7 +193,7 @@ impl Cursor {
             (_, until) => {
                 self.next = self.next.max(until.unwrap_or_default().next());
                 self.progress(controller, chunk);
-                Some(FillOutcome::Ended)
+                Some(FillOutcome::ExitCause)
             }
         }
     }

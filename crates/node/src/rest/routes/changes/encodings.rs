@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use dmq_metadata::LogIndex;
 
 use super::filter::render;
-use crate::runtime::change_buffer::{Logged, LoggedRow};
+use crate::runtime::change_buffer::{ChangeRecord, LoggedRow};
 
 /// Number of rows that are encoded together as one block.
 pub(super) const BLOCK_ROWS: usize = 128;
@@ -56,7 +56,7 @@ impl Encodings {
 
     /// Returns the block that contains `row`. Encoding happens under the lock, so concurrent
     /// readers do not duplicate the work.
-    pub(super) fn block(&self, entry: &Logged, row: usize) -> Arc<Block> {
+    pub(super) fn block(&self, entry: &ChangeRecord, row: usize) -> Arc<Block> {
         let first = row - row % BLOCK_ROWS;
         let key = (entry.index, first);
         let mut cache = self.lock();
@@ -133,9 +133,9 @@ mod tests {
     use super::*;
 
     /// Builds an entry in which each row's feature level equals its position.
-    fn entry(index: u64, rows: u32) -> Logged {
+    fn entry(index: u64, rows: u32) -> ChangeRecord {
         let rows = (0..rows).map(|row| LoggedRow::Level(FeatureLevel(row)));
-        Logged {
+        ChangeRecord {
             index: LogIndex(index),
             rows: rows.collect(),
         }

@@ -153,10 +153,10 @@ impl Reader {
         loop {
             let outcome = self.fill(&mut chunk).await;
             if !chunk.is_empty() {
-                return (chunk, outcome != FillOutcome::Ended);
+                return (chunk, outcome != FillOutcome::ExitCause);
             }
             let wake_at = match outcome {
-                FillOutcome::Full | FillOutcome::Ended => continue,
+                FillOutcome::Full | FillOutcome::ExitCause => continue,
                 FillOutcome::CaughtUp => self.progress_at,
                 FillOutcome::Ahead if Instant::now() < self.locate_at => self.locate_at,
                 FillOutcome::Ahead => {
@@ -187,13 +187,13 @@ impl Reader {
                 "this node is shutting down; resume the stream on another node",
             );
             self.cursor.end(problem, chunk);
-            return FillOutcome::Ended;
+            return FillOutcome::ExitCause;
         }
         if let Some(reason) = self.handle.status().out_of_service()
             && self.cursor.is_between_events()
         {
             self.cursor.end(Problem::new(Code::NotReady, reason), chunk);
-            return FillOutcome::Ended;
+            return FillOutcome::ExitCause;
         }
         let controller = self.handle.status().leader_node().map(|leader| leader.0);
         let outcome = self

@@ -74,24 +74,24 @@ mod tests {
     fn rate_limited_address_can_only_use_previously_valid_tokens() {
         let from =
             |last: u8, token: &str| TokenAttempt::new([127, 0, 0, last].into(), token.as_bytes());
-        let mut guesses = TokenRateLimiter::new(2);
-        let now = guesses.since;
-        guesses.record(from(1, "right"), true);
+        let mut rate_limit = TokenRateLimiter::new(2);
+        let now = rate_limit.since;
+        rate_limit.record(from(1, "right"), true);
         for token in ["a", "b"] {
-            assert!(guesses.allow(from(1, token), now));
-            guesses.record(from(1, token), false);
+            assert!(rate_limit.allow(from(1, token), now));
+            rate_limit.record(from(1, token), false);
         }
-        assert!(!guesses.allow(from(1, "c"), now));
-        assert!(guesses.allow(from(1, "right"), now));
+        assert!(!rate_limit.allow(from(1, "c"), now));
+        assert!(rate_limit.allow(from(1, "right"), now));
         assert!(
-            guesses.allow(from(2, "c"), now),
+            rate_limit.allow(from(2, "c"), now),
             "other addresses should not be limited"
         );
-        guesses.record(from(1, "right"), false);
+        rate_limit.record(from(1, "right"), false);
         assert!(
-            !guesses.allow(from(1, "right"), now),
+            !rate_limit.allow(from(1, "right"), now),
             "a revoked token should lose its exemption"
         );
-        assert!(guesses.allow(from(1, "c"), now + WINDOW));
+        assert!(rate_limit.allow(from(1, "c"), now + WINDOW));
     }
 }

@@ -7,12 +7,12 @@ const INTERVAL_MIN: Duration = Duration::from_secs(5);
 const INTERVAL_MAX: Duration = Duration::from_mins(1);
 
 /// Tracks when the next warning is due.
-pub(crate) struct Reminder {
+pub(crate) struct LogThrottle {
     next: Instant,
     interval: Duration,
 }
 
-impl Reminder {
+impl LogThrottle {
     /// Schedules the first warning for `first`.
     pub(crate) fn starting_at(first: Instant) -> Self {
         Self {
@@ -39,8 +39,8 @@ mod tests {
     #[test]
     fn reminder_backs_off_to_once_a_minute() {
         let start = Instant::now();
-        let mut reminder = Reminder::starting_at(start + Duration::from_secs(3));
-        let due = (0..200).filter(|second| reminder.is_due(start + Duration::from_secs(*second)));
+        let mut throttle = LogThrottle::starting_at(start + Duration::from_secs(3));
+        let due = (0..200).filter(|second| throttle.is_due(start + Duration::from_secs(*second)));
         assert_eq!(due.collect::<Vec<_>>(), [3, 8, 18, 38, 78, 138, 198]);
     }
 }

@@ -9,7 +9,7 @@ use crate::runtime::queue::Sender;
 ///
 /// Fails with `OVERLOADED` if the queue is full or closed. If the driver exits without responding,
 /// fails with `STOPPING`, or with an unknown outcome if the request may have taken effect.
-pub async fn ask<T: Send + 'static>(
+pub async fn call<T: Send + 'static>(
     driver: &Sender<DriverInput>,
     build: impl FnOnce(Reply<T>) -> DriverInput,
 ) -> Result<T, RequestError> {
@@ -47,7 +47,7 @@ mod tests {
 
     use super::*;
 
-    async fn asked<T: Debug + Send + 'static>(
+    async fn error_on_exit<T: Debug + Send + 'static>(
         build: impl FnOnce(Reply<T>) -> DriverInput,
     ) -> RequestError {
         let (driver, queue) = crate::runtime::queue::bounded(8);
@@ -56,21 +56,21 @@ mod tests {
             queue.drain_until(&mut taken, Some(std::time::Instant::now()));
             assert_eq!(taken.len(), 1, "the request should be queued");
         };
-        let (response, ()) = tokio::join!(biased; ask(&driver, build), ends);
+        let (response, ()) = tokio::join!(biased; call(&driver, build), ends);
         response.unwrap_err()
     }
 
     #[tokio::test]
     async fn only_writes_have_an_unknown_outcome_when_the_driver_exits() {
         let transfer = |reply| DriverInput::Transfer(TransferRequest::default(), reply);
-        assert_eq!(asked(transfer).await, RequestError::OutcomeUnknown);
+        assert_eq!(error_on_exit(transfer).await, RequestError::OutcomeUnknown);
         let change = MembershipRequest {
             change: MembershipChange::RemoveLearner(NodeId(4)),
             expected: LogIndex(1),
         };
         let change = |reply| DriverInput::ChangeMembership(change, reply);
-        assert_eq!(asked(change).await, RequestError::OutcomeUnknown);
-        let snapshot = asked(DriverInput::TakeSnapshot).await;
+        assert_eq!(error_on_exit(change).await, RequestError::OutcomeUnknown);
+        let snapshot = error_on_exit(DriverInput::TakeSnapshot).await;
         assert_eq!(snapshot, RequestError::Stopping);
     }
 }

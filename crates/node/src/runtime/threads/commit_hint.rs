@@ -30,7 +30,7 @@ pub(super) trait Work: Send + 'static {
 
 /// Work whose results are held until the commit hint is written. A panic in the work poisons the
 /// lock, which stops both threads.
-pub(super) struct NotedWork<W> {
+pub(super) struct HintedWork<W> {
     state: Mutex<State<W>>,
     /// When the current note write started. This has its own lock, so that a busy deputy sees
     /// immediately when the write finishes.
@@ -45,7 +45,7 @@ struct State<W> {
     unnoted: Option<EntryId>,
 }
 
-impl<W: Work> NotedWork<W> {
+impl<W: Work> HintedWork<W> {
     /// Starts the deputy thread.
     pub(super) fn start(threads: &mut Threads, work: W) -> Result<Arc<Self>, Failure> {
         let noted = Arc::new(Self::new(work));
@@ -218,7 +218,7 @@ mod tests {
     #[test]
     fn result_is_published_after_the_commit_index_is_saved() {
         let (script, entries) = Script::of(&[1, 2]);
-        let work = NotedWork::new(entries);
+        let work = HintedWork::new(entries);
         assert_eq!(work.deputize(too_late()), Some(TAKEOVER_AFTER));
         let write = |last| {
             let began = work.write_began().unwrap();
@@ -239,7 +239,7 @@ mod tests {
     fn results_are_not_delayed_when_saving_the_commit_index_blocks() {
         let (script, entries) = Script::of(&[1]);
         let mut threads = Threads::new(tokio::sync::mpsc::unbounded_channel().0);
-        let work = NotedWork::start(&mut threads, entries).unwrap();
+        let work = HintedWork::start(&mut threads, entries).unwrap();
         let write = |last: EntryId| {
             if last.index.0 == 1 {
                 for index in 1..=100 {
@@ -257,7 +257,7 @@ mod tests {
     #[test]
     fn results_wait_for_the_commit_index_again_once_the_disk_recovers() {
         let (script, entries) = Script::of(&[1, 2, 3]);
-        let work = NotedWork::new(entries);
+        let work = HintedWork::new(entries);
         let write = |last: EntryId| {
             let began = work.write_began().unwrap();
             work.deputize(if last.index.0 == 1 { too_late() } else { began })
@@ -274,7 +274,7 @@ mod tests {
     #[test]
     fn panic_in_the_standby_thread_stops_the_applier() {
         let (script, entries) = Script::of(&[1, PANIC_INDEX, 3]);
-        let work = NotedWork::new(entries);
+        let work = HintedWork::new(entries);
         let write = |_| {
             catch_unwind(AssertUnwindSafe(|| work.deputize(too_late()))).unwrap_err();
         };

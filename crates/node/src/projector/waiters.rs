@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 
 /// Counts the requests that are waiting for the database. Clones share the count.
 #[derive(Clone, Debug, Default)]
-pub struct Demand(Arc<Shared>);
+pub struct Waiters(Arc<Shared>);
 
 #[derive(Debug, Default)]
 struct Shared {
@@ -20,9 +20,9 @@ struct Shared {
 
 /// Guard that counts as one waiting request until it is dropped.
 #[derive(Debug)]
-pub struct Waiting(Demand);
+pub struct Waiting(Waiters);
 
-impl Demand {
+impl Waiters {
     /// Registers a waiting request.
     pub fn enter(&self) -> Waiting {
         if self.0.waiting.fetch_add(1, Ordering::AcqRel) == 0 {
@@ -60,21 +60,21 @@ mod tests {
 
     #[tokio::test]
     async fn projection_is_urgent_while_a_request_waits() {
-        let demand = Demand::default();
-        assert!(!demand.is_urgent());
-        let (first, second) = (demand.enter(), demand.enter());
-        demand.arrived().await;
+        let waiters = Waiters::default();
+        assert!(!waiters.is_urgent());
+        let (first, second) = (waiters.enter(), waiters.enter());
+        waiters.arrived().await;
         drop(first);
-        assert!(demand.is_urgent());
+        assert!(waiters.is_urgent());
         drop(second);
-        assert!(!demand.is_urgent());
+        assert!(!waiters.is_urgent());
     }
 
     #[tokio::test]
     async fn projection_is_urgent_during_shutdown() {
-        let demand = Demand::default();
-        demand.stop();
-        demand.arrived().await;
-        assert!(demand.is_urgent());
+        let waiters = Waiters::default();
+        waiters.stop();
+        waiters.arrived().await;
+        assert!(waiters.is_urgent());
     }
 }

@@ -68,9 +68,9 @@ pub(super) struct Peers {
 
 /// The learned addresses, each with the time at which its node was last mentioned.
 #[derive(Debug, Default)]
-pub(super) struct Learned(BTreeMap<NodeId, (NodeAddress, Instant)>);
+pub(super) struct DiscoveredAddresses(BTreeMap<NodeId, (NodeAddress, Instant)>);
 
-impl Learned {
+impl DiscoveredAddresses {
     /// Parses the output of [`Self::text`]. Invalid lines are skipped, because peers offer their
     /// addresses again.
     pub(super) fn parse(text: &str, now: Instant) -> Self {
@@ -133,7 +133,7 @@ mod tests {
             (true, true, "4 old 9093\n"),
         ] {
             let mut peers = Peers::default();
-            let mut learned = Learned::default();
+            let mut learned = DiscoveredAddresses::default();
             learned.update(vec![offer(4, "old", false)], &peers, now);
             peers.linked.extend(is_linked.then_some(NodeId(4)));
             learned.update(vec![offer(4, "new", is_live)], &peers, now);
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn learned_address_is_forgotten_only_if_its_node_is_configured_or_known_to_have_left() {
         let now = Instant::now();
-        let mut learned = Learned::parse("3 c 1\n4 d 1\n5 e 1\n", now);
+        let mut learned = DiscoveredAddresses::parse("3 c 1\n4 d 1\n5 e 1\n", now);
         let mut peers = Peers {
             configured: [NodeId(3)].into(),
             members: [NodeId(3), NodeId(4)].into(),
@@ -167,7 +167,7 @@ mod tests {
             members: [NodeId(100)].into(),
             ..Peers::default()
         };
-        let mut learned = Learned::default();
+        let mut learned = DiscoveredAddresses::default();
         let offers = (1..=100).map(|id| offer(id, "host", true)).collect();
         learned.update(offers, &peers, Instant::now());
         assert_eq!(learned.addresses().len(), LEARNED_MAX + 1);
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn address_file_keeps_its_valid_lines() {
         let text = "4 fd00::4 9093\r\n0 a 1\n5 a/b 1\n6 a 65536\n7 a\n\n 8  meta-8 1";
-        let learned = Learned::parse(text, Instant::now());
+        let learned = DiscoveredAddresses::parse(text, Instant::now());
         assert_eq!(learned.text(), "4 fd00::4 9093\n8 meta-8 1\n");
     }
 }

@@ -19,7 +19,7 @@ const NAMED_MAX: usize = 5;
 type Lowerings = BTreeMap<TopicId, min_isr::Lowering>;
 
 /// A plan, together with the state that it was computed from.
-pub(super) struct Planned {
+pub(super) struct PlanWithState {
     view: Arc<View>,
     numbering: Numbering,
     plan: Plan,
@@ -31,7 +31,7 @@ pub(super) struct Planned {
 /// its first partition, in ascending order.
 struct Numbering(Vec<(usize, Arc<Topic>)>);
 
-impl Planned {
+impl PlanWithState {
     /// Plans for the named topics, or for all topics. This can take seconds.
     pub(super) fn new(
         view: Arc<View>,
@@ -138,7 +138,7 @@ impl Planned {
 
 /// Converts the moves one at a time, so that a large plan is never held in memory twice.
 pub(super) struct Moves<'a> {
-    planned: &'a Planned,
+    planned: &'a PlanWithState,
     moves: std::slice::Iter<'a, Move>,
 }
 

@@ -10,7 +10,7 @@ use dmq_metadata::{BrokerId, DirectoryId};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
-use super::positions::{FetchState, Fetched};
+use super::positions::{FetchState, LastFetch};
 use super::service::Service;
 use super::{Kafka, quorum};
 
@@ -175,7 +175,7 @@ impl Service {
         } else {
             FetchState::Behind
         };
-        let fetched = Fetched {
+        let fetched = LastFetch {
             directory,
             offset: plan.offset,
             state,

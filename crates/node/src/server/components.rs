@@ -9,7 +9,7 @@ use dmq_replica::{DriverInput, ExitReason, Member, MemberIdentity, Status};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
-use super::data::Opened;
+use super::data::RecoveredState;
 use super::housekeeping;
 use crate::config::{Config, Reloads};
 use crate::exit::{Exit, Failure};
@@ -22,17 +22,17 @@ use crate::peer::{
 };
 use crate::projector::{self, ProjectorContext};
 use crate::rest::NodeTls;
-use crate::runtime::driver_outputs::NodeShell;
+use crate::runtime::driver_outputs::OutputPorts;
 use crate::runtime::handle::Handle;
 use crate::runtime::member::RunningMember;
 use crate::runtime::queue::{self, Receiver, Sender};
 use crate::runtime::status::StatusView;
 use crate::runtime::threads::{
-    self, ApplierPorts, DRIVER_QUEUE_MAX, DriverPorts, Ended, SnapshotWork, Threads,
+    self, ApplierPorts, DRIVER_QUEUE_MAX, DriverPorts, ExitCause, SnapshotWork, Threads,
 };
 
 /// The components of a running member and the state that they share.
-pub(super) struct Parts {
+pub(super) struct Components {
     /// The interface through which REST reaches the member.
     pub(super) handle: Handle,
     pub(super) metrics: Arc<Metrics>,
@@ -51,19 +51,19 @@ pub(super) struct Parts {
     snapshots: Arc<SnapshotStore<FileDisk>>,
     threads: Threads,
     tasks: Vec<JoinHandle<()>>,
-    ends: mpsc::UnboundedReceiver<Ended>,
+    ends: mpsc::UnboundedReceiver<ExitCause>,
     exit_reasons: mpsc::UnboundedReceiver<ExitReason>,
 }
 
-impl Parts {
+impl Components {
     /// Starts all components.
-    pub(super) fn start(config: &Config, opened: Opened) -> Result<Self, Failure> {
-        let uninitialized = opened.is_log_empty() || opened.awaits_restored_quorum();
-        let Opened {
+    pub(super) fn start(config: &Config, recovered: RecoveredState) -> Result<Self, Failure> {
+        let uninitialized = recovered.is_log_empty() || recovered.awaits_restored_quorum();
+        let RecoveredState {
             data_dir,
             identity,
             member,
-        } = opened;
+        } = recovered;
         let tls =
             NodeTls::new(config, &identity).map_err(|error| Failure::new(Exit::Usage, error))?;
         let (driver, inbox) = queue::bounded(DRIVER_QUEUE_MAX);
@@ -82,7 +82,7 @@ impl Parts {
         let status = published.subscribe();
         let running = RunningMember::new(&member, driver.clone(), status.clone(), config);
         let running = Arc::new(running);
-        let shell = NodeShell {
+        let outputs = OutputPorts {
             links: Arc::new(Links::default()),
             own: Arc::new(LocalPeer {
                 identity,
@@ -98,18 +98,18 @@ impl Parts {
             view,
             published,
             snapshot_index: watch::Sender::new(LogIndex(0)),
-            demand: running.demand.clone(),
+            waiters: running.waiters.clone(),
             metrics: Arc::clone(&running.metrics),
             exits,
         };
-        let mut parts = Self {
+        let mut components = Self {
             handle: Handle::with_kafka(running.clone(), status, running.kafka.clone()),
             metrics: Arc::clone(&running.metrics),
-            own: Arc::clone(&shell.own),
+            own: Arc::clone(&outputs.own),
             tls,
             reloads: Reloads::default(),
             book,
-            links: Arc::clone(&shell.links),
+            links: Arc::clone(&outputs.links),
             driver,
             data_dir,
             uninitialized,
@@ -119,8 +119,8 @@ impl Parts {
             ends: ended,
             exit_reasons,
         };
-        parts.connect(config, member, inbox, &running, shell, ends)?;
-        Ok(parts)
+        components.connect(config, member, inbox, &running, outputs, ends)?;
+        Ok(components)
     }
 
     /// Starts the tasks and threads. Each needs the queues of the components that it feeds, so the
@@ -131,11 +131,11 @@ impl Parts {
         member: Member<FileDisk>,
         inbox: Receiver<DriverInput>,
         running: &RunningMember<FileDisk>,
-        shell: NodeShell,
-        ends: mpsc::UnboundedSender<Ended>,
+        outputs: OutputPorts,
+        ends: mpsc::UnboundedSender<ExitCause>,
     ) -> Result<(), Failure> {
         let durable = watch::Sender::new(member.reader.last().index);
-        let projector = self.projector(config, &member, &shell, durable.subscribe(), ends);
+        let projector = self.projector(config, &member, &outputs, durable.subscribe(), ends);
         let (feed, changes) = projector::feed(member.feed, self.driver.clone());
         self.tasks = vec![
             projector::spawn(projector, changes),
@@ -146,7 +146,7 @@ impl Parts {
             threads,
             member.writer,
             driver.clone(),
-            Arc::clone(&running.log_beat),
+            Arc::clone(&running.log_progress),
             Arc::clone(metrics),
         )?;
         let ports = ApplierPorts {
@@ -174,8 +174,8 @@ impl Parts {
             applier,
             snapshots,
             durable,
-            shell,
-            beat: Arc::clone(&running.driver_beat),
+            outputs,
+            beat: Arc::clone(&running.driver_progress),
         };
         let election_timeout = config.raft.election_timeout;
         threads::spawn_driver(threads, member.driver, inbox, ports, election_timeout)
@@ -185,9 +185,9 @@ impl Parts {
         &self,
         config: &Config,
         member: &Member<FileDisk>,
-        shell: &NodeShell,
+        outputs: &OutputPorts,
         durable: watch::Receiver<LogIndex>,
-        ends: mpsc::UnboundedSender<Ended>,
+        ends: mpsc::UnboundedSender<ExitCause>,
     ) -> ProjectorContext<FileDisk> {
         let identity = &self.own.identity;
         ProjectorContext {
@@ -202,12 +202,12 @@ impl Parts {
             directory: config.node_dir(),
             reader: member.reader.clone(),
             changes_after: member.image_from,
-            snapshot_index: shell.snapshot_index.subscribe(),
-            demand: shell.demand.clone(),
+            snapshot_index: outputs.snapshot_index.subscribe(),
+            waiters: outputs.waiters.clone(),
             durable,
             metrics: Arc::clone(&self.metrics),
             lost_entries: Box::new(move |reason| {
-                drop(ends.send(Ended::LostEntries(reason.to_string())));
+                drop(ends.send(ExitCause::LostEntries(reason.to_string())));
             }),
         }
     }
@@ -272,20 +272,20 @@ impl Parts {
 
     /// Waits until the driver or another component ends the node. The driver's reason takes
     /// priority, since the other threads exit as a consequence of it.
-    pub(super) async fn ended(&mut self) -> Ended {
+    pub(super) async fn ended(&mut self) -> ExitCause {
         tokio::select! {
             biased;
-            Some(reason) = self.exit_reasons.recv() => Ended::Requested(reason),
-            Some(ended) = self.ends.recv() => self.exit_reasons.try_recv().map_or(ended, Ended::Requested),
+            Some(reason) = self.exit_reasons.recv() => ExitCause::Requested(reason),
+            Some(ended) = self.ends.recv() => self.exit_reasons.try_recv().map_or(ended, ExitCause::Requested),
         }
     }
 
     /// Stops the components. After a failure, only closes the driver's queue, so that a failed log
     /// is not touched again.
-    pub(super) fn stop(self, ended: &Ended) {
+    pub(super) fn stop(self, ended: &ExitCause) {
         self.links.clear();
         self.tasks.iter().for_each(JoinHandle::abort);
-        if matches!(ended, Ended::Requested(ExitReason::Stopped)) {
+        if matches!(ended, ExitCause::Requested(ExitReason::Stopped)) {
             self.threads.stop();
         } else {
             self.driver.close();

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::process::{Child, Command};
 
-use super::plan::{NodePlan, Plan};
+use super::layout::{Layout, NodeLayout};
 use crate::exit::Failure;
 
 /// Time allowed for a graceful shutdown: leadership transfer, linger and flush, plus a margin.
@@ -20,35 +20,35 @@ pub(super) enum Process {
     Running {
         pid: u32,
     },
-    Ended {
+    ExitCause {
         /// A human-readable description of how it exited.
         how: String,
     },
 }
 
 /// The child processes, one per node.
-pub(super) struct Children {
-    plan: Plan,
+pub(super) struct Processes {
+    layout: Layout,
     binary: PathBuf,
-    nodes: Vec<(NodePlan, State)>,
+    nodes: Vec<(NodeLayout, State)>,
 }
 
 enum State {
     Running(Child),
-    Ended(String),
+    ExitCause(String),
 }
 
-impl Children {
+impl Processes {
     /// Creates the set without starting any process.
-    pub(super) fn new(plan: Plan) -> Result<Self, Failure> {
+    pub(super) fn new(layout: Layout) -> Result<Self, Failure> {
         let binary = std::env::current_exe().map_err(Failure::failed)?;
-        let nodes = plan
+        let nodes = layout
             .nodes
             .iter()
-            .map(|node| (node.clone(), State::Ended("not started".to_owned())))
+            .map(|node| (node.clone(), State::ExitCause("not started".to_owned())))
             .collect();
         Ok(Self {
-            plan,
+            layout,
             binary,
             nodes,
         })
@@ -56,7 +56,7 @@ impl Children {
 
     pub(super) fn start_all(&mut self) -> Result<(), Failure> {
         for (node, state) in &mut self.nodes {
-            let child = start(&self.binary, &self.plan, node).map_err(|error| {
+            let child = start(&self.binary, &self.layout, node).map_err(|error| {
                 Failure::failed(format!("cannot start node {}: {error}", node.id))
             })?;
             *state = State::Running(child);
@@ -70,7 +70,7 @@ impl Children {
             if let State::Running(child) = state
                 && let Ok(Some(status)) = child.try_wait()
             {
-                *state = State::Ended(describe(status));
+                *state = State::ExitCause(describe(status));
             }
         }
         self.nodes
@@ -84,8 +84,8 @@ impl Children {
         let mut notes = Vec::new();
         for (node, state) in &mut self.nodes {
             let named = wanted.is_none_or(|wanted| wanted == node.id);
-            if named && matches!(state, State::Ended(_)) {
-                notes.push(match start(&self.binary, &self.plan, node) {
+            if named && matches!(state, State::ExitCause(_)) {
+                notes.push(match start(&self.binary, &self.layout, node) {
                     Ok(child) => {
                         *state = State::Running(child);
                         format!("node {} restarted", node.id)
@@ -111,7 +111,7 @@ impl Children {
                 Ok(()) => format!("sent SIGKILL to node {}", node.id),
                 Err(error) => format!("failed to kill node {}: {error}", node.id),
             },
-            Some((node, State::Ended(_))) => format!("node {} is already down", node.id),
+            Some((node, State::ExitCause(_))) => format!("node {} is already down", node.id),
             None if wanted.is_none() => "there is no controller right now".to_owned(),
             None => "no such node".to_owned(),
         };
@@ -143,20 +143,20 @@ impl State {
             Self::Running(child) => Process::Running {
                 pid: child.id().unwrap_or_default(),
             },
-            Self::Ended(how) => Process::Ended { how: how.clone() },
+            Self::ExitCause(how) => Process::ExitCause { how: how.clone() },
         }
     }
 }
 
 /// Spawns a node in its own process group, so that Ctrl-C reaches only `dev`, which then stops the
 /// node. The stdin pipe lets the node notice when `dev` exits, even after a crash.
-fn start(binary: &PathBuf, plan: &Plan, node: &NodePlan) -> std::io::Result<Child> {
+fn start(binary: &PathBuf, layout: &Layout, node: &NodeLayout) -> std::io::Result<Child> {
     let log = OpenOptions::new()
         .create(true)
         .append(true)
-        .open(plan.log_file(node.id))?;
+        .open(layout.log_file(node.id))?;
     Command::new(binary)
-        .args(plan.arguments(node))
+        .args(layout.arguments(node))
         .arg("--stop-when-stdin-closes")
         .stdin(Stdio::piped())
         .stdout(Stdio::null())

@@ -15,9 +15,9 @@ pub(super) const BROKER_PREFIX: &str = "kafka-broker-";
 
 /// The layout of a local quorum.
 #[derive(Clone, Debug)]
-pub(super) struct Plan {
+pub(super) struct Layout {
     /// Sorted by ID.
-    pub(super) nodes: Vec<NodePlan>,
+    pub(super) nodes: Vec<NodeLayout>,
     /// Client port of each Kafka broker, indexed by broker ID. Empty without `--kafka`.
     pub(super) broker_ports: Vec<u16>,
     /// Holds the data directories, log files and configuration file.
@@ -28,7 +28,7 @@ pub(super) struct Plan {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct NodePlan {
+pub(super) struct NodeLayout {
     /// Starts at 1.
     pub(super) id: u32,
     pub(super) rest_port: u16,
@@ -39,14 +39,14 @@ pub(super) struct NodePlan {
     pub(super) store_url: Option<String>,
 }
 
-impl NodePlan {
+impl NodeLayout {
     /// Returns the node's REST URL.
     pub(super) fn url(&self) -> String {
         format!("http://localhost:{}", self.rest_port)
     }
 }
 
-impl Plan {
+impl Layout {
     pub(super) fn new(args: &DevArgs) -> Result<Self, Failure> {
         let port = |first: u16, id: u32| {
             u16::try_from(u32::from(first) + id - 1).map_err(|_| {
@@ -61,7 +61,7 @@ impl Plan {
         };
         let node = |id| {
             let rest_port = port(args.rest_port, id)?;
-            Ok(NodePlan {
+            Ok(NodeLayout {
                 id,
                 rest_port,
                 grpc_port: port(args.grpc_port, id)?,
@@ -197,7 +197,7 @@ impl Plan {
 
     fn configuration(&self) -> String {
         let mut nodes = String::new();
-        for NodePlan { id, grpc_port, .. } in &self.nodes {
+        for NodeLayout { id, grpc_port, .. } in &self.nodes {
             let _ = writeln!(
                 nodes,
                 "        - {{ id: {id}, host: localhost, port: {grpc_port} }}"
@@ -226,7 +226,7 @@ impl Plan {
     }
 
     /// Returns the command-line arguments for a node's process.
-    pub(super) fn arguments(&self, node: &NodePlan) -> Vec<String> {
+    pub(super) fn arguments(&self, node: &NodeLayout) -> Vec<String> {
         let mut arguments = vec![
             "serve".to_owned(),
             format!("--config={}", self.configuration_file().display()),
@@ -298,22 +298,22 @@ mod tests {
     use crate::cli::{Cli, CliCommand};
     use clap::Parser;
 
-    fn plan(flags: &[&str]) -> Result<Plan, Failure> {
+    fn layout(flags: &[&str]) -> Result<Layout, Failure> {
         let line = ["dmq-metadata", "dev"].iter().chain(flags);
         let CliCommand::Dev(args) = Cli::parse_from(line).command else {
             panic!("dev")
         };
-        Plan::new(&args)
+        Layout::new(&args)
     }
 
     #[test]
     fn generated_configuration_is_valid_for_every_node() {
         let dir = tempfile::tempdir().unwrap();
-        let plan = plan(&["--nodes=5", "--data-dir", dir.path().to_str().unwrap()]).unwrap();
-        plan.prepare_directory(true).unwrap();
-        plan.write_configuration().unwrap();
-        for node in &plan.nodes {
-            let line = [vec!["dmq-metadata".to_owned()], plan.arguments(node)].concat();
+        let layout = layout(&["--nodes=5", "--data-dir", dir.path().to_str().unwrap()]).unwrap();
+        layout.prepare_directory(true).unwrap();
+        layout.write_configuration().unwrap();
+        for node in &layout.nodes {
+            let line = [vec!["dmq-metadata".to_owned()], layout.arguments(node)].concat();
             let CliCommand::Serve(serve) = Cli::parse_from(line).command else {
                 panic!("serve")
             };
@@ -335,8 +335,8 @@ mod tests {
     fn error_for_a_port_in_use_names_the_port_and_the_flag() {
         let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let port = taken.local_addr().unwrap().port().to_string();
-        let plan = plan(&["--nodes=1", "--rest-port", &port]).unwrap();
-        let message = plan.check_ports().unwrap_err().to_string();
+        let layout = layout(&["--nodes=1", "--rest-port", &port]).unwrap();
+        let message = layout.check_ports().unwrap_err().to_string();
         assert!(
             message.contains(&port) && message.contains("--rest-port"),
             "{message}"
@@ -346,19 +346,20 @@ mod tests {
     #[test]
     fn overlapping_port_ranges_are_rejected() {
         for (rest, grpc) in [("20000", "20002"), ("20002", "20000"), ("20000", "20000")] {
-            let plan = plan(&["--nodes=3", "--rest-port", rest, "--grpc-port", grpc]).unwrap();
-            let failure = plan.check_ports().unwrap_err();
+            let layout = layout(&["--nodes=3", "--rest-port", rest, "--grpc-port", grpc]).unwrap();
+            let failure = layout.check_ports().unwrap_err();
             assert_eq!(failure.exit, Exit::Usage, "{failure}");
             assert!(failure.message.contains("--grpc-port"), "{failure}");
         }
-        let apart = plan(&["--nodes=3", "--rest-port=20000", "--grpc-port=20003"]).unwrap();
+        let apart = layout(&["--nodes=3", "--rest-port=20000", "--grpc-port=20003"]).unwrap();
         assert!(apart.check_overlap().is_ok());
     }
 
     #[test]
     fn existing_quorum_of_a_different_size_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
-        let of = |nodes: &str| plan(&[nodes, "--data-dir", dir.path().to_str().unwrap()]).unwrap();
+        let of =
+            |nodes: &str| layout(&[nodes, "--data-dir", dir.path().to_str().unwrap()]).unwrap();
         let three = of("--nodes=3");
         three.check_earlier().unwrap();
         three.write_configuration().unwrap();
@@ -377,11 +378,11 @@ mod tests {
 
     #[test]
     fn kafka_quorum_has_its_own_directory_and_listeners() {
-        let plain = plan(&[]).unwrap();
+        let plain = layout(&[]).unwrap();
         assert_eq!(plain.data_dir, Path::new("./data/dev"));
         assert!(plain.broker_ports.is_empty());
         assert!(!plain.arguments(&plain.nodes[0]).concat().contains("kafka"));
-        let kafka = plan(&["--kafka"]).unwrap();
+        let kafka = layout(&["--kafka"]).unwrap();
         assert_eq!(kafka.data_dir, Path::new("./data/dev-kafka"));
         assert_eq!(kafka.broker_ports, [19_092, 19_093, 19_094]);
         let arguments = kafka.arguments(&kafka.nodes[2]);
@@ -391,7 +392,7 @@ mod tests {
     #[test]
     fn existing_quorum_with_the_other_kind_of_brokers_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
-        let of = |flag: &str| plan(&[flag, "--data-dir", dir.path().to_str().unwrap()]).unwrap();
+        let of = |flag: &str| layout(&[flag, "--data-dir", dir.path().to_str().unwrap()]).unwrap();
         std::fs::create_dir(dir.path().join("node-1")).unwrap();
         for (first, second, part) in [
             ("--kafka", "--brokers=3", "started with --kafka"),
