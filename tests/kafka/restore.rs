@@ -68,6 +68,13 @@ pub(crate) async fn broker_is_held(cluster: &mut Cluster) -> anyhow::Result<()> 
     let rest = cluster.rest().await?;
     rest.post("/topics", &topic).await?.success()?;
 
+    let election = json!({ "type": "UNCLEAN" });
+    let rejected = rest
+        .post("/topics/kept/partitions/0/leader", &election)
+        .await?;
+    let is_frozen = rejected.json["detail"].to_string().contains("frozen");
+    ensure!(is_frozen && rejected.may_retry(), "{}", rejected.json);
+
     // The broker fetches as often as an idle controller appends a record.
     wait_for_records(cluster, 10).await?;
     ensure!(held(cluster).await? == (1, true), "the hold has ended");

@@ -167,7 +167,6 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ACTION,
         |request, _, context| brokers::register(&request, context)
     )
-    .requiring(Requires::NoHeldBroker)
     .urgent(),
     call!(
         AlterPartitionRequest,
@@ -175,7 +174,6 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ACTION,
         |request, _, context| brokers::alter_partition(request, context)
     )
-    .requiring(Requires::NoHeldBroker)
     .urgent(),
     call!(
         AssignReplicasToDirsRequest,
@@ -183,7 +181,6 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ACTION,
         |request, _, context| brokers::assign_directories(request, context)
     )
-    .requiring(Requires::NoHeldBroker)
     .urgent(),
     call!(
         AllocateProducerIdsRequest,

@@ -53,11 +53,13 @@ fn sender(image: &Image, id: messages::BrokerId, epoch: i64) -> Result<&Broker, 
     let broker = u32::try_from(id.0).ok();
     match broker.and_then(|id| image.broker(BrokerId(id))) {
         Some(broker) if Some(broker.epoch) == broker_epoch(epoch) => Ok(broker.as_ref()),
-        _ => {
-            let message = format!("broker {} is not registered with epoch {epoch}", id.0);
-            Err(Failure::new(ResponseError::StaleBrokerEpoch, message))
-        }
+        _ => Err(not_registered(id, epoch)),
     }
+}
+
+fn not_registered(id: messages::BrokerId, epoch: i64) -> Failure {
+    let message = format!("broker {} is not registered with epoch {epoch}", id.0);
+    Failure::new(ResponseError::StaleBrokerEpoch, message)
 }
 
 /// Converts an epoch in which -1 means none.

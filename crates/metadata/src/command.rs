@@ -21,6 +21,7 @@ mod groups;
 mod kafka_features;
 mod kafka_recovery;
 mod kafka_voters;
+mod leadership;
 mod noop;
 mod operation;
 mod register_broker;

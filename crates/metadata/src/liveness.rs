@@ -73,6 +73,18 @@ enum Intent {
 }
 
 impl Heartbeat {
+    /// Returns a heartbeat that only renews the session. It unfences no broker, because it claims
+    /// not to have read the registration.
+    #[must_use]
+    pub fn renewal(self) -> Self {
+        Self {
+            metadata_index: Some(LogIndex(0)),
+            want_fence: false,
+            want_shut_down: false,
+            ..self
+        }
+    }
+
     fn intent(&self) -> Intent {
         if self.want_shut_down {
             Intent::ShutDown
@@ -112,6 +124,16 @@ impl Sessions {
                 shutdown_at: None,
                 intent: None,
             });
+        }
+    }
+
+    /// Gives every unfenced broker a full timeout, in which its session also blocks a new instance.
+    /// Brokers that have stopped are then fenced together, and keep their places in the ISRs.
+    pub fn extend(&mut self, now: u64, brokers: &Brokers) {
+        for (id, last_seen) in &mut self.last_seen {
+            if brokers.get(id).is_some_and(|broker| !broker.fenced) {
+                (last_seen.at, last_seen.intent) = (now, Some(Intent::Serve));
+            }
         }
     }
 

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use dmq_metadata::{ClusterId, NodeId};
 
-use crate::net::tls::TlsFiles;
+pub use tls::{TlsFile, TlsFiles};
 
 pub use bind::Bind;
 pub use environment::{Ignored, ignored_variables};

@@ -9,7 +9,7 @@ mod events;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use dmq_api::peer::{HealthRequest, MemberDetails};
 use dmq_api::rest::health::{HealthEvents, QuorumHealth, QuorumStatus};
@@ -21,9 +21,10 @@ use tokio::sync::watch;
 
 use self::events::Recorder;
 use crate::peer::{Connection, Links, LocalPeer};
-use crate::rest::NodeTls;
 use crate::runtime::handle::Handle;
+use crate::runtime::ids::now;
 use crate::runtime::status::PublishedStatus;
+use crate::tls::NodeTls;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a verdict or a member's details remain valid. Covers a few failed polls.
@@ -32,7 +33,7 @@ const VERSION_CHARS_MAX: usize = 64;
 
 /// What this node knows about the health of the cluster.
 #[derive(Debug, Default)]
-pub(crate) struct Health {
+pub struct Health {
     /// The latest measurement of the log's disk.
     pub(crate) disk: watch::Sender<Option<DiskResponse>>,
     observations: Mutex<Observations>,
@@ -168,6 +169,7 @@ impl Observations {
 
 /// Polls the controller and records lost and returning members, until the node exits.
 pub(crate) async fn watch_members(
+    health: Arc<Health>,
     handle: Handle,
     links: Arc<Links>,
     own: Arc<LocalPeer>,
@@ -177,15 +179,15 @@ pub(crate) async fn watch_members(
         tokio::time::sleep(POLL_INTERVAL).await;
         // A node has no connection to itself, so the controller does not poll.
         let controller = handle.status().leader;
-        let details = handle.health().own_details(&tls);
+        let details = health.own_details(&tls);
         if let Some(connection) = controller.and_then(|member| links.connection(member))
             && let Some(polled) = poll(connection, &own, details).await
         {
-            handle.health().observations().polled = Some(polled);
+            health.observations().polled = Some(polled);
         }
-        let verdict = handle.health().verdict(&handle.status(), &tls);
-        let mut observations = handle.health().observations();
-        observations.events.observe_members(&verdict, now_ms());
+        let verdict = health.verdict(&handle.status(), &tls);
+        let mut observations = health.observations();
+        observations.events.observe_members(&verdict, now().0);
     }
 }
 
@@ -218,7 +220,7 @@ async fn poll(
 
 /// Records changes to the brokers, until the node exits. The log that is replayed at startup
 /// produces no events, because those changes are not new.
-pub(crate) async fn watch_brokers(handle: Handle) {
+pub(crate) async fn watch_brokers(health: Arc<Health>, handle: Handle) {
     let mut status = handle.watch_status();
     let mut seen: Option<Brokers> = None;
     while status.changed().await.is_ok() {
@@ -234,14 +236,9 @@ pub(crate) async fn watch_brokers(handle: Handle) {
             .map(|broker| (broker.id.0, (broker.epoch.0, broker.fenced)))
             .collect();
         seen = Some(brokers);
-        let mut observations = handle.health().observations();
-        observations.events.observe_brokers(sessions, now_ms());
+        let mut observations = health.observations();
+        observations.events.observe_brokers(sessions, now().0);
     }
-}
-
-fn now_ms() -> i64 {
-    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH);
-    i64::try_from(since_epoch.unwrap_or_default().as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

@@ -20,8 +20,7 @@ use std::time::Instant;
 
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
-use dmq_metadata::{BrokerId, Image};
-use dmq_replica::{FeedInput, View};
+use dmq_replica::{DriverInput, FeedInput, View};
 use tokio::sync::watch;
 
 use self::denials::DenialLog;
@@ -29,7 +28,9 @@ use self::fetch::SnapshotCache;
 pub(crate) use self::login::Authentication;
 use self::positions::Positions;
 pub(crate) use self::server::{connections_max, serve};
+use crate::config::KafkaConfig;
 use crate::metrics::{BrokerProgress, KafkaMetrics};
+use crate::runtime::queue::Sender;
 
 /// The state that the applier and the listener's connections share.
 pub(crate) struct Kafka {
@@ -41,6 +42,7 @@ pub(crate) struct Kafka {
     policy: Policy,
     denials: DenialLog,
     metrics: KafkaMetrics,
+    driver: Sender<DriverInput>,
 }
 
 /// The log and the view at its end. They share a lock, so that they always agree.
@@ -52,25 +54,26 @@ struct Applied {
 }
 
 impl Kafka {
-    /// Starts with an empty log that continues from `view`, and keeps about `records_max` records.
+    /// Starts with an empty log that continues from `view`.
     pub(crate) fn new(
         view: &View,
-        records_max: usize,
-        policy: Policy,
+        config: &KafkaConfig,
         metrics: KafkaMetrics,
+        driver: Sender<DriverInput>,
     ) -> Self {
         Self {
             applied: RwLock::new(Applied {
-                log: MetadataLog::new(&view.image, view.last.term, records_max),
+                log: MetadataLog::new(&view.image, view.last.term, config.kept_records),
                 view: Arc::new(view.clone()),
                 had_acls: view.image.has_acls(),
             }),
             applies: watch::Sender::new(()),
             positions: Mutex::default(),
             snapshots: SnapshotCache::default(),
-            policy,
+            policy: config.policy.clone(),
             denials: DenialLog::new(metrics.denials.clone()),
             metrics,
+            driver,
         }
     }
 
@@ -78,17 +81,24 @@ impl Kafka {
         &self.policy
     }
 
-    /// Returns why the authorizer should be on, if it is off and nobody has accepted that.
-    pub(crate) fn missing_authorizer(&self) -> Option<&'static str> {
+    /// Returns the alarm's details if the authorizer should be on, but is off and nobody has
+    /// accepted that. They name no principal, because clients choose their names.
+    fn authorizer_alarm(&self) -> Option<String> {
         let has_unchecked = self.denials.has_unchecked();
         let applied = self.applied();
-        if !self.policy.is_off_unacknowledged(&applied.view.image) {
+        let cause = if !self.policy.is_off_unacknowledged(&applied.view.image) {
             None
         } else if applied.had_acls {
             Some("the last ACL was deleted")
         } else {
             has_unchecked.then_some("brokers forward the requests of users that have logged in")
-        }
+        }?;
+        Some(format!(
+            "{cause}, and this node's Kafka authorizer is off, so every client of a broker may \
+             delete topics and change passwords, whatever the broker's own authorizer denies; add \
+             the brokers' and administrators' principals to `kafka.super-users` on every node, or \
+             accept this with `kafka.acknowledge-authorizer-off: true`"
+        ))
     }
 
     /// Records the applier's output, and wakes the fetches that are waiting for it.
@@ -113,11 +123,18 @@ impl Kafka {
         self.applies.send_replace(());
     }
 
-    /// Returns the ID and fetch offset of each process that is held, in order of ID.
-    pub(crate) fn held_brokers(&self) -> Vec<(u32, u64)> {
+    /// Reports the held processes to the driver, which decides what they pause.
+    fn report_held_brokers(&self) {
         let view = self.view();
         let is_lost = |offset| view.image.is_lost_offset(offset);
-        self.positions().held(is_lost, Instant::now())
+        let has_replicas = |id| view.image.broker(id).is_some() && view.image.has_replicas_on(id);
+        // The lock keeps the reports in order.
+        let mut positions = self.positions();
+        let held = positions.held(is_lost, has_replicas, Instant::now());
+        if held != positions.reported {
+            positions.reported.clone_from(&held);
+            self.driver.push_always(DriverInput::HeldBrokers(held));
+        }
     }
 
     /// Returns the progress of each registered Kafka broker. Only the controller knows it.
@@ -133,31 +150,6 @@ impl Kafka {
         brokers.map(|broker| progress(broker.id.0)).collect()
     }
 
-    /// Whether a hold pauses failover.
-    pub(crate) fn is_any_held(&self) -> bool {
-        self.holds(pauses_failover)
-    }
-
-    /// Whether this broker is held without pausing failover. It must not be given replicas.
-    fn is_stray(&self, broker: u32) -> bool {
-        self.holds(|image, id| id == broker && !pauses_failover(image, id))
-    }
-
-    fn holds(&self, selects: impl Fn(&Image, u32) -> bool) -> bool {
-        let image = &self.view().image;
-        let is_lost = |offset| image.is_lost_offset(offset);
-        let positions = self.positions();
-        let mut held = positions.held_brokers(is_lost, Instant::now());
-        held.any(|id| selects(image, id))
-    }
-
-    /// Whether partition leadership must stay where it is, because a broker is held, or one with a
-    /// lost offset may not have found this leader yet.
-    pub(crate) fn is_frozen(&self) -> bool {
-        let is_complete = self.positions().is_complete(Instant::now());
-        self.is_any_held() || (!is_complete && !self.view().image.lost_offsets().is_empty())
-    }
-
     fn view(&self) -> Arc<View> {
         Arc::clone(&self.applied().view)
     }
@@ -171,10 +163,4 @@ impl Kafka {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-/// Whether holding this broker pauses failover. The pause keeps the broker's replicas from being
-/// truncated to match a new leader, so a process without any must not stop the cluster.
-fn pauses_failover(image: &Image, id: u32) -> bool {
-    image.broker(BrokerId(id)).is_some() && image.has_replicas_on(BrokerId(id))
 }

@@ -6,11 +6,12 @@
 //! database), `controller` (leader-only work), [`rest`] (HTTP), `kafka` (Kafka brokers), [`net`]
 //! (listeners and TLS), `health` (the verdict on the quorum), [`metrics`].
 
+pub mod accounts;
 pub mod cli;
 pub mod config;
 mod controller;
 pub mod exit;
-mod health;
+pub mod health;
 pub mod identity;
 mod kafka;
 mod log_throttle;
@@ -21,6 +22,7 @@ pub mod projector;
 pub mod rest;
 pub mod runtime;
 pub mod server;
+pub mod tls;
 
 use std::process::ExitCode;
 

@@ -29,6 +29,7 @@ mod snapshot_receive;
 pub mod snapshot_send;
 mod socket;
 mod split_brain;
+mod status_view;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -52,6 +53,7 @@ pub use outbox::{Lane, Outbox};
 pub use report::{report_from_proto, report_to_proto};
 pub use server::serve;
 pub use snapshot_receive::SnapshotReceiver;
+pub use status_view::StatusView;
 pub use tls::PeerTls;
 
 /// Maximum size of a message on a peer stream. Leaves headroom for a 1 MiB append batch plus the

@@ -26,19 +26,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use dmq_kafka::auth::Policy;
 use tokio::sync::watch;
 
-use self::auth::{Accounts, AdminAuth, Gate};
+use self::auth::{AdminAuth, Gate};
 use self::http::forward::Forwarder;
 pub use self::http::forward::Forwarding;
-pub use self::http::tls::NodeTls;
 pub use self::java::Java;
 use self::state::{App, AppParts};
+use crate::accounts::{Accounts, RateLimit};
 use crate::config::Reloads;
-use crate::metrics::Metrics;
+use crate::controller::quota::Quotas;
+use crate::health::Health;
+use crate::metrics::{BrokerProgress, Metrics};
 use crate::net::listener::Listener;
 use crate::net::rejection_log::RejectionLog;
 use crate::runtime::handle::Handle;
+use crate::tls::NodeTls;
 
 /// The set of routes that a listener serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +69,9 @@ pub struct Settings {
     /// Support for Java brokers and clients, if enabled.
     pub java: Option<Java>,
     /// Rate limit for invalid tokens, per client address.
-    pub wrong_tokens_per_second: u64,
+    pub rate_limit: RateLimit,
+    /// `None` if the Kafka listener is disabled.
+    pub kafka: Option<KafkaListener>,
     pub tls: NodeTls,
     /// How long an idle keep-alive connection stays open.
     pub idle_timeout: Duration,
@@ -75,6 +81,16 @@ pub struct Settings {
     pub directory: PathBuf,
     /// Whether the web UI is served at `/`.
     pub has_page: bool,
+}
+
+/// What REST needs to know about the node's Kafka listener.
+#[derive(Clone)]
+pub struct KafkaListener {
+    pub policy: Policy,
+    /// The listener's share of the open file limit.
+    pub open_files: u64,
+    /// Returns the progress of each registered Kafka broker, for the metrics.
+    pub broker_progress: Arc<dyn Fn() -> Vec<BrokerProgress> + Send + Sync>,
 }
 
 /// A member's REST server. One instance can serve any number of listeners.
@@ -90,29 +106,36 @@ impl Rest {
     ///
     /// Must be called from within a tokio runtime, because it spawns background tasks, such as the
     /// one that records quorum events until the status channel closes.
-    pub fn new(handle: Handle, metrics: Arc<Metrics>, settings: Settings) -> Self {
+    pub fn new(
+        handle: Handle,
+        health: Arc<Health>,
+        metrics: Arc<Metrics>,
+        settings: Settings,
+    ) -> Self {
         let events = Arc::new(routes::event_log::EventLog::new(&handle.status()));
         tokio::spawn(Arc::clone(&events).follow(handle.watch_status()));
         tokio::spawn(settings.accounts.clone().follow(settings.reloads.clone()));
         let has_controller_port = settings.forwarding.controller_port.is_some();
-        let connections =
-            http::server::connections_max(Surface::Full, open_files(&handle), has_controller_port);
+        let connections = http::server::connections_max(
+            Surface::Full,
+            open_files(settings.kafka.as_ref()),
+            has_controller_port,
+        );
         let streams = Arc::new(routes::changes::streams::Streams::new(connections));
         tokio::spawn(Arc::clone(&streams).follow(handle.watch_status()));
         let java = settings.java.map(Arc::new);
         if let Some(java) = &java {
             java.start(&handle, &settings.reloads);
         }
-        let disk = routes::disk::follow(settings.directory, handle.health().disk.clone());
+        let disk = routes::disk::follow(settings.directory, health.disk.clone());
         let admins = AdminAuth::new(settings.admin_token_file);
-        let gate = Arc::new(Gate::new(
-            admins,
-            settings.accounts,
-            settings.wrong_tokens_per_second,
-        ));
+        let gate = Gate::new(admins, settings.accounts, settings.rate_limit);
         Self {
             app: App(Arc::new(AppParts {
                 handle,
+                health,
+                quotas: Quotas::default(),
+                kafka: settings.kafka,
                 gate,
                 events,
                 streams,
@@ -130,11 +153,6 @@ impl Rest {
             idle_timeout: settings.idle_timeout,
             connections: Arc::default(),
         }
-    }
-
-    /// Returns the accounts and their rate limit, which the Kafka listener shares.
-    pub(crate) fn gate(&self) -> Arc<Gate> {
-        Arc::clone(&self.app.gate)
     }
 
     /// Returns the number of open connections across all listeners.
@@ -179,7 +197,7 @@ impl Rest {
         };
         let shared = self.app.forwarder.controller_port().is_some();
         let max_connections =
-            http::server::connections_max(surface, open_files(&self.app.handle), shared);
+            http::server::connections_max(surface, open_files(self.app.kafka.as_ref()), shared);
         let serving = http::server::serve(listener.into(), server, max_connections, stop);
         tokio::select! {
             () = serving => Ok(()),
@@ -197,10 +215,7 @@ pub fn openapi_json() -> String {
 }
 
 /// Returns the open file limit, less the share of the Kafka listener.
-fn open_files(handle: &Handle) -> u64 {
-    let limit = crate::net::limits::open_files();
-    match handle.kafka() {
-        Some(_) => limit.saturating_sub(crate::kafka::connections_max(limit) as u64),
-        None => limit,
-    }
+fn open_files(kafka: Option<&KafkaListener>) -> u64 {
+    let taken = kafka.map_or(0, |kafka| kafka.open_files);
+    crate::net::limits::open_files().saturating_sub(taken)
 }

@@ -1,7 +1,7 @@
 //! Wires all components together and runs a node from startup to shutdown.
 
 mod components;
-mod data;
+pub(crate) mod data;
 mod file_alarms;
 mod housekeeping;
 pub mod lifecycle;
@@ -21,12 +21,13 @@ use dmq_replica::{DriverInput, ExitReason};
 use tokio::runtime;
 use tokio::sync::watch;
 
+use crate::accounts::{Accounts, RateLimit};
 use crate::config::{Config, Sources};
 use crate::controller::{broker_configs, min_isr};
 use crate::exit::{Exit, Failure};
+use crate::kafka::Kafka;
 use crate::net::listener::Listener;
 use crate::peer::PeerTls;
-use crate::rest::auth::Accounts;
 use crate::rest::{self, Forwarding, Java, Rest, Surface};
 use crate::runtime::queue::Sender;
 use crate::runtime::status::PublishedStatus;
@@ -190,12 +191,14 @@ impl Servers {
         brokers: Option<&runtime::Handle>,
     ) -> Self {
         let (stop, stopped) = watch::channel(false);
+        let rate_limit = RateLimit::new(config.wrong_tokens_per_second);
         let settings = rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
-            accounts,
+            accounts: accounts.clone(),
             reloads: components.reloads.clone(),
             java,
-            wrong_tokens_per_second: config.wrong_tokens_per_second,
+            rate_limit: rate_limit.clone(),
+            kafka: components.kafka.as_ref().map(describe_listener),
             tls: components.tls.clone(),
             idle_timeout: config.server.idle_timeout,
             forwarding: components.forwarding(config),
@@ -206,6 +209,7 @@ impl Servers {
             let _on_clients = clients.enter();
             Rest::new(
                 components.handle.clone(),
+                Arc::clone(&components.health),
                 Arc::clone(&components.metrics),
                 settings,
             )
@@ -238,15 +242,21 @@ impl Servers {
             let serving = serve_rest(rest.clone(), listener, surface, stopped.clone());
             tasks.push(clients.spawn(serving));
         }
-        if let (Some(listener), Some(kafka), Some(brokers)) = (ports.kafka, &config.kafka, brokers)
-        {
+        if let (Some(listener), Some(state), Some(kafka), Some(brokers)) = (
+            ports.kafka,
+            components.kafka.clone(),
+            &config.kafka,
+            brokers,
+        ) {
             let authentication = crate::kafka::Authentication {
                 tls: components.tls.kafka.clone(),
                 mechanisms: kafka.sasl_mechanisms.clone(),
-                gate: rest.gate(),
+                accounts,
+                rate_limit,
             };
             let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
-            let serving = crate::kafka::serve(listener, handle, authentication, budget, stopped);
+            let serving =
+                crate::kafka::serve(listener, handle, state, authentication, budget, stopped);
             tasks.push(brokers.spawn(serving));
         }
         Self { rest, stop, tasks }
@@ -256,6 +266,15 @@ impl Servers {
         self.stop.send_replace(true);
         let all = futures::future::join_all(self.tasks);
         drop(tokio::time::timeout(DRAIN_TIMEOUT, all).await);
+    }
+}
+
+fn describe_listener(kafka: &Arc<Kafka>) -> rest::KafkaListener {
+    let kafka = Arc::clone(kafka);
+    rest::KafkaListener {
+        policy: kafka.policy().clone(),
+        open_files: crate::kafka::connections_max() as u64,
+        broker_progress: Arc::new(move || kafka.broker_progress()),
     }
 }
 
@@ -345,7 +364,7 @@ impl Components {
         )));
         tasks.push(tokio::spawn(crate::controller::kafka::run(
             self.handle.clone(),
-            config.kafka.as_ref().map(|kafka| kafka.id_base),
+            config.kafka.clone(),
             self.driver.clone(),
         )));
         tasks.push(tokio::spawn(crate::controller::noop_writer::run_for_kafka(
@@ -412,7 +431,7 @@ mod tests {
 
     use super::*;
     use crate::peer::AddressBook;
-    use crate::runtime::status::StatusView;
+    use crate::peer::StatusView;
 
     fn stopping_controller() -> PublishedStatus {
         let member = MemberId {

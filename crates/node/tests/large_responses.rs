@@ -11,10 +11,11 @@ use dmq_log::SnapshotInfo;
 use dmq_metadata::{Image, Incarnation, LogIndex, Term};
 use dmq_node::metrics::Metrics;
 use dmq_node::peer::AddressBook;
+use dmq_node::peer::StatusView;
 use dmq_node::rest::{Forwarding, Rest, Settings, Surface};
 use dmq_node::runtime::change_buffer::ChangeLog;
 use dmq_node::runtime::handle::{CommandRequest, Handle, HandleError, Member, SnapshotFile};
-use dmq_node::runtime::status::{PublishedStatus, StatusView};
+use dmq_node::runtime::status::PublishedStatus;
 use dmq_raft::EntryId;
 use dmq_replica::{
     CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, MemberIdentity, Membership,
@@ -117,10 +118,11 @@ async fn served(
     let handle = Handle::new(Arc::new(member), status.subscribe());
     let settings = Settings {
         admin_token_file: None,
-        accounts: dmq_node::rest::auth::Accounts::default(),
+        accounts: dmq_node::accounts::Accounts::default(),
         reloads: dmq_node::config::Reloads::default(),
-        wrong_tokens_per_second: 20,
-        tls: dmq_node::rest::NodeTls::default(),
+        rate_limit: dmq_node::accounts::RateLimit::new(20),
+        kafka: None,
+        tls: dmq_node::tls::NodeTls::default(),
         idle_timeout: Duration::from_mins(1),
         directory: "no such folder".into(),
         has_page: true,
@@ -131,7 +133,7 @@ async fn served(
             election: Duration::ZERO,
         },
     };
-    let rest = Rest::new(handle, Arc::new(Metrics::new()), settings);
+    let rest = Rest::new(handle, Arc::default(), Arc::new(Metrics::new()), settings);
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let stop = watch::Sender::new(false);

@@ -262,6 +262,7 @@ impl<D: Disk> Applier<D> {
             size_bytes: chunk.size_bytes,
             rows: chunk.rows,
             state_bytes: image.state_bytes(),
+            has_lost_offsets: !image.lost_offsets().is_empty(),
             log_time: image.log_time(),
             feature_level: image.feature_level(),
             brokers: chunk.brokers_changed.then(|| image.broker_rows().clone()),

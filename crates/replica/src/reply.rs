@@ -78,6 +78,8 @@ pub enum RequestError {
     /// Leadership is being transferred, and the next controller is not known yet.
     #[error("a leadership transfer is in progress")]
     Transferring,
+    #[error("partition leadership is frozen while a broker is held; run `dmqctl kafka status`")]
+    BrokersHeld,
     #[error("this node is shutting down")]
     Stopping,
     #[error("timed out waiting for index {wanted}; this node has applied up to {applied}")]
@@ -127,6 +129,7 @@ impl RequestError {
             | Self::Overloaded
             | Self::NoSpace
             | Self::Transferring
+            | Self::BrokersHeld
             | Self::Stopping
             | Self::NotApplied { .. }
             | Self::Unavailable(_) => true,

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use dmq_metadata::liveness::Heartbeat;
 use dmq_metadata::{BrokerEpoch, BrokerId, Envelope, Incarnation, Outcome};
 use dmq_raft::{Configuration, EntryId, LogIndex, MemberId, MembershipChange, NodeId, Term};
 
@@ -49,18 +50,17 @@ pub struct ReadRequest {
     pub wait: Option<Duration>,
 }
 
-/// A broker heartbeat.
+/// A process that the Kafka listener sends no metadata, because it has seen records that the quorum
+/// does not have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Heartbeat {
-    pub broker: BrokerId,
-    /// The epoch of the broker's registration. `None` matches any epoch.
-    pub epoch: Option<BrokerEpoch>,
-    /// How far the broker has read the metadata. `None` counts as caught up.
-    pub seen: Option<LogIndex>,
-    /// The broker asks to be fenced, or to stay fenced.
-    pub want_fence: bool,
-    /// The broker asks for a controlled shutdown.
-    pub want_shut_down: bool,
+pub struct HeldBroker {
+    pub id: BrokerId,
+    /// The offset that it fetches from.
+    pub offset: u64,
+    /// Whether a broker with this ID is registered and has replicas.
+    pub has_replicas: bool,
+    /// Whether the process is known not to be the broker with this ID.
+    pub is_duplicate: bool,
 }
 
 /// The result of a broker heartbeat.

@@ -32,6 +32,9 @@ pub struct Settings {
     pub membership_ticks: u64,
     /// How long a broker can go without a heartbeat before it is fenced. Default 9 s.
     pub session_ticks: u64,
+    /// How long running Kafka brokers take to find a new controller. Default 5 s, because their
+    /// fetches time out after 2 s.
+    pub discovery_ticks: u64,
     /// How long a heartbeat waits to take effect. Default 5 s.
     pub heartbeat_wait_ticks: u64,
     /// How long a log write can take before the disk counts as stalled. Default two election
@@ -95,6 +98,7 @@ impl Settings {
             pin_ticks: ticks(5_000),
             membership_ticks: ticks(10_000),
             session_ticks: ticks(9_000),
+            discovery_ticks: ticks(5_000),
             heartbeat_wait_ticks: ticks(5_000),
             stall_ticks: 2 * election,
             lag_ticks: ticks(10_000),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dmq_metadata::{FeatureLevel, Incarnation, LogTime};
 use dmq_raft::{Configuration, EntryId, LogIndex, MemberId, NodeId, PeerStatus, Role, Term};
 
-use crate::{AlarmKind, Claim, ProjectionHealth, ReportRow};
+use crate::{AlarmKind, Claim, HeldBroker, ProjectionHealth, ReportRow};
 
 /// The identity stored in a member's data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,6 +71,10 @@ pub struct Status {
     pub alarms: BTreeMap<AlarmKind, String>,
     /// The claim reported to rivals. Only set on a voter that a rival has called.
     pub claim: Option<Claim>,
+    /// The processes that get no Kafka metadata. Empty unless this member is the controller.
+    pub held_brokers: Vec<HeldBroker>,
+    /// Whether commands that may move partition leadership are rejected.
+    pub is_leadership_frozen: bool,
     /// The number of pending requests.
     pub waiting: usize,
     pub counters: Counters,
@@ -108,6 +112,8 @@ impl Status {
             rows: Vec::new(),
             alarms: BTreeMap::new(),
             claim: None,
+            held_brokers: Vec::new(),
+            is_leadership_frozen: false,
             waiting: 0,
             counters: Counters::default(),
         }

@@ -21,8 +21,6 @@ pub enum Requires {
     Nothing,
     /// The node must be the active controller.
     Leader,
-    /// In addition, no broker may be held, because the request can change partition leaders.
-    NoHeldBroker,
 }
 
 /// A request that is translated into commands.

@@ -14,7 +14,7 @@ use kafka_protocol::messages::{
 };
 use uuid::Uuid;
 
-use super::heartbeat::{self, Step};
+use super::heartbeat;
 use super::int32;
 use crate::Failure;
 use crate::api::request::tests::Controller;
@@ -114,8 +114,11 @@ impl Controller {
             .with_broker_epoch(self.epoch(broker))
     }
 
-    fn step(&self, request: &BrokerHeartbeatRequest, is_any_held: bool) -> Step {
-        heartbeat::plan(request, &self.image, LogIndex(5), is_any_held).unwrap()
+    fn step(
+        &self,
+        request: &BrokerHeartbeatRequest,
+    ) -> (Option<Command>, dmq_metadata::liveness::Heartbeat) {
+        heartbeat::plan(request, &self.image, LogIndex(5)).unwrap()
     }
 }
 
@@ -277,14 +280,12 @@ fn heartbeat_fails_a_directory_only_once() {
     let mut controller = Controller::with_topic(1, &[1]);
     let request = controller.heartbeat(1);
     let request = request.with_offline_log_dirs(vec![directory(1, 1)]);
-    let Step::Renew(Some(command), _) = controller.step(&request, false) else {
-        panic!("no command");
-    };
-    controller.run(*command).unwrap();
+    controller
+        .run(controller.step(&request).0.unwrap())
+        .unwrap();
     let online = &controller.broker(1).kafka.as_ref().unwrap().directories;
     assert_eq!(*online, [DirectoryId(directory(1, 0))]);
-    let step = controller.step(&request, false);
-    assert!(matches!(step, Step::Renew(None, _)), "{step:?}");
+    assert_eq!(controller.step(&request).0, None);
 }
 
 #[test]
@@ -293,9 +294,7 @@ fn heartbeat_beyond_the_log_is_not_caught_up() {
     let end = i64::try_from(controller.image.kafka_offset()).unwrap();
     for (offset, index) in [(end - 1, 5), (end, 0), (-1, 0)] {
         let request = controller.heartbeat(1).with_current_metadata_offset(offset);
-        let Step::Renew(_, heartbeat) = controller.step(&request, false) else {
-            panic!("no heartbeat");
-        };
+        let (_, heartbeat) = controller.step(&request);
         assert_eq!(heartbeat.metadata_index, Some(LogIndex(index)));
     }
 }
@@ -305,19 +304,19 @@ fn broker_that_leads_nothing_shuts_down_without_waiting() {
     let controller = Controller::with_topic(1, &[1, 2]);
     let is_fenced_now = |broker| {
         let request = controller.heartbeat(broker).with_want_shut_down(true);
-        matches!(controller.step(&request, false), Step::Renew(_, it) if it.want_fence)
+        controller.step(&request).1.want_fence
     };
     assert_eq!((is_fenced_now(1), is_fenced_now(2)), (false, true));
 }
 
 #[test]
-fn heartbeat_changes_nothing_while_a_broker_is_held() {
+fn heartbeat_with_a_stale_epoch_is_left_to_the_controller_and_fails_no_directory() {
     let controller = Controller::with_topic(1, &[1, 2]);
-    let request = controller.heartbeat(1).with_want_fence(true);
+    let request = controller.heartbeat(1).with_broker_epoch(999);
     let request = request.with_offline_log_dirs(vec![directory(1, 1)]);
-    let renewal = heartbeat::renewal(controller.broker(1));
-    assert_eq!(controller.step(&request, true), Step::Renew(None, renewal));
-    // The registration of a held broker may have been lost too.
-    let stopping = request.with_want_shut_down(true).with_broker_epoch(999);
-    assert_eq!(controller.step(&stopping, true), Step::LetShutDown);
+    let (command, heartbeat) = controller.step(&request);
+    assert_eq!((command, heartbeat.epoch.map(|it| it.0)), (None, Some(999)));
+    // The controller would not check a missing epoch.
+    let request = request.with_broker_epoch(-1);
+    assert!(heartbeat::plan(&request, &controller.image, LogIndex(5)).is_err());
 }

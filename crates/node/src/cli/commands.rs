@@ -12,7 +12,7 @@ use std::io::Write;
 
 pub use backup::backup;
 pub use dump::{dump_log, dump_snapshot, verify_log};
-pub use format::{format, format_directory};
+pub use format::format;
 pub use kafka::{KafkaCommand, kafka};
 pub use recover::recover;
 pub use restore::restore;

@@ -1,10 +1,30 @@
-//! Validation of the `tls.*` keys.
+//! The `tls.*` keys and their validation.
+
+use std::path::PathBuf;
 
 use dmq_settings::{Setting, table};
 
 use super::values::Values;
 use super::{ConfigError, TlsConfig};
-use crate::net::tls::{TlsFile, TlsFiles};
+
+/// A PEM file and the setting that points to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsFile {
+    /// The configuration key, such as `tls.peers.key-file`.
+    pub setting: &'static str,
+    pub path: PathBuf,
+}
+
+/// The PEM files of one port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsFiles {
+    /// This node's certificate, followed by any intermediates.
+    pub certificate: TlsFile,
+    /// The certificate's private key.
+    pub key: TlsFile,
+    /// The trusted CAs. If `None`, the port does not request client certificates.
+    pub authorities: Option<TlsFile>,
+}
 
 /// Returns the TLS settings for the peer port, or `None` for plaintext.
 pub(super) fn peers(values: &Values<'_>) -> Result<Option<TlsConfig>, ConfigError> {

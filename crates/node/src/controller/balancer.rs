@@ -20,8 +20,9 @@ pub(crate) async fn run(handle: Handle) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let status = handle.status();
-        let is_frozen = handle.kafka().is_some_and(|kafka| kafka.is_frozen());
-        if !status.is_leader() || status.feature_level < FeatureLevel::CONTROLLER_WORK || is_frozen
+        if !status.is_leader()
+            || status.feature_level < FeatureLevel::CONTROLLER_WORK
+            || status.is_leadership_frozen
         {
             (preferred_at, unclean_at) = (Instant::now(), Instant::now());
             continue;

@@ -4,17 +4,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use dmq_api::rest::kafka::HeldBroker;
 use dmq_kafka::auth::Policy;
 use dmq_metadata::kafka::Voter;
 use dmq_metadata::{
-    Command, EnableKafka, Envelope, FeatureLevel, Image, MemberId, Principal, Rejection,
-    SetKafkaVoters, WallTime,
+    Command, EnableKafka, FeatureLevel, Image, MemberId, Rejection, SetKafkaVoters,
 };
-use dmq_replica::{AlarmKind, DriverInput};
+use dmq_replica::{AlarmKind, DriverInput, HeldBroker};
 
+use crate::config::KafkaConfig;
 use crate::runtime::handle::{CommandRequest, Handle};
-use crate::runtime::ids::new_request_id;
 use crate::runtime::queue::Sender;
 use crate::runtime::status::{PublishedStatus, has_confirmed};
 
@@ -25,16 +23,18 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The lowest feature level at which a cluster can serve Kafka.
 const LEVEL: FeatureLevel = FeatureLevel::DATA_PROTECTION;
 
-/// Runs forever, on every node. `id_base` is `None` if this node has no listener. Such a node never
+/// Runs forever, on every node. `config` is `None` if this node has no listener. Such a node never
 /// enables Kafka, but it still maintains the voters when it leads.
-pub(crate) async fn run(handle: Handle, id_base: Option<u32>, driver: Sender<DriverInput>) {
-    let mut raised: [Option<String>; 3] = Default::default();
+pub(crate) async fn run(handle: Handle, config: Option<KafkaConfig>, driver: Sender<DriverInput>) {
+    let id_base = config.as_ref().map(|config| config.id_base);
+    let policy = config.map(|config| config.policy);
+    let mut raised: [Option<String>; 2] = Default::default();
     loop {
         let (delay, rejection) = match reconcile(&handle, id_base).await {
             Ok(delay) => (delay, None),
             Err(rejection) => (RETRY_DELAY, Some(rejection)),
         };
-        let found = alarms(&handle, rejection.as_ref());
+        let found = alarms(&handle, policy.as_ref(), rejection.as_ref());
         for ((kind, detail), before) in found.into_iter().zip(&mut raised) {
             if detail != *before {
                 driver.push_always(DriverInput::Alarm(kind, detail.clone()));
@@ -58,7 +58,7 @@ pub(crate) async fn reconcile(
         return Ok(INTERVAL);
     };
     // A rejection lasts until an administrator acts, so its retries must stay out of the log.
-    preview(&status, &view.image, &command)?;
+    handle.preview(&view.image, CommandRequest::own(command.clone()))?;
     drop(view);
     let name = command.name();
     match handle.propose(CommandRequest::own(command)).await {
@@ -119,66 +119,26 @@ fn voter(status: &PublishedStatus, stored: &[Voter], member: MemberId) -> Option
     })
 }
 
-fn preview(status: &PublishedStatus, image: &Image, command: &Command) -> Result<(), Rejection> {
-    let envelope = Envelope {
-        request_id: new_request_id(),
-        principal: Principal::controller(),
-        idempotency: None,
-        log_time: image.log_time(),
-        wall_clock: WallTime(0),
-        seed: 0,
-        is_admin: false,
-        state_budget: status.state_budget,
-        command: command.clone(),
-    };
-    dmq_metadata::preview(image, &envelope).map(drop)
-}
-
-/// Returns the brokers that this node is holding, in ID order. Only the controller holds any.
-pub(crate) fn held_brokers(handle: &Handle) -> Vec<HeldBroker> {
-    let held = handle.kafka().filter(|_| handle.status().is_leader());
-    held.into_iter()
-        .flat_map(|kafka| kafka.held_brokers())
-        .map(|(id, offset)| HeldBroker { id, offset })
-        .collect()
-}
-
 /// Returns the details of each alarm, or `None` for one that is clear.
-fn alarms(handle: &Handle, rejection: Option<&Rejection>) -> [(AlarmKind, Option<String>); 3] {
+fn alarms(
+    handle: &Handle,
+    policy: Option<&Policy>,
+    rejection: Option<&Rejection>,
+) -> [(AlarmKind, Option<String>); 2] {
     let (status, view) = (handle.status(), handle.view());
-    let is_paused = handle.kafka().is_some_and(|kafka| kafka.is_any_held());
-    let held = held_alarm(&held_brokers(handle), is_paused, |offset| {
+    let held = held_alarm(&status.held_brokers, |offset| {
         view.image.is_lost_offset(offset)
     });
-    let listener = listener_alarm(&status, &view.image, rejection).or_else(|| {
-        let kafka = handle.kafka().filter(|_| status.ready)?;
-        super_user_alarm(kafka.policy(), view.image.has_acls())
-    });
-    let kafka = handle.kafka().filter(|_| status.ready);
-    let missing = kafka.and_then(|kafka| kafka.missing_authorizer());
+    let listener = listener_alarm(&status, &view.image, rejection)
+        .or_else(|| super_user_alarm(policy.filter(|_| status.ready)?, view.image.has_acls()));
     [
-        (AlarmKind::KafkaAuthorizerOff, missing.map(authorizer_alarm)),
         (AlarmKind::KafkaBrokersHeld, held),
         (AlarmKind::KafkaListener, listener),
     ]
 }
 
-/// The text names no principal, because clients choose their names.
-fn authorizer_alarm(cause: &str) -> String {
-    format!(
-        "{cause}, and this node's Kafka authorizer is off, so every client of a broker may delete \
-         topics and change passwords, whatever the broker's own authorizer denies; add the \
-         brokers' and administrators' principals to `kafka.super-users` on every node, or accept \
-         this with `kafka.acknowledge-authorizer-off: true`"
-    )
-}
-
 /// Explains why brokers are held, and what releasing them would delete.
-fn held_alarm(
-    held: &[HeldBroker],
-    is_paused: bool,
-    is_lost: impl Fn(u64) -> bool,
-) -> Option<String> {
+fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<String> {
     let ids = |lost: bool| {
         let brokers = held.iter().filter(|broker| is_lost(broker.offset) == lost);
         let ids: Vec<String> = brokers.map(|broker| broker.id.to_string()).collect();
@@ -193,7 +153,7 @@ fn held_alarm(
         )
     });
     let foreign = ids(false).map(|ids| {
-        if !is_paused {
+        if !held.iter().any(HeldBroker::freezes_leadership) {
             return format!(
                 "stray processes with the broker IDs {ids} get no metadata, because their metadata \
                  log belongs to another history. They hold no replicas of this cluster, so \
@@ -280,8 +240,13 @@ mod tests {
 
     #[test]
     fn held_alarm_offers_confirmation_only_for_lost_offsets() {
-        let held = [(0, 5), (1, 900), (2, 6)].map(|(id, offset)| HeldBroker { id, offset });
-        let alarm = |held: &[HeldBroker]| held_alarm(held, true, |offset| offset < 10);
+        let held = [(0, 5), (1, 900), (2, 6)].map(|(id, offset)| HeldBroker {
+            id: dmq_metadata::BrokerId(id),
+            offset,
+            has_replicas: true,
+            is_duplicate: false,
+        });
+        let alarm = |held: &[HeldBroker]| held_alarm(held, |offset| offset < 10);
         assert_eq!(alarm(&[]), None);
         let both = alarm(&held).unwrap();
         let (lost, foreign) = both.split_once(" | ").unwrap();
@@ -294,7 +259,11 @@ mod tests {
         }
         assert!(foreign.contains("brokers 1 ") && !foreign.contains("confirm"));
         assert_eq!(alarm(&held[1..2]).unwrap(), foreign);
-        let stray = held_alarm(&held[1..2], false, |_| false).unwrap();
+        let stray = HeldBroker {
+            has_replicas: false,
+            ..held[1]
+        };
+        let stray = alarm(&[stray]).unwrap();
         assert!(stray.contains("stray processes") && !stray.contains("delete"));
     }
 }

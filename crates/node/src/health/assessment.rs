@@ -143,7 +143,8 @@ pub(super) mod tests {
 
     use super::*;
     use crate::peer::AddressBook;
-    use crate::runtime::status::{StatusView, healthy_voters};
+    use crate::peer::StatusView;
+    use crate::runtime::status::healthy_voters;
 
     const LAST: LogIndex = LogIndex(5_000);
 

@@ -6,14 +6,12 @@ use dmq_kafka::auth::Client;
 use dmq_kafka::{
     Call, Encoded, Failure, FrameError, Outcome, Requires, Respond, Responder, ResponseError,
 };
-use dmq_metadata::{Command, Envelope, Principal};
+use dmq_metadata::{Command, Principal};
 
 use super::lanes::Workers;
 use super::quorum;
 use super::service::Service;
 use crate::runtime::handle::CommandRequest;
-use crate::runtime::ids::new_request_id;
-use crate::runtime::member::now;
 
 impl Service {
     /// Everything that takes time in proportion to the request runs on `workers`, including its
@@ -54,13 +52,8 @@ impl Service {
     ) -> Result<(Respond<Encoded>, Vec<Outcome>), Failure> {
         let term = match call.requires() {
             Requires::Nothing => None,
-            Requires::Leader | Requires::NoHeldBroker => Some(self.active_term().await?),
+            Requires::Leader => Some(self.active_term().await?),
         };
-        if call.requires() == Requires::NoHeldBroker && self.kafka.is_frozen() {
-            let message = "partition leadership is frozen while a broker is held; run `dmqctl \
-                           kafka status`";
-            return Err(Failure::new(ResponseError::RequestTimedOut, message));
-        }
         let plan = {
             let (service, call, client) = (self.clone(), Arc::clone(call), client.clone());
             move || {
@@ -102,26 +95,14 @@ impl Service {
     }
 
     /// Fails if the command was not decided.
-    pub(super) async fn propose(
-        &self,
-        command: Command,
-        sender: &Principal,
-    ) -> Result<Outcome, Failure> {
+    async fn propose(&self, command: Command, sender: &Principal) -> Result<Outcome, Failure> {
         let registering = match &command {
             Command::RegisterBroker(register) => Some(register.broker_id.0),
             _ => None,
         };
-        if registering.is_some_and(|broker| self.kafka.is_stray(broker)) {
-            let message = "the broker is held; run `dmqctl kafka status`";
-            return Err(Failure::new(ResponseError::RequestTimedOut, message));
-        }
         let outcome = match command.check() {
             Ok(()) => {
-                let request = CommandRequest {
-                    principal: sender.clone(),
-                    ..CommandRequest::own(command)
-                };
-                let write = self.handle.propose(request).await;
+                let write = self.handle.propose(request(command, sender)).await;
                 write.map_err(|error| self.failure(error))?.outcome
             }
             Err(rejection) => Err(rejection),
@@ -140,23 +121,20 @@ impl Service {
         sender: Principal,
         workers: &Workers,
     ) -> Result<Vec<Outcome>, Failure> {
-        let (view, state_budget) = (self.kafka.view(), self.handle.status().state_budget);
+        let (view, handle) = (self.kafka.view(), self.handle.clone());
         let preview = move |command| {
-            let envelope = Envelope {
-                request_id: new_request_id(),
-                principal: sender.clone(),
-                idempotency: None,
-                log_time: view.image.log_time(),
-                wall_clock: now(),
-                seed: 0,
-                is_admin: false,
-                state_budget,
-                command,
-            };
-            dmq_metadata::preview(&view.image, &envelope).map_err(Failure::from)
+            let outcome = handle.preview(&view.image, request(command, &sender));
+            outcome.map_err(Failure::from)
         };
         let previews = workers.run(move || commands.into_iter().map(preview).collect());
         previews.await.map_err(internal)
+    }
+}
+
+pub(super) fn request(command: Command, sender: &Principal) -> CommandRequest {
+    CommandRequest {
+        principal: sender.clone(),
+        ..CommandRequest::own(command)
     }
 }
 

@@ -85,7 +85,7 @@ impl Port {
             stream: BufReader::with_capacity(READ_BUFFER_BYTES, stream),
             session: Session::new(&self.authentication.mechanisms, certificate),
             login: Login {
-                gate: &self.authentication.gate,
+                authentication: &self.authentication,
                 kafka: &self.service.kafka,
                 address: address.to_canonical(),
             },

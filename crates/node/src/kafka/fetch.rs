@@ -188,6 +188,9 @@ impl Service {
             registration.map_or(&[][..], |it| &it.directories)
         });
         self.kafka.positions().record(broker, fetched, registered);
+        if plan.is_held() {
+            self.kafka.report_held_brokers();
+        }
         plan
     }
 }

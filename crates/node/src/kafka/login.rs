@@ -9,27 +9,27 @@ use dmq_metadata::kafka::{ScramCredential, ScramMechanism};
 use rustls::pki_types::CertificateDer;
 
 use super::Kafka;
+use crate::accounts::{Accounts, RateLimit};
 use crate::net::tls::PortTls;
-use crate::rest::auth::Gate;
 
 /// How the listener authenticates its clients.
 pub(crate) struct Authentication {
     pub(crate) tls: Option<Arc<PortTls>>,
     pub(crate) mechanisms: Vec<Mechanism>,
-    /// Shared with REST, so that both ports have one rate limit for guessed tokens.
-    pub(crate) gate: Arc<Gate>,
+    pub(crate) accounts: Accounts,
+    pub(crate) rate_limit: RateLimit,
 }
 
 /// The environment of one connection's SASL exchange.
 pub(super) struct Login<'a> {
-    pub(super) gate: &'a Gate,
+    pub(super) authentication: &'a Authentication,
     pub(super) kafka: &'a Kafka,
     pub(super) address: IpAddr,
 }
 
 impl Environment for Login<'_> {
     fn has_password(&self, user: &str, password: &str) -> bool {
-        let account = self.gate.accounts().find(password.as_bytes());
+        let account = self.authentication.accounts.find(password.as_bytes());
         account.is_some_and(|account| account.principal.to_string() == user)
     }
 
@@ -49,10 +49,8 @@ impl Environment for Login<'_> {
     fn count_attempt(&self, user: &str, is_valid: bool) -> bool {
         // No bearer token contains a NUL, so a user name cannot exempt one from the limit.
         let key = format!("\0{user}");
-        let counted = self
-            .gate
-            .count_login(self.address, key.as_bytes(), is_valid);
-        counted.is_ok()
+        let limit = &self.authentication.rate_limit;
+        limit.count_login(self.address, key.as_bytes(), is_valid)
     }
 }
 

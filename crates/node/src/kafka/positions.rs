@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use dmq_metadata::DirectoryId;
+use dmq_metadata::{BrokerId, DirectoryId};
+use dmq_replica::HeldBroker;
 
 /// How long a broker that has stopped fetching is still listed, as in Kafka.
 const LISTED_FOR: Duration = Duration::from_mins(5);
 /// How long a broker from another history stays held after its last fetch. No confirmation releases
 /// it, so stopping it must.
 const FOREIGN_HELD_FOR: Duration = Duration::from_secs(10);
-/// How long running brokers take to find a new leader. Their fetch timeout is 2 s by default.
-const DISCOVERY_TIME: Duration = Duration::from_secs(5);
 /// Bounds the memory that a client can use by inventing broker IDs. A registered broker is always
 /// recorded.
 const BROKERS_MAX: usize = 1_000;
@@ -51,6 +50,8 @@ pub(super) struct Positions {
     heartbeats: BTreeMap<u32, Instant>,
     /// When this node was last seen not to be the active controller, or when the listener started.
     cleared_at: Option<Instant>,
+    /// The held processes that the driver knows of.
+    pub(super) reported: Vec<HeldBroker>,
 }
 
 impl LastFetch {
@@ -115,24 +116,28 @@ impl Positions {
         last.is_served().then_some(last.offset)
     }
 
-    /// Returns the ID and offset of each held process, in order of ID.
-    pub(super) fn held(&self, is_lost: impl Fn(u64) -> bool, now: Instant) -> Vec<(u32, u64)> {
-        let duplicates = self.duplicates.iter().map(|(id, last)| (*id, last));
-        let all = duplicates.chain(self.iter().map(|(id, position)| (id, &position.last)));
-        let held = all.filter(|(_, last)| last.is_held(&is_lost, now));
-        let by_id: BTreeMap<_, _> = held.map(|(id, last)| (id, last.offset)).collect();
-        by_id.into_iter().collect()
-    }
-
-    /// Returns the IDs of the held processes that may really be the brokers with those IDs.
-    pub(super) fn held_brokers(
+    /// Returns the held processes in order of ID. A held broker hides its duplicate.
+    pub(super) fn held(
         &self,
         is_lost: impl Fn(u64) -> bool,
+        has_replicas: impl Fn(BrokerId) -> bool,
         now: Instant,
-    ) -> impl Iterator<Item = u32> {
-        self.iter()
-            .filter(move |(_, position)| position.last.is_held(&is_lost, now))
-            .map(|(id, _)| id)
+    ) -> Vec<HeldBroker> {
+        let duplicates = self.duplicates.iter().map(|(id, last)| (*id, (last, true)));
+        let brokers = self.iter().map(|(id, it)| (id, (&it.last, false)));
+        let held = duplicates
+            .chain(brokers)
+            .filter(|(_, (last, _))| last.is_held(&is_lost, now));
+        let describe = |(id, (last, is_duplicate)): (u32, (&LastFetch, bool))| HeldBroker {
+            id: BrokerId(id),
+            offset: last.offset,
+            has_replicas: has_replicas(BrokerId(id)),
+            is_duplicate,
+        };
+        held.collect::<BTreeMap<_, _>>()
+            .into_iter()
+            .map(describe)
+            .collect()
     }
 
     /// Whether the log was found to be from another history, and has not changed since.
@@ -143,12 +148,6 @@ impl Positions {
             last.state == FetchState::Foreign
                 && (last.directory, last.offset) == (directory, offset)
         })
-    }
-
-    /// Whether every running broker has had time to fetch from this leader.
-    pub(super) fn is_complete(&self, now: Instant) -> bool {
-        self.cleared_at
-            .is_some_and(|at| now.duration_since(at) >= DISCOVERY_TIME)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, &Position)> {
@@ -171,6 +170,7 @@ impl Positions {
     pub(super) fn clear(&mut self, now: Instant) {
         *self = Self {
             cleared_at: Some(now),
+            reported: std::mem::take(&mut self.reported),
             ..Self::default()
         };
     }
@@ -191,6 +191,11 @@ mod tests {
         }
     }
 
+    fn held(positions: &Positions, is_lost: bool, now: Instant) -> Vec<(u32, u64)> {
+        let held = positions.held(|_| is_lost, |_| true, now);
+        held.iter().map(|it| (it.id.0, it.offset)).collect()
+    }
+
     #[test]
     fn broker_with_a_lost_offset_stays_held_until_the_recovery_is_confirmed() {
         let (mut positions, start) = (Positions::default(), Instant::now());
@@ -198,9 +203,9 @@ mod tests {
         positions.record(2, fetched(FetchState::Behind, start), None);
         let later = start + LISTED_FOR;
         positions.expire(|_| true, later);
-        assert_eq!(positions.held(|_| true, later), [(1, 7)]);
+        assert_eq!(held(&positions, true, later), [(1, 7)]);
         assert_eq!(positions.iter().count(), 1);
-        assert_eq!(positions.held(|_| false, later), []);
+        assert_eq!(held(&positions, false, later), []);
         positions.expire(|_| false, later);
         assert_eq!(positions.iter().count(), 0);
     }
@@ -209,8 +214,8 @@ mod tests {
     fn broker_from_another_history_is_held_only_while_it_fetches() {
         let (mut positions, start) = (Positions::default(), Instant::now());
         positions.record(1, fetched(FetchState::Foreign, start), None);
-        assert_eq!(positions.held(|_| false, start), [(1, 7)]);
-        assert_eq!(positions.held(|_| false, start + FOREIGN_HELD_FOR), []);
+        assert_eq!(held(&positions, false, start), [(1, 7)]);
+        assert_eq!(held(&positions, false, start + FOREIGN_HELD_FOR), []);
     }
 
     #[test]
@@ -234,13 +239,13 @@ mod tests {
         };
         let (registered, later) = (Some(&[own.directory][..]), start + LISTED_FOR);
         positions.record(1, other(start), registered);
-        assert_eq!(positions.held_brokers(|_| false, start).count(), 1);
+        assert!(!positions.held(|_| false, |_| true, start)[0].is_duplicate);
         positions.record(1, own, registered);
         for at in [later, later + LISTED_FOR] {
             positions.record(1, other(at), registered);
             positions.expire(|_| false, at);
-            assert_eq!(positions.held_brokers(|_| false, at).count(), 0);
-            assert_eq!(positions.held(|_| false, at), [(1, 7)]);
+            assert!(positions.held(|_| false, |_| true, at)[0].is_duplicate);
+            assert_eq!(held(&positions, false, at), [(1, 7)]);
             assert!(positions.is_foreign(1, other(at).directory, 7));
             assert!(!positions.is_foreign(1, own.directory, 7));
         }
@@ -254,16 +259,7 @@ mod tests {
         }
         positions.record(0, fetched(FetchState::Lost, start), Some(&[]));
         assert_eq!(positions.iter().count(), BROKERS_MAX + 1);
-        assert_eq!(positions.held(|_| true, start), [(0, 7)]);
-    }
-
-    #[test]
-    fn positions_are_incomplete_until_brokers_have_had_time_to_find_the_leader() {
-        let (mut positions, start) = (Positions::default(), Instant::now());
-        assert!(!positions.is_complete(start));
-        positions.clear(start);
-        assert!(!positions.is_complete(start + DISCOVERY_TIME / 2));
-        assert!(positions.is_complete(start + DISCOVERY_TIME));
+        assert_eq!(held(&positions, true, start), [(0, 7)]);
     }
 
     #[test]
@@ -271,7 +267,7 @@ mod tests {
         let (mut positions, start) = (Positions::default(), Instant::now());
         positions.record(1, fetched(FetchState::Lost, start), None);
         positions.record(1, fetched(FetchState::Behind, start), None);
-        assert_eq!(positions.held(|_| true, start), []);
+        assert_eq!(held(&positions, true, start), []);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use dmq_metadata::MemberId;
 use dmq_replica::View;
 
 use super::{Applied, Kafka};
-use crate::runtime::member::now;
+use crate::runtime::ids::now;
 use crate::runtime::status::{PublishedStatus, has_confirmed, last_contact};
 
 /// Returns the leadership, without the progress of the replicas.

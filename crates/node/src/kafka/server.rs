@@ -6,10 +6,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use dmq_replica::{AlarmKind, DriverInput};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+use super::Kafka;
 use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
@@ -27,31 +29,28 @@ const CONNECTION_BYTES: usize = 32 << 10;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay after a failed accept, which usually means that file descriptors are exhausted.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
-/// Well below any broker session timeout, because sessions are renewed at this interval.
+/// Shorter than the time for which the driver lets a command wait for a hold to end.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(100);
 /// The reason logged when a connection is evicted.
 const EVICTED: &str = "the port is at its connection limit, and this connection was the least \
     recently active; raise the limits on open files and memory";
 
 /// Returns the listener's share of the process's open file limit.
-pub(crate) fn connections_max(open_files: u64) -> usize {
-    let share = usize::try_from(open_files / 4).unwrap_or(usize::MAX);
+pub(crate) fn connections_max() -> usize {
+    let share = usize::try_from(crate::net::limits::open_files() / 4).unwrap_or(usize::MAX);
     share.clamp(CONNECTIONS_MIN, CONNECTIONS_MAX)
 }
 
 /// Serves brokers until `stop` becomes true or its sender is dropped, then drains in-flight
-/// requests. `budget` bounds the memory of connections and requests. Returns immediately if the
-/// handle has no Kafka state.
+/// requests. `budget` bounds the memory of connections and requests.
 pub(crate) async fn serve(
     listener: Listener,
     handle: Handle,
+    kafka: Arc<Kafka>,
     authentication: Authentication,
     budget: usize,
     mut stop: watch::Receiver<bool>,
 ) {
-    let Some(kafka) = handle.kafka().cloned() else {
-        return;
-    };
     kafka.positions().clear(Instant::now());
     let lanes = Arc::new(Lanes::new(budget));
     let service = Service {
@@ -61,7 +60,7 @@ pub(crate) async fn serve(
     };
     let upkeep = tokio::spawn(upkeep(service.clone()));
     let port = Arc::new(Port::new(service, authentication));
-    let limit = connections_max(crate::net::limits::open_files()).min(budget / CONNECTION_BYTES);
+    let limit = connections_max().min(budget / CONNECTION_BYTES);
     let mut slots = Slots::new(limit);
     let mut connections = JoinSet::new();
     loop {
@@ -114,21 +113,26 @@ async fn accept(listener: &Listener, slots: &mut Slots) -> (TcpStream, SocketAdd
     }
 }
 
-/// Frees what brokers no longer need, and keeps sessions alive while a broker is held.
+/// Frees what brokers no longer need, and reports released brokers and the authorizer's alarm.
 async fn upkeep(service: Service) {
-    let kafka = &service.kafka;
+    let (kafka, mut raised) = (&service.kafka, None);
     loop {
         tokio::time::sleep(UPKEEP_INTERVAL).await;
         kafka.snapshots.drop_if_idle();
         let (view, quorum) = service.state();
-        if !quorum.is_caught_up {
+        if quorum.is_caught_up {
+            let is_lost = |offset| view.image.is_lost_offset(offset);
+            kafka.positions().expire(is_lost, Instant::now());
+        } else {
             kafka.positions().clear(Instant::now());
-            continue;
         }
-        let is_lost = |offset| view.image.is_lost_offset(offset);
-        kafka.positions().expire(is_lost, Instant::now());
-        if kafka.is_frozen() {
-            service.renew_all_sessions(&view.image).await;
+        kafka.report_held_brokers();
+        let is_ready = service.handle.status().ready;
+        let detail = kafka.authorizer_alarm().filter(|_| is_ready);
+        if detail != raised {
+            raised.clone_from(&detail);
+            let alarm = DriverInput::Alarm(AlarmKind::KafkaAuthorizerOff, detail);
+            kafka.driver.push_always(alarm);
         }
     }
 }

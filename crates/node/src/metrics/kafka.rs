@@ -51,7 +51,7 @@ pub(crate) struct KafkaMetrics {
 
 /// What the controller knows about a registered broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BrokerProgress {
+pub struct BrokerProgress {
     pub(crate) id: u32,
     pub(crate) heartbeat_age: Duration,
     /// The records that it has not fetched, or `None` if this controller has not served it.

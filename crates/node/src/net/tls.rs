@@ -13,7 +13,7 @@ use std::io;
 
 pub(crate) use certificates::{MemberVerifier, nodes_named};
 pub(crate) use files::Material;
-pub use files::{TlsFile, TlsFileError, TlsFiles};
+pub use files::TlsFileError;
 pub(crate) use port::{Keys, PortTls};
 
 /// First byte of a TLS handshake. No other protocol that a node serves starts with it.

@@ -22,8 +22,8 @@ use super::snapshot_receive::{self, SnapshotReceiver};
 use super::socket::RemoteEnd;
 use super::split_brain;
 use super::{AddressBook, ConvertError, PeerInfo};
+use crate::runtime::call::{PEER_QUEUE_MAX, call};
 use crate::runtime::queue::Sender;
-use crate::runtime::threads::{PEER_QUEUE_MAX, call};
 
 /// Dependencies of the peer service.
 pub struct Inbound {

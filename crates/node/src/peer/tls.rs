@@ -13,11 +13,10 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use super::connection_log::LinkError;
 use super::socket::Socket;
 use super::{CONNECT_TIMEOUT, HandshakeError};
+use crate::config::TlsFiles;
 use crate::config::{Reloads, TlsConfig};
 use crate::identity::NodeIdentity;
-use crate::net::tls::{
-    Keys, Material, PortTls, TlsFileError, TlsFiles, is_plain_text, nodes_named,
-};
+use crate::net::tls::{Keys, Material, PortTls, TlsFileError, is_plain_text, nodes_named};
 
 /// ALPN protocol ID for HTTP/2.
 const HTTP2: &[u8] = b"h2";

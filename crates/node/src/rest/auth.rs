@@ -2,14 +2,11 @@
 //! role. Without accounts, admin endpoints require an admin token (or a loopback client if there is
 //! no token file), and all other endpoints are open.
 
-mod accounts;
 pub(super) mod admission;
-mod rate_limit;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
+use std::sync::Arc;
 
 pub use dmq_api::accounts::{Account, Role, hash};
 use dmq_api::files::tokens::{self, TokenFile};
@@ -20,14 +17,13 @@ use http::header::{AUTHORIZATION, ORIGIN};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
-pub use accounts::{Accounts, UnusableAccounts};
-use rate_limit::{TokenAttempt, TokenRateLimiter};
+use crate::accounts::{Accounts, RateLimit, TokenAttempt};
 
 /// Authenticates and authorises requests for all endpoints.
 pub struct Gate {
     admins: AdminAuth,
     accounts: Accounts,
-    rate_limit: Mutex<TokenRateLimiter>,
+    pub(super) rate_limit: RateLimit,
 }
 
 /// The remote address of a connection.
@@ -115,8 +111,7 @@ impl Caller {
 }
 
 impl Gate {
-    pub fn new(admins: AdminAuth, accounts: Accounts, wrong_tokens_per_second: u64) -> Self {
-        let rate_limit = Mutex::new(TokenRateLimiter::new(wrong_tokens_per_second));
+    pub fn new(admins: AdminAuth, accounts: Accounts, rate_limit: RateLimit) -> Self {
         Self {
             admins,
             accounts,
@@ -142,43 +137,17 @@ impl Gate {
             return self.check(presented, needed).await;
         };
         let attempt = TokenAttempt::new(peer.ip(), token);
-        if !self.rate_limit().allow(attempt, Instant::now()) {
+        if !self.rate_limit.allow(attempt) {
             return Err(AuthError::TooManyWrongTokens);
         }
         let checked = self.check(presented, needed).await;
         let is_invalid = matches!(checked, Err(AuthError::Unauthenticated(_)));
-        self.rate_limit().record(attempt, !is_invalid);
+        self.rate_limit.record(attempt, !is_invalid);
         checked
-    }
-
-    pub(crate) fn accounts(&self) -> &Accounts {
-        &self.accounts
     }
 
     pub fn has_accounts(&self) -> bool {
         self.accounts.is_enabled()
-    }
-
-    /// Applies the invalid token rate limit to a login. If this fails, the response must not reveal
-    /// whether the password was correct.
-    pub fn count_login(
-        &self,
-        peer: IpAddr,
-        secret: &[u8],
-        is_valid: bool,
-    ) -> Result<(), AuthError> {
-        let (attempt, mut rate_limit) = (TokenAttempt::new(peer, secret), self.rate_limit());
-        if !rate_limit.allow(attempt, Instant::now()) {
-            return Err(AuthError::TooManyWrongTokens);
-        }
-        rate_limit.record(attempt, is_valid);
-        Ok(())
-    }
-
-    fn rate_limit(&self) -> MutexGuard<'_, TokenRateLimiter> {
-        self.rate_limit
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Finds the account for a request without a token, or explains what is missing.

@@ -250,7 +250,9 @@ const fn code_of(error: &RequestError) -> Code {
         RequestError::UnknownMember(_) => Code::UnknownMember,
         RequestError::Conflict(_) => Code::Conflict,
         RequestError::Invalid(_) | RequestError::Rejected(_) => Code::InvalidRequest,
-        RequestError::Transferring | RequestError::Unavailable(_) => Code::Unavailable,
+        RequestError::Transferring | RequestError::BrokersHeld | RequestError::Unavailable(_) => {
+            Code::Unavailable
+        }
         RequestError::TooLarge { .. } => Code::BodyTooLarge,
     }
 }

@@ -7,15 +7,18 @@ use dmq_api::rest::quorum::DiskResponse;
 use tokio::sync::watch;
 use utoipa_axum::router::UtoipaMethodRouter;
 
+use super::KafkaListener;
 use super::auth::Gate;
 use super::http::forward::Forwarder;
-use super::http::tls::NodeTls;
 use super::java::Java;
 use super::routes::changes::streams::Streams;
 use super::routes::event_log::EventLog;
 use super::routes::pagination::RetainedViews;
+use crate::controller::quota::Quotas;
+use crate::health::Health;
 use crate::metrics::Metrics;
 use crate::runtime::handle::Handle;
+use crate::tls::NodeTls;
 
 /// The router's state. It is cloned several times per request, so it is a single `Arc`.
 #[derive(Clone)]
@@ -27,8 +30,12 @@ pub(super) type Routes = UtoipaMethodRouter<App>;
 pub(super) struct AppParts {
     /// The member that this server fronts.
     pub(super) handle: Handle,
+    pub(super) health: Arc<Health>,
+    /// The quota usage that this node has tracked as the controller.
+    pub(super) quotas: Quotas,
+    pub(super) kafka: Option<KafkaListener>,
     /// Authenticates and authorises requests.
-    pub(super) gate: Arc<Gate>,
+    pub(super) gate: Gate,
     /// Recent quorum events.
     pub(super) events: Arc<EventLog>,
     /// Open change streams.

@@ -1,4 +1,4 @@
-//! The interface through which REST handlers use a running member.
+//! The interface through which the front ends and the controller's tasks use a running member.
 //!
 //! A [`Handle`] is cheap to clone and exposes no channels that a handler could misuse. The server
 //! implements [`Member`] on top of its threads; tests implement it on a plain image.
@@ -11,7 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use dmq_log::SnapshotInfo;
-use dmq_metadata::{Command, Idempotency, LogIndex, Principal};
+use dmq_metadata::{Command, Envelope, Idempotency, Image, LogIndex, LogTime, Outcome, Principal};
 use dmq_replica::{
     Ack, CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership,
     MembershipRequest, ReadRequest, StateHashAt, TransferOutcome, TransferRequest, View,
@@ -21,10 +21,8 @@ use tokio::sync::watch;
 
 pub use self::error::HandleError;
 use super::change_buffer::ChangeLog;
+use super::ids::{new_request_id, now};
 use super::status::PublishedStatus;
-use crate::controller::quota::Quotas;
-use crate::health::Health;
-use crate::kafka::Kafka;
 
 /// A command to propose. The controller adds the request ID, log time and random seed.
 #[derive(Clone, Debug)]
@@ -53,6 +51,21 @@ impl CommandRequest {
             idempotency: None,
             ack: Ack::Applied,
             timeout: None,
+        }
+    }
+
+    /// The driver adds the log time and the state budget.
+    pub(crate) fn into_envelope(self, seed: u64) -> Envelope {
+        Envelope {
+            request_id: new_request_id(),
+            principal: self.principal,
+            idempotency: self.idempotency,
+            log_time: LogTime::default(),
+            wall_clock: now(),
+            seed,
+            is_admin: self.is_admin,
+            state_budget: None,
+            command: self.command,
         }
     }
 }
@@ -128,60 +141,36 @@ pub trait Member: Send + Sync + 'static {
 
 /// Handle to a running member. Clones refer to the same member.
 #[derive(Clone)]
-pub struct Handle(Arc<Shared>);
-
-struct Shared {
+pub struct Handle {
     member: Arc<dyn Member>,
     status: watch::Receiver<Arc<PublishedStatus>>,
-    quotas: Quotas,
-    health: Health,
-    kafka: Option<Arc<Kafka>>,
 }
 
 impl Handle {
     /// Creates a handle for `member`. `status` receives the statuses that the member publishes.
     pub fn new(member: Arc<dyn Member>, status: watch::Receiver<Arc<PublishedStatus>>) -> Self {
-        Self::with_kafka(member, status, None)
+        Self { member, status }
     }
 
-    /// Like [`Self::new`], for a node that may have a Kafka listener.
-    pub(crate) fn with_kafka(
-        member: Arc<dyn Member>,
-        status: watch::Receiver<Arc<PublishedStatus>>,
-        kafka: Option<Arc<Kafka>>,
-    ) -> Self {
-        Self(Arc::new(Shared {
-            member,
-            status,
-            quotas: Quotas::default(),
-            health: Health::default(),
-            kafka,
-        }))
-    }
-
-    /// Returns the state of the Kafka listener, or `None` if it is disabled.
-    pub(crate) fn kafka(&self) -> Option<&Arc<Kafka>> {
-        self.0.kafka.as_ref()
-    }
-
-    /// Returns the quota usage that this node has tracked as the controller.
-    pub(crate) fn quotas(&self) -> &Quotas {
-        &self.0.quotas
-    }
-
-    /// Returns what this node knows about the health of the cluster.
-    pub(crate) fn health(&self) -> &Health {
-        &self.0.health
+    /// Evaluates a command as if it were the entry after `image`, without writing anything.
+    pub fn preview(&self, image: &Image, request: CommandRequest) -> Outcome {
+        let envelope = Envelope {
+            idempotency: None,
+            log_time: image.log_time(),
+            state_budget: self.status().state_budget,
+            ..request.into_envelope(0)
+        };
+        dmq_metadata::preview(image, &envelope)
     }
 
     /// Returns the most recently published status.
     pub fn status(&self) -> Arc<PublishedStatus> {
-        Arc::clone(&self.0.status.borrow())
+        Arc::clone(&self.status.borrow())
     }
 
     /// Subscribes to status updates. A slow receiver sees only the latest.
     pub fn watch_status(&self) -> watch::Receiver<Arc<PublishedStatus>> {
-        self.0.status.clone()
+        self.status.clone()
     }
 }
 
@@ -189,7 +178,7 @@ impl std::ops::Deref for Handle {
     type Target = dyn Member;
 
     fn deref(&self) -> &Self::Target {
-        &*self.0.member
+        &*self.member
     }
 }
 

@@ -1,9 +1,9 @@
-//! Generates request and topic IDs. Random bits come from the OS-seeded thread-local generator,
+//! Generates request IDs, topic IDs and timestamps. Random bits come from the OS-seeded thread-local generator,
 //! because the `uuid` crate would make a system call for each ID.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use dmq_metadata::{RequestId, TopicId};
+use dmq_metadata::{RequestId, TopicId, WallTime};
 use uuid::Builder;
 
 /// Returns a random (version 4) UUID.
@@ -16,6 +16,14 @@ pub(crate) fn new_request_id() -> RequestId {
 pub(crate) fn new_topic_id() -> TopicId {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
     topic_id_at(since_1970.unwrap_or_default(), rand::random())
+}
+
+/// Returns the wall-clock time. It is informational only and never affects a decision.
+pub(crate) fn now() -> WallTime {
+    let since = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    WallTime(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }
 
 /// Builds a version 7 UUID. The 12 bits after the timestamp hold the sub-millisecond fraction (RFC

@@ -5,12 +5,12 @@ mod deadlines;
 mod snapshot_file;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use dmq_log::{Disk, SnapshotInfo, SnapshotStore};
-use dmq_metadata::{Envelope, LogIndex, LogTime, WallTime};
+use dmq_metadata::LogIndex;
 use dmq_raft::EntryId;
 use dmq_replica::{
     Ack, CommittedWrite, DriverInput, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership,
@@ -21,13 +21,13 @@ use tokio::sync::watch;
 
 pub use self::deadlines::Deadlines;
 use self::deadlines::{DRIVER_GRACE, read_timeout_error};
+use super::call::{DRIVER_QUEUE_MAX, call};
 use super::change_buffer::ChangeLog;
 use super::handle::{CommandRequest, HandleError, Member, SnapshotFile};
 use super::queue::Sender;
 use super::status::PublishedStatus;
-use super::threads::{DRIVER_QUEUE_MAX, HashRing, LastProgress, STUCK_AFTER, call};
+use super::threads::{HashRing, LastProgress, STUCK_AFTER};
 use crate::config::Config;
-use crate::kafka::Kafka;
 use crate::metrics::Metrics;
 use crate::projector::Waiters;
 
@@ -55,8 +55,6 @@ pub struct RunningMember<D: Disk> {
     pub status: watch::Receiver<Arc<PublishedStatus>>,
     pub hashes: Arc<HashRing>,
     pub changes: Arc<ChangeLog>,
-    /// `None` if the Kafka listener is disabled.
-    pub(crate) kafka: Option<Arc<Kafka>>,
     pub snapshots: Arc<SnapshotStore<D>>,
     pub metrics: Arc<Metrics>,
     pub waiters: Waiters,
@@ -76,8 +74,6 @@ impl<D: Disk> RunningMember<D> {
         status: watch::Receiver<Arc<PublishedStatus>>,
         config: &Config,
     ) -> Self {
-        let kafka = config.kafka.as_ref();
-        let metrics = Arc::<Metrics>::default();
         Self {
             brokers: driver.with_own_quota(DRIVER_QUEUE_MAX),
             driver,
@@ -88,17 +84,8 @@ impl<D: Disk> RunningMember<D> {
                 member.view.last.index,
                 config.server.kept_changes,
             )),
-            kafka: kafka.map(|kafka| {
-                let (policy, metrics) = (kafka.policy.clone(), metrics.kafka.clone());
-                Arc::new(Kafka::new(
-                    &member.view,
-                    kafka.kept_records,
-                    policy,
-                    metrics,
-                ))
-            }),
             snapshots: Arc::new(member.snapshots.clone()),
-            metrics,
+            metrics: Arc::default(),
             waiters: Waiters::default(),
             deadlines: Deadlines::of_election(config.raft.election_timeout),
             driver_progress: Arc::default(),
@@ -164,26 +151,9 @@ impl<D: Disk> RunningMember<D> {
 #[async_trait]
 impl<D: Disk> Member for RunningMember<D> {
     async fn propose(&self, request: CommandRequest) -> Result<CommittedWrite, HandleError> {
-        let CommandRequest {
-            command,
-            principal,
-            is_admin,
-            idempotency,
-            ack,
-            timeout,
-        } = request;
-        let weight = command.admin_weight(&self.view.load().image);
-        let envelope = Envelope {
-            request_id: crate::runtime::ids::new_request_id(),
-            principal,
-            idempotency,
-            log_time: LogTime::default(),
-            wall_clock: now(),
-            seed: rand::random(),
-            is_admin,
-            state_budget: None,
-            command,
-        };
+        let (ack, timeout) = (request.ack, request.timeout);
+        let weight = request.command.admin_weight(&self.view.load().image);
+        let envelope = request.into_envelope(rand::random());
         let build = |reply| {
             DriverInput::Propose(
                 Proposal {
@@ -335,12 +305,4 @@ fn internal(error: &dyn std::fmt::Display) -> HandleError {
 fn not_kept(wanted: LogIndex) -> HandleError {
     let detail = "hashes are kept only for recent entries applied since startup".to_owned();
     HandleError::Compacted { wanted, detail }
-}
-
-/// Returns the wall-clock time. It is informational only and never affects a decision.
-pub(crate) fn now() -> WallTime {
-    let since = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    WallTime(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
 }

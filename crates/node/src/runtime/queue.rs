@@ -465,7 +465,7 @@ mod tests {
         for is_cancelled in [false, true] {
             let (driver, inbox) = bounded(8);
             driver.shared.lock().reader_waits = true;
-            let mut asking = Box::pin(crate::runtime::threads::call(
+            let mut asking = Box::pin(crate::runtime::call::call(
                 &driver,
                 dmq_replica::DriverInput::TakeSnapshot,
             ));

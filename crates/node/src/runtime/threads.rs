@@ -3,7 +3,7 @@
 //!
 //! | Thread           | Runs            | Queue bound                                     |
 //! |------------------|-----------------|-------------------------------------------------|
-//! | `driver`         | `Driver`        | 2 × [`DRIVER_QUEUE_MAX`] + [`PEER_QUEUE_MAX`]   |
+//! | `driver`         | `Driver`        | 2 × `DRIVER_QUEUE_MAX` + `PEER_QUEUE_MAX`       |
 //! | `log-writer`     | `LogWriter`     | The Raft core's limit on uncommitted bytes      |
 //! | `applier`        | `Applier`       | The Raft core's limit on uncommitted bytes      |
 //! | `applier-deputy` | `Applier`       | Shares the applier's queue                      |
@@ -16,33 +16,25 @@
 
 mod applier;
 mod audit_log;
-mod call;
 mod commit_hint;
 mod commit_times;
 mod driver;
 mod group;
 mod log_writer;
+mod outputs;
 mod snapshots;
 
 use std::time::Duration;
 
 pub use applier::{ApplierPorts, HashRing, spawn as spawn_applier};
 pub use audit_log::AuditLog;
-pub use call::call;
 pub use driver::LastProgress;
 pub(crate) use driver::{DriverPorts, spawn as spawn_driver};
 pub use group::{ExitCause, Threads};
 pub use log_writer::spawn as spawn_log_writer;
+pub(crate) use outputs::OutputPorts;
 pub use snapshots::{SnapshotWork, spawn as spawn_snapshots};
 
-/// Maximum number of requests queued for the driver, for brokers and for other clients. Each takes
-/// about 2 microseconds, so a full queue adds about 30 ms of latency; beyond that, it is better to
-/// reject requests with `OVERLOADED`.
-pub const DRIVER_QUEUE_MAX: usize = 16_384;
-/// Maximum number of peer messages queued for the driver. The limit is separate so that heartbeats,
-/// votes and appends get through under any client load. Raft flow control keeps each peer to a few
-/// dozen messages in flight.
-pub const PEER_QUEUE_MAX: usize = 4_096;
 /// Maximum number of inputs per driver turn. This is about 1 ms of work, which bounds how long a
 /// turn can delay a heartbeat.
 pub const TURN_INPUTS_MAX: usize = 1_024;

@@ -13,28 +13,31 @@ use super::data::RecoveredState;
 use super::housekeeping;
 use crate::config::{Config, Reloads};
 use crate::exit::{Exit, Failure};
-use crate::health;
+use crate::health::{self, Health};
+use crate::kafka::Kafka;
 use crate::metrics::Metrics;
+use crate::peer::StatusView;
 use crate::peer::discovery::{Discovery, member_addresses};
 use crate::peer::join::confirmed_controller;
 use crate::peer::{
     AddressBook, Inbound, LinkContext, Links, LocalPeer, RaftService, SnapshotReceiver,
 };
 use crate::projector::{self, ProjectorContext};
-use crate::rest::NodeTls;
-use crate::runtime::driver_outputs::OutputPorts;
+use crate::runtime::call::DRIVER_QUEUE_MAX;
 use crate::runtime::handle::Handle;
 use crate::runtime::member::RunningMember;
 use crate::runtime::queue::{self, Receiver, Sender};
-use crate::runtime::status::StatusView;
 use crate::runtime::threads::{
-    self, ApplierPorts, DRIVER_QUEUE_MAX, DriverPorts, ExitCause, SnapshotWork, Threads,
+    self, ApplierPorts, DriverPorts, ExitCause, OutputPorts, SnapshotWork, Threads,
 };
+use crate::tls::NodeTls;
 
 /// The components of a running member and the state that they share.
 pub(super) struct Components {
-    /// The interface through which REST reaches the member.
     pub(super) handle: Handle,
+    pub(super) health: Arc<Health>,
+    /// `None` if the Kafka listener is disabled.
+    pub(super) kafka: Option<Arc<Kafka>>,
     pub(super) metrics: Arc<Metrics>,
     /// How this node identifies itself to its peers.
     pub(super) own: Arc<LocalPeer>,
@@ -103,7 +106,12 @@ impl Components {
             exits,
         };
         let mut components = Self {
-            handle: Handle::with_kafka(running.clone(), status, running.kafka.clone()),
+            handle: Handle::new(running.clone(), status),
+            health: Arc::default(),
+            kafka: config.kafka.as_ref().map(|config| {
+                let metrics = running.metrics.kafka.clone();
+                Arc::new(Kafka::new(&member.view, config, metrics, driver.clone()))
+            }),
             metrics: Arc::clone(&running.metrics),
             own: Arc::clone(&outputs.own),
             tls,
@@ -149,11 +157,12 @@ impl Components {
             Arc::clone(&running.log_progress),
             Arc::clone(metrics),
         )?;
+        let kafka = self.kafka.clone();
         let ports = ApplierPorts {
             view: Arc::clone(&running.view),
             hashes: Arc::clone(&running.hashes),
             changes: Arc::clone(&running.changes),
-            kafka: running.kafka.clone(),
+            observer: Box::new(move |feed| kafka.iter().for_each(|kafka| kafka.record(feed))),
             audit: threads::AuditLog::spawn(threads)?,
             feed,
             driver: driver.clone(),
@@ -240,7 +249,8 @@ impl Components {
         let (handle, claims) = (self.handle.clone(), self.handle.clone());
         let data_dir = self.data_dir.clone();
         let links = Arc::clone(&self.links);
-        let (judge, tls) = (self.handle.clone(), self.tls.clone());
+        let (health, tls) = (Arc::clone(&self.health), self.tls.clone());
+        let polled = self.handle.clone();
         let (members, leader) = (self.handle.clone(), self.handle.clone());
         let (book, linked) = (self.book.clone(), Arc::clone(&self.links));
         RaftService::new(Inbound {
@@ -256,8 +266,7 @@ impl Components {
             snapshots: Arc::new(SnapshotReceiver::new(Arc::clone(&self.snapshots))),
             heard: Box::new(move |node| links.wake(node)),
             verdict: Box::new(move |from, details| {
-                let health = judge.health();
-                health.serve_poll(&judge.status(), &tls, from, details)
+                health.serve_poll(&polled.status(), &tls, from, details)
             }),
         })
     }
@@ -265,8 +274,9 @@ impl Components {
     /// Spawns the tasks that follow the health of the members and brokers.
     pub(super) fn watch_health(&self) -> [JoinHandle<()>; 2] {
         let (links, own) = (Arc::clone(&self.links), Arc::clone(&self.own));
-        let members = health::watch_members(self.handle.clone(), links, own, self.tls.clone());
-        let brokers = health::watch_brokers(self.handle.clone());
+        let (health, handle) = (Arc::clone(&self.health), self.handle.clone());
+        let brokers = health::watch_brokers(Arc::clone(&health), handle.clone());
+        let members = health::watch_members(health, handle, links, own, self.tls.clone());
         [tokio::spawn(members), tokio::spawn(brokers)]
     }
 

@@ -1,14 +1,18 @@
 //! Opens a node's on-disk state: the data directory, the log and the image from the latest
 //! snapshot.
 
-use dmq_log::{DataDir, DataDirError, FileDisk, LogOptions};
-use dmq_metadata::{ClusterId, Incarnation};
+use std::path::Path;
+
+use dmq_log::{
+    DataDir, DataDirError, FileDisk, FormatOptions, FormatOutcome, Identity, LogOptions,
+    random_directory_id,
+};
+use dmq_metadata::{ClusterId, Incarnation, NodeId};
 use dmq_raft::Role;
 use dmq_replica::{Member, StartError};
 
 use super::settings::settings;
 use super::stale_database;
-use crate::cli::commands::format_directory;
 use crate::config::{Config, node_dir};
 use crate::exit::{Exit, Failure};
 use crate::identity::NodeIdentity;
@@ -172,4 +176,28 @@ fn not_opened(error: StartError) -> Failure {
 /// Returns a fresh seed, so that nodes do not pick the same election timeouts.
 fn random() -> u64 {
     rand::random()
+}
+
+/// Formats `root` with a new directory ID. With `if_empty`, a directory that already belongs to
+/// this node is left unchanged.
+pub(crate) fn format_directory(
+    root: &Path,
+    cluster: &ClusterId,
+    incarnation: Incarnation,
+    node: NodeId,
+    if_empty: bool,
+) -> Result<FormatOutcome, Failure> {
+    let data_dir_error = |error: &dyn std::fmt::Display| Failure::new(Exit::DataDirectory, error);
+    let disk = FileDisk;
+    let identity = Identity {
+        cluster_id: cluster.to_string(),
+        incarnation,
+        node,
+        directory: random_directory_id(&disk).map_err(|error| data_dir_error(&error))?,
+    };
+    let options = FormatOptions {
+        if_empty,
+        ..FormatOptions::default()
+    };
+    DataDir::format(&disk, root, &identity, &options).map_err(|error| data_dir_error(&error))
 }

@@ -15,8 +15,8 @@ use tokio::task::JoinHandle;
 use super::components::Components;
 use crate::config::{Config, Reloads};
 use crate::metrics::Metrics;
-use crate::rest::NodeTls;
 use crate::runtime::queue::Sender;
+use crate::tls::NodeTls;
 
 /// How often the alarms are updated.
 const INTERVAL: Duration = Duration::from_secs(1);

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use dmq_api::files::tokens::TokenFile;
 
+use crate::accounts::Accounts;
 use crate::config::Config;
 use crate::exit::{Exit, Failure};
-use crate::rest::auth::Accounts;
 
 /// Allowed numbers of initial voters. An even number tolerates no more failures than the odd number
 /// below it.

@@ -68,22 +68,25 @@ impl Driver {
     /// Expires broker sessions, unless the image is far behind and may be missing new
     /// registrations, or heartbeats may have arrived that the driver has not seen.
     pub(super) fn tick_sessions(&mut self) {
+        let is_frozen = self.is_leadership_frozen();
         if let ControllerState::Active(active) = &mut self.controller
             && active.is_confirmed
             && !self.image.backlog.is_long(self.now)
             && !self.requests.heartbeats.delayed
         {
-            self.out.counters.sessions_timed_out += active.sessions.tick(self.image.brokers());
+            let expired = active.sessions.tick(self.image.brokers(), is_frozen);
+            self.out.counters.sessions_timed_out += expired;
         }
     }
 
     /// Returns the commands that the controller proposes on its own. None is returned again while
     /// it is in flight.
     pub(super) fn own_commands(&mut self) -> Vec<Command> {
+        let is_frozen = self.is_leadership_frozen();
         let ControllerState::Active(active) = &mut self.controller else {
             return Vec::new();
         };
-        if !active.is_confirmed || self.image.is_stopped() {
+        if !active.is_confirmed || self.image.is_stopped() || is_frozen {
             return Vec::new();
         }
         let mut commands = active.sessions.take_due(&self.image);
@@ -114,4 +117,8 @@ impl Driver {
 pub(super) fn cannot_apply() -> RequestError {
     let text = "this controller cannot apply the log: its version does not support the next entry";
     RequestError::Unavailable(text.into())
+}
+
+pub(super) fn just_elected() -> RequestError {
+    RequestError::Unavailable("this controller was just elected; try again".into())
 }

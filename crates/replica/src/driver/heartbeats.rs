@@ -4,10 +4,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use dmq_metadata::BrokerId;
+use dmq_metadata::{BrokerEpoch, BrokerId};
 
 use super::Driver;
-use super::controller::{ControllerState, cannot_apply};
+use super::controller::{ControllerState, cannot_apply, just_elected};
 use super::reads::Reader;
 use crate::{Heartbeat, HeartbeatOutcome, Reply, RequestError};
 
@@ -46,7 +46,7 @@ impl Heartbeats {
     }
 
     fn push(&mut self, waiting: WaitingHeartbeat) {
-        let queue = self.queues.entry(waiting.heartbeat.broker).or_default();
+        let queue = self.queues.entry(waiting.heartbeat.broker_id).or_default();
         queue.push_back(waiting);
         self.len += 1;
     }
@@ -93,7 +93,7 @@ impl Driver {
         let heartbeats = &mut self.requests.heartbeats;
         match checked {
             Err(error) => self.out.fail(reply, error),
-            Ok(Some(response)) if heartbeats.first(heartbeat.broker).is_none() => {
+            Ok(Some(response)) if heartbeats.first(heartbeat.broker_id).is_none() => {
                 self.respond_to_heartbeat(reply, response);
             }
             Ok(_) if heartbeats.len() >= self.settings.waiters_max => {
@@ -109,6 +109,8 @@ impl Driver {
 
     /// Renews the broker's session and schedules the command that the heartbeat needs next.
     fn check_heartbeat(&mut self, heartbeat: &Heartbeat) -> CheckResult {
+        let (id, is_frozen) = (heartbeat.broker_id, self.is_leadership_frozen());
+        let (is_any_held, is_stray) = (self.is_any_broker_held(), self.is_stray(id));
         let ControllerState::Active(active) = &mut self.controller else {
             return Err(self.core.not_controller());
         };
@@ -116,12 +118,31 @@ impl Driver {
             return Err(cannot_apply());
         }
         if !active.is_confirmed() {
-            let text = "this controller was just elected; try again";
-            return Err(RequestError::Unavailable(text.into()));
+            return Err(just_elected());
         }
-        let session = active.sessions.heartbeat(heartbeat, &self.image)?;
+        let broker = self.image.brokers().get(&id);
+        // Stopping the brokers is the first step of a safe recovery. Their registrations may have
+        // been lost too, so the epoch is not checked.
+        if is_any_held && heartbeat.want_shut_down {
+            return Ok(Some(HeartbeatOutcome {
+                broker: id,
+                epoch: broker.map_or(BrokerEpoch(0), |broker| broker.epoch),
+                caught_up: false,
+                fenced: broker.is_none_or(|broker| broker.fenced),
+                should_shut_down: true,
+                applied: self.image.applied(),
+            }));
+        }
+        let is_stray = is_stray && broker.is_some_and(|broker| broker.kafka.is_some());
+        let heartbeat = Heartbeat {
+            want_fence: heartbeat.want_fence || is_stray,
+            ..*heartbeat
+        };
+        let session = active
+            .sessions
+            .heartbeat(&heartbeat, &self.image, is_frozen)?;
         Ok(session.map(|session| HeartbeatOutcome {
-            broker: heartbeat.broker,
+            broker: heartbeat.broker_id,
             epoch: session.epoch,
             caught_up: session.is_caught_up,
             fenced: session.is_fenced,

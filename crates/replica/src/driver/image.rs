@@ -22,6 +22,7 @@ pub(super) struct ImageState {
     feature_level: FeatureLevel,
     brokers: Brokers,
     state_bytes: u64,
+    pub(super) has_lost_offsets: bool,
     pub(super) runs: Incarnations,
     /// Whether the applier has stopped at an entry that this version does not support.
     is_stopped: bool,
@@ -44,6 +45,7 @@ impl ImageState {
             feature_level: view.image.feature_level(),
             brokers: view.image.broker_rows().clone(),
             state_bytes: view.image.state_bytes(),
+            has_lost_offsets: !view.image.lost_offsets().is_empty(),
             runs: Incarnations::new(view.image.broker_rows()),
             is_stopped: false,
             clock: LogClock::new(view.image.log_time(), settings.tick),
@@ -103,6 +105,7 @@ impl Driver {
             self.reports.record_hash(sample);
         }
         self.image.state_bytes = batch.state_bytes;
+        self.image.has_lost_offsets = batch.has_lost_offsets;
         if let Some(brokers) = &batch.brokers {
             self.image.runs.observe(batch.broker_rows.iter(), brokers);
         }
@@ -124,6 +127,7 @@ impl Driver {
             .observe(image.brokers(), image.broker_rows());
         let brokers = Some(image.broker_rows().clone());
         self.image.state_bytes = image.state_bytes();
+        self.image.has_lost_offsets = !image.lost_offsets().is_empty();
         self.image_moved(view.last, image.feature_level(), image.log_time(), brokers);
         let decided = self.requests.writes.forget_up_to(view.last);
         self.writes_decided(decided);

@@ -17,6 +17,7 @@
 //! | | pending membership changes | `membership`, `new_voters` |
 //! | `pacing` | batching of appends and follower applies | `pacing` |
 //! | `controller` | sessions, the first feature level | `controller`, `sessions`, `heartbeats` |
+//! | `held_brokers` | freezing leadership after a restore or recovery | `hold` |
 //! | `transfer` | leadership transfer | `leadership_transfer`, `auto_transfer` |
 //! | `reports` | member reports and divergence detection | `reports`, `divergence` |
 //! | `budgets` | the state size limit | `budget` |
@@ -41,6 +42,7 @@ mod disk;
 mod divergence;
 mod effects;
 mod heartbeats;
+mod hold;
 mod image;
 mod initialize;
 mod lag;
@@ -90,7 +92,8 @@ use self::shutdown::ShutdownPhase;
 use self::snapshots::Snapshots;
 use self::split_brain::Rivals;
 use crate::{
-    DriverInput, DriverOutput, ExitReason, LogOutput, MemberIdentity, PinDigest, Settings, View,
+    DriverInput, DriverOutput, ExitReason, HeldBroker, LogOutput, MemberIdentity, PinDigest,
+    Settings, View,
 };
 
 /// The interval at which the status is published. Changes that affect the behaviour of the process
@@ -111,6 +114,8 @@ pub struct Driver {
     requests: Requests,
     pacing: Pacing,
     controller: ControllerState,
+    /// As last reported by the Kafka listener.
+    held_brokers: Vec<HeldBroker>,
     transfer: LeadershipTransfer,
     reports: Reports,
     budgets: Budgets,
@@ -161,6 +166,7 @@ impl Driver {
             requests: Requests::new(&settings),
             pacing: Pacing::new(&settings),
             controller: ControllerState::Follower,
+            held_brokers: Vec::new(),
             transfer: LeadershipTransfer::default(),
             reports: Reports::new(identity.member, features),
             budgets: Budgets::new(identity.member, settings.state_budget),
@@ -222,6 +228,7 @@ impl Driver {
             DriverInput::Stop => self.stop(),
             DriverInput::Drained => self.requests.is_drained = true,
             DriverInput::HeartbeatsDelayed(delayed) => self.requests.heartbeats.delayed = delayed,
+            DriverInput::HeldBrokers(held) => self.set_held_brokers(held),
             DriverInput::Alarm(kind, detail) => self.out.alarm(kind, detail),
             DriverInput::Log(output) => self.log_output(output),
             DriverInput::Applied(batch) => self.applied(batch),

@@ -34,7 +34,7 @@ enum Gate {
 
 /// Whether the command is a barrier (an empty batch). Once a barrier is applied, every command that
 /// arrived before it has been applied or rejected. Other commands may overtake one that is waiting
-/// for a feature level.
+/// for a feature level, or for held brokers.
 fn is_barrier(command: &Command) -> bool {
     matches!(command, Command::Batch(batch) if batch.operations.is_empty())
 }
@@ -219,6 +219,8 @@ impl Driver {
             let command = &pending.envelope.command;
             if self.waits_for_level(&pending) {
                 let error = self.level_error(command);
+                self.hold(vec![pending], &error);
+            } else if let Some(error) = self.hold_error(command) {
                 self.hold(vec![pending], &error);
             } else if is_barrier(command) && !self.requests.held.is_empty() {
                 // The barrier needs no timeout of its own, because the commands ahead of it time

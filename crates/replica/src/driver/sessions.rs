@@ -55,22 +55,27 @@ impl Sessions {
         self.alive.observe(self.clock, brokers);
     }
 
+    /// Returns for how many ticks brokers have been able to reach this controller.
+    pub(super) fn age(&self) -> u64 {
+        self.clock
+    }
+
     /// Renews the broker's session. Returns `None` while a command for the broker is due or in
-    /// flight; the caller passes the heartbeat again after [`Self::settle`].
+    /// flight; the caller passes the heartbeat again after [`Self::settle`]. While leadership is
+    /// frozen, no command becomes due.
     pub(super) fn heartbeat(
         &mut self,
         heartbeat: &Heartbeat,
         image: &ImageState,
+        is_frozen: bool,
     ) -> Result<Option<HeartbeatReply>, RequestError> {
-        let (broker, brokers) = (heartbeat.broker, image.brokers());
+        let (broker, brokers) = (heartbeat.broker_id, image.brokers());
         // Below this level, a broker that asks to shut down is fenced immediately.
         let is_controlled = image.feature_level() >= FeatureLevel::CONTROLLER_WORK;
-        let heartbeat = liveness::Heartbeat {
-            broker_id: broker,
-            epoch: heartbeat.epoch,
-            metadata_index: heartbeat.seen,
+        let heartbeat = Heartbeat {
             want_fence: heartbeat.want_fence || (heartbeat.want_shut_down && !is_controlled),
             want_shut_down: heartbeat.want_shut_down && is_controlled,
+            ..*heartbeat
         };
         let reply = self.alive.heartbeat(self.clock, brokers, &heartbeat);
         let mut reply = reply.map_err(RequestError::Rejected)?;
@@ -78,7 +83,7 @@ impl Sessions {
         if self.in_flight.contains(&broker) {
             return Ok(None);
         }
-        let Some(command) = reply.propose.take() else {
+        let Some(command) = reply.propose.take().filter(|_| !is_frozen) else {
             return Ok(Some(reply));
         };
         self.due.insert(broker, command);
@@ -106,9 +111,13 @@ impl Sessions {
     }
 
     /// Advances the session clock and schedules fencing for expired sessions. Returns the number of
-    /// newly expired sessions.
-    pub(super) fn tick(&mut self, brokers: &Brokers) -> u64 {
+    /// newly expired sessions. None expires while leadership is frozen.
+    pub(super) fn tick(&mut self, brokers: &Brokers, is_frozen: bool) -> u64 {
         self.clock += 1;
+        if is_frozen {
+            self.alive.extend(self.clock, brokers);
+            self.due.clear();
+        }
         let silent = BTreeSet::from_iter(self.alive.overdue(self.clock, brokers));
         let command = |session: &BrokerSession| (session.broker_id, Command::FenceBroker(*session));
         self.due.extend(silent.iter().map(command));

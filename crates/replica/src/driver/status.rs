@@ -42,6 +42,12 @@ impl Driver {
             rows,
             alarms: self.out.alarms().clone(),
             claim: self.claim(),
+            held_brokers: if self.core.leads() {
+                self.held_brokers.clone()
+            } else {
+                Vec::new()
+            },
+            is_leadership_frozen: self.is_leadership_frozen(),
             waiting: self.waiting(),
             counters: self.out.counters,
         }

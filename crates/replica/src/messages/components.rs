@@ -75,6 +75,8 @@ pub struct AppliedBatch {
     pub rows: u64,
     /// The estimated state size after the batch.
     pub state_bytes: u64,
+    /// Whether a recovery has lost Kafka offsets, and is not confirmed yet.
+    pub has_lost_offsets: bool,
     /// The log time after the batch.
     pub log_time: LogTime,
     /// The feature level after the batch.

@@ -28,8 +28,9 @@ pub use split_brain::*;
 pub use view::*;
 
 use crate::{
-    CommittedWrite, Heartbeat, HeartbeatOutcome, InitializeRequest, Membership, MembershipRequest,
-    Proposal, QuorumEvent, ReadRequest, Reply, Response, TransferOutcome, TransferRequest,
+    CommittedWrite, Heartbeat, HeartbeatOutcome, HeldBroker, InitializeRequest, Membership,
+    MembershipRequest, Proposal, QuorumEvent, ReadRequest, Reply, Response, TransferOutcome,
+    TransferRequest,
 };
 
 /// The SHA-256 of an initialize request. Each voter pins it, that is, stores it durably and rejects
@@ -93,6 +94,8 @@ pub enum DriverInput {
     /// Whether the runtime is so busy that heartbeats may be waiting in its queues. No broker
     /// session expires meanwhile.
     HeartbeatsDelayed(bool),
+    /// The processes that the Kafka listener holds, in order of ID. Replaces the previous report.
+    HeldBrokers(Vec<HeldBroker>),
     /// Raises an alarm from the runtime with these details, or clears it.
     Alarm(AlarmKind, Option<String>),
     Log(LogOutput),

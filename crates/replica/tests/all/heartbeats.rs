@@ -52,7 +52,7 @@ pub(crate) fn elect_another(runtime: &mut Runtime) -> usize {
 }
 
 /// Starts three members, with brokers 1 and 2 registered and fenced.
-fn registered() -> Runtime {
+pub(crate) fn registered() -> Runtime {
     let mut runtime = Runtime::initialized(3, |settings| settings.session_ticks = SESSION);
     for broker in [1, 2] {
         runtime.write(0, broker, Ack::Applied).done();
@@ -66,7 +66,7 @@ fn response(runtime: &mut Runtime, pending: &PendingResponse<HeartbeatOutcome>) 
     (pending.done().fenced, pending.done().should_shut_down)
 }
 
-fn call(runtime: &mut Runtime, heartbeat: Heartbeat) -> (bool, bool) {
+pub(crate) fn call(runtime: &mut Runtime, heartbeat: Heartbeat) -> (bool, bool) {
     let pending = send(runtime, 0, heartbeat);
     response(runtime, &pending)
 }
@@ -148,7 +148,7 @@ fn broker_shutdown_waits_for_a_pending_unfence_after_a_heartbeat_timeout() {
 fn shutdown_is_not_approved_before_other_brokers_have_read_it() {
     let mut runtime = registered();
     let read_up_to = |index| Heartbeat {
-        seen: Some(LogIndex(index)),
+        metadata_index: Some(LogIndex(index)),
         ..heartbeat(2)
     };
     call(&mut runtime, heartbeat(1));
@@ -264,7 +264,7 @@ fn random_heartbeats_each_get_the_requested_state() {
         for (beat, pending) in &sent {
             let expected = (beat.want_fence || beat.want_shut_down, beat.want_shut_down);
             assert_eq!(response(&mut runtime, pending), expected, "round {round}");
-            fenced.insert(beat.broker.0, expected.0);
+            fenced.insert(beat.broker_id.0, expected.0);
         }
         for (broker, fenced) in fenced {
             assert_eq!(row(&runtime, 0, broker).fenced, fenced, "round {round}");

@@ -9,6 +9,7 @@ mod budget;
 mod controller;
 mod disk;
 mod heartbeats;
+mod hold;
 mod lifecycle;
 mod membership;
 mod new_voters;

@@ -61,7 +61,7 @@ fn beat(runtime: &mut Runtime, node: usize, heartbeat: Heartbeat) {
 
 fn lagging() -> Heartbeat {
     Heartbeat {
-        seen: Some(LogIndex(0)),
+        metadata_index: Some(LogIndex(0)),
         ..heartbeat(BROKER)
     }
 }

@@ -320,6 +320,7 @@ impl Client {
                 self.leader = None;
                 Next::RetryFailed
             }
+            RequestError::BrokersHeld => Next::RetryFailed,
             RequestError::OutcomeUnknown => {
                 self.leader = None;
                 Next::RetryUnknown

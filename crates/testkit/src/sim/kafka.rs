@@ -33,8 +33,8 @@ const SLOW: usize = 1;
 /// The brokers, and everything that any node could have sent them.
 #[derive(Debug)]
 pub(super) struct Kafka {
-    /// Separate from the world's randomness, so that brokers do not affect the run.
-    rng: Rng,
+    /// Separate from the world's randomness, so that fetches do not affect the faults.
+    pub(super) rng: Rng,
     brokers: [FakeBroker; 2],
     /// The batches by their first offset.
     batches: BTreeMap<u64, Bytes>,

@@ -32,6 +32,7 @@ mod corruption;
 mod disk_faults;
 mod faults;
 mod history;
+mod hold;
 mod initialize;
 mod kafka;
 mod members;

@@ -17,6 +17,7 @@ use dmq_replica::{
 };
 use dmq_store::{MemoryDatabase, MemoryStore, Owner};
 
+use super::hold::HoldChecker;
 use super::kafka;
 use super::params::{MS, Pace, Params};
 
@@ -99,6 +100,7 @@ pub(super) struct Process {
     pub(super) view: View,
     /// The Kafka log, if the run enables Kafka.
     pub(super) kafka: Option<FakeListener>,
+    pub(super) hold: HoldChecker,
     /// The components that already have a wake-up scheduled.
     pub(super) woken: BTreeSet<Part>,
 }
@@ -230,6 +232,7 @@ impl SimNode {
             reader: member.reader,
             snapshots: member.snapshots,
             kafka: kafka::listener(params, &member.view),
+            hold: HoldChecker::default(),
             view: member.view,
             woken: BTreeSet::new(),
         });

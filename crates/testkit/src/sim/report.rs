@@ -198,6 +198,7 @@ counters! {
     installs: "Snapshots installed.",
     batches: "Batches written by a projector.",
     rebuilds: "Database rebuilds from an image.",
+    rejected_for_hold: "Commands rejected because a Kafka broker was held.",
     kafka_records: "Records fetched by Kafka brokers.",
     kafka_snapshots: "Snapshots installed by Kafka brokers.",
 }

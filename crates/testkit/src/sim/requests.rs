@@ -145,9 +145,9 @@ impl World {
             Task::ReadOwn => self.read(ticket, false, Some(observed)),
             Task::Heartbeat(broker) => {
                 let heartbeat = Heartbeat {
-                    broker: *broker,
+                    broker_id: *broker,
                     epoch: client.registered,
-                    seen: None,
+                    metadata_index: None,
                     want_fence: false,
                     want_shut_down: false,
                 };
@@ -207,6 +207,7 @@ impl World {
     pub(super) fn count(&mut self, error: Option<&RequestError>) {
         match error {
             Some(RequestError::LeaderChanged) => self.faults.replaced += 1,
+            Some(RequestError::BrokersHeld) => self.faults.rejected_for_hold += 1,
             Some(RequestError::NoSpace) => self.faults.refused_for_space += 1,
             _ => {}
         }

@@ -94,7 +94,9 @@ impl World {
             return Ok(());
         };
         let inputs: Vec<_> = process.driver_inbox.drain(..count).collect();
+        process.hold.before_turn(&process.driver, &inputs);
         let output = process.driver.turn(&mut inputs.into_iter());
+        process.hold.check_turn(&process.driver, &output)?;
         let pacing = process.driver.pacing();
         self.faults.observe_pacing(pacing);
         if count < waiting {

@@ -5,10 +5,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use dmq_log::{
-    DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOptions, FormatOutcome, Identity,
-    random_directory_id,
-};
+use dmq_log::{DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOutcome};
 use dmq_metadata::{ClusterId, DirectoryId, Incarnation, MemberId, NodeId};
 
 use super::print;
@@ -17,6 +14,7 @@ use crate::config::{self, IdentityConfig, Sources, node_dir};
 use crate::exit::{Exit, Failure};
 use crate::identity::NodeIdentity;
 use crate::peer::{PeerTls, join};
+use crate::server::data::format_directory;
 
 /// How long `--join` waits for a node that confirms the controller. Covers several elections.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
@@ -200,28 +198,4 @@ pub(super) fn reject_other_nodes(log_dir: &Path, node: NodeId) -> Result<(), Fai
             ),
         )),
     }
-}
-
-/// Formats `root` with a new directory ID. With `if_empty`, a directory that already belongs to
-/// this node is left unchanged.
-pub fn format_directory(
-    root: &Path,
-    cluster: &ClusterId,
-    incarnation: Incarnation,
-    node: NodeId,
-    if_empty: bool,
-) -> Result<FormatOutcome, Failure> {
-    let data_dir_error = |error: &dyn std::fmt::Display| Failure::new(Exit::DataDirectory, error);
-    let disk = FileDisk;
-    let identity = Identity {
-        cluster_id: cluster.to_string(),
-        incarnation,
-        node,
-        directory: random_directory_id(&disk).map_err(|error| data_dir_error(&error))?,
-    };
-    let options = FormatOptions {
-        if_empty,
-        ..FormatOptions::default()
-    };
-    DataDir::format(&disk, root, &identity, &options).map_err(|error| data_dir_error(&error))
 }

@@ -7,10 +7,11 @@ use std::path::Path;
 
 use uuid::Uuid;
 
+use dmq_api::accounts::hash;
+
 use super::print;
 use crate::cli::TokenArgs;
 use crate::exit::{Exit, Failure};
-use crate::rest::auth::hash;
 
 /// Prints or saves a new token, and prints its hash for `auth.file`. The token cannot be derived
 /// from the hash.

@@ -1,7 +1,6 @@
 //! Loads a port's PEM files: the certificate chain, its private key and the trusted CAs.
 
 use std::ops::Range;
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use dmq_api::certificates::{PairError, check_pair, describe};
@@ -11,28 +10,9 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::validity::validity;
-use crate::config::file_watcher;
+use crate::config::{TlsFile, TlsFiles, file_watcher};
 
 const FILE_BYTES_MAX: u32 = 1 << 20;
-
-/// A PEM file and the setting that points to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TlsFile {
-    /// The configuration key, such as `tls.peers.key-file`.
-    pub setting: &'static str,
-    pub path: PathBuf,
-}
-
-/// The PEM files of one port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TlsFiles {
-    /// This node's certificate, followed by any intermediates.
-    pub certificate: TlsFile,
-    /// The certificate's private key.
-    pub key: TlsFile,
-    /// The trusted CAs. If `None`, the port does not request client certificates.
-    pub authorities: Option<TlsFile>,
-}
 
 /// An error loading a PEM file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

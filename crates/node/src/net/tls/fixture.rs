@@ -5,8 +5,8 @@ use std::fs;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
 use tempfile::TempDir;
 
-use super::{TlsFile, TlsFiles};
 use crate::config::TlsConfig;
+use crate::config::{TlsFile, TlsFiles};
 
 pub(crate) type Authority = CertifiedIssuer<'static, KeyPair>;
 

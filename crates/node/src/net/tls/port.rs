@@ -12,7 +12,8 @@ use rustls::{ClientConfig, ServerConfig};
 
 use super::files::Contents;
 use super::validity::validity;
-use super::{Material, MemberVerifier, TlsFileError, TlsFiles, expiry};
+use super::{Material, MemberVerifier, TlsFileError, expiry};
+use crate::config::TlsFiles;
 use crate::config::{Reloads, TlsConfig};
 use crate::identity::NodeIdentity;
 

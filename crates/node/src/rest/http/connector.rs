@@ -20,8 +20,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 use tower::{Service, ServiceExt as _};
 
-use super::tls::{HttpTls, Stream};
+use super::tls::Stream;
 use crate::net::tls::{PortTls, is_plain_text, nodes_named};
+use crate::tls::HttpTls;
 
 /// If the TLS handshake takes longer than this, the next address is tried.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);

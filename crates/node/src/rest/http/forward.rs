@@ -21,8 +21,8 @@ use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::connector::Connector;
-use super::tls::HttpTls;
 use crate::rest::error::ApiError;
+use crate::tls::HttpTls;
 
 /// If connecting takes longer than this, the next address is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -28,7 +28,6 @@ use tokio::task::JoinSet;
 use tower::ServiceExt;
 
 use super::parse_errors::ProblemStream;
-use super::tls::HttpTls;
 use crate::net::connection_limit::{Activity, InFlight, Slot, Slots};
 use crate::net::listener::Listener;
 use crate::net::rejection_log::RejectionLog;
@@ -36,6 +35,7 @@ use crate::rest::Surface;
 use crate::rest::auth::PeerAddr;
 use crate::rest::error::ApiError;
 use crate::runtime::handle::Handle;
+use crate::tls::HttpTls;
 
 /// Maximum concurrent connections. Beyond this, a new connection evicts an existing one. At 16 KiB
 /// each, they use at most 256 MiB.
@@ -187,7 +187,7 @@ async fn connection(
     }
     let (close_policy, idle_timeout) = (Arc::new(ClosePolicy::new(&shared)), shared.idle_timeout);
     let accepted = tokio::select! {
-        accepted = shared.tls.accept(stream, idle_timeout) => accepted,
+        accepted = super::tls::accept(&shared.tls, stream, idle_timeout) => accepted,
         () = wait_for_stop(&mut stop) => return,
     };
     let (stream, certificate) = match accepted {

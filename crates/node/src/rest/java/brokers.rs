@@ -62,9 +62,9 @@ pub(super) async fn register(
                 == (body.id, body.host.as_ref(), body.port)
     })?;
     if has_java_fields_only {
-        return java.sessions.register(&app.handle, write).await;
+        return java.sessions.register(&app, write).await;
     }
-    register_broker(State(app.handle.clone()), write).await
+    register_broker(State(app), write).await
 }
 
 /// Handles `POST /heartbeat/{id}`. A broker reloads all its metadata if its version stays below the

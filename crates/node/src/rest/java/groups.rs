@@ -22,6 +22,7 @@ use crate::rest::error::ApiError;
 use crate::rest::extract::{Json, Params, Path};
 use crate::rest::http::respond;
 use crate::rest::routes::submit::submit;
+use crate::rest::state::App;
 use crate::runtime::handle::Handle;
 
 /// Body of `find-or-create`.
@@ -46,7 +47,7 @@ pub(super) struct DeleteQuery {
 
 /// Handles `POST /consumer-groups/find-or-create`.
 pub(super) async fn find_or_create(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Extension(java): Extension<Arc<Java>>,
     headers: HeaderMap,
     body: Result<Json<Find>, ApiError>,
@@ -57,11 +58,11 @@ pub(super) async fn find_or_create(
         topic: TopicName::parse(&find.topic)?,
         app: AppId::parse(&find.app_id)?,
     });
-    let done = submit(&handle, on_behalf(user, command)).await;
+    let done = submit(&app, on_behalf(user, command)).await;
     let done =
         done.map_err(|error| recast(error, Code::EligibleLeadersNotAvailable, Code::Unavailable))?;
     Ok(done.respond(|reply| match reply {
-        Reply::GroupFound(group) => Some(to_json(&handle.view().image, group)),
+        Reply::GroupFound(group) => Some(to_json(&app.handle.view().image, group)),
         _ => None,
     })?)
 }
@@ -98,32 +99,28 @@ pub(super) async fn describe(
 
 /// Handles `DELETE /consumer-groups/{group}?brokerId=N`.
 pub(super) async fn delete(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<GroupPath>,
     Params(deleter): Params<DeleteQuery>,
 ) -> Result<Response, JavaError> {
-    remove(&handle, path.group, Some(BrokerId(deleter.broker_id))).await
+    remove(&app, path.group, Some(BrokerId(deleter.broker_id))).await
 }
 
 /// Handles `DELETE /api/v1/consumer-groups/{group}`, which brokers call to clean up empty groups.
 pub(super) async fn delete_empty(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<GroupPath>,
 ) -> Result<Response, JavaError> {
-    remove(&handle, path.group, None).await
+    remove(&app, path.group, None).await
 }
 
 /// Deletes a group. The endpoint is unauthenticated, so nothing is written to the log for an
 /// unknown group.
-async fn remove(
-    handle: &Handle,
-    id: String,
-    leader: Option<BrokerId>,
-) -> Result<Response, JavaError> {
-    crate::rest::routes::confirm::confirmed_leader(handle).await?;
-    if handle.view().image.group(&id).is_some() {
+async fn remove(app: &App, id: String, leader: Option<BrokerId>) -> Result<Response, JavaError> {
+    crate::rest::routes::confirm::confirmed_leader(&app.handle).await?;
+    if app.handle.view().image.group(&id).is_some() {
         let command = Command::DeleteGroup(DeleteGroup { id, leader });
-        let done = submit(handle, on_behalf(Principal::anonymous(), command)).await;
+        let done = submit(app, on_behalf(Principal::anonymous(), command)).await;
         done.map_err(|error| recast(error, Code::InvalidRequest, Code::Forbidden))?;
     }
     Ok(Response::default())

@@ -60,8 +60,10 @@ pub(super) async fn login(
     };
     let user = users.iter().find(is_valid);
     let secret = [login.username.as_bytes(), &[0], login.password.as_bytes()].concat();
-    let counted = app.gate.count_login(peer.ip(), &secret, user.is_some());
-    counted.map_err(|error| ApiError::new(Code::TooManyWrongTokens, error.to_string()))?;
+    if !(app.gate.rate_limit).count_login(peer.ip(), &secret, user.is_some()) {
+        let detail = crate::rest::auth::AuthError::TooManyWrongTokens.to_string();
+        return Err(ApiError::new(Code::TooManyWrongTokens, detail).into());
+    }
     issue_token(&java.services(), user)
 }
 

@@ -15,8 +15,9 @@ use crate::rest::error::ApiError;
 use crate::rest::extract::Write;
 use crate::rest::routes::brokers::{register_broker, to_register};
 use crate::rest::routes::confirm;
-use crate::rest::routes::submit::submit;
-use crate::runtime::handle::{CommandRequest, Handle};
+use crate::rest::routes::submit::submit_own;
+use crate::rest::state::App;
+use crate::runtime::handle::Handle;
 
 /// The sessions of the Java brokers, shared by the routes and the push tasks.
 pub(super) struct Sessions {
@@ -43,9 +44,10 @@ impl Sessions {
     /// have accepted writes without it.
     pub(super) async fn register(
         &self,
-        handle: &Handle,
+        app: &App,
         mut write: Write<WriteQuery, RegisterBrokerRequest>,
     ) -> Result<Response, ApiError> {
+        let handle = &app.handle;
         let new = to_register(&write.body)?;
         let _transition = self.transition.lock().await;
         confirm::confirmed_leader(handle).await?;
@@ -58,7 +60,7 @@ impl Sessions {
         {
             let commands = self.contacts().fence_restarted(image, old);
             for command in commands {
-                submit(handle, CommandRequest::own(command)).await?;
+                submit_own(handle, command).await?;
             }
             // Passing the previous epoch keeps the restarted broker in its remaining ISRs. This is
             // safe because they belong to offline partitions, which have accepted no writes.
@@ -66,7 +68,7 @@ impl Sessions {
                 write.body.previous_broker_epoch = Some(old.epoch.0);
             }
         }
-        register_broker(State(handle.clone()), write).await
+        register_broker(State(app.clone()), write).await
     }
 
     /// Handles a heartbeat, or a response to a push that was sent to the broker at `epoch`.
@@ -90,18 +92,18 @@ impl Sessions {
                 self.contacts().heard(&view.image, broker, Instant::now())
             });
         let heartbeat = Heartbeat {
-            broker: id,
+            broker_id: id,
             epoch,
             // Reporting index 0 makes the broker look behind, so it renews its session but stays
             // fenced.
-            seen: (verdict != Verdict::Ordinary).then_some(LogIndex(0)),
+            metadata_index: (verdict != Verdict::Ordinary).then_some(LogIndex(0)),
             want_fence: false,
             want_shut_down: false,
         };
         let response = handle.heartbeat(heartbeat).await?;
         if let Verdict::Unfence(sessions) = verdict {
             let command = Command::UnfenceBrokers(sessions);
-            submit(handle, CommandRequest::own(command)).await?;
+            submit_own(handle, command).await?;
         }
         Ok(response)
     }

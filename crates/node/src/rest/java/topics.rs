@@ -25,6 +25,7 @@ use crate::rest::http::respond;
 use crate::rest::routes::submit::submit;
 use crate::rest::routes::topics::{find, to_create};
 use crate::rest::routes::{cluster, confirm, convert};
+use crate::rest::state::App;
 use crate::runtime::handle::{CommandRequest, Handle};
 
 /// Body of `POST /topics`. The client sends null for options that the user omitted.
@@ -59,27 +60,27 @@ impl TopicPath {
 /// Handles `POST /topics`. If the topic already exists, it is returned even if the request
 /// specifies different settings.
 pub(super) async fn create(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Extension(java): Extension<Arc<Java>>,
     headers: HeaderMap,
     body: Result<Json<Create>, ApiError>,
 ) -> Result<Response, JavaError> {
     let user = admit(&java, &headers, &["ADMIN"])?;
     let request = body?.0.native()?;
-    let create = to_create(&request, &handle.view().image)?;
+    let create = to_create(&request, &app.handle.view().image)?;
     let (name, command) = (
         TopicRef::Name(create.name.clone()),
         Command::CreateTopic(create),
     );
     command.check()?;
-    confirm::require_leader(&handle.status())?;
-    let image = &handle.view().image;
+    confirm::require_leader(&app.handle.status())?;
+    let image = &app.handle.view().image;
     if image.topic(&name).is_none() {
         check_online(image, request.replication_factor.unwrap_or_default())?;
     }
-    match submit(&handle, on_behalf(user, command)).await {
+    match submit(&app, on_behalf(user, command)).await {
         Err(error) if error.code() != Code::TopicAlreadyExists.as_str() => Err(error.into()),
-        _ => topic_response(&handle.view(), &name),
+        _ => topic_response(&app.handle.view(), &name),
     }
 }
 
@@ -155,7 +156,7 @@ pub(super) async fn describe(
 
 /// Handles `DELETE /topics/{topic}`.
 pub(super) async fn delete(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Extension(java): Extension<Arc<Java>>,
     headers: HeaderMap,
     Path(path): Path<TopicPath>,
@@ -163,7 +164,7 @@ pub(super) async fn delete(
     let user = admit(&java, &headers, &["ADMIN"])?;
     let topic = path.named()?;
     let done = submit(
-        &handle,
+        &app,
         on_behalf(user, Command::DeleteTopic(DeleteTopic { topic })),
     )
     .await?;

@@ -15,8 +15,7 @@ use super::submit::submit_or_dry_run;
 use crate::rest::error::ApiError;
 use crate::rest::extract::Write;
 use crate::rest::openapi::{IdempotencyKey, WriteErrors};
-use crate::rest::state::Routes;
-use crate::runtime::handle::Handle;
+use crate::rest::state::{App, Routes};
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
     vec![
@@ -37,16 +36,12 @@ const REASSIGNMENTS: &str = "/reassignments";
     responses((status = 200, description = "One result per item", body = BatchResponse), WriteErrors)
 )]
 async fn batch_topics(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, TopicsBatchRequest>,
 ) -> Result<Response, ApiError> {
-    run(
-        &handle,
-        &write,
-        "operations",
-        &write.body.operations,
-        |body| operation::any(body, &handle.view().image),
-    )
+    run(&app, &write, "operations", &write.body.operations, |body| {
+        operation::any(body, &app.handle.view().image)
+    })
     .await
 }
 
@@ -58,19 +53,12 @@ async fn batch_topics(
     responses((status = 200, description = "One result per item", body = BatchResponse), WriteErrors)
 )]
 async fn alter_partitions(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, AlterPartitionsRequest>,
 ) -> Result<Response, ApiError> {
     write.caller.check_broker(write.body.broker_id)?;
     let report = |item: &IsrItem| operation::report_isr(&write.body, item);
-    run(
-        &handle,
-        &write,
-        "partitions",
-        &write.body.partitions,
-        report,
-    )
-    .await
+    run(&app, &write, "partitions", &write.body.partitions, report).await
 }
 
 /// Elects leaders for multiple partitions.
@@ -81,11 +69,11 @@ async fn alter_partitions(
     responses((status = 200, description = "One result per item", body = BatchResponse), WriteErrors)
 )]
 async fn elect_leaders(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, ElectionsRequest>,
 ) -> Result<Response, ApiError> {
     run(
-        &handle,
+        &app,
         &write,
         "partitions",
         &write.body.partitions,
@@ -104,11 +92,11 @@ async fn elect_leaders(
     responses((status = 200, description = "One result per item", body = BatchResponse), WriteErrors)
 )]
 async fn reassign(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, ReassignRequest>,
 ) -> Result<Response, ApiError> {
     run(
-        &handle,
+        &app,
         &write,
         "partitions",
         &write.body.partitions,
@@ -125,11 +113,11 @@ async fn reassign(
     responses((status = 200, description = "One result per item", body = BatchResponse), WriteErrors)
 )]
 async fn cancel_reassignments(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, CancelReassignmentsRequest>,
 ) -> Result<Response, ApiError> {
     run(
-        &handle,
+        &app,
         &write,
         "partitions",
         &write.body.partitions,
@@ -141,7 +129,7 @@ async fn cancel_reassignments(
 /// Runs a batch. Items that fail validation are reported in the response but not written to the
 /// log.
 async fn run<B: Sync, T: Sync>(
-    handle: &Handle,
+    app: &App,
     write: &Write<TryWriteQuery, B>,
     field: &str,
     given: &[T],
@@ -159,7 +147,7 @@ async fn run<B: Sync, T: Sync>(
         Reply::BatchDone(done) => response(&items, &done.outcomes, is_dry_run),
         _ => None,
     };
-    submit_or_dry_run(handle, write, Command::Batch(Batch { operations }), show).await
+    submit_or_dry_run(app, write, Command::Batch(Batch { operations }), show).await
 }
 
 fn response(items: &[Item], outcomes: &[Outcome], is_dry_run: bool) -> Option<BatchResponse> {

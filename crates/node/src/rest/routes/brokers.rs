@@ -27,7 +27,7 @@ use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Json, NoBody, Params, Path, Write, freshness};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, ReadErrors, ValidationFailed, WriteErrors};
-use crate::rest::state::Routes;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
@@ -66,14 +66,14 @@ pub(in crate::rest) struct BrokerPath {
     )
 )]
 pub(in crate::rest) async fn register_broker(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<WriteQuery, RegisterBrokerRequest>,
 ) -> Result<Response, ApiError> {
     let register = to_register(&write.body)?;
     write.caller.check_broker(register.broker_id.0)?;
-    check_broker_id(&handle.view().image, register.broker_id)?;
+    check_broker_id(&app.handle.view().image, register.broker_id)?;
     let command = Command::RegisterBroker(register);
-    let done = submit(&handle, write.command(command)?).await?;
+    let done = submit(&app, write.command(command)?).await?;
     done.respond(|reply| match reply {
         Reply::BrokerRegistered(broker) => Some(convert::broker(broker)),
         _ => None,
@@ -158,7 +158,7 @@ fn to_features(body: &BrokerFeaturesBody) -> Result<BrokerFeatures, Rejection> {
     )
 )]
 async fn allocate_producer_ids(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<WriteQuery, ProducerIdsRequest>,
 ) -> Result<Response, ApiError> {
     write.caller.check_broker(write.body.broker_id)?;
@@ -166,7 +166,7 @@ async fn allocate_producer_ids(
         broker_id: BrokerId(write.body.broker_id),
         epoch: BrokerEpoch(write.body.broker_epoch),
     });
-    let done = submit(&handle, write.command(command)?).await?;
+    let done = submit(&app, write.command(command)?).await?;
     done.respond(|reply| match reply {
         Reply::ProducerIdsAllocated(first) => Some(ProducerIdsResponse {
             producer_id_start: *first,
@@ -239,7 +239,7 @@ fn unknown_broker(id: u32) -> ApiError {
     )
 )]
 pub(super) async fn unregister_broker(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<BrokerPath>,
     write: Write<WriteQuery, NoBody>,
 ) -> Result<Response, ApiError> {
@@ -247,7 +247,7 @@ pub(super) async fn unregister_broker(
     let command = Command::UnregisterBroker(UnregisterBroker {
         broker_id: BrokerId(path.id),
     });
-    let done = submit(&handle, write.command(command)?).await?;
+    let done = submit(&app, write.command(command)?).await?;
     Ok(respond::deleted(&done))
 }
 
@@ -272,9 +272,9 @@ pub(in crate::rest) async fn heartbeat(
     caller.check_broker(path.id)?;
     let epoch = required(body.broker_epoch, "brokerEpoch")?;
     let heartbeat = Heartbeat {
-        broker: BrokerId(path.id),
+        broker_id: BrokerId(path.id),
         epoch: Some(BrokerEpoch(epoch)),
-        seen: body.current_metadata_index.map(LogIndex),
+        metadata_index: body.current_metadata_index.map(LogIndex),
         want_fence: body.want_fence.unwrap_or(false),
         want_shut_down: body.want_shut_down.unwrap_or(false),
     };
@@ -304,9 +304,9 @@ async fn plain_heartbeat(
 ) -> Result<Response, ApiError> {
     caller.check_broker(path.id)?;
     let heartbeat = Heartbeat {
-        broker: BrokerId(path.id),
+        broker_id: BrokerId(path.id),
         epoch: None,
-        seen: None,
+        metadata_index: None,
         want_fence: false,
         want_shut_down: false,
     };

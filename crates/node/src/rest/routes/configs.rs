@@ -20,7 +20,7 @@ use crate::rest::error::ApiError;
 use crate::rest::extract::{Params, Path, Write, freshness};
 use crate::rest::http::respond;
 use crate::rest::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
-use crate::rest::state::Routes;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
@@ -87,11 +87,11 @@ async fn get_configs(
     )
 )]
 async fn alter_configs(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<ResourcePath>,
     write: Alter,
 ) -> Result<Response, ApiError> {
-    alter(&handle, path.resource()?, write).await
+    alter(&app, path.resource()?, write).await
 }
 
 /// Returns a user's quota and the source of its value.
@@ -116,11 +116,11 @@ async fn get_user_configs(
     responses((status = 200, description = "The configs were updated", body = AlterConfigsResponse), AuthErrors, WriteErrors)
 )]
 async fn alter_user_configs(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<UserPath>,
     write: Alter,
 ) -> Result<Response, ApiError> {
-    alter(&handle, scope("users", &path.name)?, write).await
+    alter(&app, scope("users", &path.name)?, write).await
 }
 
 impl ResourcePath {
@@ -146,12 +146,12 @@ fn scope(kind: &str, name: &str) -> Result<ConfigResource, ApiError> {
 }
 
 async fn alter(
-    handle: &Handle,
+    app: &App,
     resource: ConfigResource,
     mut write: Alter,
 ) -> Result<Response, ApiError> {
     let edits = to_alter(resource, &write.body);
-    if handle.view().image.serves_kafka() {
+    if app.handle.view().image.serves_kafka() {
         edits.check_without_broker()?;
         edits.check_with_kafka()?;
     } else {
@@ -166,7 +166,7 @@ async fn alter(
         Reply::ConfigsAltered(changed) => Some(AlterConfigsResponse { changed: *changed }),
         _ => None,
     };
-    submit_or_dry_run(handle, &write, command, show).await
+    submit_or_dry_run(app, &write, command, show).await
 }
 
 /// Converts a request body into an `AlterConfigs` command.

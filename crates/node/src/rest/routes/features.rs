@@ -15,7 +15,7 @@ use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Params, Write, freshness, timeout};
 use crate::rest::http::respond;
 use crate::rest::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
-use crate::rest::state::Routes;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
@@ -64,7 +64,7 @@ fn features(image: &Image) -> FeaturesResponse {
     )
 )]
 pub(super) async fn set_features(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, SetFeaturesRequest>,
 ) -> Result<Response, ApiError> {
     match (write.body.feature_level, &write.body.flags) {
@@ -72,14 +72,9 @@ pub(super) async fn set_features(
             let rule = "cannot set featureLevel and flags in the same request";
             Err(ApiError::invalid("featureLevel", level, rule))
         }
-        (None, Some(flags)) => set_flags(&handle, &write, to_flags(flags)?).await,
+        (None, Some(flags)) => set_flags(&app, &write, to_flags(flags)?).await,
         (level, None) => {
-            set_level(
-                &handle,
-                &write,
-                FeatureLevel(required(level, "featureLevel")?),
-            )
-            .await
+            set_level(&app, &write, FeatureLevel(required(level, "featureLevel")?)).await
         }
     }
 }
@@ -87,20 +82,20 @@ pub(super) async fn set_features(
 type SetFeatures = Write<TryWriteQuery, SetFeaturesRequest>;
 
 async fn set_level(
-    handle: &Handle,
+    app: &App,
     write: &SetFeatures,
     level: FeatureLevel,
 ) -> Result<Response, ApiError> {
     let show = |reply: &Reply| match reply {
         Reply::FeatureLevelSet(level) => Some(FeaturesResponse {
             feature_level: level.0,
-            ..features(&handle.view().image)
+            ..features(&app.handle.view().image)
         }),
         _ => None,
     };
-    let response = submit_or_dry_run(handle, write, Command::SetFeatureLevel(level), show).await?;
+    let response = submit_or_dry_run(app, write, Command::SetFeatureLevel(level), show).await?;
     if write.query.validate_only == Some(true) {
-        check_voters(&handle.status(), level)?;
+        check_voters(&app.handle.status(), level)?;
     }
     Ok(response)
 }
@@ -121,21 +116,17 @@ fn check_voters(status: &Status, level: FeatureLevel) -> Result<(), RequestError
     }
 }
 
-async fn set_flags(
-    handle: &Handle,
-    write: &SetFeatures,
-    set: SetFlags,
-) -> Result<Response, ApiError> {
+async fn set_flags(app: &App, write: &SetFeatures, set: SetFlags) -> Result<Response, ApiError> {
     let command = Command::SetFlags(set.clone());
     let show = |_: &Reply| {
-        let mut shown = features(&handle.view().image);
+        let mut shown = features(&app.handle.view().image);
         let mut flags = BTreeSet::from_iter(std::mem::take(&mut shown.flags));
         flags.extend(set.on.iter().map(ToString::to_string));
         flags.retain(|flag| set.off.iter().all(|off| off.as_str() != flag));
         shown.flags.extend(flags);
         Some(shown)
     };
-    submit_or_dry_run(handle, write, command, show).await
+    submit_or_dry_run(app, write, command, show).await
 }
 
 fn to_flags(flags: &BTreeMap<String, bool>) -> Result<SetFlags, ApiError> {

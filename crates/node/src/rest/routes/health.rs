@@ -81,8 +81,7 @@ fn up() -> Result<Response, ApiError> {
 )]
 pub(in crate::rest) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiError> {
     let (status, view) = (app.handle.status(), app.handle.view());
-    let health = app.handle.health();
-    let states = health.partition_states(Arc::clone(&view)).await;
+    let states = app.health.partition_states(Arc::clone(&view)).await;
     app.metrics.observe_status(&status, view.image.counts());
     app.metrics.observe_state(&status, &view.image, states);
     let (unclean, timed_out) = (
@@ -96,10 +95,10 @@ pub(in crate::rest) async fn get_metrics(State(app): State<App>) -> Result<Respo
         .raft
         .unknown_voters
         .set(status.voters_without_address() as u64);
-    let held = crate::controller::kafka::held_brokers(&app.handle);
-    let kafka = app.handle.kafka().filter(|_| status.is_leader());
-    let brokers = kafka.map(|it| it.broker_progress()).unwrap_or_default();
-    app.metrics.kafka.observe(&view.image, held.len(), &brokers);
+    let held = status.held_brokers.len();
+    let kafka = app.kafka.as_ref().filter(|_| status.is_leader());
+    let brokers = kafka.map(|it| (it.broker_progress)()).unwrap_or_default();
+    app.metrics.kafka.observe(&view.image, held, &brokers);
     app.metrics.observe_disk(*app.disk.borrow());
     for (port, valid) in app.tls.validities() {
         app.metrics.observe_certificate(port, &valid);

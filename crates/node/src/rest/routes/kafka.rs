@@ -5,7 +5,7 @@ mod lists;
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse, KafkaVoter};
+use dmq_api::rest::kafka::{ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaVoter};
 use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
 use dmq_metadata::kafka::{Voter, config_problems};
 use dmq_metadata::{Command, ConfirmKafkaRecovery, Image, Reply};
@@ -13,12 +13,11 @@ use utoipa_axum::routes;
 
 use super::submit::submit_or_dry_run;
 use crate::config::authority;
-use crate::controller::kafka::held_brokers;
 use crate::rest::error::ApiError;
 use crate::rest::extract::{NoBody, Params, Write, freshness};
 use crate::rest::http::respond;
 use crate::rest::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
-use crate::rest::state::Routes;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 /// Bounds the response, because every topic may have a problem.
@@ -46,9 +45,15 @@ pub(super) async fn get_kafka(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let view = handle.read(freshness(&query)?).await?;
+    let status = handle.status();
     let body = KafkaResponse {
-        is_controller: handle.status().is_leader(),
-        held_brokers: held_brokers(&handle),
+        is_controller: status.is_leader(),
+        held_brokers: (status.held_brokers.iter())
+            .map(|it| HeldBroker {
+                id: it.id.0,
+                offset: it.offset,
+            })
+            .collect(),
         ..describe(&view.image)
     };
     respond::viewed(&view, &body)
@@ -91,7 +96,7 @@ fn describe(image: &Image) -> KafkaResponse {
     )
 )]
 pub(super) async fn confirm_recovery(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, NoBody>,
 ) -> Result<Response, ApiError> {
     let command = Command::ConfirmKafkaRecovery(ConfirmKafkaRecovery);
@@ -101,5 +106,5 @@ pub(super) async fn confirm_recovery(
         }),
         _ => None,
     };
-    submit_or_dry_run(&handle, &write, command, show).await
+    submit_or_dry_run(&app, &write, command, show).await
 }

@@ -18,7 +18,7 @@ use crate::rest::error::ApiError;
 use crate::rest::extract::{NoBody, Params, Path, Write, freshness};
 use crate::rest::http::respond;
 use crate::rest::openapi::{IdempotencyKey, ReadErrors, WriteErrors};
-use crate::rest::state::Routes;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
@@ -45,11 +45,11 @@ const CORDON: &str = "/brokers/{id}/cordon";
     )
 )]
 async fn cordon_broker(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<BrokerPath>,
     write: Write<WriteQuery, NoBody>,
 ) -> Result<Response, ApiError> {
-    set_cordon(&handle, &write, BrokerId(path.id), true).await
+    set_cordon(&app, &write, BrokerId(path.id), true).await
 }
 
 /// Uncordons a broker, so that it can get new replicas again.
@@ -64,15 +64,15 @@ async fn cordon_broker(
     )
 )]
 async fn uncordon_broker(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<BrokerPath>,
     write: Write<WriteQuery, NoBody>,
 ) -> Result<Response, ApiError> {
-    set_cordon(&handle, &write, BrokerId(path.id), false).await
+    set_cordon(&app, &write, BrokerId(path.id), false).await
 }
 
 async fn set_cordon(
-    handle: &Handle,
+    app: &App,
     write: &Write<WriteQuery, NoBody>,
     broker_id: BrokerId,
     cordoned: bool,
@@ -81,7 +81,7 @@ async fn set_cordon(
         broker_id,
         cordoned,
     });
-    let done = submit(handle, write.command(command)?).await?;
+    let done = submit(app, write.command(command)?).await?;
     Ok(respond::deleted(&done))
 }
 

@@ -22,7 +22,7 @@ use crate::rest::error::{ApiError, required};
 use crate::rest::extract::{Params, Path, Write, freshness};
 use crate::rest::http::respond::{self, unexpected_reply};
 use crate::rest::openapi::{IdempotencyKey, IfMatch, ReadErrors, ValidationFailed, WriteErrors};
-use crate::rest::state::Routes;
+use crate::rest::state::{App, Routes};
 use crate::runtime::handle::Handle;
 
 pub(in crate::rest) fn routes() -> Vec<Routes> {
@@ -92,23 +92,23 @@ fn unknown_partition(number: u32) -> ApiError {
     )
 )]
 pub(super) async fn update_partition(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<PartitionPath>,
     write: Write<WriteQuery, UpdatePartitionRequest>,
 ) -> Result<Response, ApiError> {
     let update = to_update(topic_ref(&path.topic)?, path.partition, &write)?;
     write.caller.check_broker(update.broker_id.0)?;
-    change(&handle, &write, Command::UpdatePartition(update)).await
+    change(&app, &write, Command::UpdatePartition(update)).await
 }
 
 /// Submits a single-partition command and responds with the updated partition.
 async fn change<B>(
-    handle: &Handle,
+    app: &App,
     write: &Write<WriteQuery, B>,
     command: Command,
 ) -> Result<Response, ApiError> {
     let request = write.command(command)?;
-    let done = submit(handle, request)
+    let done = submit(app, request)
         .await
         .map_err(|error| conditional(error, write.if_match))?;
     let partition = done.reply.partition().ok_or_else(unexpected_reply)?;
@@ -192,7 +192,7 @@ fn member(id: u32, epoch: Option<u64>) -> IsrMember {
     )
 )]
 pub(super) async fn elect_leader(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<PartitionPath>,
     write: Write<WriteQuery, ElectLeaderRequest>,
 ) -> Result<Response, ApiError> {
@@ -203,7 +203,7 @@ pub(super) async fn elect_leader(
         leader_epoch: write.body.leader_epoch.map(LeaderEpoch),
         partition_epoch: write.if_match.map(PartitionEpoch),
     });
-    change(&handle, &write, command).await
+    change(&app, &write, command).await
 }
 
 pub(super) fn election(

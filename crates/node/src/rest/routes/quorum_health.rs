@@ -22,7 +22,7 @@ pub(in crate::rest) fn routes() -> Vec<Routes> {
     responses((status = 200, description = "The verdict, even if it is bad", body = QuorumHealth))
 )]
 async fn get_quorum_health(State(app): State<App>) -> Result<Response, ApiError> {
-    respond::json(&app.handle.health().verdict(&app.handle.status(), &app.tls))
+    respond::json(&app.health.verdict(&app.handle.status(), &app.tls))
 }
 
 /// Lists the changes to members and brokers that this node has noticed since it started.
@@ -31,5 +31,5 @@ async fn get_quorum_health(State(app): State<App>) -> Result<Response, ApiError>
     responses((status = 200, description = "The last 1,024 events", body = HealthEvents))
 )]
 async fn list_health_events(State(app): State<App>) -> Result<Response, ApiError> {
-    respond::json(&app.handle.health().events())
+    respond::json(&app.health.events())
 }

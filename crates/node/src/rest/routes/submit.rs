@@ -5,51 +5,58 @@ use std::time::Instant;
 use axum::response::Response;
 use dmq_api::rest::query::TryWriteQuery;
 use dmq_api::status::Code;
-use dmq_metadata::{
-    Command, DedupKey, Envelope, FeatureLevel, KeyedWrite, Rejection, RejectionCode, Reply,
-    WallTime,
-};
+use dmq_metadata::{Command, DedupKey, FeatureLevel, KeyedWrite, Rejection, RejectionCode, Reply};
 use dmq_replica::{CommittedWrite, ReadRequest};
 use serde::Serialize;
 
-use super::convert;
 use crate::controller::quota;
 use crate::rest::error::ApiError;
 use crate::rest::extract::Write;
 use crate::rest::http::respond::{self, Submitted, unexpected_reply};
+use crate::rest::state::App;
 use crate::runtime::handle::{CommandRequest, Handle};
 
 /// Proposes a command and waits for its outcome. A rejection carries the index at which it was
 /// decided: the command's own entry, or the current state's index if the command was rejected
 /// before reaching the log.
 pub(in crate::rest) async fn submit(
-    handle: &Handle,
+    app: &App,
     request: CommandRequest,
 ) -> Result<Submitted, ApiError> {
-    check_level(handle, &request).await?;
-    let cost = charge(handle, &request)?;
+    check_level(&app.handle, &request).await?;
+    let cost = charge(app, &request)?;
     let user = request.principal.clone();
     let item_costs = match &request.command {
-        Command::Batch(batch) if cost > 0 => quota::costs(&handle.view().image, &batch.operations),
+        Command::Batch(batch) if cost > 0 => {
+            quota::costs(&app.handle.view().image, &batch.operations)
+        }
         _ => Vec::new(),
     };
-    let done = propose(handle, request).await;
+    let done = propose(&app.handle, request).await;
     let unspent = match done.as_ref().map(|done| &done.reply) {
         Ok(Reply::BatchDone(batch)) => quota::rejected_cost(&item_costs, &batch.outcomes),
         Err(error) if !error.problem().outcome_unknown => cost,
         _ => 0,
     };
     if unspent > 0 {
-        handle.quotas().refund(&user, unspent.min(cost));
+        app.quotas.refund(&user, unspent.min(cost));
     }
     done
 }
 
+/// Proposes one of the controller's own commands, to which no quota applies.
+pub(in crate::rest) async fn submit_own(handle: &Handle, command: Command) -> Result<(), ApiError> {
+    let request = CommandRequest::own(command);
+    check_level(handle, &request).await?;
+    propose(handle, request).await.map(drop)
+}
+
 /// Charges the command to the user's quota and returns its cost. Retries with a recorded
 /// idempotency key are free.
-fn charge(handle: &Handle, request: &CommandRequest) -> Result<u32, ApiError> {
-    let (view, user) = (handle.view(), &request.principal);
-    let Some(rate) = quota::rate(&view.image, user).filter(|_| handle.status().is_leader()) else {
+fn charge(app: &App, request: &CommandRequest) -> Result<u32, ApiError> {
+    let (view, user) = (app.handle.view(), &request.principal);
+    let Some(rate) = quota::rate(&view.image, user).filter(|_| app.handle.status().is_leader())
+    else {
         return Ok(0);
     };
     let is_retry = request.idempotency.as_ref().is_some_and(|given| {
@@ -59,14 +66,13 @@ fn charge(handle: &Handle, request: &CommandRequest) -> Result<u32, ApiError> {
         };
         view.image
             .dedup(&key)
-            .is_some_and(|entry| !entry.is_expired(handle.status().log_time))
+            .is_some_and(|entry| !entry.is_expired(app.handle.status().log_time))
     });
     let cost = quota::cost(&view.image, &request.command);
     if is_retry || cost == 0 {
         return Ok(0);
     }
-    handle
-        .quotas()
+    app.quotas
         .charge(user, rate, cost, Instant::now())
         .map_err(|wait| {
             let seconds = wait.as_secs() + 1;
@@ -154,16 +160,16 @@ pub(super) fn linearizable(request: &CommandRequest) -> ReadRequest {
 /// Submits a write, or dry-runs it if `validateOnly` is set. `show` converts the reply into the
 /// response body.
 pub(super) async fn submit_or_dry_run<B: Sync, T: Serialize>(
-    handle: &Handle,
+    app: &App,
     write: &Write<TryWriteQuery, B>,
     command: Command,
     show: impl FnOnce(&Reply) -> Option<T>,
 ) -> Result<Response, ApiError> {
     let request = write.command(command)?;
     if write.query.validate_only == Some(true) {
-        return dry_run(handle, request, show).await;
+        return dry_run(&app.handle, request, show).await;
     }
-    submit(handle, request).await?.respond(show)
+    submit(app, request).await?.respond(show)
 }
 
 /// Responds as if the command were the next log entry, without writing anything.
@@ -173,18 +179,7 @@ pub(super) async fn dry_run<T: Serialize>(
     show: impl FnOnce(&Reply) -> Option<T>,
 ) -> Result<Response, ApiError> {
     let view = handle.read(linearizable(&request)).await?;
-    let envelope = Envelope {
-        request_id: crate::runtime::ids::new_request_id(),
-        principal: request.principal,
-        idempotency: None,
-        log_time: view.image.log_time(),
-        wall_clock: WallTime(convert::now_ms()),
-        seed: 0,
-        is_admin: request.is_admin,
-        state_budget: handle.status().state_budget,
-        command: request.command,
-    };
-    match dmq_metadata::preview(&view.image, &envelope) {
+    match handle.preview(&view.image, request) {
         Ok(reply) => respond::viewed(&view, &show(&reply).ok_or_else(unexpected_reply)?),
         Err(rejection) => Err(ApiError::from(rejection).at(view.last.index, view.last.term)),
     }

@@ -66,10 +66,10 @@ pub(in crate::rest) struct TopicPath {
     )
 )]
 pub(super) async fn create_topic(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, CreateTopicRequest>,
 ) -> Result<Response, ApiError> {
-    let create = to_create(&write.body, &handle.view().image)?;
+    let create = to_create(&write.body, &app.handle.view().image)?;
     let own_min = create
         .configs
         .own(MIN_INSYNC_REPLICAS)
@@ -77,14 +77,14 @@ pub(super) async fn create_topic(
     let request = write.command(Command::CreateTopic(create))?;
     if write.query.validate_only == Some(true) {
         let configs = requested_configs(&write.body);
-        let min_insync = own_min.unwrap_or_else(|| default_min_insync(&handle.view().image));
-        return dry_run(&handle, request, |reply| {
+        let min_insync = own_min.unwrap_or_else(|| default_min_insync(&app.handle.view().image));
+        return dry_run(&app.handle, request, |reply| {
             dry_run_body(reply, configs, min_insync)
         })
         .await;
     }
-    let done = submit(&handle, request).await?;
-    let view = handle.view();
+    let done = submit(&app, request).await?;
+    let view = app.handle.view();
     done.respond(|reply| created_body(reply, Some(&view.image)))
 }
 
@@ -322,7 +322,7 @@ pub(super) async fn get_topic(
     )
 )]
 async fn create_partitions(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<TopicPath>,
     write: Write<TryWriteQuery, CreatePartitionsRequest>,
 ) -> Result<Response, ApiError> {
@@ -340,7 +340,7 @@ async fn create_partitions(
         }),
         _ => None,
     };
-    submit_or_dry_run(&handle, &write, command, show).await
+    submit_or_dry_run(&app, &write, command, show).await
 }
 
 /// Deletes a topic and its partitions.
@@ -354,7 +354,7 @@ async fn create_partitions(
     )
 )]
 pub(super) async fn delete_topic(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Path(path): Path<TopicPath>,
     write: Write<WriteQuery, NoBody>,
 ) -> Result<Response, ApiError> {
@@ -362,7 +362,7 @@ pub(super) async fn delete_topic(
     let command = Command::DeleteTopic(DeleteTopic {
         topic: topic_ref(&path.topic)?,
     });
-    let done = submit(&handle, write.command(command)?).await?;
+    let done = submit(&app, write.command(command)?).await?;
     Ok(respond::deleted(&done))
 }
 

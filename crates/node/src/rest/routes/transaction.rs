@@ -77,13 +77,13 @@ impl WriteParams for TransactionQuery {
     )
 )]
 async fn transact(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TransactionQuery, TransactionRequest>,
 ) -> Result<Response, ApiError> {
     let body = &write.body;
     let compare = each("compare", body.compare.as_deref(), to_comparison)?;
-    let (then_topics, then) = branch(&handle, "then", body.then.as_deref())?;
-    let (else_topics, otherwise) = branch(&handle, "else", body.otherwise.as_deref())?;
+    let (then_topics, then) = branch(&app.handle, "then", body.then.as_deref())?;
+    let (else_topics, otherwise) = branch(&app.handle, "else", body.otherwise.as_deref())?;
     let is_dry_run = write.query.validate_only == Some(true);
     let show = |reply: &Reply| {
         let Reply::TransactionDone(done) = reply else {
@@ -110,16 +110,16 @@ async fn transact(
     });
     let mut request = write.command(command)?;
     if write.query.keep_writable == Some(true) {
-        let view = handle.read(linearizable(&request)).await?;
+        let view = app.handle.read(linearizable(&request)).await?;
         if let Command::Transaction(transaction) = &mut request.command {
             min_isr::keep_writable(&view.image, transaction)?;
         }
         request.command.check()?;
     }
     if is_dry_run {
-        return dry_run(&handle, request, show).await;
+        return dry_run(&app.handle, request, show).await;
     }
-    submit(&handle, request).await?.respond(show)
+    submit(&app, request).await?.respond(show)
 }
 
 /// Converts a branch into its topic names, as given in the request, and its operations.
@@ -238,7 +238,7 @@ async fn get_request(
             ack: Ack::Applied,
             timeout: None,
         };
-        submit(handle, barrier).await?;
+        submit(&app, barrier).await?;
         view = handle.view();
     }
     let Some(found) = find(&view) else {

@@ -9,8 +9,9 @@ use tower::ServiceExt;
 
 use super::fake::{TestResponse, TestServer};
 use super::openapi::{described, filled};
+use crate::accounts::Accounts;
 use crate::rest::Surface;
-use crate::rest::auth::{Accounts, Role, hash};
+use crate::rest::auth::{Role, hash};
 use crate::rest::router::required_role;
 use crate::rest::router::router;
 

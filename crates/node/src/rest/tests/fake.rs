@@ -32,8 +32,9 @@ use tokio::sync::watch;
 use tower::ServiceExt;
 use uuid::Uuid;
 
+use crate::accounts::{Accounts, RateLimit};
 use crate::metrics::Metrics;
-use crate::rest::auth::{Accounts, PeerAddr};
+use crate::rest::auth::PeerAddr;
 use crate::rest::router::router;
 use crate::rest::{Forwarding, Rest, Settings, Surface};
 use crate::runtime::change_buffer::ChangeLog;
@@ -287,13 +288,13 @@ impl Member for FakeMember {
     async fn heartbeat(&self, beat: Heartbeat) -> Result<HeartbeatOutcome, HandleError> {
         self.called("heartbeat")?;
         self.heartbeats.lock().unwrap().push(beat);
-        if self.view().image.broker(beat.broker).is_none() {
+        if self.view().image.broker(beat.broker_id).is_none() {
             let (code, rule) = (RejectionCode::BrokerIdNotRegistered, "no such broker");
-            let rejection = Rejection::new(code, "id", beat.broker, rule);
+            let rejection = Rejection::new(code, "id", beat.broker_id, rule);
             return Err(RequestError::Rejected(rejection).into());
         }
         Ok(HeartbeatOutcome {
-            broker: beat.broker,
+            broker: beat.broker_id,
             epoch: beat.epoch.unwrap_or_default(),
             caught_up: true,
             fenced: beat.epoch == Some(BrokerEpoch(0)),
@@ -432,13 +433,6 @@ pub(super) fn leader_status() -> PublishedStatus {
     }
 }
 
-/// Lets tests modify a status, which is immutable in production code.
-impl std::ops::DerefMut for PublishedStatus {
-    fn deref_mut(&mut self) -> &mut Status {
-        &mut self.status
-    }
-}
-
 impl TestServer {
     pub(super) fn new() -> Self {
         Self::with_token_file(None)
@@ -479,8 +473,9 @@ impl TestServer {
             accounts: Accounts::default(),
             reloads: crate::config::Reloads::default(),
             java: None,
-            wrong_tokens_per_second: u64::MAX,
-            tls: crate::rest::NodeTls::default(),
+            rate_limit: RateLimit::new(u64::MAX),
+            kafka: None,
+            tls: crate::tls::NodeTls::default(),
             idle_timeout: Duration::from_mins(1),
             directory: "no such folder".into(),
             has_page: true,
@@ -490,7 +485,7 @@ impl TestServer {
         let member = Arc::new(FakeMember::new());
         let status = watch::Sender::new(Arc::new(leader_status()));
         let handle = Handle::new(member.clone(), status.subscribe());
-        let rest = Rest::new(handle, Arc::new(Metrics::new()), settings);
+        let rest = Rest::new(handle, Arc::default(), Arc::new(Metrics::new()), settings);
         let router = router(rest.app.clone(), Surface::Full);
         Self {
             member,

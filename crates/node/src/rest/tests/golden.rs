@@ -282,7 +282,10 @@ async fn broker_registers_and_sends_heartbeats() {
         .last()
         .copied()
         .unwrap();
-    assert_eq!((seen.broker, seen.seen), (BrokerId(101), Some(LogIndex(1))));
+    assert_eq!(
+        (seen.broker_id, seen.metadata_index),
+        (BrokerId(101), Some(LogIndex(1)))
+    );
 }
 
 #[tokio::test]

@@ -6,7 +6,8 @@ use dmq_metadata::{
 use serde_json::json;
 
 use super::fake::{TestResponse, TestServer, request_with};
-use crate::rest::auth::{Accounts, hash};
+use crate::accounts::Accounts;
+use crate::rest::auth::hash;
 use crate::runtime::handle::{CommandRequest, Member as _};
 
 /// Sends a batch containing one no-op, with an idempotency key.

@@ -16,12 +16,12 @@ use tokio::sync::watch;
 use super::controller_port::follows;
 use super::events::served_as;
 use super::fake::{TestServer, http, member, request_with};
+use crate::accounts::Accounts;
 use crate::config::Reloads;
 use crate::identity::NodeIdentity;
 use crate::net::tls::fixture::{Authority, Files, authority, certificate};
 use crate::rest::Surface;
-use crate::rest::auth::Accounts;
-use crate::rest::http::tls::HttpTls;
+use crate::tls::HttpTls;
 
 const TOPICS: &str = "/api/v1/metadata/topics";
 const QUORUM: &str = "/api/v1/metadata/quorum";
@@ -499,7 +499,7 @@ async fn invalid_tokens_are_rate_limited_but_a_known_token_is_not() {
     std::fs::write(&file, "s3cret").unwrap();
     let server = TestServer::with_settings(&[], |settings| {
         settings.admin_token_file = Some(file.path().to_owned());
-        settings.wrong_tokens_per_second = 1;
+        settings.rate_limit = crate::accounts::RateLimit::new(1);
     });
     let send = async |token: &str| {
         server

@@ -3,6 +3,8 @@
 use dmq_metadata::{LogIndex, NodeId};
 use dmq_replica::RequestError;
 
+use crate::runtime::status::PublishedStatus;
+
 /// An error from the member, or from the node that runs it.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum HandleError {
@@ -32,4 +34,14 @@ pub enum HandleError {
     /// A bug or a disk failure. The message is logged and returned to the caller.
     #[error("{0}")]
     Internal(String),
+}
+
+impl PublishedStatus {
+    /// Fails with the reason if this node is out of service.
+    pub fn check_in_service(&self) -> Result<(), HandleError> {
+        match self.out_of_service() {
+            Some(reason) => Err(HandleError::OutOfService(reason.to_owned())),
+            None => Ok(()),
+        }
+    }
 }

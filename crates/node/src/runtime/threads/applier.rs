@@ -12,7 +12,6 @@ use dmq_replica::{Applier, ApplierInput, ApplierOutput, DriverInput, FeedInput, 
 use super::commit_hint::{HintedWork, Work};
 use super::{AuditLog, Threads};
 use crate::exit::Failure;
-use crate::kafka::Kafka;
 use crate::metrics::Metrics;
 use crate::projector::FeedInlet;
 use crate::runtime::change_buffer::ChangeLog;
@@ -66,7 +65,8 @@ pub struct ApplierPorts {
     pub view: Arc<ArcSwap<View>>,
     pub hashes: Arc<HashRing>,
     pub changes: Arc<ChangeLog>,
-    pub(crate) kafka: Option<Arc<Kafka>>,
+    /// Sees each change before the new view is published. It must not block.
+    pub observer: Box<dyn Fn(&FeedInput) + Send>,
     pub audit: AuditLog,
     pub feed: FeedInlet,
     pub driver: Sender<DriverInput>,
@@ -170,9 +170,7 @@ fn publish(output: ApplierOutput, ports: &ApplierPorts) {
     if let Some(feed) = &output.feed {
         ports.hashes.record(feed);
         record_changes(feed, ports);
-        if let Some(kafka) = &ports.kafka {
-            kafka.record(feed);
-        }
+        (ports.observer)(feed);
     }
     // Free the old view only after the responses have been queued.
     let _old_view = output.view.map(|view| ports.view.swap(Arc::new(view)));
@@ -244,7 +242,7 @@ mod tests {
             view: Arc::new(ArcSwap::from_pointee(first)),
             hashes: Arc::default(),
             changes: Arc::new(ChangeLog::new(LogIndex(0), 1)),
-            kafka: None,
+            observer: Box::new(|_| {}),
             audit: AuditLog::new(1).0,
             feed,
             driver,

@@ -12,10 +12,10 @@ use dmq_replica::{
 use tokio::sync::watch;
 
 use super::commit_times::CommitTimes;
+use super::outputs::{self, OutputPorts};
 use super::{CATCH_UP_TICKS_DIVISOR, TURN_INPUTS_MAX, Threads};
 use crate::config::TICK;
 use crate::exit::Failure;
-use crate::runtime::driver_outputs::{self, OutputPorts};
 use crate::runtime::queue::{Receiver, Sender};
 
 /// Destinations of the driver's outputs. None of them blocks.
@@ -154,10 +154,7 @@ impl DriverThread {
         if let Some(reason) = output.superseded {
             ports.outputs.mark_superseded(reason);
         }
-        output
-            .alarms
-            .into_iter()
-            .for_each(driver_outputs::log_alarm);
+        output.alarms.into_iter().for_each(outputs::log_alarm);
         if let Some(event) = &output.event {
             ports.outputs.event(event);
         }

@@ -22,9 +22,9 @@ pub fn envelope(command: Command) -> Envelope {
 
 pub fn heartbeat(broker: u32) -> Heartbeat {
     Heartbeat {
-        broker: BrokerId(broker),
+        broker_id: BrokerId(broker),
         epoch: None,
-        seen: None,
+        metadata_index: None,
         want_fence: false,
         want_shut_down: false,
     }

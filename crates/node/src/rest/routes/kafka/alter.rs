@@ -23,7 +23,7 @@ use crate::rest::error::ApiError;
 use crate::rest::extract::{Write, read_request};
 use crate::rest::openapi::{AuthErrors, IdempotencyKey, WriteErrors};
 use crate::rest::routes::submit::submit_or_dry_run;
-use crate::runtime::handle::Handle;
+use crate::rest::state::App;
 
 /// Creates and deletes Kafka ACLs atomically.
 ///
@@ -40,7 +40,7 @@ use crate::runtime::handle::Handle;
     )
 )]
 pub(super) async fn alter_acls(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, AlterAclsRequest>,
 ) -> Result<Response, ApiError> {
     let alter = AlterAcls {
@@ -49,8 +49,8 @@ pub(super) async fn alter_acls(
     };
     let latest = Some(Consistency::Linearizable);
     let freshness = read_request(latest, None, write.query.timeout_ms)?;
-    let view = handle.read(freshness).await?;
-    let policy = handle.kafka().map(|kafka| kafka.policy().clone());
+    let view = app.handle.read(freshness).await?;
+    let policy = app.kafka.as_ref().map(|kafka| kafka.policy.clone());
     let policy = policy.unwrap_or_default();
     check_creations(&alter.create, &policy, &view.image)?;
     let authorizer_enabled =
@@ -62,7 +62,7 @@ pub(super) async fn alter_acls(
         }),
         _ => None,
     };
-    submit_or_dry_run(&handle, &write, Command::AlterAcls(alter), show).await
+    submit_or_dry_run(&app, &write, Command::AlterAcls(alter), show).await
 }
 
 /// Sets and deletes the Kafka client quotas of one entity atomically.
@@ -78,7 +78,7 @@ pub(super) async fn alter_acls(
     )
 )]
 pub(super) async fn alter_quotas(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     write: Write<TryWriteQuery, AlterQuotasRequest>,
 ) -> Result<Response, ApiError> {
     let command = Command::AlterClientQuotas(parse_quotas(&write.body)?.into());
@@ -86,7 +86,7 @@ pub(super) async fn alter_quotas(
         Reply::KafkaUpdated(changed) => Some(AlterQuotasResponse { changed: *changed }),
         _ => None,
     };
-    submit_or_dry_run(&handle, &write, command, show).await
+    submit_or_dry_run(&app, &write, command, show).await
 }
 
 /// Accepts the spellings of Kafka's tools, such as `TRANSACTIONAL_ID` and `transactional-id`.

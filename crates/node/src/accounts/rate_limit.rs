@@ -3,6 +3,7 @@
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use sha2::{Digest as _, Sha256};
@@ -14,10 +15,14 @@ const KNOWN_MAX: usize = 65_536;
 
 /// A client's address and the hash of the token that it sent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct TokenAttempt(IpAddr, [u8; 32]);
+pub struct TokenAttempt(IpAddr, [u8; 32]);
+
+/// The limit on invalid tokens. Clones share it, so that a second port allows no further guesses.
+#[derive(Clone)]
+pub struct RateLimit(Arc<Mutex<TokenRateLimiter>>);
 
 /// Tracks invalid tokens and known valid tokens per address.
-pub(super) struct TokenRateLimiter {
+struct TokenRateLimiter {
     per_second: u64,
     /// Start of the current window.
     since: Instant,
@@ -26,13 +31,43 @@ pub(super) struct TokenRateLimiter {
 }
 
 impl TokenAttempt {
-    pub(super) fn new(address: IpAddr, token: &[u8]) -> Self {
+    pub fn new(address: IpAddr, token: &[u8]) -> Self {
         Self(address, Sha256::digest(token).into())
     }
 }
 
+impl RateLimit {
+    pub fn new(per_second: u64) -> Self {
+        Self(Arc::new(Mutex::new(TokenRateLimiter::new(per_second))))
+    }
+
+    /// Whether the token may be checked. If so, pass the result to [`Self::record`].
+    pub fn allow(&self, attempt: TokenAttempt) -> bool {
+        self.limiter().allow(attempt, Instant::now())
+    }
+
+    pub fn record(&self, attempt: TokenAttempt, is_valid: bool) {
+        self.limiter().record(attempt, is_valid);
+    }
+
+    /// Counts a login whose password has already been checked. If this returns false, the response
+    /// must not reveal whether the password was correct.
+    pub fn count_login(&self, peer: IpAddr, secret: &[u8], is_valid: bool) -> bool {
+        let (attempt, mut limiter) = (TokenAttempt::new(peer, secret), self.limiter());
+        let is_allowed = limiter.allow(attempt, Instant::now());
+        if is_allowed {
+            limiter.record(attempt, is_valid);
+        }
+        is_allowed
+    }
+
+    fn limiter(&self) -> MutexGuard<'_, TokenRateLimiter> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl TokenRateLimiter {
-    pub(super) fn new(per_second: u64) -> Self {
+    fn new(per_second: u64) -> Self {
         Self {
             per_second,
             since: Instant::now(),
@@ -42,7 +77,7 @@ impl TokenRateLimiter {
     }
 
     /// Whether the rate limit allows this token to be checked.
-    pub(super) fn allow(&mut self, attempt: TokenAttempt, now: Instant) -> bool {
+    fn allow(&mut self, attempt: TokenAttempt, now: Instant) -> bool {
         if now.duration_since(self.since) >= WINDOW {
             (self.since, self.wrong) = (now, HashMap::new());
         }
@@ -53,7 +88,7 @@ impl TokenRateLimiter {
     }
 
     /// Records whether the token was valid.
-    pub(super) fn record(&mut self, attempt: TokenAttempt, is_valid: bool) {
+    fn record(&mut self, attempt: TokenAttempt, is_valid: bool) {
         if !is_valid {
             self.known.remove(&attempt);
             *self.wrong.entry(attempt.0).or_default() += 1;

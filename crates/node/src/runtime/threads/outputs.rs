@@ -11,12 +11,13 @@ use dmq_replica::{
 };
 use tokio::sync::{mpsc, watch};
 
-use super::queue::Sender;
-use super::status::{PublishedStatus, StatusView};
 use crate::metrics::Metrics;
+use crate::peer::StatusView;
 use crate::peer::snapshot_send::{self, SendError};
 use crate::peer::{Links, LocalPeer, bootstrap};
 use crate::projector::Waiters;
+use crate::runtime::queue::Sender;
+use crate::runtime::status::PublishedStatus;
 
 /// The parts of the process that the driver's outputs act on.
 pub(crate) struct OutputPorts {

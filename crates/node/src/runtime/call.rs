@@ -1,9 +1,18 @@
-//! Request-response calls to the driver.
+//! Request-response calls to the driver, and the bounds of its queue.
 
 use dmq_replica::{DriverInput, Reply, RequestError};
 use tokio::sync::oneshot;
 
 use crate::runtime::queue::Sender;
+
+/// Maximum number of requests queued for the driver, for brokers and for other clients. Each takes
+/// about 2 microseconds, so a full queue adds about 30 ms of latency; beyond that, it is better to
+/// reject requests with `OVERLOADED`.
+pub const DRIVER_QUEUE_MAX: usize = 16_384;
+/// Maximum number of peer messages queued for the driver. The limit is separate so that heartbeats,
+/// votes and appends get through under any client load. Raft flow control keeps each peer to a few
+/// dozen messages in flight.
+pub const PEER_QUEUE_MAX: usize = 4_096;
 
 /// Sends the request created by `build` to the driver and waits for the response.
 ///

@@ -1,4 +1,6 @@
-//! Loads and reloads the accounts in `auth.file`.
+//! Loads and reloads the accounts in `auth.file`, which all front ends share.
+
+mod rate_limit;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -9,6 +11,7 @@ use dmq_api::rest::security::fingerprint;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+pub use self::rate_limit::{RateLimit, TokenAttempt};
 use crate::config::{Reloads, file_watcher};
 
 /// The currently loaded accounts, shared between clones. By default, accounts are disabled.
@@ -124,8 +127,9 @@ fn parse(file: &Path, content: &[u8]) -> Result<Loaded, UnusableAccounts> {
 
 #[cfg(test)]
 mod tests {
+    use dmq_api::accounts::hash;
+
     use super::*;
-    use crate::rest::auth::hash;
 
     #[test]
     fn account_is_found_only_by_its_own_tokens() {

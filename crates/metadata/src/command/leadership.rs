@@ -1,0 +1,62 @@
+//! Classifies the commands that must wait while a Kafka broker is held.
+
+use super::{AlterConfigs, Command, Operation};
+use crate::config::MIN_INSYNC_REPLICAS;
+
+impl Command {
+    /// Whether the command may change the leader, ISR or replicas of an existing partition, after
+    /// which replicas truncate their logs to match the leader.
+    pub fn may_move_leadership(&self) -> bool {
+        let any = |operations: &[Operation]| operations.iter().any(Operation::may_move_leadership);
+        match self {
+            Self::UpdatePartition(_)
+            | Self::UpdateLeader(_)
+            | Self::AlterReassignment(_)
+            | Self::RegisterBroker(_)
+            | Self::UnregisterBroker(_)
+            | Self::FenceBroker(_)
+            | Self::FenceBrokers(_)
+            | Self::UnfenceBroker(_)
+            | Self::UnfenceBrokers(_)
+            | Self::ShutDownBroker(_)
+            | Self::AssignDirectories(_)
+            | Self::FailDirectories(_) => true,
+            Self::AlterConfigs(alter) => may_complete_reassignment(alter),
+            Self::Batch(batch) => any(&batch.operations),
+            Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
+            Self::CreateTopic(_)
+            | Self::DeleteTopic(_)
+            | Self::CreatePartitions(_)
+            | Self::SetFeatureLevel(_)
+            | Self::SetFlags(_)
+            | Self::SetCordon(_)
+            | Self::AllocateProducerIds(_)
+            | Self::FindOrCreateGroup(_)
+            | Self::DeleteGroup(_)
+            | Self::RegisterController(_)
+            | Self::Noop(_)
+            | Self::EnableKafka(_)
+            | Self::SetKafkaVoters(_)
+            | Self::UpdateKafkaFeatures(_)
+            | Self::ConfirmKafkaRecovery(_)
+            | Self::AlterAcls(_)
+            | Self::AlterScramCredentials(_)
+            | Self::AlterClientQuotas(_) => false,
+        }
+    }
+}
+
+impl Operation {
+    fn may_move_leadership(&self) -> bool {
+        match self {
+            Self::UpdatePartition(_) | Self::UpdateLeader(_) | Self::AlterReassignment(_) => true,
+            Self::AlterConfigs(alter) => may_complete_reassignment(alter),
+            Self::CreateTopic(_) | Self::DeleteTopic(_) | Self::CreatePartitions(_) => false,
+        }
+    }
+}
+
+/// A reassignment may be waiting only for the minimum ISR.
+fn may_complete_reassignment(alter: &AlterConfigs) -> bool {
+    alter.edits.iter().any(|it| it.name == MIN_INSYNC_REPLICAS)
+}

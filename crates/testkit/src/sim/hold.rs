@@ -1,0 +1,82 @@
+//! Holds and releases brokers in runs that enable Kafka, and checks that no controller changes a
+//! broker or an ISR meanwhile.
+
+use dmq_metadata::{BrokerId, Command, Envelope};
+use dmq_raft::{Entry, EntryKind, LogIndex};
+use dmq_replica::{Driver, DriverInput, DriverOutput, HeldBroker, LogInput};
+
+use super::history::Violation;
+use super::world::World;
+
+/// What one process has been told about held brokers.
+#[derive(Debug, Default)]
+pub(super) struct HoldChecker {
+    /// The end of the log when a broker with replicas was reported, until it is released.
+    held_after: Option<LogIndex>,
+}
+
+impl HoldChecker {
+    pub(super) fn before_turn(&mut self, driver: &Driver, inputs: &[DriverInput]) {
+        for input in inputs {
+            if let DriverInput::HeldBrokers(held) = input {
+                let start = self
+                    .held_after
+                    .unwrap_or_else(|| driver.status().last.index);
+                let has_replicas = held.iter().any(|broker| broker.has_replicas);
+                self.held_after = has_replicas.then_some(start);
+            }
+        }
+    }
+
+    pub(super) fn check_turn(
+        &self,
+        driver: &Driver,
+        output: &DriverOutput,
+    ) -> Result<(), Violation> {
+        let Some(held_after) = self.held_after else {
+            return Ok(());
+        };
+        let status = driver.status();
+        let is_own = |entry: &&Entry| {
+            status.is_leader() && entry.term == status.term && entry.index > held_after
+        };
+        let appended = output.log.iter().flat_map(|input| match input {
+            LogInput::Persist(persist) => &persist.entries[..],
+            _ => &[],
+        });
+        match appended.filter(is_own).find_map(forbidden_command) {
+            Some(name) => Err(format!("{name} was appended while a broker was held")),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Lists the commands itself, so that it also checks the controller's own list.
+fn forbidden_command(entry: &Entry) -> Option<&'static str> {
+    let envelope = (entry.kind == EntryKind::Command).then(|| Envelope::decode(&entry.payload));
+    let command = envelope?.ok()?.command;
+    let name = command.name();
+    (name.contains("BROKER") || matches!(command, Command::UpdatePartition(_))).then_some(name)
+}
+
+impl World {
+    /// Sometimes changes what the listeners hold. A hold often outlasts the brokers' sessions, and
+    /// none outlasts the faults.
+    pub(super) fn report_held_brokers(&mut self) {
+        let rng = &mut self.kafka.rng;
+        if !self.params.kafka || (self.plan.chaos && !rng.once_in(8)) {
+            return;
+        }
+        let broker = HeldBroker {
+            id: BrokerId(1),
+            offset: 0,
+            has_replicas: !rng.once_in(4),
+            is_duplicate: false,
+        };
+        let held = Vec::from_iter((self.plan.chaos && rng.once_in(2)).then_some(broker));
+        for node in 0..self.nodes.len() {
+            let pid = self.nodes[node].pid;
+            self.queue_driver(node, pid, DriverInput::HeldBrokers(held.clone()));
+        }
+    }
+}
