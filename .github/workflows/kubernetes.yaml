@@ -11,6 +11,8 @@ on:
       - "crates/crd/**"
       - "crates/testenv/**"
       - "crates/node/**"
+      - "crates/rest/**"
+      - "crates/runtime/**"
       - "crates/operator/**"
       - "crates/operator-core/**"
       - "crates/harness/**"

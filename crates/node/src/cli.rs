@@ -348,7 +348,7 @@ fn given(flags: &[(Setting, &Option<String>)]) -> Vec<(String, String)> {
 }
 
 fn incarnation(text: &str) -> Result<Incarnation, String> {
-    crate::identity::parse_incarnation(text)
+    dmq_runtime::identity::parse_incarnation(text)
 }
 
 #[derive(Clone, Debug, Subcommand)]

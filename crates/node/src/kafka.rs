@@ -21,6 +21,9 @@ use std::time::Instant;
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
 use dmq_replica::{DriverInput, FeedInput, View};
+use dmq_runtime::config::KafkaConfig;
+use dmq_runtime::metrics::{BrokerProgress, KafkaMetrics};
+use dmq_runtime::queue::Sender;
 use tokio::sync::watch;
 
 use self::denials::DenialLog;
@@ -28,9 +31,6 @@ use self::fetch::SnapshotCache;
 pub(crate) use self::login::Authentication;
 use self::positions::Positions;
 pub(crate) use self::server::{connections_max, serve};
-use crate::config::KafkaConfig;
-use crate::metrics::{BrokerProgress, KafkaMetrics};
-use crate::runtime::queue::Sender;
 
 /// The state that the applier and the listener's connections share.
 pub(crate) struct Kafka {

@@ -1,34 +1,16 @@
-//! The metadata node server. It connects the four components of the `replica` crate to threads,
-//! queues and sockets, and leaves all decisions to them.
-//!
-//! Suggested reading order: [`cli`], [`config`], [`server`] (all the wiring), [`runtime`] (the
-//! components and their queues), [`peer`] (networking between members), [`projector`] (the
-//! database), `controller` (leader-only work), [`rest`] (HTTP), `kafka` (Kafka brokers), [`net`]
-//! (listeners and TLS), `health` (the verdict on the quorum), [`metrics`].
+//! The metadata node server: [`cli`] has the commands, and [`server`] starts `dmq_runtime` with its
+//! front ends, which are `dmq_rest` and the listener in `kafka`.
 
-pub mod accounts;
 pub mod cli;
-pub mod config;
-mod controller;
-pub mod exit;
-pub mod health;
-pub mod identity;
 mod kafka;
-mod log_throttle;
-pub mod metrics;
-pub mod net;
-pub mod peer;
-pub mod projector;
-pub mod rest;
-pub mod runtime;
 pub mod server;
-pub mod tls;
 
 use std::process::ExitCode;
 
+use dmq_runtime::config::{self, LogConfig, LogFormat, Sources};
+use dmq_runtime::exit::{Exit, Failure};
+
 use cli::{Cli, CliCommand, LogCommand, ServeArgs, SnapshotCommand, commands, dev, logging};
-use config::{LogConfig, LogFormat, Sources};
-use exit::{Exit, Failure};
 use server::{runtimes, shutdown};
 
 /// Runs a command and prints any failure to stderr.
@@ -78,7 +60,7 @@ fn dispatch(command: CliCommand) -> Result<(), Failure> {
         CliCommand::Log(LogCommand::Verify(place)) => commands::verify_log(&place.path),
         CliCommand::Log(LogCommand::Dump(place)) => commands::dump_log(&place.path),
         CliCommand::Snapshot(SnapshotCommand::Dump(place)) => commands::dump_snapshot(&place.path),
-        CliCommand::Openapi => commands::print(rest::openapi_json().trim_end()),
+        CliCommand::Openapi => commands::print(dmq_rest::openapi_json().trim_end()),
     }
 }
 
@@ -99,7 +81,7 @@ fn serve(args: ServeArgs) -> Result<(), Failure> {
     for warning in &config.warnings {
         tracing::warn!("{warning}");
     }
-    net::limits::raise_open_files();
+    dmq_runtime::net::limits::raise_open_files();
     config.memory.log();
     let ServeArgs {
         bootstrap,

@@ -18,20 +18,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_replica::{DriverInput, ExitReason};
+use dmq_rest::{Forwarding, Java, Rest, Surface};
+use dmq_runtime::accounts::{Accounts, RateLimit};
+use dmq_runtime::config::{Config, Sources};
+use dmq_runtime::controller::{broker_configs, min_isr};
+use dmq_runtime::exit::{Exit, Failure};
+use dmq_runtime::net::listener::Listener;
+use dmq_runtime::peer::PeerTls;
+use dmq_runtime::queue::Sender;
+use dmq_runtime::status::PublishedStatus;
+use dmq_runtime::threads::ExitCause;
 use tokio::runtime;
 use tokio::sync::watch;
 
-use crate::accounts::{Accounts, RateLimit};
-use crate::config::{Config, Sources};
-use crate::controller::{broker_configs, min_isr};
-use crate::exit::{Exit, Failure};
 use crate::kafka::Kafka;
-use crate::net::listener::Listener;
-use crate::peer::PeerTls;
-use crate::rest::{self, Forwarding, Java, Rest, Surface};
-use crate::runtime::queue::Sender;
-use crate::runtime::status::PublishedStatus;
-use crate::runtime::threads::ExitCause;
 use components::Components;
 use ports::Ports;
 use shutdown::Signals;
@@ -119,7 +119,7 @@ pub async fn serve(
     }
     servers.stop().await;
     components.stop(&ended);
-    ended.into_result()
+    exit_result(ended)
 }
 
 /// Waits for a stop request or for a component to exit. A second signal aborts the graceful
@@ -192,7 +192,7 @@ impl Servers {
     ) -> Self {
         let (stop, stopped) = watch::channel(false);
         let rate_limit = RateLimit::new(config.wrong_tokens_per_second);
-        let settings = rest::Settings {
+        let settings = dmq_rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
             accounts: accounts.clone(),
             reloads: components.reloads.clone(),
@@ -269,9 +269,9 @@ impl Servers {
     }
 }
 
-fn describe_listener(kafka: &Arc<Kafka>) -> rest::KafkaListener {
+fn describe_listener(kafka: &Arc<Kafka>) -> dmq_rest::KafkaListener {
     let kafka = Arc::clone(kafka);
-    rest::KafkaListener {
+    dmq_rest::KafkaListener {
         policy: kafka.policy().clone(),
         open_files: crate::kafka::connections_max() as u64,
         broker_progress: Arc::new(move || kafka.broker_progress()),
@@ -285,7 +285,7 @@ async fn serve_rest(rest: Rest, listener: Listener, surface: Surface, stop: watc
 }
 
 async fn serve_peers(
-    service: crate::peer::RaftService,
+    service: dmq_runtime::peer::RaftService,
     listener: Listener,
     tls: PeerTls,
     handshakes: runtime::Handle,
@@ -297,7 +297,7 @@ async fn serve_peers(
     };
     // Peer streams never finish on their own, so drop the server instead of draining it.
     tokio::select! {
-        ended = crate::peer::serve(listener, service, tls, handshakes, std::future::pending()) => {
+        ended = dmq_runtime::peer::serve(listener, service, tls, handshakes, std::future::pending()) => {
             if let Err(error) = ended {
                 tracing::error!(%error, "the peer server failed");
             }
@@ -345,13 +345,13 @@ impl Components {
         tasks.push(tokio::spawn(self.discovery().run()));
         tasks.extend(file_alarms::spawn(config, self));
         tasks.extend(self.watch_health());
-        tasks.push(tokio::spawn(crate::peer::removal::watch(
+        tasks.push(tokio::spawn(dmq_runtime::peer::removal::watch(
             self.handle.clone(),
             Arc::clone(&self.links),
             Arc::clone(&self.own),
             self.driver.clone(),
         )));
-        tasks.push(tokio::spawn(crate::controller::balancer::run(
+        tasks.push(tokio::spawn(dmq_runtime::controller::balancer::run(
             self.handle.clone(),
         )));
         tasks.push(tokio::spawn(min_isr::run(self.handle.clone())));
@@ -359,19 +359,19 @@ impl Components {
             let (handle, driver) = (self.handle.clone(), self.driver.clone());
             tokio::spawn(broker_configs::run(handle, kafka, driver))
         }));
-        tasks.push(tokio::spawn(crate::controller::registration::run(
+        tasks.push(tokio::spawn(dmq_runtime::controller::registration::run(
             self.handle.clone(),
         )));
-        tasks.push(tokio::spawn(crate::controller::kafka::run(
+        tasks.push(tokio::spawn(dmq_runtime::controller::kafka::run(
             self.handle.clone(),
             config.kafka.clone(),
             self.driver.clone(),
         )));
-        tasks.push(tokio::spawn(crate::controller::noop_writer::run_for_kafka(
-            self.handle.clone(),
-        )));
+        tasks.push(tokio::spawn(
+            dmq_runtime::controller::noop_writer::run_for_kafka(self.handle.clone()),
+        ));
         if let Some(interval) = config.raft.max_idle_interval {
-            tasks.push(tokio::spawn(crate::controller::noop_writer::run(
+            tasks.push(tokio::spawn(dmq_runtime::controller::noop_writer::run(
                 self.handle.clone(),
                 interval,
             )));
@@ -398,26 +398,24 @@ impl Components {
     }
 }
 
-impl ExitCause {
-    fn into_result(self) -> Result<(), Failure> {
-        match self {
-            Self::Requested(ExitReason::Stopped) => {
-                tracing::info!("stopped");
-                Ok(())
-            }
-            Self::Requested(ExitReason::LogFailed(reason)) => Err(Failure::new(
-                Exit::LogFailed,
-                format!("failed to write the log ({reason}); exiting, because retrying is unsafe"),
-            )),
-            Self::Requested(ExitReason::Corrupt(reason)) => {
-                Err(Failure::new(Exit::Corrupt, reason))
-            }
-            Self::LostEntries(reason) => Err(Failure::new(Exit::LostEntries, reason)),
-            Self::Defect(part) => Err(Failure::new(
-                Exit::Defect,
-                format!("the {part} exited unexpectedly; this is a bug"),
-            )),
+fn exit_result(cause: ExitCause) -> Result<(), Failure> {
+    match cause {
+        ExitCause::Requested(ExitReason::Stopped) => {
+            tracing::info!("stopped");
+            Ok(())
         }
+        ExitCause::Requested(ExitReason::LogFailed(reason)) => Err(Failure::new(
+            Exit::LogFailed,
+            format!("failed to write the log ({reason}); exiting, because retrying is unsafe"),
+        )),
+        ExitCause::Requested(ExitReason::Corrupt(reason)) => {
+            Err(Failure::new(Exit::Corrupt, reason))
+        }
+        ExitCause::LostEntries(reason) => Err(Failure::new(Exit::LostEntries, reason)),
+        ExitCause::Defect(part) => Err(Failure::new(
+            Exit::Defect,
+            format!("the {part} exited unexpectedly; this is a bug"),
+        )),
     }
 }
 
@@ -428,10 +426,10 @@ mod tests {
     use dmq_metadata::{DirectoryId, Incarnation, MemberId, NodeId};
     use dmq_raft::Role;
     use dmq_replica::{MemberIdentity, Status};
+    use dmq_runtime::peer::AddressBook;
+    use dmq_runtime::peer::StatusView;
 
     use super::*;
-    use crate::peer::AddressBook;
-    use crate::peer::StatusView;
 
     fn stopping_controller() -> PublishedStatus {
         let member = MemberId {
@@ -455,7 +453,7 @@ mod tests {
     #[tokio::test]
     async fn controller_without_a_successor_waits_for_its_connections_to_close() {
         let (_sender, status) = watch::channel(Arc::new(stopping_controller()));
-        let (driver, inbox) = crate::runtime::queue::bounded(1);
+        let (driver, inbox) = dmq_runtime::queue::bounded(1);
         let open = Cell::new(2_usize);
         let connections = || {
             let now = open.get();

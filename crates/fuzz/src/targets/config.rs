@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dmq_node::config::{Config, ConfigError, Sources, load, of_text};
+use dmq_runtime::config::{Config, ConfigError, Sources, load, of_text};
 
 use crate::{Target, Verdict};
 

@@ -2,8 +2,8 @@
 
 use dmq_api::peer as proto;
 use dmq_metadata::{ClusterId, FeatureLevel, Incarnation};
-use dmq_node::identity::NodeIdentity;
-use dmq_node::peer::{
+use dmq_runtime::identity::NodeIdentity;
+use dmq_runtime::peer::{
     LocalPeer, Offer, check_address, check_hello, inputs_of, member_from_proto, message_from_proto,
     message_to_proto, report_from_proto, report_to_proto,
 };

@@ -1,6 +1,6 @@
 //! Fuzzes the parsers of REST request bodies.
 
-use dmq_node::rest::fuzzing::BODIES;
+use dmq_rest::fuzzing::BODIES;
 
 use crate::{Target, Verdict};
 

@@ -10,6 +10,9 @@ mod token;
 
 use std::io::Write;
 
+use dmq_log::Identity;
+use dmq_runtime::exit::Failure;
+
 pub use backup::backup;
 pub use dump::{dump_log, dump_snapshot, verify_log};
 pub use format::format;
@@ -17,10 +20,6 @@ pub use kafka::{KafkaCommand, kafka};
 pub use recover::recover;
 pub use restore::restore;
 pub use token::token;
-
-use dmq_log::Identity;
-
-use crate::exit::Failure;
 
 /// Prints the next steps after starting a new incarnation with a single member.
 fn print_next_steps(identity: &Identity) -> Result<(), Failure> {

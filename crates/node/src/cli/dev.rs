@@ -14,10 +14,10 @@ mod watch;
 use std::time::{Duration, Instant};
 
 use dmq_api::rest::quorum::TransferRequest;
+use dmq_runtime::exit::Failure;
 use tokio::io::AsyncBufReadExt;
 
 use super::{DevArgs, progress};
-use crate::exit::Failure;
 use crate::server::shutdown::Signals;
 use console::{Command, Console};
 use kafka::KafkaBrokers;

@@ -2,9 +2,8 @@
 
 use std::io::IsTerminal;
 
+use dmq_runtime::config::{self, Ignored, LogConfig, LogFormat, Sources};
 use tracing_subscriber::EnvFilter;
-
-use crate::config::{self, Ignored, LogConfig, LogFormat, Sources};
 
 /// Warns about environment variables that look like node settings but match none.
 pub fn warn_ignored_variables(sources: &Sources) {

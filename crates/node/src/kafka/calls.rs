@@ -7,11 +7,11 @@ use dmq_kafka::{
     Call, Encoded, Failure, FrameError, Outcome, Requires, Respond, Responder, ResponseError,
 };
 use dmq_metadata::{Command, Principal};
+use dmq_runtime::handle::CommandRequest;
 
 use super::lanes::Workers;
 use super::quorum;
 use super::service::Service;
-use crate::runtime::handle::CommandRequest;
 
 impl Service {
     /// Everything that takes time in proportion to the request runs on `workers`, including its

@@ -9,6 +9,9 @@ use std::time::Duration;
 use dmq_kafka::auth::Client;
 use dmq_kafka::sasl::{Session, Step};
 use dmq_kafka::{Body, Request};
+use dmq_runtime::net::connection_limit::{Activity, InFlight};
+use dmq_runtime::net::rejection_log::RejectionLog;
+use dmq_runtime::net::tls::HANDSHAKE;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -20,9 +23,6 @@ use super::frames::{self, TRANSFER_TIMEOUT};
 use super::login::{Authentication, Login, principal_of};
 use super::server::wait_for_stop;
 use super::service::Service;
-use crate::net::connection_limit::{Activity, InFlight};
-use crate::net::rejection_log::RejectionLog;
-use crate::net::tls::HANDSHAKE;
 
 /// The time from the end of the TLS handshake to the end of the SASL exchange.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,10 +7,10 @@ use dmq_kafka::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use dmq_kafka::{Failure, Responder, heartbeat};
 use dmq_metadata::liveness::Heartbeat;
 use dmq_replica::{HeartbeatOutcome, RequestError};
+use dmq_runtime::handle::HandleError;
 
 use super::calls;
 use super::service::Service;
-use crate::runtime::handle::HandleError;
 
 impl Service {
     pub(super) async fn heartbeat(

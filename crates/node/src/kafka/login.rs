@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use dmq_kafka::sasl::{Environment, Mechanism};
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism};
+use dmq_runtime::accounts::{Accounts, RateLimit};
+use dmq_runtime::net::tls::PortTls;
 use rustls::pki_types::CertificateDer;
 
 use super::Kafka;
-use crate::accounts::{Accounts, RateLimit};
-use crate::net::tls::PortTls;
 
 /// How the listener authenticates its clients.
 pub(crate) struct Authentication {

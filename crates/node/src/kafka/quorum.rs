@@ -5,10 +5,10 @@ use std::time::Duration;
 use dmq_kafka::{Quorum, ReplicaState};
 use dmq_metadata::MemberId;
 use dmq_replica::View;
+use dmq_runtime::ids::now;
+use dmq_runtime::status::{PublishedStatus, has_confirmed, last_contact};
 
 use super::{Applied, Kafka};
-use crate::runtime::ids::now;
-use crate::runtime::status::{PublishedStatus, has_confirmed, last_contact};
 
 /// Returns the leadership, without the progress of the replicas.
 pub(super) fn of(status: &PublishedStatus, view: &View) -> Quorum {

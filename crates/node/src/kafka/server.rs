@@ -7,6 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use dmq_replica::{AlarmKind, DriverInput};
+use dmq_runtime::handle::Handle;
+use dmq_runtime::net::connection_limit::{Slot, Slots};
+use dmq_runtime::net::listener::Listener;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -16,9 +19,6 @@ use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
-use crate::net::connection_limit::{Slot, Slots};
-use crate::net::listener::Listener;
-use crate::runtime::handle::Handle;
 
 /// A broker opens about six connections.
 const CONNECTIONS_MAX: usize = 8_192;
@@ -37,7 +37,7 @@ const EVICTED: &str = "the port is at its connection limit, and this connection 
 
 /// Returns the listener's share of the process's open file limit.
 pub(crate) fn connections_max() -> usize {
-    let share = usize::try_from(crate::net::limits::open_files() / 4).unwrap_or(usize::MAX);
+    let share = usize::try_from(dmq_runtime::net::limits::open_files() / 4).unwrap_or(usize::MAX);
     share.clamp(CONNECTIONS_MIN, CONNECTIONS_MAX)
 }
 

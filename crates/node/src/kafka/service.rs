@@ -9,14 +9,14 @@ use dmq_kafka::{
 };
 use dmq_metadata::Term;
 use dmq_replica::{ReadRequest, RequestError, View};
+use dmq_runtime::handle::{Handle, HandleError};
+use dmq_runtime::ids::new_topic_id;
+use dmq_runtime::status::PublishedStatus;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::lanes::{Lanes, Workers};
 use super::{Kafka, quorum};
-use crate::runtime::handle::{Handle, HandleError};
-use crate::runtime::ids::new_topic_id;
-use crate::runtime::status::PublishedStatus;
 
 /// How long a request waits for a new leader to apply its first entry.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(1);

@@ -6,31 +6,31 @@ use dmq_log::{DataDir, FileDisk, LogReader, SnapshotStore};
 use dmq_metadata::{FeatureLevel, LogIndex};
 use dmq_raft::Role;
 use dmq_replica::{DriverInput, ExitReason, Member, MemberIdentity, Status};
+use dmq_runtime::call::DRIVER_QUEUE_MAX;
+use dmq_runtime::config::{Config, Reloads};
+use dmq_runtime::exit::{Exit, Failure};
+use dmq_runtime::handle::Handle;
+use dmq_runtime::health::{self, Health};
+use dmq_runtime::member::RunningMember;
+use dmq_runtime::metrics::Metrics;
+use dmq_runtime::peer::StatusView;
+use dmq_runtime::peer::discovery::{Discovery, member_addresses};
+use dmq_runtime::peer::join::confirmed_controller;
+use dmq_runtime::peer::{
+    AddressBook, Inbound, LinkContext, Links, LocalPeer, RaftService, SnapshotReceiver,
+};
+use dmq_runtime::projector::{self, ProjectorContext};
+use dmq_runtime::queue::{self, Receiver, Sender};
+use dmq_runtime::threads::{
+    self, ApplierPorts, DriverPorts, ExitCause, OutputPorts, SnapshotWork, Threads,
+};
+use dmq_runtime::tls::NodeTls;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 
 use super::data::RecoveredState;
 use super::housekeeping;
-use crate::config::{Config, Reloads};
-use crate::exit::{Exit, Failure};
-use crate::health::{self, Health};
 use crate::kafka::Kafka;
-use crate::metrics::Metrics;
-use crate::peer::StatusView;
-use crate::peer::discovery::{Discovery, member_addresses};
-use crate::peer::join::confirmed_controller;
-use crate::peer::{
-    AddressBook, Inbound, LinkContext, Links, LocalPeer, RaftService, SnapshotReceiver,
-};
-use crate::projector::{self, ProjectorContext};
-use crate::runtime::call::DRIVER_QUEUE_MAX;
-use crate::runtime::handle::Handle;
-use crate::runtime::member::RunningMember;
-use crate::runtime::queue::{self, Receiver, Sender};
-use crate::runtime::threads::{
-    self, ApplierPorts, DriverPorts, ExitCause, OutputPorts, SnapshotWork, Threads,
-};
-use crate::tls::NodeTls;
 
 /// The components of a running member and the state that they share.
 pub(super) struct Components {

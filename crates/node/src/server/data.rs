@@ -10,12 +10,12 @@ use dmq_log::{
 use dmq_metadata::{ClusterId, Incarnation, NodeId};
 use dmq_raft::Role;
 use dmq_replica::{Member, StartError};
+use dmq_runtime::config::{Config, node_dir};
+use dmq_runtime::exit::{Exit, Failure};
+use dmq_runtime::identity::NodeIdentity;
 
 use super::settings::settings;
 use super::stale_database;
-use crate::config::{Config, node_dir};
-use crate::exit::{Exit, Failure};
-use crate::identity::NodeIdentity;
 
 /// Cluster ID used by `--bootstrap` if none is configured.
 const CLUSTER_ID_DEFAULT: &str = "dmq";

@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use dmq_api::files::tokens::TokenFile;
 use dmq_replica::{AlarmKind, DriverInput};
+use dmq_runtime::config::{Config, Reloads};
+use dmq_runtime::metrics::Metrics;
+use dmq_runtime::queue::Sender;
+use dmq_runtime::tls::NodeTls;
 use dmq_settings::table::{ADMIN_TOKEN_FILE, STORE_PASSWORD_FILE};
 use rustls::pki_types::UnixTime;
 use tokio::task::JoinHandle;
 
 use super::components::Components;
-use crate::config::{Config, Reloads};
-use crate::metrics::Metrics;
-use crate::runtime::queue::Sender;
-use crate::tls::NodeTls;
 
 /// How often the alarms are updated.
 const INTERVAL: Duration = Duration::from_secs(1);

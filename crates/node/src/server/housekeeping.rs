@@ -3,10 +3,9 @@
 use std::time::{Duration, Instant};
 
 use dmq_log::{CommitHint, FileDisk, SpareMaker};
-
-use crate::exit::Failure;
-use crate::runtime::queue::Receiver;
-use crate::runtime::threads::Threads;
+use dmq_runtime::exit::Failure;
+use dmq_runtime::queue::Receiver;
+use dmq_runtime::threads::Threads;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

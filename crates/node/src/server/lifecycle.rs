@@ -8,13 +8,12 @@ use std::time::{Duration, Instant};
 use dmq_metadata::{MemberId, NodeId};
 use dmq_raft::Role;
 use dmq_replica::InitializeRequest;
+use dmq_runtime::config::{self, ConfigError, Reloads, Sources};
+use dmq_runtime::handle::Handle;
+use dmq_runtime::identity::NodeIdentity;
+use dmq_runtime::log_throttle::LogThrottle;
+use dmq_runtime::peer::{AddressBook, Links, PeerInfo};
 use dmq_settings::table::CLUSTER_NODES;
-
-use crate::config::{self, ConfigError, Reloads, Sources};
-use crate::identity::NodeIdentity;
-use crate::log_throttle::LogThrottle;
-use crate::peer::{AddressBook, Links, PeerInfo};
-use crate::runtime::handle::Handle;
 
 /// How often the node that initialises the quorum checks whether its peers are up.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -1,6 +1,6 @@
 //! Warns at startup about unprotected ports that other machines can reach.
 
-use crate::config::{Config, KafkaConfig};
+use dmq_runtime::config::{Config, KafkaConfig};
 
 pub(super) fn warn(config: &Config) {
     let address = config.server.host;

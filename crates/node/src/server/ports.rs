@@ -1,9 +1,9 @@
 //! Binds a node's ports early in startup, so that a port conflict is reported before any data is
 //! opened.
 
-use crate::config::{Bind, Config};
-use crate::exit::Failure;
-use crate::net::listener::{Bound, Listener};
+use dmq_runtime::config::{Bind, Config};
+use dmq_runtime::exit::Failure;
+use dmq_runtime::net::listener::{Bound, Listener};
 
 /// A node's ports. Each is [`Bound`] while the data is being opened, and then becomes a
 /// [`Listener`].

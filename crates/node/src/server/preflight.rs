@@ -4,10 +4,9 @@
 use std::path::Path;
 
 use dmq_api::files::tokens::TokenFile;
-
-use crate::accounts::Accounts;
-use crate::config::Config;
-use crate::exit::{Exit, Failure};
+use dmq_runtime::accounts::Accounts;
+use dmq_runtime::config::Config;
+use dmq_runtime::exit::{Exit, Failure};
 
 /// Allowed numbers of initial voters. An even number tolerates no more failures than the odd number
 /// below it.
@@ -129,8 +128,9 @@ fn is_empty(directory: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use dmq_runtime::config::{Sources, load};
+
     use super::*;
-    use crate::config::{Sources, load};
 
     /// Builds a configuration with `nodes` nodes, stored in `directory`, with extra flags.
     fn config(directory: &Path, nodes: u32, flags: &[(&str, &str)]) -> Config {

@@ -1,8 +1,7 @@
 //! The process's Tokio runtimes, which keep client load from delaying quorum and broker traffic.
 
+use dmq_runtime::exit::Failure;
 use tokio::runtime::{Builder, Handle, Runtime};
-
-use crate::exit::Failure;
 
 /// Maximum worker threads per runtime. The member's components run on dedicated threads.
 const WORKER_THREADS_MAX: usize = 4;

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use dmq_replica::{Settings, ticks};
-
-use crate::config::{Config, TICK};
+use dmq_runtime::config::{Config, TICK};
 
 /// As in Kafka, a leader steps down if it has not heard from a majority for 1.5 election timeouts.
 const CHECK_QUORUM_NUMERATOR: u32 = 3;

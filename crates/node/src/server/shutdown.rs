@@ -2,10 +2,9 @@
 
 use std::io::IsTerminal;
 
+use dmq_runtime::exit::{Exit, Failure};
 use tokio::io::AsyncReadExt;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use crate::exit::{Exit, Failure};
 
 /// Handlers for SIGTERM, SIGINT and SIGHUP. No signal is lost once this has been created.
 #[derive(Debug)]

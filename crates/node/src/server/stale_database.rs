@@ -5,11 +5,10 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use dmq_metadata::ClusterId;
+use dmq_runtime::config::Config;
+use dmq_runtime::exit::{Exit, Failure};
+use dmq_runtime::log_throttle::LogThrottle;
 use dmq_store::{DatabaseState, StateStore, StoreError};
-
-use crate::config::Config;
-use crate::exit::{Exit, Failure};
-use crate::log_throttle::LogThrottle;
 
 /// How long to wait for an unreachable database, which may still be starting after a power cut.
 const TIMEOUT: Duration = Duration::from_secs(30);

@@ -5,10 +5,9 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use dmq_replica::DriverInput;
+use dmq_runtime::queue::Sender;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
-
-use crate::runtime::queue::Sender;
 
 /// How long a probe sleeps. It then waits in the same queue as a task whose socket is ready.
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
@@ -45,10 +44,10 @@ pub(super) async fn run(
 mod tests {
     use std::sync::mpsc;
 
+    use dmq_runtime::queue;
     use tokio::runtime::Builder;
 
     use super::*;
-    use crate::runtime::queue;
 
     #[test]
     fn driver_is_notified_for_as_long_as_any_runtime_is_blocked() {

@@ -6,7 +6,7 @@ use super::tidy::is_test;
 use crate::workspace::texts;
 
 /// The crates whose top-level modules are layers.
-const CRATES: [&str; 5] = ["runtime", "rest", "node", "kafka", "operator"];
+const CRATES: [&str; 4] = ["runtime", "node", "kafka", "operator"];
 
 /// Reports every import that is part of a cycle.
 pub(super) fn findings() -> anyhow::Result<Vec<String>> {

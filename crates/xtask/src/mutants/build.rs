@@ -20,7 +20,7 @@ use crate::workspace::{artifacts, cargo, metadata, output_dir, without_tools, wr
 const WRAPPER: &str = include_str!("rustc.sh");
 
 /// A module that the operator's tests include by relative path, although its crate has no mutants.
-const SHARED_MODULE: &str = "crates/node/src/metrics/tests/page.rs";
+const SHARED_MODULE: &str = "crates/runtime/src/metrics/tests/page.rs";
 
 /// Compiles the test binaries and returns them, fastest first.
 pub(super) fn binaries(

@@ -7,10 +7,10 @@ use dmq_api::client::{BackupError, BackupFile, Client, ClientError, TlsFlags, no
 use dmq_api::files::tokens::TokenFile;
 use dmq_log::FileDisk;
 use dmq_replica::Backup;
+use dmq_runtime::exit::{Exit, Failure, root_cause};
 
 use super::print;
 use crate::cli::{BackupArgs, progress};
-use crate::exit::{Exit, Failure, root_cause};
 
 /// Downloads a snapshot to a temporary file, verifies it, and only then renames it into place.
 pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {

@@ -7,10 +7,10 @@ use dmq_log::{
 };
 use dmq_metadata::Envelope;
 use dmq_raft::{Configuration, Entry, EntryKind};
+use dmq_runtime::exit::{Exit, Failure};
 
 use super::print;
 use crate::cli::progress;
-use crate::exit::{Exit, Failure};
 
 /// Verifies every frame of a log and prints a summary.
 pub fn verify_log(root: &Path) -> Result<(), Failure> {

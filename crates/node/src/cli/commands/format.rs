@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use dmq_log::{DataDir, DataDirError, DirEntry, Disk, FileDisk, FormatOutcome};
 use dmq_metadata::{ClusterId, DirectoryId, Incarnation, MemberId, NodeId};
+use dmq_runtime::config::{self, IdentityConfig, Sources, node_dir};
+use dmq_runtime::exit::{Exit, Failure};
+use dmq_runtime::identity::NodeIdentity;
+use dmq_runtime::peer::{PeerTls, join};
 
 use super::print;
 use crate::cli::FormatArgs;
-use crate::config::{self, IdentityConfig, Sources, node_dir};
-use crate::exit::{Exit, Failure};
-use crate::identity::NodeIdentity;
-use crate::peer::{PeerTls, join};
 use crate::server::data::format_directory;
 
 /// How long `--join` waits for a node that confirms the controller. Covers several elections.

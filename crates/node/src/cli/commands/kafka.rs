@@ -5,7 +5,7 @@ mod import;
 
 use std::path::Path;
 
-use crate::exit::{Exit, Failure};
+use dmq_runtime::exit::{Exit, Failure};
 
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KafkaCommand {

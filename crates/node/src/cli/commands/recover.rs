@@ -6,12 +6,12 @@ use dmq_log::{DataDir, DataDirError, FileDisk, Identity, Origin};
 use dmq_metadata::Incarnation;
 use dmq_raft::{Configuration, MemberId};
 use dmq_replica::{INDEX_GAP, Recovery, RecoveryError, RecoveryOutcome, Survey, TERM_GAP};
+use dmq_runtime::config::{IdentityConfig, Sources};
+use dmq_runtime::exit::{Exit, Failure};
 
 use super::dump::members;
 use super::{print, print_kafka_guard, print_next_steps};
 use crate::cli::{RecoverArgs, progress};
-use crate::config::{IdentityConfig, Sources};
-use crate::exit::{Exit, Failure};
 
 /// Prints the node's state and what may be lost, then recovers if `--force-cluster-id` is given.
 pub fn recover(args: &RecoverArgs) -> Result<(), Failure> {

@@ -3,6 +3,8 @@
 use dmq_log::{FileDisk, FormatOptions, Identity};
 use dmq_metadata::{ClusterId, Incarnation, LogIndex};
 use dmq_replica::Backup;
+use dmq_runtime::config::{RestoreConfig, Sources};
+use dmq_runtime::exit::{Exit, Failure};
 use dmq_settings::table::CLUSTER_ID;
 use dmq_store::{DatabaseState, Decision, LogView, Owner, StopReason};
 use serde_json::json;
@@ -11,8 +13,6 @@ use super::backup::print_summary;
 use super::format::reject_other_nodes;
 use super::{print, print_kafka_guard, print_next_steps};
 use crate::cli::{RestoreArgs, progress};
-use crate::config::{RestoreConfig, Sources};
-use crate::exit::{Exit, Failure};
 
 /// A `--last-incarnation` more than this far ahead of the backup's is assumed to be a typo.
 const HISTORIES_MAX: u64 = 1_000;

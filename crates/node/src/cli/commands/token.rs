@@ -5,13 +5,12 @@ use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
-use uuid::Uuid;
-
 use dmq_api::accounts::hash;
+use dmq_runtime::exit::{Exit, Failure};
+use uuid::Uuid;
 
 use super::print;
 use crate::cli::TokenArgs;
-use crate::exit::{Exit, Failure};
 
 /// Prints or saves a new token, and prints its hash for `auth.file`. The token cannot be derived
 /// from the hash.

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use dmq_api::client::{Client, ClientError};
 use dmq_api::rest::brokers::{HeartbeatRequest, RegisterBrokerRequest};
+use dmq_runtime::exit::Failure;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::layout::{Layout, NodeLayout};
-use crate::exit::Failure;
 
 const FIRST_BROKER_ID: u32 = 101;
 /// Port advertised by the first broker. Nothing listens on it.

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
+use dmq_runtime::exit::Failure;
 use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{Instant, timeout_at};
@@ -17,7 +18,6 @@ use super::kafka_install::Installation;
 use super::layout::{BROKER_PREFIX, KAFKA_BROKERS, Layout};
 use super::processes::{describe, terminate};
 use crate::cli::progress;
-use crate::exit::Failure;
 
 /// Time allowed for the controlled shutdown, which never completes without a controller.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);

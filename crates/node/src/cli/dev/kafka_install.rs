@@ -4,11 +4,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use dmq_runtime::exit::{Exit, Failure};
 use tokio::process::Command;
 
 use super::console;
 use crate::cli::progress;
-use crate::exit::{Exit, Failure};
 
 /// The version that is downloaded if `KAFKA_HOME` is not set.
 const KAFKA_VERSION: &str = "4.4.0";

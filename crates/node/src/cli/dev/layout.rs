@@ -5,8 +5,9 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
+use dmq_runtime::exit::{Exit, Failure};
+
 use crate::cli::DevArgs;
-use crate::exit::{Exit, Failure};
 
 /// Number of brokers that `--kafka` runs.
 pub(super) const KAFKA_BROKERS: u16 = 3;
@@ -167,16 +168,16 @@ impl Layout {
     }
 
     /// Returns the configuration of the quorum left by a previous run, if any.
-    fn earlier_config(&self) -> Option<crate::config::Config> {
+    fn earlier_config(&self) -> Option<dmq_runtime::config::Config> {
         if !self.data_dir.join("node-1").is_dir() {
             return None;
         }
-        let sources = crate::config::Sources {
+        let sources = dmq_runtime::config::Sources {
             file: Some(self.configuration_file()),
             flags: vec![("dmq.kraft.node-id".to_owned(), "1".to_owned())],
             ..Default::default()
         };
-        crate::config::load(&sources).ok()
+        dmq_runtime::config::load(&sources).ok()
     }
 
     pub(super) fn unusable(&self, error: &io::Error) -> Failure {
@@ -294,9 +295,10 @@ fn remove_earlier(data_dir: &Path) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
     use crate::cli::{Cli, CliCommand};
-    use clap::Parser;
 
     fn layout(flags: &[&str]) -> Result<Layout, Failure> {
         let line = ["dmq-metadata", "dev"].iter().chain(flags);
@@ -317,12 +319,12 @@ mod tests {
             let CliCommand::Serve(serve) = Cli::parse_from(line).command else {
                 panic!("serve")
             };
-            let sources = crate::config::Sources {
+            let sources = dmq_runtime::config::Sources {
                 file: serve.config,
                 flags: serve.keys.0,
                 ..Default::default()
             };
-            let config = crate::config::load(&sources).unwrap();
+            let config = dmq_runtime::config::load(&sources).unwrap();
             assert_eq!(config.node_id.0, node.id);
             assert_eq!(config.server.port, node.rest_port);
             assert_eq!(config.own().port, node.grpc_port);

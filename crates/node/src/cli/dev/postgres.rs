@@ -1,11 +1,11 @@
 //! `dev --postgres`: runs a PostgreSQL server with one projection database per node.
 
+use dmq_runtime::exit::Failure;
 use dmq_store::local_postgres::PostgresServer;
 
 use super::console;
 use super::layout::Layout;
 use crate::cli::{DevArgs, progress};
-use crate::exit::Failure;
 
 /// Starts the server if `--postgres` is set, and points each node at its database.
 pub(super) async fn start(

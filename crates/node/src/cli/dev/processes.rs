@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
+use dmq_runtime::exit::Failure;
 use tokio::process::{Child, Command};
 
 use super::layout::{Layout, NodeLayout};
-use crate::exit::Failure;
 
 /// Time allowed for a graceful shutdown: leadership transfer, linger and flush, plus a margin.
 const STOP_TIMEOUT: Duration = Duration::from_secs(12);

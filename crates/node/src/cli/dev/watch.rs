@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use dmq_api::rest::controller::ControllerResponse;
+use dmq_runtime::exit::Failure;
 use futures::future::join_all;
 
 use super::layout::Layout;
-use crate::exit::Failure;
 
 /// A node that takes longer than this is shown as unresponsive.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(500);

@@ -11,12 +11,12 @@ use dmq_kafka::migrate::PARTITION_DIRECTORY;
 use dmq_kafka::migrate::export::{self, Controller, Export, ExportError};
 use dmq_log::{Disk as _, FileDisk, random_directory_id};
 use dmq_metadata::{Image, ListenerName};
+use dmq_runtime::exit::{Exit, Failure};
 
 use self::source::Source;
 use super::{check_output, directory_of};
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
-use crate::exit::{Exit, Failure};
 
 // The checkpoint contains credentials and sensitive configs.
 const FILE_MODE: u32 = 0o600;

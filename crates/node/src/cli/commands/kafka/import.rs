@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use dmq_kafka::migrate::import::{ImportedCluster, Options};
 use dmq_log::{Disk as _, FileDisk};
 use dmq_replica::Backup;
+use dmq_runtime::exit::{Exit, Failure};
 
 use self::source::Source;
 use super::{check_output, directory_of};
 use crate::cli::commands::backup::print_summary;
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
-use crate::exit::{Exit, Failure};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportArgs {

@@ -1,6 +1,6 @@
 //! Keeps the operator's table in the metrics reference in sync with its registry.
 
-#[path = "../../../../../node/src/metrics/tests/page.rs"]
+#[path = "../../../../../runtime/src/metrics/tests/page.rs"]
 mod page;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,9 +7,9 @@ use dmq_log::FileDisk;
 use dmq_metadata::Image;
 use dmq_raft::Term;
 use dmq_replica::{Backup, OfflineMember};
+use dmq_runtime::exit::{Exit, Failure};
 
 use super::ExportArgs;
-use crate::exit::{Exit, Failure};
 
 /// Holds exist only in a running controller's memory, so any lost offset may belong to a broker.
 const UNCONFIRMED: &str = "the last import, restore or recovery is not confirmed, so a held broker \

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 
 use dmq_kafka::migrate::PARTITION_DIRECTORY;
 use dmq_kafka::migrate::import::{Files, MetaProperties, Position, ReadError, Replay, Scan};
+use dmq_runtime::exit::{Exit, Failure};
 use indicatif::ProgressBar;
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 use serde::Deserialize;
 
 use crate::cli::progress;
-use crate::exit::{Exit, Failure};
 
 const META_PROPERTIES: &str = "meta.properties";
 /// The most that is read of `meta.properties` and `quorum-state`, which have a few lines.

@@ -1,8 +1,0 @@
-//! Networking shared by all ports: listeners, TLS, file and connection limits, and the rejection
-//! log.
-
-pub(crate) mod connection_limit;
-pub mod limits;
-pub mod listener;
-pub(crate) mod rejection_log;
-pub mod tls;

@@ -1,0 +1,314 @@
+//! Request extractors, and the validation that does not depend on metadata.
+
+pub(crate) mod body;
+mod decode_error;
+pub(crate) mod json;
+mod value;
+
+use std::time::Duration;
+
+use axum::extract::{FromRequest, FromRequestParts, Query, RawPathParams, Request};
+use dmq_api::rest::{header, query};
+use dmq_api::status::Code;
+use dmq_metadata::{Fingerprint, Idempotency, IdempotencyKey, LogIndex};
+use dmq_replica::{Ack, ReadRequest};
+use dmq_runtime::handle::CommandRequest;
+use http::header::{CONTENT_TYPE, IF_MATCH};
+use http::request::Parts;
+use serde::de::DeserializeOwned;
+
+use crate::auth::{Caller, admission};
+use crate::error::ApiError;
+
+/// Maximum `timeoutMs` that a client can request.
+const TIMEOUT_MAX_MS: u64 = 60_000;
+
+/// Extracts path parameters.
+pub(crate) struct Path<T>(pub(crate) T);
+
+/// Extracts query parameters, rejecting unknown ones.
+pub(crate) struct Params<T>(pub(crate) T);
+
+/// Extracts a required JSON body.
+pub(crate) struct Json<T>(pub(crate) T);
+
+/// Extracts the query, body, headers and caller of a write request.
+pub(crate) struct Write<Q, B> {
+    pub(crate) query: Q,
+    pub(crate) body: B,
+    pub(crate) idempotency: Option<Idempotency>,
+    pub(crate) if_match: Option<u32>,
+    pub(crate) caller: Caller,
+}
+
+/// The body type for writes that take no body.
+#[derive(Default, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NoBody {}
+
+/// Query parameters common to all writes.
+pub(crate) trait WriteParams: DeserializeOwned + Send {
+    fn ack(&self) -> Option<query::Ack>;
+    fn timeout_ms(&self) -> Option<u64>;
+}
+
+impl WriteParams for query::WriteQuery {
+    fn ack(&self) -> Option<query::Ack> {
+        self.ack
+    }
+
+    fn timeout_ms(&self) -> Option<u64> {
+        self.timeout_ms
+    }
+}
+
+impl WriteParams for query::TryWriteQuery {
+    fn ack(&self) -> Option<query::Ack> {
+        self.ack
+    }
+
+    fn timeout_ms(&self) -> Option<u64> {
+        self.timeout_ms
+    }
+}
+
+impl<Q: WriteParams, B> Write<Q, B> {
+    /// Validates `command` and attaches the caller, idempotency key, ack mode and timeout.
+    pub(crate) fn command(
+        &self,
+        command: dmq_metadata::Command,
+    ) -> Result<CommandRequest, ApiError> {
+        command.check()?;
+        self.check_if_match(&command)?;
+        Ok(CommandRequest {
+            command,
+            principal: self.caller.principal.clone(),
+            is_admin: self.caller.is_admin,
+            idempotency: self.idempotency.clone(),
+            ack: match self.query.ack().unwrap_or_default() {
+                query::Ack::Applied => Ack::Applied,
+                query::Ack::Projected => Ack::Projected,
+            },
+            timeout: timeout(self.query.timeout_ms())?,
+        })
+    }
+
+    /// Rejects `If-Match` on commands that would ignore it, because the client relies on the
+    /// precondition.
+    fn check_if_match(&self, command: &dmq_metadata::Command) -> Result<(), ApiError> {
+        use dmq_metadata::Command;
+        let honoured = matches!(
+            command,
+            Command::UpdatePartition(_) | Command::UpdateLeader(_)
+        );
+        let Some(epoch) = self.if_match.filter(|_| !honoured) else {
+            return Ok(());
+        };
+        let rule = "this header is only supported on requests that change a single partition";
+        let value = format!("\"{epoch}\"");
+        Err(ApiError::of_field(
+            Code::InvalidHeader,
+            "If-Match",
+            &value,
+            rule,
+        ))
+    }
+}
+
+/// Builds a read request from its query parameters, applying defaults.
+pub(crate) fn read_request(
+    consistency: Option<query::Consistency>,
+    min_index: Option<u64>,
+    timeout_ms: Option<u64>,
+) -> Result<ReadRequest, ApiError> {
+    Ok(ReadRequest {
+        linearizable: consistency == Some(query::Consistency::Linearizable),
+        min_index: min_index.map(LogIndex),
+        wait: timeout(timeout_ms)?,
+    })
+}
+
+/// Validates `timeoutMs`. If it is absent, the member derives a default from the election timeout.
+pub(crate) fn timeout(given: Option<u64>) -> Result<Option<Duration>, ApiError> {
+    let Some(milliseconds) = given else {
+        return Ok(None);
+    };
+    if (1..=TIMEOUT_MAX_MS).contains(&milliseconds) {
+        return Ok(Some(Duration::from_millis(milliseconds)));
+    }
+    let rule = format!("must be from 1 to {TIMEOUT_MAX_MS}");
+    Err(ApiError::invalid("timeoutMs", milliseconds, &rule))
+}
+
+impl<T, S> FromRequestParts<S> for Path<T>
+where
+    T: DeserializeOwned + Send,
+    S: Send + Sync,
+{
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
+        match RawPathParams::from_request_parts(parts, state).await {
+            Ok(given) => value::parameters(&given).map(Self),
+            Err(rejection) => Err(ApiError::new(Code::InvalidParameter, rejection.body_text())),
+        }
+    }
+}
+
+impl<T, S> FromRequestParts<S> for Params<T>
+where
+    T: DeserializeOwned + Send,
+    S: Send + Sync,
+{
+    type Rejection = ApiError;
+
+    async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiError> {
+        params(parts).map(Self)
+    }
+}
+
+fn params<T: DeserializeOwned>(parts: &Parts) -> Result<T, ApiError> {
+    value::parameters(query_pairs(parts))
+}
+
+/// Splits the query string into name-value pairs. Any string can be split, so this never fails.
+pub(crate) fn query_pairs(parts: &Parts) -> Vec<(String, String)> {
+    Query::try_from_uri(&parts.uri).map_or_else(|_| Vec::new(), |Query(pairs)| pairs)
+}
+
+impl<T, S> FromRequest<S> for Json<T>
+where
+    T: DeserializeOwned,
+    S: Send + Sync,
+{
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
+        let (parts, content) = request.into_parts();
+        let bytes = body::read(&parts.headers, content).await?;
+        body::require_json(&parts.headers)?;
+        json::read(&bytes).map(Self)
+    }
+}
+
+/// Parses an optional JSON body.
+pub(crate) fn optional<T: DeserializeOwned + Default>(
+    parts: &Parts,
+    bytes: &[u8],
+) -> Result<T, ApiError> {
+    if bytes.is_empty() {
+        return Ok(T::default());
+    }
+    body::require_json(&parts.headers)?;
+    json::read(bytes)
+}
+
+impl<Q, B, S> FromRequest<S> for Write<Q, B>
+where
+    Q: WriteParams,
+    B: RequestBody,
+    S: Send + Sync,
+{
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, _state: &S) -> Result<Self, ApiError> {
+        let (parts, content) = request.into_parts();
+        let bytes = body::read(&parts.headers, content).await?;
+        Ok(Self {
+            query: params(&parts)?,
+            idempotency: idempotency(&parts, &bytes)?,
+            caller: admission::of(&parts),
+            if_match: if_match(&parts)?,
+            body: B::read(&parts, &bytes)?,
+        })
+    }
+}
+
+/// A type that can be parsed from the body of a write.
+pub(crate) trait RequestBody: Sized {
+    fn read(parts: &Parts, bytes: &[u8]) -> Result<Self, ApiError>;
+}
+
+impl RequestBody for NoBody {
+    /// Accepts an empty body or an empty object.
+    fn read(parts: &Parts, bytes: &[u8]) -> Result<Self, ApiError> {
+        if bytes.is_empty() {
+            return Ok(Self {});
+        }
+        if parts.headers.contains_key(CONTENT_TYPE) {
+            body::require_json(&parts.headers)?;
+        }
+        json::read(bytes)
+    }
+}
+
+/// Implements `RequestBody` for required JSON bodies.
+macro_rules! json_bodies {
+    ($($body:ty),*) => {$(
+        impl RequestBody for $body {
+            fn read(parts: &Parts, bytes: &[u8]) -> Result<Self, ApiError> {
+                body::require_json(&parts.headers)?;
+                json::read(bytes)
+            }
+        }
+    )*};
+}
+
+json_bodies! {
+    dmq_api::rest::topics::CreateTopicRequest,
+    dmq_api::rest::topics::UpdatePartitionRequest,
+    dmq_api::rest::topics::ElectLeaderRequest,
+    dmq_api::rest::brokers::RegisterBrokerRequest,
+    dmq_api::rest::topics::CreatePartitionsRequest,
+    dmq_api::rest::brokers::ProducerIdsRequest,
+    dmq_api::rest::batch::TopicsBatchRequest,
+    dmq_api::rest::batch::AlterPartitionsRequest,
+    dmq_api::rest::batch::ElectionsRequest,
+    dmq_api::rest::batch::ReassignRequest,
+    dmq_api::rest::batch::CancelReassignmentsRequest,
+    dmq_api::rest::configs::AlterConfigsRequest,
+    dmq_api::rest::kafka::AlterAclsRequest,
+    dmq_api::rest::kafka::AlterQuotasRequest,
+    dmq_api::rest::transaction::TransactionRequest,
+    dmq_api::rest::features::SetFeaturesRequest
+}
+
+/// Reads the `Idempotency-Key` and fingerprints the method, path, `If-Match` header and body.
+fn idempotency(parts: &Parts, body: &[u8]) -> Result<Option<Idempotency>, ApiError> {
+    let Some(value) = parts.headers.get(header::IDEMPOTENCY_KEY) else {
+        return Ok(None);
+    };
+    let key = IdempotencyKey::parse(value.to_str().unwrap_or_default())?;
+    let method = parts.method.as_str().as_bytes();
+    let if_match = parts
+        .headers
+        .get(IF_MATCH)
+        .map_or(&b""[..], |value| value.as_bytes());
+    let path = parts.uri.path().as_bytes();
+    let fingerprint = Fingerprint::of(&[method, path, if_match, body]);
+    Ok(Some(Idempotency { key, fingerprint }))
+}
+
+/// Parses `If-Match: "<partition epoch>"`. `*` is treated as no precondition.
+fn if_match(parts: &Parts) -> Result<Option<u32>, ApiError> {
+    let Some(value) = parts.headers.get(IF_MATCH) else {
+        return Ok(None);
+    };
+    let text = value.to_str().unwrap_or_default();
+    if text == "*" {
+        return Ok(None);
+    }
+    let epoch = text
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'));
+    let epoch = epoch.and_then(|epoch| epoch.parse().ok()).ok_or_else(|| {
+        let rule = "expected one quoted partition epoch, such as \"7\", or *";
+        ApiError::of_field(Code::InvalidHeader, "If-Match", text, rule)
+    })?;
+    Ok(Some(epoch))
+}
+
+/// Builds a read request from the common read parameters.
+pub(crate) fn freshness(query: &query::ReadQuery) -> Result<ReadRequest, ApiError> {
+    read_request(query.consistency, query.min_index, query.timeout_ms)
+}

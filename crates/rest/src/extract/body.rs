@@ -1,0 +1,218 @@
+//! Reads request bodies, with limits on size and time.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use bytes::{Bytes, BytesMut};
+use dmq_api::status::Code;
+use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, EXPECT};
+use http::{HeaderMap, HeaderValue};
+use http_body_util::BodyExt;
+
+use crate::error::ApiError;
+
+pub(super) const BODY_BYTES_MAX: usize = 1024 * 1024;
+/// Maximum number of bytes drained from a rejected body. If the connection were closed immediately,
+/// a client that is still sending would not see the response.
+const DRAIN_BYTES_MAX: usize = 16 * 1024 * 1024;
+const DEADLINES: Deadlines = Deadlines {
+    part: Duration::from_secs(10),
+    whole: Duration::from_mins(2),
+};
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Two timeouts, so that a slow link can take minutes to send a large body while a dead one is
+/// detected quickly.
+#[derive(Clone, Copy)]
+struct Deadlines {
+    /// Timeout for the next chunk.
+    part: Duration,
+    /// Timeout for the entire body.
+    whole: Duration,
+}
+
+/// Reads the entire body. Content encodings such as gzip are rejected.
+pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
+    let whole = take(headers, body).await?;
+    match headers.get(CONTENT_ENCODING) {
+        Some(encoding) if !whole.is_empty() && !is_identity(encoding) => {
+            Err(unsupported_encoding(encoding))
+        }
+        _ => Ok(whole),
+    }
+}
+
+fn is_identity(encoding: &HeaderValue) -> bool {
+    encoding.is_empty() || encoding.as_bytes().eq_ignore_ascii_case(b"identity")
+}
+
+fn unsupported_encoding(encoding: &HeaderValue) -> ApiError {
+    let value = String::from_utf8_lossy(encoding.as_bytes());
+    let rule = "compressed request bodies are not supported";
+    ApiError::of_field(Code::UnsupportedMediaType, "Content-Encoding", &value, rule)
+        .with_header("accept-encoding", HeaderValue::from_static("identity"))
+}
+
+async fn take(headers: &HeaderMap, mut body: Body) -> Result<Bytes, ApiError> {
+    if content_length(headers).is_some_and(|length| length > BODY_BYTES_MAX as u64) {
+        if !headers.contains_key(EXPECT) {
+            drain(&mut body).await;
+        }
+        return Err(too_large());
+    }
+    collect_within(DEADLINES, &mut body).await
+}
+
+async fn collect_within(deadlines: Deadlines, body: &mut Body) -> Result<Bytes, ApiError> {
+    tokio::time::timeout(deadlines.whole, collect(deadlines.part, body))
+        .await
+        .unwrap_or_else(|_| {
+            let seconds = deadlines.whole.as_secs();
+            Err(timed_out(format!(
+                "timed out reading the request body after {seconds} s"
+            )))
+        })
+}
+
+fn timed_out(detail: String) -> ApiError {
+    ApiError::new(Code::RequestTimeout, detail)
+}
+
+/// Rejects requests whose `Content-Type` is not `application/json`.
+pub(super) fn require_json(headers: &HeaderMap) -> Result<(), ApiError> {
+    let given = headers
+        .get(CONTENT_TYPE)
+        .map_or("", |value| value.to_str().unwrap_or("?"));
+    let media_type = given.split(';').next().unwrap_or_default().trim();
+    if media_type.eq_ignore_ascii_case("application/json") {
+        return Ok(());
+    }
+    let rule = "expected application/json";
+    Err(ApiError::of_field(
+        Code::UnsupportedMediaType,
+        "Content-Type",
+        given,
+        rule,
+    ))
+}
+
+fn content_length(headers: &HeaderMap) -> Option<u64> {
+    headers.get(CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
+/// Buffers the body. Most bodies consist of a single frame, which is returned without copying.
+async fn collect(chunk_timeout: Duration, body: &mut Body) -> Result<Bytes, ApiError> {
+    let Some(first) = next(chunk_timeout, body).await? else {
+        return Ok(Bytes::new());
+    };
+    let Some(second) = next(chunk_timeout, body).await? else {
+        return within_limit(first, body).await;
+    };
+    let mut whole = BytesMut::from(first);
+    whole.extend_from_slice(&second);
+    while whole.len() <= BODY_BYTES_MAX {
+        match next(chunk_timeout, body).await? {
+            Some(data) => whole.extend_from_slice(&data),
+            None => return within_limit(whole.freeze(), body).await,
+        }
+    }
+    within_limit(whole.freeze(), body).await
+}
+
+async fn within_limit(whole: Bytes, body: &mut Body) -> Result<Bytes, ApiError> {
+    if whole.len() <= BODY_BYTES_MAX {
+        return Ok(whole);
+    }
+    drain(body).await;
+    Err(too_large())
+}
+
+async fn next(chunk_timeout: Duration, body: &mut Body) -> Result<Option<Bytes>, ApiError> {
+    loop {
+        let frame = tokio::time::timeout(chunk_timeout, body.frame()).await;
+        let frame = frame.map_err(|_| {
+            let seconds = chunk_timeout.as_secs();
+            timed_out(format!(
+                "timed out reading the request body: no data received for {seconds} s"
+            ))
+        })?;
+        match frame {
+            None => return Ok(None),
+            Some(Err(error)) => {
+                let detail = format!("failed to read the request body: {error}");
+                return Err(ApiError::new(Code::MalformedRequest, detail));
+            }
+            Some(Ok(frame)) => {
+                if let Ok(data) = frame.into_data() {
+                    return Ok(Some(data));
+                }
+            }
+        }
+    }
+}
+
+async fn drain(body: &mut Body) {
+    let dropping = async {
+        let mut dropped = 0;
+        while let Some(Ok(frame)) = body.frame().await {
+            dropped += frame.data_ref().map_or(0, Bytes::len);
+            if dropped > DRAIN_BYTES_MAX {
+                break;
+            }
+        }
+    };
+    // The response is the same whether or not draining times out.
+    let _ = tokio::time::timeout(DRAIN_TIMEOUT, dropping).await;
+}
+
+fn too_large() -> ApiError {
+    let detail = format!("the request body exceeds the limit of {BODY_BYTES_MAX} bytes");
+    ApiError::new(Code::BodyTooLarge, detail)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::stream::{self, StreamExt};
+    use tokio::time::sleep;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn slow_body_succeeds_but_stalled_body_times_out() {
+        let deadlines = Deadlines {
+            part: Duration::from_millis(250),
+            whole: Duration::from_mins(10),
+        };
+        let parts = stream::iter(0..40).then(|_| async {
+            sleep(Duration::from_millis(10)).await;
+            Ok::<_, std::io::Error>(Bytes::from_static(b"part"))
+        });
+        let mut slow = Body::from_stream(parts.boxed());
+        let whole = collect_within(deadlines, &mut slow).await.unwrap();
+        assert_eq!(
+            whole.len(),
+            160,
+            "the body may take longer than the chunk timeout"
+        );
+
+        let silence = stream::pending::<Result<Bytes, std::io::Error>>();
+        let mut dead = Body::from_stream(silence);
+        let error = collect_within(deadlines, &mut dead).await.unwrap_err();
+        assert_eq!(error.code(), "REQUEST_TIMEOUT");
+    }
+
+    #[tokio::test]
+    async fn trickling_body_hits_the_overall_timeout() {
+        let deadlines = Deadlines {
+            part: Duration::from_mins(10),
+            whole: Duration::from_millis(50),
+        };
+        let drops = stream::repeat(()).then(|()| async {
+            sleep(Duration::from_millis(10)).await;
+            Ok::<_, std::io::Error>(Bytes::from_static(b"."))
+        });
+        let mut body = Body::from_stream(drops.boxed());
+        let error = collect_within(deadlines, &mut body).await.unwrap_err();
+        assert_eq!(error.code(), "REQUEST_TIMEOUT");
+    }
+}

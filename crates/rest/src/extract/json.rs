@@ -1,0 +1,246 @@
+//! Strict parsing of JSON request bodies.
+
+use dmq_api::status::Code;
+use serde::de::DeserializeOwned;
+
+use super::value::Value;
+use crate::error::ApiError;
+
+/// Maximum nesting depth of objects and arrays. The deepest valid request has 6 levels.
+const DEPTH_MAX: usize = 32;
+
+/// Some tools prepend this to UTF-8 text.
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+pub(crate) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, ApiError> {
+    reject_utf16(body)?;
+    let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
+    reject_deep_nesting(body)?;
+    let value: Value = serde_json::from_slice(body).map_err(|error| {
+        let detail = format!("the body is not valid JSON: {error}");
+        ApiError::new(Code::MalformedJson, detail)
+    })?;
+    value.read()
+}
+
+/// Detects UTF-16 by a byte order mark or by a zero in the first two bytes, which works because
+/// JSON starts with an ASCII character.
+fn reject_utf16(body: &[u8]) -> Result<(), ApiError> {
+    match body {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, _, ..] | [_, 0, ..] => {
+            let detail = "the body is encoded as UTF-16 or UTF-32; send JSON as UTF-8";
+            Err(ApiError::new(Code::MalformedJson, detail))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Limits the nesting depth before parsing, because the parser recurses for each level.
+fn reject_deep_nesting(body: &[u8]) -> Result<(), ApiError> {
+    let (mut depth, mut in_string, mut escaped) = (0_usize, false, false);
+    for &byte in body {
+        match byte {
+            _ if escaped => escaped = false,
+            b'\\' if in_string => escaped = true,
+            b'"' => in_string = !in_string,
+            b'{' | b'[' if !in_string => depth += 1,
+            b'}' | b']' if !in_string => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        if depth > DEPTH_MAX {
+            let detail = format!("the body is nested deeper than {DEPTH_MAX} levels");
+            return Err(ApiError::new(Code::MalformedJson, detail));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::response::IntoResponse;
+    use dmq_api::problem::Problem;
+    use dmq_api::rest::quorum::InitializeRequest;
+    use dmq_api::rest::topics::CreateTopicRequest;
+    use http_body_util::BodyExt;
+
+    use super::*;
+
+    async fn problem_of<T: DeserializeOwned>(body: &str) -> Problem {
+        let error = read::<T>(body.as_bytes()).err().unwrap();
+        let bytes = error
+            .into_response()
+            .into_body()
+            .collect()
+            .await
+            .unwrap()
+            .to_bytes();
+        serde_json::from_slice(&bytes).unwrap()
+    }
+
+    async fn check(cases: &[(&str, &str, Option<&str>, &str)]) {
+        for &(body, code, field, text) in cases {
+            let problem = problem_of::<CreateTopicRequest>(body).await;
+            assert_eq!(problem.code, code, "{body}: {problem:?}");
+            assert_eq!(problem.field.as_deref(), field, "{body}: {problem:?}");
+            assert!(problem.detail.contains(text), "{body}: {problem:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn invalid_json_is_reported_as_malformed() {
+        let deep = format!("{}1{}", "[".repeat(33), "]".repeat(33));
+        check(&[
+            ("{", "MALFORMED_JSON", None, "EOF"),
+            ("", "MALFORMED_JSON", None, "EOF"),
+            ("{} {}", "MALFORMED_JSON", None, "trailing"),
+            (
+                r#"{"numPartitions": NaN}"#,
+                "MALFORMED_JSON",
+                None,
+                "expected",
+            ),
+            (
+                r#"{"numPartitions": 1e999}"#,
+                "MALFORMED_JSON",
+                None,
+                "out of range",
+            ),
+            (&deep, "MALFORMED_JSON", None, "deeper than 32"),
+        ])
+        .await;
+    }
+
+    #[tokio::test]
+    async fn utf8_bom_is_accepted_and_utf16_is_rejected() {
+        let body = "{\"topicName\": \"a\"}";
+        let marked = format!("\u{feff}{body}");
+        let read_name =
+            |bytes: &[u8]| read::<CreateTopicRequest>(bytes).map(|body| body.topic_name);
+        assert_eq!(read_name(marked.as_bytes()).unwrap().as_deref(), Some("a"));
+        for text in [body, &marked] {
+            let units = || text.encode_utf16();
+            for bytes in [
+                units().flat_map(u16::to_le_bytes).collect::<Vec<u8>>(),
+                units().flat_map(u16::to_be_bytes).collect(),
+            ] {
+                let error = format!("{:?}", read_name(&bytes).unwrap_err());
+                assert!(error.contains("UTF-16"), "{error}");
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn type_and_unknown_field_errors_name_the_field() {
+        check(&[
+            ("[]", "INVALID_TYPE", Some("body"), "expected"),
+            ("7", "INVALID_TYPE", Some("body"), "an object"),
+            (
+                r#"{"nope": 1}"#,
+                "UNKNOWN_FIELD",
+                Some("nope"),
+                "expected one of",
+            ),
+            (
+                r#"{"numPartitions": "3"}"#,
+                "INVALID_TYPE",
+                Some("numPartitions"),
+                "is \"3\": expected an integer",
+            ),
+            (
+                r#"{"numPartitions": 1.5}"#,
+                "INVALID_TYPE",
+                Some("numPartitions"),
+                "is 1.5: expected an integer",
+            ),
+            (
+                r#"{"configs": {"a": []}}"#,
+                "INVALID_TYPE",
+                Some("configs.a"),
+                "a string",
+            ),
+            (
+                r#"{"assignments": [[1], ["x"]]}"#,
+                "INVALID_TYPE",
+                Some("assignments[1][0]"),
+                "x",
+            ),
+        ])
+        .await;
+    }
+
+    #[tokio::test]
+    async fn duplicate_key_is_rejected() {
+        let in_map = r#"{"configs": {"retention.ms": 1, "retention.ms": 2}}"#;
+        check(&[
+            (
+                r#"{"topicName": "a", "topicName": "b"}"#,
+                "DUPLICATE_FIELD",
+                Some("topicName"),
+                "duplicated",
+            ),
+            (
+                in_map,
+                "DUPLICATE_FIELD",
+                Some("configs.retention.ms"),
+                "duplicated",
+            ),
+        ])
+        .await;
+    }
+
+    #[tokio::test]
+    async fn out_of_range_number_reports_the_valid_range() {
+        let rule = "1 to 10000";
+        check(&[
+            (
+                r#"{"replicationFactor": -1}"#,
+                "INVALID_REQUEST",
+                Some("replicationFactor"),
+                "1 to the number of registered brokers",
+            ),
+            (
+                r#"{"numPartitions": -1}"#,
+                "INVALID_REQUEST",
+                Some("numPartitions"),
+                rule,
+            ),
+            (
+                r#"{"numPartitions": 4294967296}"#,
+                "INVALID_REQUEST",
+                Some("numPartitions"),
+                rule,
+            ),
+        ])
+        .await;
+    }
+
+    #[tokio::test]
+    async fn missing_field_in_array_element_reports_its_path() {
+        let problem = problem_of::<InitializeRequest>("{\"voters\": [{\"id\": 1}]}").await;
+        assert_eq!(
+            (problem.status, problem.field.as_deref()),
+            (422, Some("voters[0].directoryId"))
+        );
+    }
+
+    #[tokio::test]
+    async fn array_in_place_of_an_object_is_rejected() {
+        let body = r#"{"voters": [[1, "00000000-0000-4000-8000-000000000001"]]}"#;
+        let problem = problem_of::<InitializeRequest>(body).await;
+        assert_eq!(
+            (problem.status, problem.field.as_deref()),
+            (400, Some("voters[0]"))
+        );
+        assert!(problem.detail.contains("an object"), "{problem:?}");
+    }
+
+    #[test]
+    fn brackets_in_strings_do_not_count_towards_depth() {
+        let body = format!(
+            "{{\"topicName\": \"{}\\\"{}\"}}",
+            "[".repeat(40),
+            "{".repeat(40)
+        );
+        assert!(read::<CreateTopicRequest>(body.as_bytes()).is_ok());
+    }
+}

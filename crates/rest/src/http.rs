@@ -1,0 +1,10 @@
+//! The HTTP server, request forwarding and response helpers.
+
+mod connector;
+pub(crate) mod controller_port;
+pub(crate) mod forward;
+mod parse_errors;
+pub(crate) mod respond;
+pub(crate) mod server;
+pub(crate) mod streaming;
+pub(crate) mod tls;

@@ -1,0 +1,110 @@
+//! Routes for the state of the Kafka listener, and for confirming a recovery.
+
+mod alter;
+mod lists;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::kafka::{ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaVoter};
+use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
+use dmq_metadata::kafka::{Voter, config_problems};
+use dmq_metadata::{Command, ConfirmKafkaRecovery, Image, Reply};
+use dmq_runtime::config::authority;
+use dmq_runtime::handle::Handle;
+use utoipa_axum::routes;
+
+use super::submit::submit_or_dry_run;
+use crate::error::ApiError;
+use crate::extract::{NoBody, Params, Write, freshness};
+use crate::http::respond;
+use crate::openapi::{AuthErrors, IdempotencyKey, ReadErrors, WriteErrors};
+use crate::state::{App, Routes};
+
+/// Bounds the response, because every topic may have a problem.
+const CONFIG_PROBLEMS_MAX: usize = 100;
+
+pub(crate) fn routes() -> Vec<Routes> {
+    let mut all = vec![routes!(get_kafka), routes!(confirm_recovery)];
+    all.extend(lists::routes());
+    all
+}
+
+/// Returns the state of the listener for Apache Kafka brokers.
+///
+/// Only the controller lists the held brokers.
+#[utoipa::path(
+    get, path = "/kafka", tag = "cluster", operation_id = "getKafka",
+    params(ReadQuery),
+    responses(
+        (status = 200, description = "The state of the Kafka listener", body = KafkaResponse),
+        ReadErrors,
+    )
+)]
+pub(super) async fn get_kafka(
+    State(handle): State<Handle>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    let view = handle.read(freshness(&query)?).await?;
+    let status = handle.status();
+    let body = KafkaResponse {
+        is_controller: status.is_leader(),
+        held_brokers: (status.held_brokers.iter())
+            .map(|it| HeldBroker {
+                id: it.id.0,
+                offset: it.offset,
+            })
+            .collect(),
+        ..describe(&view.image)
+    };
+    respond::viewed(&view, &body)
+}
+
+/// Returns the parts of the response that are the same on every node.
+fn describe(image: &Image) -> KafkaResponse {
+    if !image.serves_kafka() {
+        return KafkaResponse::default();
+    }
+    let feature = |(name, level): (&str, i16)| (name.to_owned(), level);
+    let voter = |voter: Voter| KafkaVoter {
+        id: image.kafka_id(voter.node),
+        node_id: voter.node.0,
+        address: authority(voter.host.as_str(), voter.port),
+    };
+    KafkaResponse {
+        enabled: true,
+        end_offset: image.kafka_offset(),
+        features: image.kafka_features().map(feature).collect(),
+        voters: image.kafka_voters().into_iter().map(voter).collect(),
+        recovery_unconfirmed: !image.lost_offsets().is_empty(),
+        config_problems: config_problems(image).take(CONFIG_PROBLEMS_MAX).collect(),
+        ..KafkaResponse::default()
+    }
+}
+
+/// Releases the Kafka brokers that have seen changes lost in a restore or recovery.
+///
+/// The brokers then delete the data of every topic that the quorum does not have.
+#[utoipa::path(
+    post, path = "/kafka:confirm-recovery", tag = "cluster", operation_id = "confirmKafkaRecovery",
+    security(("adminToken" = [])),
+    params(TryWriteQuery, IdempotencyKey),
+    responses(
+        (status = 200, description = "No restore or recovery is left to confirm", body = ConfirmRecoveryResponse),
+        AuthErrors,
+        (status = 422, description = "The cluster does not serve Kafka"),
+        WriteErrors,
+    )
+)]
+pub(super) async fn confirm_recovery(
+    State(app): State<App>,
+    write: Write<TryWriteQuery, NoBody>,
+) -> Result<Response, ApiError> {
+    let command = Command::ConfirmKafkaRecovery(ConfirmKafkaRecovery);
+    let show = |reply: &Reply| match reply {
+        Reply::KafkaUpdated(rows) => Some(ConfirmRecoveryResponse {
+            confirmed: *rows > 0,
+        }),
+        _ => None,
+    };
+    submit_or_dry_run(&app, &write, command, show).await
+}

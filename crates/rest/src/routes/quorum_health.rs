@@ -1,0 +1,35 @@
+//! Serves the controller's verdict and the health events. Both work without a majority.
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::health::{HealthEvents, QuorumHealth};
+use utoipa_axum::routes;
+
+use crate::error::ApiError;
+use crate::http::respond;
+use crate::state::{App, Routes};
+
+pub(crate) fn routes() -> Vec<Routes> {
+    vec![routes!(get_quorum_health), routes!(list_health_events)]
+}
+
+/// Returns the controller's verdict on the health of the quorum.
+///
+/// Any node responds, with a verdict that is at most 3 s old. A node without one reports `UNKNOWN`
+/// or `UNAVAILABLE`, and gives the reason in `problems`.
+#[utoipa::path(
+    get, path = "/quorum/health", tag = "quorum", operation_id = "getQuorumHealth",
+    responses((status = 200, description = "The verdict, even if it is bad", body = QuorumHealth))
+)]
+async fn get_quorum_health(State(app): State<App>) -> Result<Response, ApiError> {
+    respond::json(&app.health.verdict(&app.handle.status(), &app.tls))
+}
+
+/// Lists the changes to members and brokers that this node has noticed since it started.
+#[utoipa::path(
+    get, path = "/quorum/health/events", tag = "quorum", operation_id = "listHealthEvents",
+    responses((status = 200, description = "The last 1,024 events", body = HealthEvents))
+)]
+async fn list_health_events(State(app): State<App>) -> Result<Response, ApiError> {
+    respond::json(&app.health.events())
+}

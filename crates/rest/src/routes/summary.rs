@@ -1,0 +1,260 @@
+//! Routes that scan all partitions: the summary, the partition list and the reassignment list.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::health::{
+    self, ClusterSummary, ClusterSummaryQuery, PartitionStatus, PartitionStatusList,
+    PartitionStatusQuery, TopicOrder, TopicStatus,
+};
+use dmq_api::rest::summary::{TOPICS_MAX, TopicHealth, TopicPartition};
+use dmq_api::status::Code;
+use dmq_metadata::{BrokerId, Image, Partition, PartitionState, Rejection, TopicName};
+use dmq_replica::View;
+use dmq_runtime::handle::Handle;
+use serde::Serialize;
+use tokio::sync::Semaphore;
+use utoipa_axum::routes;
+
+use super::convert;
+use super::topics::page_length;
+use crate::error::ApiError;
+use crate::extract::{Params, read_request};
+use crate::http::respond;
+use crate::openapi::{ReadErrors, StateNotRetained, ValidationFailed};
+use crate::state::{App, Routes};
+
+/// Maximum page size of the partition list.
+const PARTITIONS_MAX: u32 = 10_000;
+
+/// Allows one scan at a time, so that scans use at most one core however many clients are polling.
+static SCAN_PERMIT: Semaphore = Semaphore::const_new(1);
+
+pub(crate) fn routes() -> Vec<Routes> {
+    vec![
+        routes!(get_summary),
+        routes!(list_partitions),
+        routes!(list_reassignments),
+    ]
+}
+
+/// Counts the partitions in each state, and lists the topics, by default the most affected first.
+#[utoipa::path(
+    get, path = "/summary", tag = "topics", operation_id = "getSummary",
+    params(ClusterSummaryQuery),
+    responses((status = 200, description = "The summary", body = ClusterSummary), ValidationFailed, ReadErrors)
+)]
+async fn get_summary(
+    State(handle): State<Handle>,
+    Params(query): Params<ClusterSummaryQuery>,
+) -> Result<Response, ApiError> {
+    let limit = page_length(query.limit, TOPICS_MAX)?;
+    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
+    let view = handle.read(freshness).await?;
+    let state_budget = handle.status().state_budget;
+    scan(view, move |image| {
+        summary(image, &query, limit, state_budget)
+    })
+    .await
+}
+
+/// Lists partitions across all topics, one page at a time.
+#[utoipa::path(
+    get, path = "/partitions", tag = "topics", operation_id = "listPartitions",
+    params(PartitionStatusQuery),
+    responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
+)]
+async fn list_partitions(
+    State(app): State<App>,
+    Params(query): Params<PartitionStatusQuery>,
+) -> Result<Response, ApiError> {
+    let limit = page_length(query.limit, PARTITIONS_MAX)?;
+    let after = query.after.as_deref().map(position).transpose()?;
+    let only = query.topic.as_deref().map(topic_name).transpose()?;
+    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
+    let view = app
+        .retained_views
+        .view(&app.handle, freshness, query.pin, query.at_index)
+        .await?;
+    scan(view, move |image| {
+        page(image, &query, only.as_ref(), after.as_ref(), limit)
+    })
+    .await
+}
+
+/// Lists partitions that are being reassigned.
+///
+/// Equivalent to `GET /partitions?reassigning=true`.
+#[utoipa::path(
+    get, path = "/reassignments", tag = "partitions", operation_id = "listReassignments",
+    params(PartitionStatusQuery),
+    responses((status = 200, description = "A page of partitions", body = PartitionStatusList), StateNotRetained, ReadErrors)
+)]
+async fn list_reassignments(
+    app: State<App>,
+    Params(mut query): Params<PartitionStatusQuery>,
+) -> Result<Response, ApiError> {
+    query.reassigning = Some(true);
+    list_partitions(app, Params(query)).await
+}
+
+/// Builds the response on a blocking thread, so that the scan does not delay broker heartbeats.
+pub(super) async fn scan<T: Serialize>(
+    view: Arc<View>,
+    body: impl FnOnce(&Image) -> T + Send + 'static,
+) -> Result<Response, ApiError> {
+    let permit = SCAN_PERMIT.acquire().await;
+    let task = tokio::task::spawn_blocking(move || {
+        // Hold the permit until the scan finishes, even if the client disconnects.
+        let _permit = permit;
+        respond::viewed(&view, &body(&view.image))
+    });
+    task.await
+        .map_err(|error| ApiError::new(Code::Internal, error.to_string()))?
+}
+
+fn summary(
+    image: &Image,
+    query: &ClusterSummaryQuery,
+    limit: usize,
+    state_budget: Option<u64>,
+) -> ClusterSummary {
+    let search = query.search.as_deref().unwrap_or_default();
+    let search = search.trim().to_ascii_lowercase();
+    let mut summary = ClusterSummary {
+        total_topics: image.counts().topics as u64,
+        total_partitions: image.counts().partitions as u64,
+        state_bytes: image.state_bytes(),
+        state_budget_bytes: state_budget,
+        ..ClusterSummary::default()
+    };
+    let mut matching = Vec::new();
+    for topic in image.topics_by_name(None) {
+        let counts = image.count_states(image.partitions_of(topic.id));
+        summary.offline_partitions += u64::from(counts.offline);
+        summary.under_min_isr_partitions += u64::from(counts.under_min_isr);
+        summary.under_replicated_partitions += u64::from(counts.under_replicated);
+        summary.reassigning_partitions += u64::from(counts.reassigning);
+        if topic.name.as_str().to_ascii_lowercase().contains(&search) {
+            matching.push((topic, counts));
+        }
+    }
+    // The sort is stable, so ties stay in name order.
+    matching.sort_by(|(a, a_counts), (b, b_counts)| {
+        let order = match query.sort.unwrap_or_default() {
+            TopicOrder::Health => b_counts.cmp(a_counts),
+            TopicOrder::Name => a.name.cmp(&b.name),
+            TopicOrder::Partitions => a.partition_count.cmp(&b.partition_count),
+            TopicOrder::ReplicationFactor => a.replication_factor.cmp(&b.replication_factor),
+        };
+        if query.descending == Some(true) {
+            order.reverse()
+        } else {
+            order
+        }
+    });
+    summary.matching_topics = matching.len() as u64;
+    let rest = matching.iter().skip(query.offset.unwrap_or(0) as usize);
+    let topics = rest.take(limit).map(|&(topic, counts)| TopicStatus {
+        health: TopicHealth {
+            topic: convert::topic_summary(topic),
+            offline_partitions: counts.offline,
+            under_replicated_partitions: counts.under_replicated,
+        },
+        under_min_isr_partitions: counts.under_min_isr,
+        reassigning_partitions: counts.reassigning,
+    });
+    summary.topics = topics.collect();
+    summary
+}
+
+fn page(
+    image: &Image,
+    query: &PartitionStatusQuery,
+    only: Option<&TopicName>,
+    after: Option<&(TopicName, u32)>,
+    limit: usize,
+) -> PartitionStatusList {
+    let resumed =
+        after.and_then(|(name, number)| Some((image.topic_by_name(name)?, Some(*number))));
+    let later = image
+        .topics_by_name(after.map(|(name, _)| name))
+        .map(|topic| (topic, None));
+    let topics = resumed.into_iter().chain(later);
+    let topics = topics.filter(|(topic, _)| only.is_none_or(|name| *name == topic.name));
+    // A client that moves replicas polls this list, so skip the topics that cannot match.
+    let other_states = [query.offline, query.under_min_isr, query.under_replicated];
+    let wants_only_moves = query.reassigning == Some(true) && !other_states.contains(&Some(true));
+    let moving: Option<BTreeSet<_>> =
+        wants_only_moves.then(|| image.moving_partitions().map(|row| row.topic_id).collect());
+    let topics =
+        topics.filter(|(topic, _)| moving.as_ref().is_none_or(|ids| ids.contains(&topic.id)));
+    let mut matching = topics.flat_map(|(topic, last)| {
+        let min_insync = image.min_insync_replicas(topic.id);
+        image
+            .partitions_of(topic.id)
+            .filter(move |row| Some(row.partition_id.0) > last && is_wanted(row, min_insync, query))
+            .map(move |row| partition_status(&topic.name, row, min_insync))
+    });
+    let partitions: Vec<_> = matching.by_ref().take(limit).collect();
+    let last = matching.next().and(partitions.last()).map(|last| &last.row);
+    let next = last.map(|last| format!("{}:{}", last.topic_name, last.partition.partition_id));
+    PartitionStatusList { partitions, next }
+}
+
+/// Whether the partition is on the selected broker and in one of the selected states. Selecting
+/// none selects all.
+fn is_wanted(partition: &Partition, min_insync: u32, query: &PartitionStatusQuery) -> bool {
+    let filters = [
+        (query.offline, PartitionState::Offline),
+        (query.under_min_isr, PartitionState::UnderMinIsr),
+        (query.under_replicated, PartitionState::UnderReplicated),
+        (query.reassigning, PartitionState::Reassigning),
+    ];
+    let selected = || filters.iter().filter(|(is_on, _)| *is_on == Some(true));
+    let is_in_state = selected().next().is_none()
+        || selected().any(|(_, state)| partition.is_in_state(*state, min_insync));
+    let broker = query.broker.map(BrokerId);
+    is_in_state && broker.is_none_or(|broker| partition.is_replica(broker))
+}
+
+fn partition_status(topic: &TopicName, partition: &Partition, min_insync: u32) -> PartitionStatus {
+    PartitionStatus {
+        row: TopicPartition {
+            topic_name: topic.to_string(),
+            partition: convert::partition(partition),
+        },
+        state: match partition.state(min_insync) {
+            PartitionState::Offline => health::PartitionState::Offline,
+            PartitionState::UnderMinIsr => health::PartitionState::UnderMinIsr,
+            PartitionState::UnderReplicated => health::PartitionState::UnderReplicated,
+            PartitionState::Reassigning => health::PartitionState::Reassigning,
+            PartitionState::InSync => health::PartitionState::InSync,
+        },
+        min_insync_replicas: partition.effective_min_isr(min_insync),
+    }
+}
+
+fn topic_name(text: &str) -> Result<TopicName, ApiError> {
+    TopicName::parse(text).map_err(|rejection| {
+        ApiError::from(Rejection {
+            field: Some("topic".to_owned()),
+            ..rejection
+        })
+    })
+}
+
+fn position(text: &str) -> Result<(TopicName, u32), ApiError> {
+    let parts = text.split_once(':');
+    let parsed =
+        parts.and_then(|(name, number)| Some((TopicName::parse(name).ok()?, number.parse().ok()?)));
+    parsed.ok_or_else(|| {
+        ApiError::invalid(
+            "after",
+            text,
+            "expected a topic and partition, such as orders:3",
+        )
+    })
+}

@@ -1,0 +1,366 @@
+//! The health of the cluster, as every node reports it.
+//!
+//! Only the controller tracks the members, so the other nodes poll it for its verdict and report
+//! their version, certificate expiry and disk usage in the same call. They use the peer connection,
+//! which works wherever the quorum does, whatever the accounts, TLS and routing of the REST ports.
+
+mod assessment;
+mod events;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use dmq_api::peer::{HealthRequest, MemberDetails};
+use dmq_api::rest::health::{HealthEvents, QuorumHealth, QuorumStatus};
+use dmq_api::rest::quorum::DiskResponse;
+use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
+use dmq_replica::View;
+use dmq_settings::quorum::disk_percent_used;
+use tokio::sync::watch;
+
+use self::events::Recorder;
+use crate::handle::Handle;
+use crate::ids::now;
+use crate::peer::{Connection, Links, LocalPeer};
+use crate::status::PublishedStatus;
+use crate::tls::NodeTls;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long a verdict or a member's details remain valid. Covers a few failed polls.
+const AGE_MAX: Duration = Duration::from_secs(3);
+const VERSION_CHARS_MAX: usize = 64;
+
+/// What this node knows about the health of the cluster.
+#[derive(Debug, Default)]
+pub struct Health {
+    /// The latest measurement of the log's disk.
+    pub disk: watch::Sender<Option<DiskResponse>>,
+    observations: Mutex<Observations>,
+    /// The latest count of partition states. The lock allows one scan at a time.
+    states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
+}
+
+#[derive(Debug, Default)]
+struct Observations {
+    /// What the members reported when they last polled this node.
+    details: BTreeMap<MemberId, (MemberDetails, Instant)>,
+    polled: Option<PollResult>,
+    events: Recorder,
+}
+
+/// The result of the last poll that the controller responded to.
+#[derive(Debug)]
+struct PollResult {
+    controller: MemberId,
+    /// `None` if the controller's release gives no verdict.
+    verdict: Option<QuorumHealth>,
+    asked_at: Instant,
+}
+
+impl Health {
+    /// Returns the controller's verdict, or the reason why this node does not have it.
+    pub fn verdict(&self, status: &PublishedStatus, tls: &NodeTls) -> QuorumHealth {
+        self.observations()
+            .verdict(status, self.own_details(tls), Instant::now())
+    }
+
+    /// Records the details of a polling member. Returns the verdict if this node is the controller.
+    pub fn serve_poll(
+        &self,
+        status: &PublishedStatus,
+        tls: &NodeTls,
+        from: MemberId,
+        mut details: MemberDetails,
+    ) -> Option<QuorumHealth> {
+        if !status.is_leader() {
+            return None;
+        }
+        details.version = details.version.chars().take(VERSION_CHARS_MAX).collect();
+        let (mut observations, now) = (self.observations(), Instant::now());
+        observations.details.insert(from, (details, now));
+        let (_, members) = &status.configuration;
+        observations
+            .details
+            .retain(|member, _| members.is_member(member));
+        Some(observations.verdict(status, self.own_details(tls), now))
+    }
+
+    pub fn events(&self) -> HealthEvents {
+        self.observations().events.history()
+    }
+
+    /// Counts the partition states in `view` on a blocking thread, unless they have already been
+    /// counted at that index or a later one.
+    pub async fn partition_states(&self, view: Arc<View>) -> Option<StateCounts> {
+        let mut latest = Arc::clone(&self.states).lock_owned().await;
+        let index = view.image.index();
+        if let Some((_, counts)) = (*latest).filter(|(counted_at, _)| *counted_at >= index) {
+            return Some(counts);
+        }
+        let scan = tokio::task::spawn_blocking(move || {
+            let counts = view.image.count_states(view.image.partitions());
+            *latest = Some((index, counts));
+            counts
+        });
+        scan.await.ok()
+    }
+
+    fn own_details(&self, tls: &NodeTls) -> MemberDetails {
+        let expiry = tls.validities().map(|(_, valid)| valid.end).min();
+        let disk = *self.disk.borrow();
+        MemberDetails {
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            certificate_expires_at: expiry
+                .and_then(|seconds| i64::try_from(seconds).ok()?.checked_mul(1_000)),
+            disk_percent_used: disk
+                .map(|disk| disk_percent_used(disk.size_bytes, disk.available_bytes)),
+        }
+    }
+
+    fn observations(&self) -> MutexGuard<'_, Observations> {
+        self.observations
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Observations {
+    fn verdict(&self, status: &PublishedStatus, own: MemberDetails, now: Instant) -> QuorumHealth {
+        let is_recent = |time: Instant| now.saturating_duration_since(time) <= AGE_MAX;
+        let mut details = BTreeMap::from([(status.identity.member, own)]);
+        let node = status.node();
+        let unknown =
+            |problem| assessment::missing(status, &details, QuorumStatus::Unknown, problem);
+        if let Some(reason) = status.out_of_service() {
+            return unknown(format!("node {node} is out of service: {reason}"));
+        }
+        if status.is_leader() {
+            let recent = self.details.iter().filter(|(_, (_, at))| is_recent(*at));
+            details.extend(recent.map(|(member, (reported, _))| (*member, reported.clone())));
+            return assessment::assess(status, &details);
+        }
+        let Some(controller) = status.leader else {
+            let problem = format!(
+                "node {node} has no controller; check that a majority of the voters is running \
+                 and reachable"
+            );
+            return assessment::missing(status, &details, QuorumStatus::Unavailable, problem);
+        };
+        let is_valid = |it: &&PollResult| it.controller == controller && is_recent(it.asked_at);
+        let polled = self.polled.as_ref().filter(is_valid);
+        match polled.map(|polled| &polled.verdict) {
+            Some(Some(verdict)) => QuorumHealth {
+                node_id: node.0,
+                ..verdict.clone()
+            },
+            Some(None) => unknown(format!(
+                "the controller, node {}, runs a release that does not report the health of the \
+                 quorum; upgrade it, or run `dmqctl check`",
+                controller.node
+            )),
+            None => unknown(format!(
+                "node {node} has no recent health report from the controller, node {}",
+                controller.node
+            )),
+        }
+    }
+}
+
+/// Polls the controller and records lost and returning members, until the node exits.
+pub async fn watch_members(
+    health: Arc<Health>,
+    handle: Handle,
+    links: Arc<Links>,
+    own: Arc<LocalPeer>,
+    tls: NodeTls,
+) {
+    loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        // A node has no connection to itself, so the controller does not poll.
+        let controller = handle.status().leader;
+        let details = health.own_details(&tls);
+        if let Some(connection) = controller.and_then(|member| links.connection(member))
+            && let Some(polled) = poll(connection, &own, details).await
+        {
+            health.observations().polled = Some(polled);
+        }
+        let verdict = health.verdict(&handle.status(), &tls);
+        let mut observations = health.observations();
+        observations.events.observe_members(&verdict, now().0);
+    }
+}
+
+async fn poll(
+    connection: Connection,
+    own: &LocalPeer,
+    details: MemberDetails,
+) -> Option<PollResult> {
+    let (controller, asked_at) = (connection.member, Instant::now());
+    let request = HealthRequest {
+        address: Some(own.address(controller)),
+        details: Some(details),
+    };
+    let mut client = connection.membership();
+    let response = tokio::time::timeout(AGE_MAX, client.health(request)).await;
+    let verdict = match response.ok()? {
+        Ok(reply) => Some(serde_json::from_str(&reply.get_ref().verdict).ok()?),
+        Err(error) if error.code() == tonic::Code::Unimplemented => None,
+        Err(error) => {
+            tracing::debug!(%error, "failed to get the controller's health report");
+            return None;
+        }
+    };
+    Some(PollResult {
+        controller,
+        verdict,
+        asked_at,
+    })
+}
+
+/// Records changes to the brokers, until the node exits. The log that is replayed at startup
+/// produces no events, because those changes are not new.
+pub async fn watch_brokers(health: Arc<Health>, handle: Handle) {
+    let mut status = handle.watch_status();
+    let mut seen: Option<Brokers> = None;
+    while status.changed().await.is_ok() {
+        if !status.borrow_and_update().ready {
+            continue;
+        }
+        let brokers = handle.view().image.broker_rows().clone();
+        if seen.as_ref().is_some_and(|seen| seen.ptr_eq(&brokers)) {
+            continue;
+        }
+        let sessions = brokers
+            .values()
+            .map(|broker| (broker.id.0, (broker.epoch.0, broker.fenced)))
+            .collect();
+        seen = Some(brokers);
+        let mut observations = health.observations();
+        observations.events.observe_brokers(sessions, now().0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use dmq_raft::Role;
+    use dmq_replica::AlarmKind;
+
+    use super::assessment::tests::{controller, member};
+    use super::*;
+
+    /// Returns the status of node 2, which follows `leader`.
+    fn follower(leader: Option<u32>) -> PublishedStatus {
+        let mut published = controller(3);
+        let status = &mut published.status;
+        (status.role, status.leader) = (Role::Follower, leader.map(member));
+        status.identity.member = member(2);
+        published
+    }
+
+    fn polled(verdict: Option<QuorumHealth>, asked_at: Instant) -> Observations {
+        Observations {
+            polled: Some(PollResult {
+                controller: member(1),
+                verdict,
+                asked_at,
+            }),
+            ..Observations::default()
+        }
+    }
+
+    #[test]
+    fn follower_relays_only_a_recent_verdict_of_its_current_controller() {
+        let now = Instant::now();
+        let healthy = assessment::assess(&controller(3), &BTreeMap::new());
+        let observations = polled(Some(healthy.clone()), now);
+        let ask = |status: &PublishedStatus, age: Duration| {
+            observations.verdict(status, MemberDetails::default(), now + age)
+        };
+        let relayed = ask(&follower(Some(1)), AGE_MAX);
+        assert_eq!(
+            (relayed.node_id, relayed.status),
+            (2, QuorumStatus::Healthy)
+        );
+        assert_eq!(relayed.members, healthy.members);
+
+        let mut removed = follower(Some(1));
+        let alarms = &mut removed.status.alarms;
+        alarms.insert(AlarmKind::Removed, "it was removed".to_owned());
+        for (status, age, expected) in [
+            (follower(Some(1)), AGE_MAX * 2, QuorumStatus::Unknown),
+            (follower(Some(3)), Duration::ZERO, QuorumStatus::Unknown),
+            (removed, Duration::ZERO, QuorumStatus::Unknown),
+            (follower(None), Duration::ZERO, QuorumStatus::Unavailable),
+        ] {
+            let got = ask(&status, age);
+            assert_eq!((got.status, got.from_controller), (expected, false));
+            assert_eq!((got.failures_tolerated, got.problems.len()), (None, 1));
+            assert_eq!(got.members[0].state, "Unknown");
+        }
+    }
+
+    #[test]
+    fn follower_of_an_older_controller_asks_for_an_upgrade() {
+        let now = Instant::now();
+        let got = polled(None, now).verdict(&follower(Some(1)), MemberDetails::default(), now);
+        assert_eq!(got.status, QuorumStatus::Unknown);
+        assert!(got.problems[0].contains("upgrade it"), "{got:?}");
+    }
+
+    #[test]
+    fn nearly_full_disk_of_a_voter_degrades_the_verdict() {
+        let (status, tls) = (controller(3), NodeTls::default());
+        let with_free = |available_bytes| {
+            let health = Health::default();
+            health.disk.send_replace(Some(DiskResponse {
+                size_bytes: 1_000,
+                available_bytes,
+            }));
+            health
+        };
+        for (own, other, expected) in [
+            (150, 150, None),
+            (140, 150, Some("disk usage on node 1 is 86%")),
+            (150, 0, Some("disk usage on node 2 is 100%")),
+        ] {
+            let details = with_free(other).own_details(&tls);
+            let got = with_free(own).serve_poll(&status, &tls, member(2), details);
+            let got = got.unwrap();
+            let problem = got.problems.first().and_then(|it| it.split(';').next());
+            assert_eq!(problem, expected);
+            assert_eq!(got.status == QuorumStatus::Healthy, expected.is_none());
+            assert_eq!(got.failures_tolerated, Some(1));
+        }
+    }
+
+    #[test]
+    fn controller_keeps_only_recent_details_of_members() {
+        let (health, status, tls) = (Health::default(), controller(3), NodeTls::default());
+        let details = MemberDetails {
+            version: "9.9.9".to_owned(),
+            certificate_expires_at: Some(7),
+            disk_percent_used: None,
+        };
+        health.serve_poll(&status, &tls, member(9), details.clone());
+        let got = health.serve_poll(&status, &tls, member(2), details.clone());
+        let members = got.unwrap().members;
+        let versions: Vec<_> = members.iter().map(|it| it.version.as_deref()).collect();
+        assert_eq!(
+            versions,
+            [Some(env!("CARGO_PKG_VERSION")), Some("9.9.9"), None]
+        );
+        assert_eq!(members[1].certificate_expires_at, Some(7));
+        assert_eq!(health.observations().details.len(), 1);
+
+        let later = Instant::now() + AGE_MAX * 2;
+        let got = health
+            .observations()
+            .verdict(&status, details.clone(), later);
+        assert_eq!(got.members[1].version, None);
+        assert_eq!(
+            health.serve_poll(&follower(Some(1)), &tls, member(3), details),
+            None
+        );
+    }
+}

@@ -1,0 +1,33 @@
+//! TLS support shared by all ports: PEM files, reloadable keys and verification of member
+//! certificates.
+
+mod certificates;
+mod expiry;
+mod files;
+#[cfg(test)]
+pub(crate) mod fixture;
+mod port;
+mod validity;
+
+use std::io;
+
+#[cfg(test)]
+use crate::config::{TlsConfig, TlsFile, TlsFiles};
+pub(crate) use certificates::MemberVerifier;
+pub use certificates::nodes_named;
+pub(crate) use files::Material;
+pub use files::TlsFileError;
+pub(crate) use port::Keys;
+pub use port::PortTls;
+
+/// First byte of a TLS handshake. No other protocol that a node serves starts with it.
+pub const HANDSHAKE: u8 = 0x16;
+
+/// Whether a handshake may have failed because the other side does not use TLS.
+pub fn is_plain_text(error: &io::Error) -> bool {
+    let tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    match tls {
+        Some(error) => matches!(error, rustls::Error::InvalidMessage(_)),
+        None => true,
+    }
+}
