@@ -19,7 +19,8 @@ pub fn warn_ignored_variables(sources: &Sources) {
 
 /// Installs the global subscriber. Later calls have no effect.
 pub fn install(config: &LogConfig) {
-    let filter = EnvFilter::try_new(&config.level).unwrap_or_else(|_| EnvFilter::new("info"));
+    let filter = EnvFilter::try_new(with_server_crates(&config.level))
+        .unwrap_or_else(|_| EnvFilter::new("info"));
     let lines = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_writer(std::io::stderr)
@@ -31,4 +32,67 @@ pub fn install(config: &LogConfig) {
         LogFormat::Json => lines.json().flatten_event(true).try_init(),
     };
     drop(installed);
+}
+
+/// In a released filter, `dmq_node` is the whole server, so its directives also apply to the crates
+/// that have those modules now. They come first, so that a directive for such a crate wins.
+fn with_server_crates(filter: &str) -> String {
+    let mut directives = Vec::new();
+    let own = filter
+        .split(',')
+        .filter_map(|it| it.strip_prefix("dmq_node"));
+    for suffix in own {
+        if let Some(suffix) = suffix.strip_prefix("::rest") {
+            directives.push(format!("dmq_rest{suffix}"));
+        } else if let Some(suffix) = suffix.strip_prefix("::runtime") {
+            let module = if suffix.starts_with("::") {
+                ""
+            } else {
+                "::threads"
+            };
+            directives.push(format!("dmq_runtime{module}{suffix}"));
+        } else {
+            directives.push(format!("dmq_runtime{suffix}"));
+            if !suffix.starts_with("::") {
+                directives.push(format!("dmq_rest{suffix}"));
+            }
+        }
+    }
+    directives.push(filter.to_owned());
+    directives.join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+    use tracing_subscriber::filter::Targets;
+
+    use super::*;
+
+    #[test]
+    fn filter_for_dmq_node_covers_the_modules_that_it_had_in_a_release() {
+        let targets = [
+            "dmq_node::kafka",
+            "dmq_rest::auth",
+            "dmq_runtime::peer::outbound",
+            "dmq_runtime::threads::audit_log",
+        ];
+        for (filter, expected) in [
+            ("info", [false; 4]),
+            ("info,dmq_node=debug", [true; 4]),
+            ("info,dmq_node", [true; 4]),
+            ("info,dmq_node::rest=trace", [false, true, false, false]),
+            ("info,dmq_node::peer=debug", [false, false, true, false]),
+            ("info,dmq_node::runtime=debug", [false, false, false, true]),
+            (
+                "debug,dmq_node::runtime::threads=off",
+                [true, true, true, false],
+            ),
+            ("dmq_rest=info,dmq_node=debug", [true, false, true, true]),
+        ] {
+            let parsed: Targets = with_server_crates(filter).parse().unwrap();
+            let found = targets.map(|target| parsed.would_enable(target, &Level::DEBUG));
+            assert_eq!(found, expected, "{filter}");
+        }
+    }
 }
