@@ -117,7 +117,7 @@ impl<D: Disk> Applier<D> {
             }
             ApplierInput::HoldImage => {
                 self.queue.pop_front();
-                let driver = vec![DriverInput::Held(self.view.clone())];
+                let driver = vec![DriverInput::HeldImage(self.view.clone())];
                 Some(ApplierOutput {
                     driver,
                     ..ApplierOutput::default()

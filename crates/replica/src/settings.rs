@@ -20,8 +20,9 @@ pub struct Settings {
     pub read_ticks: u64,
     /// How long a read waits for `minIndex`. Default 5 s.
     pub min_index_ticks: u64,
-    /// How long proposals are held during a leadership transfer. Default 500 ms.
-    pub hold_ticks: u64,
+    /// How long a proposal that cannot be appended yet is deferred, for example during a leadership
+    /// transfer. Default 500 ms.
+    pub defer_ticks: u64,
     /// How long a member keeps pointing clients to the controller during shutdown. Default 3 s.
     pub linger_ticks: u64,
     /// How long a member waits for its database during shutdown. Default 5 s.
@@ -92,7 +93,7 @@ impl Settings {
             undecided_ticks: 3 * election,
             read_ticks: 2 * election,
             min_index_ticks: ticks(5_000),
-            hold_ticks: ticks(500),
+            defer_ticks: ticks(500),
             linger_ticks: ticks(3_000),
             flush_ticks: ticks(5_000),
             pin_ticks: ticks(5_000),

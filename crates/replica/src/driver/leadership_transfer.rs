@@ -13,7 +13,7 @@ const RETRY_TICKS: u64 = 5;
 /// The state of the current leadership transfer, if any.
 #[derive(Debug, Default)]
 pub(super) struct LeadershipTransfer {
-    /// True until the next controller is known. Writes are held in the meantime.
+    /// True until the next controller is known. Writes are deferred in the meantime.
     is_running: bool,
     callers: Vec<Reply<TransferOutcome>>,
     /// Set when this member has stepped down without a known successor. Callers wait until this

@@ -232,7 +232,7 @@ impl Driver {
             DriverInput::Alarm(kind, detail) => self.out.alarm(kind, detail),
             DriverInput::Log(output) => self.log_output(output),
             DriverInput::Applied(batch) => self.applied(batch),
-            DriverInput::Held(image) => self.snapshots.held(image),
+            DriverInput::HeldImage(image) => self.snapshots.held(image),
             DriverInput::Installed(installed) => self.installed(installed),
             DriverInput::ApplierStopped(reason) => self.applier_stopped(reason),
             DriverInput::Projection(report) => self.projection(report),

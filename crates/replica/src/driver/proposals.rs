@@ -1,4 +1,4 @@
-//! Admits commands and appends them to the log, holding them during a leadership transfer. The
+//! Admits commands and appends them to the log, deferring them during a leadership transfer. The
 //! image may be stale, so a final rejection here never depends on it.
 
 use bytes::Bytes;
@@ -19,16 +19,16 @@ pub(super) struct PendingProposal {
     envelope: Envelope,
     ack: Ack,
     weight: usize,
-    /// The tick from which the command is rejected rather than held.
-    hold_until: u64,
+    /// The tick from which the command is rejected rather than deferred.
+    defer_until: u64,
 }
 
 /// The admission decision for a turn's commands.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Gate {
     Open,
-    /// The condition is likely to clear soon, so the commands are held briefly.
-    Hold(RequestError),
+    /// The condition is likely to clear soon, so the commands are deferred briefly.
+    Defer(RequestError),
     Reject(RequestError),
 }
 
@@ -51,16 +51,16 @@ impl Driver {
             envelope: proposal.envelope,
             ack: proposal.ack,
             weight,
-            hold_until: self.now + self.settings.hold_ticks,
+            defer_until: self.now + self.settings.defer_ticks,
         };
         if weight == 0 {
             self.requests.arrived.push(pending);
         } else {
-            let hold_until = self.now + self.settings.admin_wait_ticks;
+            let defer_until = self.now + self.settings.admin_wait_ticks;
             admin.push(
                 weight,
                 PendingProposal {
-                    hold_until,
+                    defer_until,
                     ..pending
                 },
             );
@@ -72,24 +72,24 @@ impl Driver {
     /// Rejects those that have waited too long, so that none is appended after its client has left.
     pub(super) fn release_admin_commands(&mut self, force: bool) {
         let now = self.now;
-        let is_expired = |pending: &PendingProposal| now >= pending.hold_until;
+        let is_expired = |pending: &PendingProposal| now >= pending.defer_until;
         while let Some(mut pending) = self.requests.admin.pop(|it| force || is_expired(it)) {
             if is_expired(&pending) {
                 self.reject(pending, RequestError::Overloaded);
             } else {
-                pending.hold_until = now + self.settings.hold_ticks;
+                pending.defer_until = now + self.settings.defer_ticks;
                 self.requests.arrived.push(pending);
             }
         }
     }
 
-    /// Proposes the controller's own, held and newly arrived commands as one batch. If there are
+    /// Proposes the controller's own, deferred and newly arrived commands as one batch. If there are
     /// only new commands, they wait until their group is due.
     pub(super) fn propose(&mut self) {
         // A former controller must redirect its clients without waiting for its last writes.
         self.release_admin_commands(!self.core.leads());
         let mut batch = self.own_proposals();
-        batch.append(&mut self.requests.held);
+        batch.append(&mut self.requests.deferred);
         if !batch.is_empty() || self.pacing.is_group_due(self.requests.arrived.len()) {
             batch.append(&mut self.requests.arrived);
         }
@@ -98,21 +98,21 @@ impl Driver {
         }
         match self.gate() {
             Gate::Open => self.append(batch),
-            Gate::Hold(error) => self.hold(batch, &error),
+            Gate::Defer(error) => self.defer(batch, &error),
             Gate::Reject(error) => self.reject_all(batch, &error),
         }
     }
 
     /// Returns the controller's own commands: fencing, unfencing and the initial feature level.
     fn own_proposals(&mut self) -> Vec<PendingProposal> {
-        let hold_until = self.now;
+        let defer_until = self.now;
         let commands = self.own_commands();
         let pending = commands.into_iter().map(|command| PendingProposal {
             reply: None,
             envelope: self.own_envelope(command),
             ack: Ack::Applied,
             weight: 0,
-            hold_until,
+            defer_until,
         });
         pending.collect()
     }
@@ -128,7 +128,7 @@ impl Driver {
             let rejection = self.core.not_controller();
             let moving = self.core.leader().is_none() && self.transfer.is_running();
             return if moving {
-                Gate::Hold(rejection)
+                Gate::Defer(rejection)
             } else {
                 Gate::Reject(rejection)
             };
@@ -136,14 +136,14 @@ impl Driver {
         if self.image.is_stopped() {
             return Gate::Reject(cannot_apply());
         }
-        if self.shutdown.holds(self.now) {
-            return Gate::Hold(RequestError::Stopping);
+        if self.shutdown.defers(self.now) {
+            return Gate::Defer(RequestError::Stopping);
         }
         if self.shutdown.has_begun() {
             return Gate::Reject(RequestError::Stopping);
         }
         if self.transfer.is_running() {
-            return Gate::Hold(RequestError::Transferring);
+            return Gate::Defer(RequestError::Transferring);
         }
         if self.log.disk.is_full() {
             return Gate::Reject(RequestError::NoSpace);
@@ -159,11 +159,11 @@ impl Driver {
     pub(super) fn admission_error(&self) -> Option<RequestError> {
         match self.gate() {
             Gate::Open => None,
-            Gate::Hold(error) | Gate::Reject(error) => Some(error),
+            Gate::Defer(error) | Gate::Reject(error) => Some(error),
         }
     }
 
-    /// Whether the command must be held for a feature level. An older voter stops at an entry that
+    /// Whether the command must be deferred for a feature level. An older voter stops at an entry that
     /// it does not support, so a command waits for the level that introduced it, and a new level
     /// waits until all voters support it.
     fn waits_for_level(&self, pending: &PendingProposal) -> bool {
@@ -212,20 +212,20 @@ impl Driver {
         }
     }
 
-    /// Holds the commands that cannot be appended yet, and returns the others.
-    fn hold_back(&mut self, batch: Vec<PendingProposal>) -> Vec<PendingProposal> {
+    /// Defers the commands that cannot be appended yet, and returns the others.
+    fn defer_blocked(&mut self, batch: Vec<PendingProposal>) -> Vec<PendingProposal> {
         let mut ready = Vec::with_capacity(batch.len());
         for pending in batch {
             let command = &pending.envelope.command;
             if self.waits_for_level(&pending) {
                 let error = self.level_error(command);
-                self.hold(vec![pending], &error);
+                self.defer(vec![pending], &error);
             } else if let Some(error) = self.hold_error(command) {
-                self.hold(vec![pending], &error);
-            } else if is_barrier(command) && !self.requests.held.is_empty() {
+                self.defer(vec![pending], &error);
+            } else if is_barrier(command) && !self.requests.deferred.is_empty() {
                 // The barrier needs no timeout of its own, because the commands ahead of it time
                 // out.
-                self.requests.held.push(pending);
+                self.requests.deferred.push(pending);
             } else {
                 ready.push(pending);
             }
@@ -234,7 +234,7 @@ impl Driver {
     }
 
     fn append(&mut self, batch: Vec<PendingProposal>) {
-        let batch = self.hold_back(batch);
+        let batch = self.defer_blocked(batch);
         let batch = self.encode(batch);
         if batch.is_empty() {
             return;
@@ -247,10 +247,10 @@ impl Driver {
                 self.appended(batch, term, *indexes.start());
             }
             Some(Proposed::Refused(Rejection::Transferring)) => {
-                // These commands must stay ahead of any barrier that is already held.
-                let behind = std::mem::take(&mut self.requests.held);
-                self.hold(batch, &RequestError::Transferring);
-                self.requests.held.extend(behind);
+                // These commands must stay ahead of any barrier that is already deferred.
+                let behind = std::mem::take(&mut self.requests.deferred);
+                self.defer(batch, &RequestError::Transferring);
+                self.requests.deferred.extend(behind);
             }
             Some(Proposed::Refused(rejection)) => {
                 let error = self.rejection(rejection);
@@ -311,10 +311,10 @@ impl Driver {
         encoded
     }
 
-    fn hold(&mut self, batch: Vec<PendingProposal>, error: &RequestError) {
+    fn defer(&mut self, batch: Vec<PendingProposal>, error: &RequestError) {
         for pending in batch {
-            if self.now < pending.hold_until {
-                self.requests.held.push(pending);
+            if self.now < pending.defer_until {
+                self.requests.deferred.push(pending);
             } else {
                 self.reject(pending, error.clone());
             }

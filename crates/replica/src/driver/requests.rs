@@ -16,7 +16,7 @@ pub(super) struct Requests {
     /// Commands waiting for the next group.
     pub(super) arrived: Vec<PendingProposal>,
     /// Commands waiting for a controller or a feature level.
-    pub(super) held: Vec<PendingProposal>,
+    pub(super) deferred: Vec<PendingProposal>,
     /// Commands that have been appended to the log.
     pub(super) writes: Writes,
     pub(super) reads: Reads,
@@ -31,7 +31,7 @@ impl Requests {
         Self {
             admin: AdminQueue::new(settings.admin_weight_max),
             arrived: Vec::new(),
-            held: Vec::new(),
+            deferred: Vec::new(),
             writes: Writes::default(),
             reads: Reads::new(settings),
             heartbeats: Heartbeats::default(),
@@ -41,7 +41,8 @@ impl Requests {
     }
 
     pub(super) fn len(&self) -> usize {
-        let commands = self.admin.len() + self.arrived.len() + self.held.len() + self.writes.len();
+        let commands =
+            self.admin.len() + self.arrived.len() + self.deferred.len() + self.writes.len();
         commands + self.reads.len() + self.heartbeats.len() + self.changes.len()
     }
 }

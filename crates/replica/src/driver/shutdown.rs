@@ -9,9 +9,9 @@ use crate::{ExitReason, RequestError, Settings};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ShutdownPhase {
     Running,
-    /// Still the controller. Proposals are held while leadership is transferred.
+    /// Still the controller. Proposals are deferred while leadership is transferred.
     Transferring {
-        /// The tick at which held proposals are rejected and shutdown continues without a
+        /// The tick at which deferred proposals are rejected and shutdown continues without a
         /// successor.
         until: u64,
         /// Any reason other than `Stopped` exits the process right after the transfer.
@@ -49,7 +49,7 @@ impl ShutdownPhase {
     fn begin(&mut self, reason: ExitReason, now: u64, leads: bool, settings: &Settings) {
         match self {
             Self::Running if leads => {
-                let until = now + settings.hold_ticks;
+                let until = now + settings.defer_ticks;
                 *self = Self::Transferring { until, reason };
             }
             Self::Transferring { reason: first, .. } if *first == ExitReason::Stopped => {
@@ -98,8 +98,8 @@ impl ShutdownPhase {
         matches!(self, Self::Transferring { .. })
     }
 
-    /// Whether proposals are still held rather than rejected.
-    pub(super) fn holds(&self, now: u64) -> bool {
+    /// Whether proposals are still deferred rather than rejected.
+    pub(super) fn defers(&self, now: u64) -> bool {
         matches!(self, Self::Transferring { until, .. } if now < *until)
     }
 }
@@ -159,7 +159,7 @@ impl Driver {
         responses.extend(self.bootstrap.drain());
         responses.extend(self.requests.changes.drain());
         self.release_admin_commands(true);
-        let mut commands = std::mem::take(&mut self.requests.held);
+        let mut commands = std::mem::take(&mut self.requests.deferred);
         commands.append(&mut self.requests.arrived);
         self.reject_all(commands, &RequestError::Stopping);
         self.fail_transfers(&RequestError::Stopping);
@@ -175,7 +175,7 @@ mod tests {
 
     fn settings() -> Settings {
         Settings {
-            hold_ticks: 5,
+            defer_ticks: 5,
             linger_ticks: 30,
             flush_ticks: 50,
             ..Settings::for_test()
@@ -210,7 +210,7 @@ mod tests {
     #[test]
     fn controller_transfers_leadership_then_drains_and_flushes() {
         let shutdown = stopped(100, true);
-        assert!(shutdown.holds(104) && !shutdown.holds(105));
+        assert!(shutdown.defers(104) && !shutdown.defers(105));
         assert_eq!(next(&shutdown, view(101, true, true, false)), None);
         let shutdown = next(&shutdown, view(103, false, true, false)).unwrap();
         assert_eq!(shutdown, ShutdownPhase::Draining { until: 133 });

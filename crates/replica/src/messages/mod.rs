@@ -102,7 +102,7 @@ pub enum DriverInput {
     /// The applier has applied these entries and already published the view.
     Applied(AppliedBatch),
     /// The applier's image, to be written as a snapshot.
-    Held(HeldImage),
+    HeldImage(HeldImage),
     /// The applier has installed a snapshot.
     Installed(InstalledImage),
     /// The applier accepts no further entries.
