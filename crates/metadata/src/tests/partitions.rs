@@ -50,6 +50,20 @@ fn partition_count_can_only_increase() {
 }
 
 #[test]
+fn reassignment_waits_until_an_uncleanly_elected_leader_has_recovered() {
+    let mut cluster = orders();
+    cluster.expect(set("orders", "unclean.leader.election.enable", "true"));
+    cluster.expect(reassign("orders", 0, &[3]));
+    for broker in [2, 1] {
+        cluster.fence(broker);
+    }
+    let recovering = summary(&cluster);
+    assert!(recovering.contains("moving leader 3 isr [3]") && recovering.ends_with("recovering"));
+    cluster.set_isr("orders", 0, &[3]);
+    assert!(summary(&cluster).starts_with("[3] leader 3"));
+}
+
+#[test]
 fn reassignment_completes_when_new_replicas_are_in_sync() {
     let mut cluster = orders();
     cluster.expect(reassign("orders", 0, &[3, 4]));
