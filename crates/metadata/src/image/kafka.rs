@@ -36,7 +36,7 @@ pub(crate) struct KafkaState {
 pub(crate) struct Table<T>(OrdMap<ByName, Arc<T>>);
 
 /// A row that is its own key. This saves the copy of the name that the state budget allows for,
-/// and leaves that room for the parsed value.
+/// which makes room for a parsed ACL. A credential's decoded secrets are not charged.
 #[derive(Clone, Debug)]
 struct ByName(Arc<Property>);
 
