@@ -132,11 +132,10 @@ pub fn keep_writable(image: &Image, transaction: &mut Transaction) -> Result<(),
 }
 
 fn edits_minimum(image: &Image, operation: &Operation, id: TopicId) -> bool {
-    matches!(operation, Operation::AlterConfigs(AlterConfigs {
+    matches!(operation, Operation::AlterConfigs(alter @ AlterConfigs {
         resource: ConfigResource::Topic(topic),
-        edits,
-    }) if image.topic(topic).is_some_and(|topic| topic.id == id)
-        && edits.iter().any(|edit| edit.name == MIN_INSYNC_REPLICAS))
+        ..
+    }) if image.topic(topic).is_some_and(|topic| topic.id == id) && alter.edits_min_isr())
 }
 
 /// Returns a transaction for each lowering that is no longer what the copies in progress need.

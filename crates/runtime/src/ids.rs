@@ -1,5 +1,5 @@
-//! Generates request IDs, topic IDs and timestamps. Random bits come from the OS-seeded thread-local generator,
-//! because the `uuid` crate would make a system call for each ID.
+//! Generates request IDs, topic IDs and timestamps. Random bits come from the OS-seeded
+//! thread-local generator, because the `uuid` crate would make a system call for each ID.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

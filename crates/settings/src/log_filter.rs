@@ -6,13 +6,15 @@ pub const RULE: &str =
     "off, error, warn, info, debug, trace, or a list such as info,dmq_raft=debug";
 
 /// Modules that a node's filter may list without a level: our crates and the dependencies that log.
-pub const NODE_MODULES: [&str; 18] = [
+pub const NODE_MODULES: [&str; 20] = [
     "dmq_api",
     "dmq_log",
     "dmq_metadata",
     "dmq_node",
     "dmq_raft",
     "dmq_replica",
+    "dmq_rest",
+    "dmq_runtime",
     "dmq_store",
     "axum",
     "h2",

@@ -214,6 +214,12 @@ impl AlterConfigs {
         })
     }
 
+    /// Whether the command edits `min.insync.replicas`, in any spelling.
+    pub(crate) fn edits_min_isr(&self) -> bool {
+        let mut names = self.edits.iter().map(|edit| self.setting_of(edit));
+        names.any(|name| name == Some(MIN_INSYNC_REPLICAS))
+    }
+
     /// Returns the canonical name of the config that an edit changes.
     fn setting_of<'a>(&self, edit: &'a ConfigEdit) -> Option<&'a str> {
         let config = NamedConfig::find(self.resource.scope(), &edit.name);

@@ -1,7 +1,6 @@
 //! Classifies the commands that must wait while a Kafka broker is held.
 
-use super::{AlterConfigs, Command, Operation};
-use crate::config::MIN_INSYNC_REPLICAS;
+use super::{Command, Operation};
 
 impl Command {
     /// Whether the command may change the leader, ISR or replicas of an existing partition, after
@@ -21,7 +20,8 @@ impl Command {
             | Self::ShutDownBroker(_)
             | Self::AssignDirectories(_)
             | Self::FailDirectories(_) => true,
-            Self::AlterConfigs(alter) => may_complete_reassignment(alter),
+            // A reassignment may be waiting only for the minimum ISR.
+            Self::AlterConfigs(alter) => alter.edits_min_isr(),
             Self::Batch(batch) => any(&batch.operations),
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
             Self::CreateTopic(_)
@@ -50,13 +50,8 @@ impl Operation {
     fn may_move_leadership(&self) -> bool {
         match self {
             Self::UpdatePartition(_) | Self::UpdateLeader(_) | Self::AlterReassignment(_) => true,
-            Self::AlterConfigs(alter) => may_complete_reassignment(alter),
+            Self::AlterConfigs(alter) => alter.edits_min_isr(),
             Self::CreateTopic(_) | Self::DeleteTopic(_) | Self::CreatePartitions(_) => false,
         }
     }
-}
-
-/// A reassignment may be waiting only for the minimum ISR.
-fn may_complete_reassignment(alter: &AlterConfigs) -> bool {
-    alter.edits.iter().any(|it| it.name == MIN_INSYNC_REPLICAS)
 }

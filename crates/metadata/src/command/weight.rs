@@ -5,7 +5,6 @@ use super::{
     AlterConfigs, Command, ConfigResource, CreateTopic, Operation, PARTITIONS_PER_COMMAND_MAX,
     TopicLayout,
 };
-use crate::config::MIN_INSYNC_REPLICAS;
 use crate::image::Image;
 use crate::topic::TopicRef;
 
@@ -71,9 +70,8 @@ fn created(create: &CreateTopic) -> usize {
 }
 
 fn altered(alter: &AlterConfigs, image: &Image) -> usize {
-    let sets_min_isr = alter.edits.iter().any(|it| it.name == MIN_INSYNC_REPLICAS);
     let partitions = match &alter.resource {
-        _ if !sets_min_isr => 0,
+        _ if !alter.edits_min_isr() => 0,
         ConfigResource::Topic(topic) => partitions(topic, image),
         ConfigResource::Scope(_) => UNBOUNDED,
     };

@@ -50,6 +50,18 @@ fn partition_count_can_only_increase() {
 }
 
 #[test]
+fn minimum_isr_may_move_leadership_in_any_spelling() {
+    for name in [
+        "min.insync.replicas",
+        "minInsyncReplicas",
+        "MIN_INSYNC_REPLICAS",
+    ] {
+        assert!(set("orders", name, "1").may_move_leadership(), "{name}");
+    }
+    assert!(!set("orders", "retention.ms", "1").may_move_leadership());
+}
+
+#[test]
 fn reassignment_waits_until_an_uncleanly_elected_leader_has_recovered() {
     let mut cluster = orders();
     cluster.expect(set("orders", "unclean.leader.election.enable", "true"));

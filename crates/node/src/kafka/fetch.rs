@@ -187,8 +187,9 @@ impl Service {
             let registration = row.kafka.as_ref();
             registration.map_or(&[][..], |it| &it.directories)
         });
-        self.kafka.positions().record(broker, fetched, registered);
-        if plan.is_held() {
+        // A new hold is urgent. The upkeep reports every other change.
+        let has_changed = self.kafka.positions().record(broker, fetched, registered);
+        if has_changed && plan.is_held() {
             self.kafka.report_held_brokers();
         }
         plan

@@ -71,16 +71,17 @@ impl LastFetch {
 }
 
 impl Positions {
-    /// `registered` has the log directories of the broker's registration, if it has one.
+    /// `registered` has the log directories of the broker's registration, if it has one. Returns
+    /// whether the state of the process has changed.
     pub(super) fn record(
         &mut self,
         broker: u32,
         last: LastFetch,
         registered: Option<&[DirectoryId]>,
-    ) {
+    ) -> bool {
         let before = self.brokers.get(&broker);
         if before.is_none() && registered.is_none() && self.brokers.len() >= BROKERS_MAX {
-            return;
+            return false;
         }
         // A separate metadata directory is not registered, so an unknown directory proves nothing
         // until the broker has fetched from a known one.
@@ -90,14 +91,14 @@ impl Positions {
             && !is_registered(&last)
             && before.is_some_and(|before| is_registered(&before.last))
         {
-            self.duplicates.insert(broker, last);
-            return;
+            return self.duplicates.insert(broker, last).is_none();
         }
         let caught_up_at = match last.state {
             FetchState::CaughtUp => Some(last.at),
             _ => before.and_then(|before| before.caught_up_at),
         };
-        self.brokers.insert(broker, Position { last, caught_up_at });
+        let before = self.brokers.insert(broker, Position { last, caught_up_at });
+        before.is_none_or(|before| before.last.state != last.state)
     }
 
     pub(super) fn record_heartbeat(&mut self, broker: u32, now: Instant) {

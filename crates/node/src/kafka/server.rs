@@ -29,7 +29,7 @@ const CONNECTION_BYTES: usize = 32 << 10;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Delay after a failed accept, which usually means that file descriptors are exhausted.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
-/// Shorter than the time for which the driver lets a command wait for a hold to end.
+/// Also how long a hold can outlast its cause.
 const UPKEEP_INTERVAL: Duration = Duration::from_millis(100);
 /// The reason logged when a connection is evicted.
 const EVICTED: &str = "the port is at its connection limit, and this connection was the least \

@@ -118,7 +118,3 @@ pub(super) fn cannot_apply() -> RequestError {
     let text = "this controller cannot apply the log: its version does not support the next entry";
     RequestError::Unavailable(text.into())
 }
-
-pub(super) fn just_elected() -> RequestError {
-    RequestError::Unavailable("this controller was just elected; try again".into())
-}

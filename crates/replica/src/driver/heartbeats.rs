@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use dmq_metadata::{BrokerEpoch, BrokerId};
 
 use super::Driver;
-use super::controller::{ControllerState, cannot_apply, just_elected};
+use super::controller::{ControllerState, cannot_apply};
 use super::reads::Reader;
 use crate::{Heartbeat, HeartbeatOutcome, Reply, RequestError};
 
@@ -118,7 +118,8 @@ impl Driver {
             return Err(cannot_apply());
         }
         if !active.is_confirmed() {
-            return Err(just_elected());
+            let text = "this controller was just elected; try again";
+            return Err(RequestError::Unavailable(text.into()));
         }
         let broker = self.image.brokers().get(&id);
         // Stopping the brokers is the first step of a safe recovery. Their registrations may have

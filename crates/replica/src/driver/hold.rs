@@ -5,7 +5,7 @@
 //! The listener reports the processes that it holds. All that follows from a report is decided here,
 //! for every front end.
 
-use dmq_metadata::{BrokerId, Command, Incarnation};
+use dmq_metadata::{BrokerId, Command};
 
 use super::Driver;
 use super::controller::ControllerState;
@@ -47,24 +47,15 @@ impl Driver {
 
     /// Returns why the hold does not allow a command, if it does not.
     pub(super) fn hold_error(&self, command: &Command) -> Option<RequestError> {
-        let ControllerState::Active(active) = &self.controller else {
-            return None;
-        };
         if let Command::RegisterBroker(register) = command
             && register.kafka.is_some()
             && self.is_stray(register.broker_id)
         {
             let text = "the broker is held; run `dmqctl kafka status`";
             Some(RequestError::Unavailable(text.into()))
-        } else if !command.may_move_leadership() {
-            None
-        } else if self.is_leadership_frozen() {
-            Some(RequestError::BrokersHeld)
-        } else if !active.is_confirmed() && self.identity.incarnation != Incarnation::FIRST {
-            // The entries that are not applied yet may mark offsets as lost.
-            Some(super::controller::just_elected())
         } else {
-            None
+            let is_blocked = self.is_leadership_frozen() && command.may_move_leadership();
+            is_blocked.then_some(RequestError::BrokersHeld)
         }
     }
 }

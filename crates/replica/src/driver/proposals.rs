@@ -221,7 +221,12 @@ impl Driver {
                 let error = self.level_error(command);
                 self.defer(vec![pending], &error);
             } else if let Some(error) = self.hold_error(command) {
-                self.defer(vec![pending], &error);
+                // Deferring paces a broker's retries, but an admin command would keep others waiting.
+                if pending.weight == 0 {
+                    self.defer(vec![pending], &error);
+                } else {
+                    self.reject(pending, error);
+                }
             } else if is_barrier(command) && !self.requests.deferred.is_empty() {
                 // The barrier needs no timeout of its own, because the commands ahead of it time
                 // out.

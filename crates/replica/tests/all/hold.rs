@@ -142,16 +142,3 @@ fn new_controller_waits_for_brokers_with_lost_offsets_until_the_recovery_is_conf
         assert!(is_admitted(&mut runtime, election().into()));
     }
 }
-
-/// The image may not show yet that offsets are lost.
-#[test]
-fn restored_controller_moves_no_leadership_before_it_has_applied_its_log() {
-    let mut runtime = restored(&take_backup().0);
-    runtime.nodes[0].applier_held = true;
-    let request = runtime.initialize_request();
-    runtime.initialize(0, request);
-    runtime.until("node 0 leads", |runtime| runtime.leader() == Some(0));
-    let pending = runtime.propose(0, election().into(), Ack::Applied);
-    runtime.wait_for_response(&pending);
-    assert!(pending.error().to_string().contains("just elected"));
-}

@@ -1,9 +1,12 @@
 //! Holds and releases brokers in runs that enable Kafka, and checks that no controller changes a
-//! broker or an ISR meanwhile.
+//! broker, a leader or an ISR meanwhile.
 
-use dmq_metadata::{BrokerId, Command, Envelope};
+use dmq_ids::Rng;
+use dmq_metadata::{
+    Batch, BrokerId, Command, Election, Envelope, Operation, TopicRef, UpdateLeader,
+};
 use dmq_raft::{Entry, EntryKind, LogIndex};
-use dmq_replica::{Driver, DriverInput, DriverOutput, HeldBroker, LogInput};
+use dmq_replica::{Driver, DriverInput, DriverOutput, HeldBroker, LogInput, View};
 
 use super::history::Violation;
 use super::world::World;
@@ -56,7 +59,31 @@ fn forbidden_command(entry: &Entry) -> Option<&'static str> {
     let envelope = (entry.kind == EntryKind::Command).then(|| Envelope::decode(&entry.payload));
     let command = envelope?.ok()?.command;
     let name = command.name();
-    (name.contains("BROKER") || matches!(command, Command::UpdatePartition(_))).then_some(name)
+    // The only batches in a run are elections.
+    let is_forbidden = matches!(
+        command,
+        Command::UpdatePartition(_) | Command::UpdateLeader(_) | Command::Batch(_)
+    );
+    (is_forbidden || name.contains("BROKER")).then_some(name)
+}
+
+/// Returns an administrator's election for a random partition, alone or in a batch.
+pub(super) fn election(view: &View, rng: &mut Rng) -> Option<Command> {
+    let partitions: Vec<_> = view.image.partitions().collect();
+    let partition = *rng.pick(&partitions)?;
+    let election = Operation::UpdateLeader(UpdateLeader {
+        topic: TopicRef::Id(partition.topic_id),
+        partition_id: partition.partition_id,
+        election: Election::Designated(*rng.pick(&partition.isr)?),
+        leader_epoch: None,
+        partition_epoch: None,
+    });
+    Some(if rng.once_in(2) {
+        election.into()
+    } else {
+        let operations = vec![election];
+        Command::Batch(Batch { operations })
+    })
 }
 
 impl World {

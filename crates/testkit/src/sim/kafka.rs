@@ -62,7 +62,7 @@ pub(super) fn listener(params: &Params, view: &View) -> Option<FakeListener> {
     params.kafka.then(new)
 }
 
-/// Sometimes returns a command that a real controller would propose for its Kafka listener.
+/// Sometimes returns a command that only a cluster with a Kafka listener gets in these runs.
 pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Command> {
     if view.image.feature_level() < FeatureLevel::DATA_PROTECTION || !rng.once_in(5) {
         return None;
@@ -79,6 +79,8 @@ pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Comman
     Some(if !view.image.serves_kafka() {
         let id_base = 9_000;
         Command::EnableKafka(EnableKafka { id_base, voters })
+    } else if rng.once_in(3) {
+        super::hold::election(view, rng)?
     } else if rng.once_in(3) {
         Command::SetKafkaVoters(SetKafkaVoters { voters })
     } else if rng.once_in(4) {
