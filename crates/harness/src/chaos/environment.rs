@@ -43,7 +43,7 @@ pub(super) struct Environment {
 
 impl Environment {
     /// Builds the environment under `dir` and waits for a controller. Must run inside the
-    /// [`super::contain`] namespaces.
+    /// [namespaces](super::namespaces).
     pub(super) async fn build(
         dir: &Path,
         nodes: u32,

@@ -21,7 +21,7 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// Builds the network. Must run inside the [`super::contain`] namespaces, which clean it up on
+    /// Builds the network. Must run inside the [namespaces](super::namespaces), which clean it up on
     /// exit.
     pub(super) fn build(dir: &Path, nodes: u32, seed: u64) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;

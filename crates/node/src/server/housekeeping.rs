@@ -14,18 +14,18 @@ const INTERVAL: Duration = Duration::from_secs(1);
 pub(super) fn spawn(
     threads: &mut Threads,
     spares: SpareMaker<FileDisk>,
-    note: CommitHint<FileDisk>,
+    hint: CommitHint<FileDisk>,
 ) -> Result<(), Failure> {
     threads
-        .with_queue("spares", move |inbox| run(&spares, &note, inbox))
+        .with_queue("spares", move |inbox| run(&spares, &hint, inbox))
         .map(drop)
 }
 
-fn run(spares: &SpareMaker<FileDisk>, note: &CommitHint<FileDisk>, inbox: &Receiver<()>) {
+fn run(spares: &SpareMaker<FileDisk>, hint: &CommitHint<FileDisk>, inbox: &Receiver<()>) {
     let mut nothing = Vec::new();
     let mut failing = false;
     while inbox.drain_until(&mut nothing, Some(Instant::now() + INTERVAL)) {
-        note.sync();
+        hint.sync();
         match spares.prepare() {
             Ok(_) => failing = false,
             Err(error) if !failing => {

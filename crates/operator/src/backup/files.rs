@@ -36,7 +36,7 @@ pub(super) fn recorded(backup: &DmqMetadataBackup) -> Option<String> {
     (backup_name(file)? == backup.name_any()).then(|| file.to_owned())
 }
 
-/// Looks for [`Saved::earlier`] in an object store. Errors are ignored, because the credentials
+/// Looks for [`SavedFile::earlier`] in an object store. Errors are ignored, because the credentials
 /// need not allow listing.
 pub(super) async fn earlier_in_store(store: &dyn ObjectStore, path: &Path) -> Option<String> {
     let (own, dir) = (path.filename()?, path.parent());
@@ -58,7 +58,7 @@ pub(super) async fn earlier_in_store(store: &dyn ObjectStore, path: &Path) -> Op
     timeout(LIST_TIMEOUT, search).await.ok()?
 }
 
-/// Looks for [`Saved::earlier`] on a volume.
+/// Looks for [`SavedFile::earlier`] on a volume.
 pub(super) fn earlier_on_volume(path: &std::path::Path) -> Option<String> {
     let own = path.file_name()?.to_str()?;
     let entries = fs::read_dir(path.parent()?).ok()?.flatten();

@@ -77,7 +77,7 @@ pub struct ApplierPorts {
 pub fn spawn<D: Disk>(
     threads: &mut Threads,
     applier: Applier<D>,
-    note: CommitHint<D>,
+    hint: CommitHint<D>,
     ports: ApplierPorts,
 ) -> Result<Sender<ApplierInput>, Failure> {
     let (sender, inbox) = queue::bounded(0);
@@ -91,18 +91,18 @@ pub fn spawn<D: Disk>(
     let work = HintedWork::start(threads, applying)?;
     let queue = sender.clone();
     let close = move || queue.close();
-    threads.start("applier", close, move || run(&work, &inbox, &note))?;
+    threads.start("applier", close, move || run(&work, &inbox, &hint))?;
     Ok(sender)
 }
 
 fn run<D: Disk>(
     work: &HintedWork<impl Work>,
     inbox: &Receiver<ApplierInput>,
-    note: &CommitHint<D>,
+    hint: &CommitHint<D>,
 ) {
-    while inbox.wait_until(None) && work.run(|last| note.write(last)).is_some() {}
+    while inbox.wait_until(None) && work.run(|last| hint.write(last)).is_some() {}
     // Sync on graceful shutdown, so that the commit hint survives a power loss.
-    note.sync();
+    hint.sync();
 }
 
 struct Applying<D: Disk> {

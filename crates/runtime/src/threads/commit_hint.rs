@@ -1,4 +1,4 @@
-//! Keeps a slow commit hint from delaying responses. The applier thread writes the note before it
+//! Keeps a slow commit hint from delaying responses. The applier thread writes the hint before it
 //! publishes a result, but a disk can block that write for minutes. When that happens, a second
 //! thread, the deputy, takes over applying entries.
 
@@ -12,7 +12,7 @@ use super::Threads;
 use crate::exit::Failure;
 use crate::queue::Receiver;
 
-/// How long a note write may take before the deputy takes over, and how often the deputy checks. A
+/// How long a hint write may take before the deputy takes over, and how often the deputy checks. A
 /// write to the page cache normally takes microseconds.
 const TAKEOVER_AFTER: Duration = Duration::from_millis(20);
 /// How often an active deputy polls for entries. It has to poll, because only the applier thread
@@ -32,33 +32,33 @@ pub(super) trait Work: Send + 'static {
 /// lock, which stops both threads.
 pub(super) struct HintedWork<W> {
     state: Mutex<State<W>>,
-    /// When the current note write started. This has its own lock, so that a busy deputy sees
+    /// When the current hint write started. This has its own lock, so that a busy deputy sees
     /// immediately when the write finishes.
     write_began: Mutex<Option<Instant>>,
 }
 
 struct State<W> {
     work: W,
-    /// The result that is waiting for its note.
+    /// The result that is waiting for its hint.
     held: Option<ApplierOutput>,
-    /// The entry to record in the next note.
-    unnoted: Option<EntryId>,
+    /// The entry to record in the next hint.
+    next_hint: Option<EntryId>,
 }
 
 impl<W: Work> HintedWork<W> {
     /// Starts the deputy thread.
     pub(super) fn start(threads: &mut Threads, work: W) -> Result<Arc<Self>, Failure> {
-        let noted = Arc::new(Self::new(work));
-        let shared = Arc::clone(&noted);
+        let hinted = Arc::new(Self::new(work));
+        let shared = Arc::clone(&hinted);
         threads.with_queue("applier-deputy", move |end| shared.run_deputy(end))?;
-        Ok(noted)
+        Ok(hinted)
     }
 
     /// Performs all pending work on the applier thread. Returns `None` if the deputy has panicked.
     pub(super) fn run(&self, write_note: impl Fn(EntryId)) -> Option<()> {
         let mut state = self.state.lock().ok()?;
         while state.hold_next() {
-            while let Some(last) = state.unnoted.take() {
+            while let Some(last) = state.next_hint.take() {
                 drop(state);
                 *self.write_began() = Some(Instant::now());
                 write_note(last);
@@ -71,12 +71,12 @@ impl<W: Work> HintedWork<W> {
     }
 
     const fn new(work: W) -> Self {
-        let (held, unnoted) = (None, None);
+        let (held, next_hint) = (None, None);
         Self {
             state: Mutex::new(State {
                 work,
                 held,
-                unnoted,
+                next_hint,
             }),
             write_began: Mutex::new(None),
         }
@@ -89,7 +89,7 @@ impl<W: Work> HintedWork<W> {
         {}
     }
 
-    /// Performs one unit of work if the note is overdue. Returns the delay before the next call, or
+    /// Performs one unit of work if the hint is overdue. Returns the delay before the next call, or
     /// `None` if the work has panicked.
     fn deputize(&self, now: Instant) -> Option<Duration> {
         // Take this lock first. The applier thread needs it after a slow write, and so is sure to
@@ -122,7 +122,7 @@ impl<W: Work> State<W> {
         let Some(output) = self.work.next() else {
             return false;
         };
-        self.unnoted = output.commit_hint.or(self.unnoted);
+        self.next_hint = output.commit_hint.or(self.next_hint);
         self.held = Some(output);
         true
     }
@@ -141,7 +141,7 @@ mod tests {
 
     use dmq_raft::{LogIndex, Term};
 
-    use self::Event::{Noted, Published};
+    use self::Event::{HintWritten, Published};
     use super::*;
 
     /// An entry with this index makes the work panic.
@@ -150,7 +150,7 @@ mod tests {
 
     #[derive(Debug, PartialEq, Eq)]
     enum Event {
-        Noted(u64),
+        HintWritten(u64),
         Published(u64),
     }
 
@@ -202,8 +202,8 @@ mod tests {
             )
         }
 
-        fn note(&self, last: EntryId) {
-            self.report.send(Noted(last.index.0)).unwrap();
+        fn write_hint(&self, last: EntryId) {
+            self.report.send(HintWritten(last.index.0)).unwrap();
         }
 
         fn events(&self) -> Vec<Event> {
@@ -226,12 +226,12 @@ mod tests {
                 work.deputize(began + TAKEOVER_AFTER / 2),
                 Some(TAKEOVER_AFTER / 2)
             );
-            script.note(last);
+            script.write_hint(last);
         };
         work.run(write).unwrap();
         assert_eq!(
             script.events(),
-            [Noted(1), Published(1), Noted(2), Published(2)]
+            [HintWritten(1), Published(1), HintWritten(2), Published(2)]
         );
     }
 
@@ -247,11 +247,11 @@ mod tests {
                     script.commit.send(index + 1).unwrap();
                 }
             }
-            script.note(last);
+            script.write_hint(last);
         };
         work.run(write).unwrap();
         threads.stop();
-        assert!(script.events().contains(&Noted(101)));
+        assert!(script.events().contains(&HintWritten(101)));
     }
 
     #[test]
@@ -262,12 +262,15 @@ mod tests {
             let began = work.write_began().unwrap();
             work.deputize(if last.index.0 == 1 { too_late() } else { began })
                 .unwrap();
-            script.note(last);
+            script.write_hint(last);
         };
         work.run(write).unwrap();
         let events = script.events();
         assert_eq!(events[..2], [Published(1), Published(2)]);
-        assert_eq!(events[2..], [Noted(1), Noted(2), Noted(3), Published(3)]);
+        assert_eq!(
+            events[2..],
+            [HintWritten(1), HintWritten(2), HintWritten(3), Published(3)]
+        );
         assert_eq!(work.deputize(too_late()), Some(TAKEOVER_AFTER));
     }
 
