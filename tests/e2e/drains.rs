@@ -1,9 +1,9 @@
 //! Tests Kubernetes node outages under load, with node-local and with movable volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
-use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, kubectl, signal, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, kubectl, now_ms, signal, until};
 use serde_json::Value;
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
@@ -213,11 +213,6 @@ fn changed(before: &BTreeMap<String, String>, after: &BTreeMap<String, String>) 
     let keys = before.keys();
     let changed = keys.filter(|key| after.get(*key) != before.get(*key));
     changed.cloned().collect()
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 /// A Kubernetes node that is made schedulable again on drop, even if the test fails.

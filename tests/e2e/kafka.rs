@@ -122,10 +122,11 @@ fn scale_out(cluster: &mut Cluster) -> anyhow::Result<()> {
 
 fn replace_member(cluster: &mut Cluster) -> anyhow::Result<()> {
     let quorum = &cluster.quorum;
-    let old = voter_directory(&settle(quorum)?, "meta-0").context("meta-0 is not a voter")?;
+    let old =
+        Quorum::voter_directory(&settle(quorum)?, "meta-0").context("meta-0 is not a voter")?;
     quorum.annotate("dmq.io/replace=0")?;
     quorum.wait_status("the member has a new directory ID", |status| {
-        voter_directory(status, "meta-0").is_some_and(|new| new != old)
+        Quorum::voter_directory(status, "meta-0").is_some_and(|new| new != old)
     })?;
     promote(cluster, "meta-0")
 }
@@ -137,7 +138,7 @@ fn update(cluster: &mut Cluster) -> anyhow::Result<()> {
         "pod": {"env": [{"name": "REVISION", "value": "2"}]},
         "updateStrategy": {"minReadySeconds": 1},
     });
-    patch(quorum, &spec)?;
+    quorum.patch(&spec)?;
     for (pod, old) in &before {
         until(&format!("{pod} is recreated"), || {
             let is_new = quorum.pod_uids()?.get(pod).is_some_and(|new| new != old);
@@ -152,7 +153,7 @@ fn renew_certificate(cluster: &mut Cluster) -> anyhow::Result<()> {
     let quorum = &cluster.quorum;
     let certificate = || secret(quorum, "meta-mounted-kafka", "tls.crt");
     let old = certificate()?;
-    patch(quorum, &json!({"kafka": {"tls": {"certificateDays": 45}}}))?;
+    quorum.patch(&json!({"kafka": {"tls": {"certificateDays": 45}}}))?;
     until("the certificate is renewed", || {
         Ok((certificate()? != old).then_some(()))
     })?;
@@ -189,7 +190,7 @@ fn scale_in(cluster: &mut Cluster) -> anyhow::Result<()> {
 }
 
 fn scale(quorum: &Quorum, replicas: usize) -> anyhow::Result<()> {
-    patch(quorum, &json!({"replicas": replicas}))?;
+    quorum.patch(&json!({"replicas": replicas}))?;
     quorum.wait_status("the voters and pods match the spec", |status| {
         status["voters"] == replicas && status["replicas"] == replicas
     })?;
@@ -218,30 +219,8 @@ fn settle(quorum: &Quorum) -> anyhow::Result<Value> {
     })
 }
 
-fn patch(quorum: &Quorum, spec: &Value) -> anyhow::Result<()> {
-    let (patch, ns) = (json!({"spec": spec}).to_string(), quorum.namespace());
-    kubectl(&[
-        "patch",
-        "dmqmc/meta",
-        "-n",
-        ns,
-        "--type=merge",
-        "-p",
-        &patch,
-    ])
-    .map(drop)
-}
-
 fn secret(quorum: &Quorum, name: &str, key: &str) -> anyhow::Result<String> {
     let secret: Secret = serde_json::from_value(get(&["secret", name, "-n", quorum.namespace()])?)?;
     let bytes = value(&secret, key).map_err(anyhow::Error::msg)?;
     Ok(String::from_utf8(bytes.to_vec())?)
-}
-
-/// Returns the directory ID of the pod's member if it is a voter.
-fn voter_directory(status: &Value, pod: &str) -> Option<String> {
-    let mut members = status["members"].as_array()?.iter();
-    let is_voter = |member: &Value| member["role"] == "Leader" || member["role"] == "Follower";
-    let member = members.find(|member| member["podName"] == pod && is_voter(member))?;
-    Some(member["directoryId"].as_str()?.to_owned())
 }

@@ -2,10 +2,10 @@
 //! drain and complete removal.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use dmq_harness::kube::{
-    Columns, Load, Namespace, Operator, Quorum, evict, get, kubectl, signal, until,
+    Columns, Load, Namespace, Operator, Quorum, evict, get, kubectl, now_ms, signal, until,
 };
 
 /// Three nodes with SQLite. `minReadySeconds` can be short because the rolling update has its own
@@ -543,13 +543,6 @@ fn no_write_failed(load: &Load) -> anyhow::Result<()> {
         "writes failed despite redirects and retries: {report:?}"
     );
     Ok(())
-}
-
-fn now_ms() -> u64 {
-    let since = std::time::SystemTime::UNIX_EPOCH
-        .elapsed()
-        .unwrap_or(Duration::ZERO);
-    u64::try_from(since.as_millis()).unwrap()
 }
 
 /// Records every pod seen by `kubectl get pods --watch`.

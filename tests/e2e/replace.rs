@@ -1,10 +1,9 @@
 //! Tests member replacement under load, both through the `dmq.io/replace` annotation and
 //! automatically after a disk is lost.
 
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
-use dmq_harness::kube::{Load, Namespace, Operator, Quorum, kubectl, until};
-use serde_json::Value;
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, kubectl, now_ms, until};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
@@ -42,12 +41,12 @@ fn replaced(
     pod: &str,
     cause: impl FnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let old = voter_directory(&quorum.status()?, pod);
+    let old = Quorum::voter_directory(&quorum.status()?, pod);
     assert!(old.is_some(), "{pod} is not a voter");
     let (started, started_ms) = (Instant::now(), now_ms());
     cause()?;
     let status = quorum.wait_status("the member has a new directory ID", |status| {
-        let new = voter_directory(status, pod);
+        let new = Quorum::voter_directory(status, pod);
         let ready = Quorum::condition(status, "Ready").is_some_and(|ready| ready.0 == "True");
         ready && new.is_some() && new != old
     })?;
@@ -68,23 +67,10 @@ fn replaced(
     Ok(())
 }
 
-/// Returns the directory ID of the pod's member if it is a voter.
-fn voter_directory(status: &Value, pod: &str) -> Option<String> {
-    let mut members = status["members"].as_array()?.iter();
-    let is_voter = |member: &Value| member["role"] == "Leader" || member["role"] == "Follower";
-    let member = members.find(|member| member["podName"] == pod && is_voter(member))?;
-    Some(member["directoryId"].as_str()?.to_owned())
-}
-
 /// Deletes a pod and its PVCs.
 fn lose_disk(quorum: &Quorum, pod: &str) -> anyhow::Result<()> {
     let (log, data) = (format!("log-{pod}"), format!("data-{pod}"));
     let ns = quorum.namespace();
     kubectl(&["delete", "pvc", &log, &data, "--wait=false", "-n", ns])?;
     kubectl(&["delete", "pod", pod, "-n", ns]).map(drop)
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

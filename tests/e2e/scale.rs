@@ -1,9 +1,9 @@
 //! Tests scaling under load with `spec.replicas` and `kubectl scale`, including an operator crash
 //! during a change.
 
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
-use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, get, kubectl, now_ms, until};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Delete}}
@@ -122,9 +122,4 @@ fn claims(quorum: &Quorum) -> anyhow::Result<usize> {
     let selector = format!("dmq.io/cluster={}", quorum.name());
     let list = get(&["pvc", "-n", quorum.namespace(), "-l", &selector])?;
     Ok(list["items"].as_array().map_or(0, Vec::len))
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

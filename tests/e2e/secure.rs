@@ -160,7 +160,8 @@ impl Scenario {
     /// Shortening the lifetime makes the certificate due for renewal immediately.
     fn certificate_is_renewed(&self) -> anyhow::Result<()> {
         let before = self.loaded()?["peers"].clone();
-        self.patch(&json!({"tls": {"peers": {"certificateDays": 45}}}))?;
+        self.quorum
+            .patch(&json!({"tls": {"peers": {"certificateDays": 45}}}))?;
         until("the node has a new certificate", || {
             Ok((self.loaded()?["peers"]["certificate"] != before["certificate"]).then_some(()))
         })?;
@@ -202,7 +203,7 @@ impl Scenario {
             "certificates.cert-manager.io",
             "--ignore-not-found",
         ])?;
-        self.patch(
+        self.quorum.patch(
             &json!({"tls": {"peers": {"mode": "CertManager", "issuerRef": {"name": "ours"}}}}),
         )?;
         self.quorum
@@ -241,7 +242,8 @@ impl Scenario {
             let patch = json!({"status": {"conditions": [condition]}}).to_string();
             let object = format!("{kind}/meta-peers-issued");
             kubectl(&["patch", &object, "-n", ns, "--type=merge", "-p", &patch])?;
-            self.patch(&json!({"tls": {"peers": {"issuerRef": {"name": issuer}}}}))?;
+            self.quorum
+                .patch(&json!({"tls": {"peers": {"issuerRef": {"name": issuer}}}}))?;
             self.quorum
                 .wait_status("the Ready condition is reflected", |status| {
                     Quorum::condition(status, "CertificatesValid").is_some_and(
@@ -264,7 +266,7 @@ impl Scenario {
         ]
         .into();
         self.write_certificate("mine", &names, 20)?;
-        self.patch(
+        self.quorum.patch(
             &json!({"tls": {"clients": {"mode": "Secrets", "secretRef": {"name": "mine"}}}}),
         )?;
         self.quorum.wait_described(&[
@@ -277,7 +279,8 @@ impl Scenario {
             .wait_described(&["Clients must trust the new CA"])?;
         finish(old)?;
         let new = Load::start_secure(ns, "secure", "meta", "users")?;
-        self.patch(&json!({"tls": {"clients": {"authorityNoticeSeconds": 0}}}))?;
+        self.quorum
+            .patch(&json!({"tls": {"clients": {"authorityNoticeSeconds": 0}}}))?;
         self.operator.kill()?;
         until("the old CA is removed", || {
             Ok(self.trusts_only("clients", &ca)?.then_some(()))
@@ -293,7 +296,7 @@ impl Scenario {
         reason = "callers always pass a temporary"
     )]
     fn change(&self, what: &str, spec: Value) -> anyhow::Result<()> {
-        self.patch(&spec)?;
+        self.quorum.patch(&spec)?;
         self.killed_in_each_step(what, || {
             let object = self.quorum.object()?;
             let status = &object["status"];
@@ -338,21 +341,6 @@ impl Scenario {
     fn trusts_only(&self, port: &str, ca: &str) -> anyhow::Result<bool> {
         let mounted = bundle(&self.secret(&format!("meta-mounted-{port}"))?).unwrap();
         Ok(mounted.authorities.iter().eq([ca]))
-    }
-
-    fn patch(&self, spec: &Value) -> anyhow::Result<()> {
-        let patch = json!({"spec": spec}).to_string();
-        kubectl(&[
-            "patch",
-            "dmqmc",
-            "meta",
-            "-n",
-            self.quorum.namespace(),
-            "--type=merge",
-            "-p",
-            &patch,
-        ])
-        .map(drop)
     }
 
     /// Writes the load generator's account with a BOM and CRLF line endings, as a Windows editor

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{JoinHandle, sleep};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
-use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, until};
+use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, kubectl, now_ms, until};
 use serde_json::{Value, json};
 
 #[test]
@@ -207,9 +207,4 @@ fn sizes(quorum: &Quorum) -> anyhow::Result<Vec<String>> {
             .map(str::to_owned)
     };
     Ok(claims.filter_map(capacity).collect())
-}
-
-fn now_ms() -> u64 {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

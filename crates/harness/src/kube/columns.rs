@@ -117,13 +117,17 @@ impl Row {
             .next()
             .and_then(|word| word.parse().ok())
             .unwrap_or_default();
-        let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        let unix_ms = u64::try_from(since.as_millis()).unwrap_or(u64::MAX);
         Self {
             at: Instant::now(),
-            unix_ms,
+            unix_ms: now_ms(),
             leader,
             term,
         }
     }
+}
+
+/// Returns the Unix time in milliseconds, the clock of rows and of load reports.
+pub fn now_ms() -> u64 {
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

@@ -17,7 +17,7 @@ mod store;
 mod tools;
 mod wait;
 
-pub use columns::{Columns, Row};
+pub use columns::{Columns, Row, now_ms};
 pub use load::{Load, Report};
 pub use namespace::Namespace;
 pub use operator::Operator;

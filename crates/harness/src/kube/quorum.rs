@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::proxy;
 use super::tools::{apply, get, kubectl};
@@ -39,6 +39,13 @@ impl Quorum {
     /// Applies a new `spec`.
     pub fn reapply(&self, spec: &str) -> anyhow::Result<String> {
         apply(&self.namespace, &Self::yaml(&self.name, spec))
+    }
+
+    /// Merges these fields into the `spec`.
+    pub fn patch(&self, spec: &Value) -> anyhow::Result<()> {
+        let (object, ns) = (format!("dmqmc/{}", self.name), self.namespace());
+        let patch = json!({"spec": spec}).to_string();
+        kubectl(&["patch", &object, "-n", ns, "--type=merge", "-p", &patch]).map(drop)
     }
 
     /// Renders the custom resource as YAML.
@@ -105,6 +112,14 @@ impl Quorum {
             .find(|c| c["type"] == kind)?;
         let text = |key: &str| found[key].as_str().unwrap_or_default();
         Some((text("status"), text("reason"), text("message")))
+    }
+
+    /// Returns the directory ID of the pod's member if it is a voter.
+    pub fn voter_directory(status: &Value, pod: &str) -> Option<String> {
+        let mut members = status["members"].as_array()?.iter();
+        let is_voter = |member: &Value| member["role"] == "Leader" || member["role"] == "Follower";
+        let member = members.find(|member| member["podName"] == pod && is_voter(member))?;
+        Some(member["directoryId"].as_str()?.to_owned())
     }
 
     /// Waits until the resource is Ready and the operator has observed the latest generation.
