@@ -239,17 +239,11 @@ mod tests {
 
     use dmq_log::sim::SimDisk;
     use dmq_log::{DataDir, FormatOptions, Identity, Incarnation, SnapshotMeta, SnapshotReader};
-    use dmq_raft::{Configuration, DirectoryId, EntryId, LogIndex, MemberId, NodeId};
+    use dmq_raft::{Configuration, EntryId, LogIndex, NodeId};
     use futures::StreamExt;
 
     use super::*;
-
-    fn member(node: u32) -> MemberId {
-        MemberId {
-            node: NodeId(node),
-            directory: DirectoryId::from_u128(node.into()),
-        }
-    }
+    use crate::peer::inbound::tests::member;
 
     fn store(node: u32) -> Arc<SnapshotStore<SimDisk>> {
         let (disk, root) = (SimDisk::new(1), Path::new("/node"));

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use dmq_crd::MemberReplacement;
 use dmq_crd::condition::SPREAD;
-use dmq_crd::{DmqMetadataClusterStatus, MemberReplacement};
 
 use super::fixture::{Fixture, PlanExt as _, steady};
+use super::local_volumes::spread;
 use super::model::{Log, World};
 use super::scaling::{settle, steps};
 use super::walk::converge;
@@ -14,7 +15,7 @@ use crate::plan::{Stage, size};
 use crate::report;
 
 /// Runs for `count` seconds, reconciling after each one, and returns the steps taken.
-fn seconds(world: &mut World, count: usize) -> Vec<String> {
+pub(super) fn seconds(world: &mut World, count: usize) -> Vec<String> {
     let mut taken = Vec::new();
     for _ in 0..count {
         world.tick();
@@ -247,20 +248,13 @@ fn damaged_volume_of_non_voter_is_left_to_the_user() {
     assert!(plan.message().ends_with(command), "{}", plan.message());
 }
 
-fn shown(world: &World, status: &str) -> String {
-    let known: &DmqMetadataClusterStatus = world.cluster.status.as_ref().unwrap();
-    let spread = known.condition(SPREAD).unwrap();
-    assert_eq!(spread.status, status, "{}", spread.message);
-    spread.message.clone()
-}
-
 /// Returns a world in which a drain has moved the pod from the last Kubernetes node to the first.
 fn drained() -> World {
     let mut world = led_by_first(3);
     world.cordoned.insert(2);
     world.stop(2);
     assert_eq!(rest(&mut world, usize::MAX), [""; 0]);
-    let message = shown(&world, "False");
+    let message = spread(&world, "False");
     let expected = "meta-0 and meta-2 run on the same Kubernetes node, node0; losing it would make the \
          quorum unavailable. Add or uncordon";
     assert!(message.starts_with(expected), "{message}");
@@ -276,7 +270,7 @@ fn colocated_voters_are_spread_once_a_node_is_available() {
         rest(&mut world, writes);
         let restarts: Vec<(i32, u32)> = world.checker.restarts.clone().into_iter().collect();
         assert_eq!(restarts, [(2, 1)], "{writes} writes");
-        shown(&world, "True");
+        spread(&world, "True");
         assert_eq!(seconds(&mut world, 20), [""; 0]);
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn pinned_together(policy: MemberReplacement) -> World {
     world
 }
 
-fn spread(world: &World, status: &str) -> String {
+pub(super) fn spread(world: &World, status: &str) -> String {
     let known = world.cluster.status.as_ref().unwrap();
     let spread = known.condition(SPREAD).unwrap();
     assert_eq!(spread.status, status, "{}", spread.message);

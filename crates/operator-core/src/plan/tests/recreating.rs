@@ -4,23 +4,13 @@ use dmq_crd::condition::READY;
 use dmq_crd::{MemberReplacement, Reason};
 
 use super::fixture::{Fixture, PlanExt as _, steady};
+use super::k8s_nodes::seconds;
 use super::model::{Log, Recreation, World};
 use super::recovering::{lost, suggested_request};
 use super::scaling::{settle, steps};
 use super::walk::converge;
 use crate::plan::{Action, Stage, replicas};
 use crate::report;
-
-/// Runs for `count` seconds, reconciling after each one, and returns the steps taken.
-fn run(world: &mut World, count: usize) -> Vec<String> {
-    let mut taken = Vec::new();
-    for _ in 0..count {
-        world.tick();
-        taken.extend(steps(&world.reconcile(&mut Log::default())));
-        assert_eq!(world.checker.violation, None, "{taken:?}");
-    }
-    taken
-}
 
 fn scaled(from: i32, to: i32) -> World {
     let mut world = steady(from);
@@ -36,7 +26,7 @@ fn recreated_resource_starts_a_pod_for_every_log_pvc() {
     let intact = [1, 2].map(|ordinal| world.disks[&ordinal].directory);
     world.recreate(Recreation::Collected);
     world.lose_data(0);
-    run(&mut world, 15);
+    seconds(&mut world, 15);
     assert_eq!(Fixture::of(&world).plan().stalled(), Some("MemberDataLost"));
     assert_eq!(converge(&mut world, &mut Log::default()), Ok(()));
     let after = [1, 2].map(|ordinal| world.disks[&ordinal].directory);
@@ -49,12 +39,12 @@ fn data_loss_is_not_reported_until_every_volume_is_examined() {
     world.recreate(Recreation::Collected);
     world.lose_data(0);
     world.no_room.extend([1, 2]);
-    run(&mut world, 70);
+    seconds(&mut world, 70);
     assert_eq!(Fixture::of(&world).plan().stalled(), Some("PodStuck"));
     world.lose_data(1);
     world.lose_data(2);
     world.no_room.clear();
-    run(&mut world, 10);
+    seconds(&mut world, 10);
     assert!(Fixture::of(&world).plan().at(Stage::DataLost));
 }
 
@@ -70,7 +60,7 @@ fn retained_volumes_of_former_members_are_examined_before_data_loss_is_reported(
     for ordinal in 0..3 {
         world.lose_data(ordinal);
     }
-    run(&mut world, 30);
+    seconds(&mut world, 30);
     let plan = Fixture::of(&world).plan();
     let request = suggested_request(plan.message());
     assert!(request.is_some_and(|it| it.ends_with(":3")), "{plan:?}");
@@ -84,11 +74,11 @@ fn leftover_replace_request_does_not_run_again() {
         settle(&mut world, usize::MAX);
         let new = world.disks[&2].directory;
         world.recreate(how);
-        assert_eq!(run(&mut world, 30), [""; 0], "{how:?}");
+        assert_eq!(seconds(&mut world, 30), [""; 0], "{how:?}");
         let status = world.cluster.status.as_ref().unwrap();
         assert_eq!(status.condition(READY).unwrap().status, "True", "{how:?}");
         world.ask_to_replace(None);
-        run(&mut world, 1);
+        seconds(&mut world, 1);
         world.ask_to_replace(Some("2"));
         settle(&mut world, usize::MAX);
         assert_ne!(world.disks[&2].directory, new, "a new request should run");
@@ -118,10 +108,10 @@ fn leftover_recovery_request_does_not_run_again() {
         world.ask_to_recover(suggested_request(plan.message()));
         settle(&mut world, usize::MAX);
         world.recreate(how);
-        run(&mut world, 1);
+        seconds(&mut world, 1);
         world.lose_data(1);
         world.lose_data(2);
-        assert_eq!(run(&mut world, 30), [""; 0], "{how:?}");
+        assert_eq!(seconds(&mut world, 30), [""; 0], "{how:?}");
         assert!(world.incarnation().starts_with("2-"), "{how:?}");
         let plan = Fixture::of(&world).plan();
         assert_eq!(plan.report.rejected[0].reason, Reason::RecoveryRejected);
@@ -136,10 +126,10 @@ fn interrupted_automatic_replacement_suggests_deleting_the_volume() {
     world.damage_volume(2, false);
     while world.voting().len() == 3 {
         assert!(world.now < 1_200, "the member was never removed");
-        run(&mut world, 1);
+        seconds(&mut world, 1);
     }
     world.recreate(Recreation::Orphaned);
-    run(&mut world, 3);
+    seconds(&mut world, 3);
     let plan = Fixture::of(&world).plan();
     let command = "delete --wait=false pvc/log-meta-2 pod/meta-2";
     assert!(plan.message().ends_with(command), "{plan:?}");
@@ -170,7 +160,7 @@ fn restored_pvcs_from_before_a_recovery_are_still_deleted() {
     world.ask_to_recover(suggested_request(plan.message()));
     while world.recovery.is_none() {
         assert!(world.now < 1_200, "the recovery never started");
-        run(&mut world, 1);
+        seconds(&mut world, 1);
     }
     world.recreate(Recreation::Restored);
     settle(&mut world, usize::MAX);
@@ -184,7 +174,7 @@ fn restored_pvcs_from_before_a_recovery_are_deleted_before_a_rolling_update() {
     world.ask_to_recover(suggested_request(plan.message()));
     while world.recovery.is_none() {
         assert!(world.now < 1_200, "the recovery never started");
-        run(&mut world, 1);
+        seconds(&mut world, 1);
     }
     world.recreate(Recreation::Restored);
     let deletion = ["delete log-meta-1"];
@@ -201,7 +191,7 @@ fn volume_on_a_lost_kubernetes_node_is_reported_without_a_status() {
     let mut world = steady(3);
     world.damage_volume(2, true);
     world.recreate(Recreation::Collected);
-    run(&mut world, 15);
+    seconds(&mut world, 15);
     let plan = Fixture::of(&world).plan();
     assert_eq!(plan.stalled(), Some("MemberDataLost"), "{plan:?}");
     assert!(plan.message().contains("node2"), "{}", plan.message());
