@@ -65,11 +65,7 @@ fn topic(name: &str) -> Value {
 
 /// Starts a single node with brokers and the topic `orders`.
 async fn start() -> anyhow::Result<(Quorum, Rest)> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::start(&options.with("broker.session-timeout-ms", "3600000")).await?;
+    let mut quorum = Quorum::start(&QuorumOptions::of(1).with_long_sessions()).await?;
     let rest = quorum.rest(1)?;
     start_fake_brokers(&rest).await?;
     let orders = json!({ "topicName": "orders", "numPartitions": 3, "replicationFactor": 2 });
@@ -423,10 +419,7 @@ async fn admin_routes_require_the_configured_token() -> anyhow::Result<()> {
     let scratch = tempfile::tempdir()?;
     let file = scratch.path().join("token");
     std::fs::write(&file, "open sesame\n")?;
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
+    let options = QuorumOptions::of(1);
     let options = options.with("auth.admin-token-file", file.display().to_string());
     let mut quorum = Quorum::start(&options).await?;
     let rest = quorum.rest(1)?;

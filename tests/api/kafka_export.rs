@@ -49,11 +49,8 @@ async fn create(quorum: &mut Quorum, name: &str) -> anyhow::Result<()> {
 
 /// Starts a quorum that serves Kafka, with the brokers 101 to 103 and the topic `orders`.
 async fn start(nodes: u32) -> anyhow::Result<Quorum> {
-    let options = QuorumOptions {
-        nodes,
-        ..QuorumOptions::default()
-    };
-    let options = options.with("broker.session-timeout-ms", "3600000");
+    let options = QuorumOptions::of(nodes);
+    let options = options.with_long_sessions();
     let mut quorum = Quorum::start(&options.with_kafka()).await?;
     let controller = quorum.controller().await?;
     start_fake_brokers(&quorum.rest(controller)?).await?;
@@ -147,11 +144,7 @@ async fn export_rejects_bad_sources_and_controllers() -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test api"]
 async fn export_rejects_a_cluster_that_does_not_serve_kafka() -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::start(&options).await?;
+    let mut quorum = Quorum::start(&QuorumOptions::of(1)).await?;
     quorum.node(1)?.stop().await?;
     let line = format!("{EXPORT} data/node-1");
     expect_rejected(&quorum, &line, 3, "does not serve Kafka")

@@ -30,11 +30,7 @@ fn text(path: &Path) -> anyhow::Result<&str> {
 
 /// Returns a stopped node that has two topics and a snapshot, along with its data directory.
 async fn stopped() -> anyhow::Result<(Quorum, PathBuf)> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::start(&options).await?;
+    let mut quorum = Quorum::start(&QuorumOptions::of(1)).await?;
     let rest = quorum.rest(1)?;
     start_fake_brokers(&rest).await?;
     for name in ["orders", "payments"] {

@@ -117,7 +117,7 @@ fn cases(point: &'static CrashPoint, roles: &[Role]) -> Vec<Case> {
 /// Prepares nodes with small segments and snapshot thresholds, so that every crash point is reached
 /// within seconds.
 async fn prepare(snapshots: bool) -> anyhow::Result<Quorum> {
-    let mut options = QuorumOptions::default().with("broker.session-timeout-ms", "3600000");
+    let mut options = QuorumOptions::default().with_long_sessions();
     if snapshots {
         options = options
             .with("dmq.kraft.raft.snapshot-bytes", "16384")
@@ -447,11 +447,7 @@ async fn bootstrap_survives_crash_points() -> anyhow::Result<()> {
 
 /// Returns a stopped node with one topic, as the starting point for every recovery case.
 async fn stopped() -> anyhow::Result<Quorum> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::prepare(&options).await?;
+    let mut quorum = Quorum::prepare(&QuorumOptions::of(1)).await?;
     quorum
         .node(1)?
         .set_environment("DMQ_SEGMENT_BYTES", SEGMENT_BYTES);

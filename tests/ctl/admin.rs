@@ -10,10 +10,7 @@ use super::{has, sample_quorum, url};
 
 /// Starts a single node that serves Kafka.
 async fn kafka_quorum(super_users: Option<&str>) -> anyhow::Result<(Quorum, Shell)> {
-    let mut options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
+    let mut options = QuorumOptions::of(1);
     if let Some(principals) = super_users {
         options = options.with("kafka.super-users", principals);
     }
@@ -424,11 +421,7 @@ async fn lose_only_in_sync_replica(quorum: &mut Quorum) -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn unclean_election_with_kafka_needs_only_the_flag() -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::with_sample_data(options.with_kafka()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1).with_kafka()).await?;
     let shell = Shell::new(&url(&mut quorum, 1)?)?;
     lose_only_in_sync_replica(&mut quorum).await?;
     let elect = "partitions elect --unclean --topic risky";

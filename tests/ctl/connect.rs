@@ -59,11 +59,8 @@ async fn watch_misses_nothing_while_its_node_is_down() -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn watch_resynchronises_when_its_position_is_compacted() -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::with_sample_data(options.with("server.kept-changes", "10")).await?;
+    let mut quorum =
+        Quorum::with_sample_data(QuorumOptions::of(1).with("server.kept-changes", "10")).await?;
     let shell = Shell::new(&url(&mut quorum, 1)?)?;
     let watch = start_watch(&shell, "").await?;
     watch.signal(Signal::STOP)?;
@@ -168,11 +165,7 @@ echo "accounts: [{name: ops, role: admin, certificates: [ops.example], tokens: [
 /// Starts a node with TLS and accounts. Also returns the address of its management port, which
 /// requires a client certificate.
 pub(super) async fn secure_node() -> anyhow::Result<(Quorum, Shell, String)> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::prepare(&options).await?;
+    let mut quorum = Quorum::prepare(&QuorumOptions::of(1)).await?;
     let shell = Shell::new(&format!("https://{}", url(&mut quorum, 1)?))?;
     shell.out(CREDENTIALS)?;
     let (node, management) = (quorum.node(1)?, free_port()?);

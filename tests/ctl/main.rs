@@ -19,11 +19,7 @@ use serde_json::{Value, json};
 /// Starts a quorum with sample data, and returns a shell that points `dmqctl` at the last node
 /// only.
 async fn sample_quorum(nodes: u32) -> anyhow::Result<(Quorum, Shell)> {
-    let mut quorum = Quorum::with_sample_data(QuorumOptions {
-        nodes,
-        ..QuorumOptions::default()
-    })
-    .await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(nodes)).await?;
     let shell = Shell::new(&url(&mut quorum, nodes)?)?;
     Ok((quorum, shell))
 }
@@ -307,10 +303,7 @@ async fn dmqctl_reports_and_tolerates_node_failures() -> anyhow::Result<()> {
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn context_stores_url_and_token_together() -> anyhow::Result<()> {
     let shell = Shell::new("")?;
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
+    let options = QuorumOptions::of(1);
     let mut quorum =
         Quorum::prepare(&options.with("auth.file", reader_account(shell.dir())?)).await?;
     quorum.start_all()?;
@@ -419,11 +412,8 @@ async fn watch_reports_a_recovery_and_continues() -> anyhow::Result<()> {
 #[ignore = "needs a server: cargo xtask test ctl"]
 async fn addresses_of_different_quorums_are_rejected() -> anyhow::Result<()> {
     let (mut ours, shell) = sample_quorum(1).await?;
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut theirs = Quorum::start(&options.with("dmq.kraft.cluster.id", "other")).await?;
+    let mut theirs =
+        Quorum::start(&QuorumOptions::of(1).with("dmq.kraft.cluster.id", "other")).await?;
     let both = format!("{},{}", url(&mut ours, 1)?, url(&mut theirs, 1)?);
     let parts = ["different quorums", "cluster dmq", "cluster other"];
     has(

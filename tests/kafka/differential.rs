@@ -38,15 +38,12 @@ async fn listener_differs_from_kraft_only_as_the_manual_lists() -> anyhow::Resul
 
 async fn compare(allow_if_no_acl: &str, seeds: Seeds) -> anyhow::Result<()> {
     let page = std::fs::read_to_string(PAGE).with_context(|| format!("failed to read {PAGE}"))?;
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
+    let options = QuorumOptions::of(1);
     let options = options
         .with_kafka()
         .with("kafka.super-users", differential::SUPER_USERS)
         .with("kafka.allow-everyone-if-no-acl-found", allow_if_no_acl)
-        .with("broker.session-timeout-ms", "3600000");
+        .with_long_sessions();
     let mut quorum = Quorum::start(&options).await?;
     let distribution = Distribution::newest()?;
     let mut settings = differential::KRAFT_SETTINGS.to_vec();

@@ -422,10 +422,7 @@ async fn stray_process_is_held_but_only_a_broker_pauses_failover() -> anyhow::Re
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test kafka"]
 async fn port_metrics_count_connections_denials_and_failed_logins() -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
+    let options = QuorumOptions::of(1);
     let options = options.with("kafka.super-users", "User:broker");
     let mut quorum = Quorum::start(&options.with_kafka()).await?;
     quorum.serves_kafka(&[1]).await?;
@@ -454,7 +451,7 @@ async fn port_metrics_count_connections_denials_and_failed_logins() -> anyhow::R
 #[ignore = "needs real nodes: cargo xtask test kafka"]
 async fn brokers_command_overtakes_large_rest_writes() -> anyhow::Result<()> {
     let options = QuorumOptions::default().with("dmq.kraft.raft.election-timeout-ms", "10000");
-    let mut quorum = Quorum::start(&options.with("broker.session-timeout-ms", "3600000")).await?;
+    let mut quorum = Quorum::start(&options.with_long_sessions()).await?;
     let controller = quorum.controller().await?;
     let rest = quorum.rest(controller)?;
     let (broker, epoch) = start_fake_brokers(&rest).await?[0];

@@ -58,10 +58,7 @@ struct Trip<'a> {
 }
 
 pub(crate) async fn round_trip(case: Case) -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: case.nodes,
-        ..QuorumOptions::default()
-    };
+    let options = QuorumOptions::of(case.nodes);
     let options = options
         .with_kafka()
         .with("kafka.node-id-base", case.id_bases[1].to_string())

@@ -16,11 +16,7 @@ use serde_json::json;
 
 /// Uses a long session timeout, because the fake brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {
-    let options = QuorumOptions {
-        nodes,
-        ..QuorumOptions::default()
-    };
-    options.with("broker.session-timeout-ms", "3600000")
+    QuorumOptions::of(nodes).with_long_sessions()
 }
 
 /// Writes `quorum.backup` in the quorum's directory, and returns the exit code and output.

@@ -54,11 +54,7 @@ const DEFECTS: [[&str; 4]; 5] = [
 
 /// Prepares nodes without starting them, and returns a shell in the certificate directory.
 async fn prepare(nodes: u32) -> anyhow::Result<(Quorum, Shell)> {
-    let options = QuorumOptions {
-        nodes,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::prepare(&options).await?;
+    let mut quorum = Quorum::prepare(&QuorumOptions::of(nodes)).await?;
     let shell = Shell::new(&format!("127.0.0.1:{}", quorum.node(1)?.rest_port))?;
     shell.out(FILES)?;
     Ok((quorum, shell))

@@ -5,11 +5,7 @@ use dmq_harness::local::{Load, Quorum, QuorumOptions, check_exactly_once, wait_u
 
 /// Uses a long session timeout, because the fake brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {
-    QuorumOptions {
-        nodes,
-        ..QuorumOptions::default()
-    }
-    .with("broker.session-timeout-ms", "3600000")
+    QuorumOptions::of(nodes).with_long_sessions()
 }
 
 async fn load(quorum: &mut Quorum, clients: u32) -> anyhow::Result<Load> {

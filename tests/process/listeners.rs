@@ -48,11 +48,7 @@ async fn warns(quorum: &mut Quorum, id: u32, count: usize, parts: &[&str]) -> an
 #[tokio::test]
 #[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
 async fn ineffective_config_keys_are_logged_and_the_node_starts() -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::prepare(&options).await?;
+    let mut quorum = Quorum::prepare(&QuorumOptions::of(1)).await?;
     let file = quorum.configuration_file(1);
     let text = std::fs::read_to_string(&file)?;
     std::fs::write(&file, format!("{text}\nauth.file:\n"))?;

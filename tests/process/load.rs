@@ -116,7 +116,7 @@ async fn retrying_client_sees_no_failed_write_during_failover() -> anyhow::Resul
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn public_client_retries_writes_across_a_shutdown_and_a_crash() -> anyhow::Result<()> {
-    let options = QuorumOptions::default().with("broker.session-timeout-ms", "3600000");
+    let options = QuorumOptions::default().with_long_sessions();
     let mut quorum = Quorum::start(&options).await?;
     let controller = quorum.controller().await?;
     start_fake_brokers(&quorum.rest(controller)?).await?;

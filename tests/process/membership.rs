@@ -16,7 +16,7 @@ fn options(nodes: u32, standby: u32) -> QuorumOptions {
         standby,
         ..QuorumOptions::default()
     };
-    options.with("broker.session-timeout-ms", "3600000")
+    options.with_long_sessions()
 }
 
 /// Starts a quorum and a write load.

@@ -4,7 +4,7 @@ use dmq_harness::local::{HttpResponse, Quorum, QuorumOptions, start_fake_brokers
 use serde_json::{Value, json};
 
 fn options() -> QuorumOptions {
-    QuorumOptions::default().with("broker.session-timeout-ms", "3600000")
+    QuorumOptions::default().with_long_sessions()
 }
 
 fn topic(name: &str) -> Value {

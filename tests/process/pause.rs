@@ -6,7 +6,7 @@ use dmq_harness::local::{Quorum, QuorumOptions, Rest, start_fake_brokers, wait_u
 use serde_json::{Value, json};
 
 fn options() -> QuorumOptions {
-    QuorumOptions::default().with("broker.session-timeout-ms", "3600000")
+    QuorumOptions::default().with_long_sessions()
 }
 
 fn topic(name: &str) -> Value {

@@ -14,7 +14,7 @@ async fn prepare(server: &Postgres) -> anyhow::Result<Quorum> {
         stores,
         ..QuorumOptions::default()
     };
-    Quorum::prepare(&options.with("broker.session-timeout-ms", "3600000")).await
+    Quorum::prepare(&options.with_long_sessions()).await
 }
 
 async fn start(server: &Postgres) -> anyhow::Result<Quorum> {
@@ -356,7 +356,7 @@ async fn foreign_database(server: &Postgres) -> anyhow::Result<String> {
     };
     let options = options
         .with("dmq.kraft.cluster.id", "strangers")
-        .with("broker.session-timeout-ms", "3600000");
+        .with_long_sessions();
     let mut quorum = Quorum::start(&options).await?;
     let rest = quorum.rest(1)?;
     start_fake_brokers(&rest).await?;

@@ -14,7 +14,7 @@ use dmq_harness::local::{
 use serde_json::{Value, json};
 
 fn options() -> QuorumOptions {
-    QuorumOptions::default().with("broker.session-timeout-ms", "3600000")
+    QuorumOptions::default().with_long_sessions()
 }
 
 /// Starts three nodes, runs a write load, and kills them once every write is applied everywhere.

@@ -33,7 +33,7 @@ fn make_certificates(dir: &Path, name: &str, more: &str) -> anyhow::Result<()> {
 #[tokio::test]
 #[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
 async fn peer_tls_can_be_enabled_and_disabled_without_downtime() -> anyhow::Result<()> {
-    let options = QuorumOptions::default().with("broker.session-timeout-ms", "3600000");
+    let options = QuorumOptions::default().with_long_sessions();
     let mut quorum = Quorum::start(&options).await?;
     make_certificates(&quorum.dir(), "peer-certificates", "")?;
     let controller = quorum.controller().await?;

@@ -23,7 +23,7 @@ const READS: [&str; 7] = [
 ];
 
 async fn with_topics() -> anyhow::Result<Quorum> {
-    let options = QuorumOptions::default().with("broker.session-timeout-ms", "3600000");
+    let options = QuorumOptions::default().with_long_sessions();
     let mut quorum = Quorum::start(&options).await?;
     let controller = quorum.controller().await?;
     let rest = quorum.rest(controller)?;

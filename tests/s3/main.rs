@@ -278,11 +278,7 @@ async fn s3_error_includes_reason_but_no_secret() -> anyhow::Result<()> {
 #[ignore = "needs a server and an S3 server: cargo xtask test s3"]
 async fn quorum_is_restored_from_s3_backup() -> anyhow::Result<()> {
     let store = Store::start().await?;
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::start(&options).await?;
+    let mut quorum = Quorum::start(&QuorumOptions::of(1)).await?;
     let rest = quorum.rest(1)?;
     start_fake_brokers(&rest).await?;
     let topic = json!({"topicName": "kept", "numPartitions": 1, "replicationFactor": 1});

@@ -17,13 +17,6 @@ use serde_json::{Value, json};
 
 const MARKUP: &str = r#"<img src=x onerror="document.title='run'">&amp;</td>"#;
 
-fn single() -> QuorumOptions {
-    QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    }
-}
-
 async fn wait_for_text(browser: &Browser, selector: &str, part: &str) -> anyhow::Result<()> {
     browser
         .wait(selector, |texts| texts.concat().contains(part))
@@ -263,7 +256,7 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test ui"]
 async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> anyhow::Result<()> {
-    let mut quorum = Quorum::with_sample_data(single()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let rest = quorum.rest(1)?;
     add_broker(&quorum, 104).await?;
     reassign(&rest, "audit", &[103, 104]).await?;
@@ -323,7 +316,7 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test ui"]
 async fn web_ui_shows_broker_load_and_effective_settings() -> anyhow::Result<()> {
-    let mut quorum = Quorum::with_sample_data(single()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let rest = quorum.rest(1)?;
     add_broker(&quorum, 104).await?;
     cordon(&mut quorum, 104).await?;
@@ -387,7 +380,7 @@ async fn web_ui_shows_broker_load_and_effective_settings() -> anyhow::Result<()>
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test ui"]
 async fn web_ui_shows_a_long_setting_without_hiding_the_others() -> anyhow::Result<()> {
-    let mut quorum = Quorum::with_sample_data(single()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let pairs: Vec<String> = (0..500).map(|it: u32| format!("{it}:101")).collect();
     let throttled = pairs.join(",");
     let body = json!({"set": {"leader.replication.throttled.replicas": throttled}});
@@ -408,7 +401,7 @@ async fn web_ui_shows_a_long_setting_without_hiding_the_others() -> anyhow::Resu
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test ui"]
 async fn web_ui_handles_10000_topics_on_a_small_screen_by_keyboard() -> anyhow::Result<()> {
-    let mut quorum = Quorum::with_sample_data(single()).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let longest = "a".repeat(249);
     let topic = json!({"topicName": longest, "assignments": [[101]]});
     quorum.post("/topics", &topic).await?;
@@ -548,7 +541,7 @@ async fn fill(rest: &Rest) -> anyhow::Result<()> {
 async fn web_ui_prompts_for_a_token_and_can_be_disabled() -> anyhow::Result<()> {
     let (browser, mut quorum) = (
         Browser::start().await?,
-        Quorum::with_sample_data(single()).await?,
+        Quorum::with_sample_data(QuorumOptions::of(1)).await?,
     );
     let accounts = reader_account(&quorum.dir())?;
     let node = quorum.node(1)?;

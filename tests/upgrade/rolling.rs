@@ -269,11 +269,7 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
 /// Starts one node of the old release, on which `orders:2` is offline and the other partitions are
 /// under-replicated. Its admin token file holds the unedited output of `dmq-metadata token`.
 async fn degraded_node(old: &Release) -> anyhow::Result<(Quorum, Shell)> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::prepare(&options.with("broker.session-timeout-ms", "3600000")).await?;
+    let mut quorum = Quorum::prepare(&QuorumOptions::of(1).with_long_sessions()).await?;
     let node = quorum.node(1)?;
     let shell = Shell::new(&format!("127.0.0.1:{}", node.rest_port))?;
     shell.out("dmq-metadata token > admin.txt")?;

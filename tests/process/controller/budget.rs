@@ -58,7 +58,7 @@ async fn restart(quorum: &mut Quorum) -> anyhow::Result<Rest> {
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn node_at_its_state_size_limit_survives_fencing_and_restarts() -> anyhow::Result<()> {
-    let options = one_node().with("broker.session-timeout-ms", "3600000");
+    let options = one_node().with_long_sessions();
     let mut quorum = Quorum::prepare(&options).await?;
     quorum.node(1)?.limit_memory(LIMIT_MIB);
     quorum.start_all()?;

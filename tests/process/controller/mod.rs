@@ -27,10 +27,7 @@ fn seed() -> u64 {
 }
 
 fn one_node() -> QuorumOptions {
-    QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    }
+    QuorumOptions::of(1)
 }
 
 fn url(quorum: &mut Quorum, node: u32) -> anyhow::Result<String> {

@@ -241,7 +241,7 @@ mod crowd {
         ensure!(files >= 14_000, "the system allows only {files} open files");
         // The node is dropped before the readers, so their ports are released immediately.
         let mut readers = Vec::new();
-        let options = one_node().with("broker.session-timeout-ms", "3600000");
+        let options = one_node().with_long_sessions();
         let mut quorum = Quorum::prepare(&options).await?;
         // The node starts with a typical soft limit on open files and must raise it itself.
         quorum.node(1)?.limit_open_files(1024);

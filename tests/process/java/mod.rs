@@ -56,14 +56,11 @@ impl Files {
     }
 
     fn options_with_session(&self, nodes: u32, timeout_ms: u32) -> QuorumOptions {
-        QuorumOptions {
-            nodes,
-            ..QuorumOptions::default()
-        }
-        .with("compat.dmq-java", "true")
-        .with("compat.services-file", self.path("services.json"))
-        .with("compat.users-file", self.path("users.yaml"))
-        .with("broker.session-timeout-ms", timeout_ms.to_string())
+        QuorumOptions::of(nodes)
+            .with("compat.dmq-java", "true")
+            .with("compat.services-file", self.path("services.json"))
+            .with("compat.users-file", self.path("users.yaml"))
+            .with("broker.session-timeout-ms", timeout_ms.to_string())
     }
 
     fn path(&self, name: &str) -> String {

@@ -334,11 +334,7 @@ async fn consumer_group_is_created_on_demand_and_deleted_by_its_broker() -> anyh
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn java_routes_are_disabled_by_default() -> anyhow::Result<()> {
-    let options = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
-    let mut quorum = Quorum::with_sample_data(options).await?;
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let client = Caller::client(&url(&mut quorum, 1)?);
     has_status(&client.login("root", "root-word").await?, 404);
     has_status(&client.post_empty(REFRESH).await?, 404);

@@ -77,7 +77,7 @@ impl Release {
     /// Adds the settings that the release's quorum had.
     pub(crate) fn configure(self, options: QuorumOptions) -> QuorumOptions {
         // No broker sends heartbeats.
-        let options = options.with("broker.session-timeout-ms", "3600000");
+        let options = options.with_long_sessions();
         if self.serves_kafka() {
             options
                 .with_kafka()

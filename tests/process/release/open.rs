@@ -42,10 +42,7 @@ async fn release_3_backup_restores() -> anyhow::Result<()> {
 }
 
 async fn restore(release: Release) -> anyhow::Result<()> {
-    let single = QuorumOptions {
-        nodes: 1,
-        ..QuorumOptions::default()
-    };
+    let single = QuorumOptions::of(1);
     let mut quorum = Quorum::prepare(&release.configure(single)).await?;
     let mut restore = Command::new(server_binary()?);
     restore.env("DMQ_KRAFT_RAFT_LOG_DIR", quorum.dir().join("data"));

@@ -35,11 +35,25 @@ impl Default for QuorumOptions {
 }
 
 impl QuorumOptions {
+    /// Returns the default options for this number of nodes.
+    pub fn of(nodes: u32) -> Self {
+        Self {
+            nodes,
+            ..Self::default()
+        }
+    }
+
     /// Adds a setting for all nodes.
     #[must_use]
     pub fn with(mut self, key: &str, value: impl Into<String>) -> Self {
         self.settings.push((key.to_owned(), value.into()));
         self
+    }
+
+    /// Makes broker sessions last an hour, because the fake brokers send no heartbeats.
+    #[must_use]
+    pub fn with_long_sessions(self) -> Self {
+        self.with("broker.session-timeout-ms", "3600000")
     }
 
     /// Routes peer traffic through [`Links`](super::Links).
