@@ -18,8 +18,8 @@ use std::time::Instant;
 
 use anyhow::{Context as _, bail, ensure};
 use dmq_harness::local::{
-    CrashPhase, CrashPoint, Load, OnError, Quorum, QuorumOptions, check_exactly_once,
-    chosen_crash_points, server_binary, start_fake_brokers, wait_until,
+    CrashPhase, CrashPoint, Load, OnError, Quorum, QuorumOptions, chosen_crash_points,
+    finish_and_check, server_binary, start_fake_brokers, wait_until,
 };
 use serde_json::json;
 
@@ -143,16 +143,6 @@ async fn load(quorum: &mut Quorum) -> anyhow::Result<Load> {
     let load = Load::start(&quorum.rest(controller)?, &ports, 3).await?;
     load.progress(20).await?;
     Ok(load)
-}
-
-/// Stops the load, then checks that every acknowledged write was applied exactly once and that all
-/// nodes have the same state.
-async fn end(quorum: &mut Quorum, load: Load) -> anyhow::Result<()> {
-    let history = load.finish().await?;
-    quorum.applied(history.last_index()).await?;
-    quorum.same_state_everywhere().await?;
-    let controller = quorum.controller().await?;
-    check_exactly_once(&quorum.rest(controller)?, &history).await
 }
 
 /// Arms the crash point. Returns how often it has already fired, so that the caller can detect the
@@ -291,7 +281,7 @@ async fn point_under_writes(
     if point.phase == CrashPhase::Allocation {
         check_full_disk(&mut quorum, point, &load).await?;
     }
-    end(&mut quorum, load).await
+    finish_and_check(&mut quorum, load).await
 }
 
 /// Keeps the controller's disk full. Another node must take over and accept writes, and the old
@@ -395,7 +385,7 @@ async fn snapshot_install_survives_crash_points() -> anyhow::Result<()> {
                 break;
             }
         }
-        let result = end(&mut quorum, load).await;
+        let result = finish_and_check(&mut quorum, load).await;
         results.add(point.name, "final consistency check", begun, result);
     }
     results.end()
@@ -422,7 +412,7 @@ async fn bootstrap_case(case: &Case) -> anyhow::Result<()> {
     }
     let load = load(&mut quorum).await?;
     caught_up(&mut quorum).await?;
-    end(&mut quorum, load).await
+    finish_and_check(&mut quorum, load).await
 }
 
 #[tokio::test]

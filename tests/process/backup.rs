@@ -266,7 +266,7 @@ async fn restore_twice(flags: &[&str]) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn projected(rest: &Rest) -> anyhow::Result<()> {
+pub(crate) async fn projected(rest: &Rest) -> anyhow::Result<()> {
     wait_until("the projection has caught up", async || {
         let state = rest.get("/controller").await?.success()?;
         let (applied, shown) = (

@@ -1,7 +1,7 @@
 //! A node that falls behind the retained log catches up from a snapshot while the others keep
 //! serving.
 
-use dmq_harness::local::{Load, Quorum, check_exactly_once, wait_until};
+use dmq_harness::local::{Load, Quorum, check_exactly_once, finish_and_check, wait_until};
 
 async fn start() -> anyhow::Result<(Quorum, Load)> {
     let mut quorum = Quorum::prepare_purging().await?;
@@ -59,9 +59,5 @@ async fn full_restart_recovers_from_snapshots() -> anyhow::Result<()> {
     }
     quorum.start_all()?;
     load.progress(20).await?;
-    let history = load.finish().await?;
-    quorum.applied(history.last_index()).await?;
-    quorum.same_state_everywhere().await?;
-    let controller = quorum.controller().await?;
-    check_exactly_once(&quorum.rest(controller)?, &history).await
+    finish_and_check(&mut quorum, load).await
 }

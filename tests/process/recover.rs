@@ -13,6 +13,8 @@ use dmq_harness::local::{
 };
 use serde_json::{Value, json};
 
+use crate::backup::projected;
+
 fn options() -> QuorumOptions {
     QuorumOptions::default().with_long_sessions()
 }
@@ -214,7 +216,7 @@ async fn database_adopts_the_new_incarnation_and_never_reverts() -> anyhow::Resu
     recover(&quorum, 1)?;
     quorum.node(1)?.start()?;
     quorum.controller_among(&[1]).await?;
-    projected(&mut quorum, 1).await?;
+    projected(&quorum.rest(1)?).await?;
     check_exactly_once_before_recovery(&quorum.rest(1)?, &history).await?;
     let log = quorum.node(1)?.log();
     assert!(log.contains("the database will be wiped"), "{log}");
@@ -237,17 +239,4 @@ async fn database_adopts_the_new_incarnation_and_never_reverts() -> anyhow::Resu
 
 fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     PathBuf::from(format!("{}.{suffix}", path.display()))
-}
-
-async fn projected(quorum: &mut Quorum, id: u32) -> anyhow::Result<()> {
-    let rest = quorum.rest(id)?;
-    wait_until("the projection has caught up", async || {
-        let state = rest.get("/controller").await?.success()?;
-        let (applied, projected) = (
-            state.number("appliedIndex")?,
-            state.number("projectedIndex")?,
-        );
-        Ok((projected >= applied).then_some(()))
-    })
-    .await
 }

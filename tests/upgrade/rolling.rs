@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use dmq_api::rest::health::{QuorumHealth, QuorumStatus};
 use dmq_harness::kafka::LogReader;
 use dmq_harness::local::{
-    Load, Process, Quorum, QuorumOptions, check_exactly_once, start_fake_brokers, wait_until,
+    Load, Process, Quorum, QuorumOptions, finish_and_check, start_fake_brokers, wait_until,
 };
 use dmq_harness::terminal::Shell;
 use serde_json::json;
@@ -89,7 +89,7 @@ async fn upgrade_and_roll_back(old: &Release) -> anyhow::Result<()> {
         restart(&mut quorum, second, server, &load).await?;
         restart(&mut quorum, controller, server, &load).await?;
     }
-    finish(quorum, load).await
+    finish_and_check(&mut quorum, load).await
 }
 
 /// Checks that two nodes serve the same records at the same offsets, including those of the ACLs,
@@ -131,7 +131,7 @@ async fn elect_each_version(old: &Release) -> anyhow::Result<()> {
         restart(&mut quorum, id, server, &load).await?;
     }
     elect(&mut quorum, 1, &load).await?;
-    finish(quorum, load).await
+    finish_and_check(&mut quorum, load).await
 }
 
 async fn exchange_snapshots(old: &Release) -> anyhow::Result<()> {
@@ -148,7 +148,7 @@ async fn exchange_snapshots(old: &Release) -> anyhow::Result<()> {
     quorum
         .catch_up_by_snapshot(not_upgraded, last_index)
         .await?;
-    finish(quorum, load).await
+    finish_and_check(&mut quorum, load).await
 }
 
 async fn report_health(old: &Release) -> anyhow::Result<()> {
@@ -180,7 +180,7 @@ async fn report_health(old: &Release) -> anyhow::Result<()> {
             ensure!(!log.contains(text), "node {}: {log}", node.id);
         }
     }
-    finish(quorum, load).await
+    finish_and_check(&mut quorum, load).await
 }
 
 /// An exit code, the arguments of `dmqctl`, and a part of its output.
@@ -374,14 +374,4 @@ async fn transfer_leadership(quorum: &mut Quorum, id: u32, load: &Load) -> anyho
     })
     .await?;
     load.progress(20).await
-}
-
-/// Stops the load, then checks that no write was lost or applied twice and that all nodes have the
-/// same state.
-async fn finish(mut quorum: Quorum, load: Load) -> anyhow::Result<()> {
-    let history = load.finish().await?;
-    quorum.applied(history.last_index()).await?;
-    quorum.same_state_everywhere().await?;
-    let controller = quorum.controller().await?;
-    check_exactly_once(&quorum.rest(controller)?, &history).await
 }

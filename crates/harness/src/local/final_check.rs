@@ -7,7 +7,7 @@ use dmq_metadata::PARTITION_EPOCH_GAP;
 use dmq_store::{Credentials, open_as};
 
 use super::quorum::Quorum;
-use super::workload::CHAIN_TOPIC;
+use super::workload::{CHAIN_TOPIC, Load};
 use crate::rest::Rest;
 
 /// Page size for listing topics.
@@ -17,6 +17,16 @@ const PAGE: usize = 1_000;
 /// The topic list is read linearizably, so any node can be used.
 pub async fn check_exactly_once(rest: &Rest, history: &History) -> anyhow::Result<()> {
     check(rest, history, 0).await
+}
+
+/// Stops the load, then checks that every acknowledged write was applied exactly once and that all
+/// nodes have the same state.
+pub async fn finish_and_check(quorum: &mut Quorum, load: Load) -> anyhow::Result<()> {
+    let history = load.finish().await?;
+    quorum.applied(history.last_index()).await?;
+    quorum.same_state_everywhere().await?;
+    let controller = quorum.controller().await?;
+    check_exactly_once(&quorum.rest(controller)?, &history).await
 }
 
 /// Like [`check_exactly_once`], for a history recorded before a quorum recovery, which bumps the

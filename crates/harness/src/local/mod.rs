@@ -26,7 +26,9 @@ pub use crate::rest::{ADMIN_TOKEN, HttpResponse, Rest, retry_until};
 pub use crate::wait::{WAIT_TIMEOUT, poll_until, wait_until};
 pub use crash_points::{CRASH_POINTS, CrashPhase, CrashPoint, OnError, chosen_crash_points};
 pub use doc_blocks::{CodeBlock, code_blocks, page_blocks};
-pub use final_check::{check_exactly_once, check_exactly_once_before_recovery, check_rows};
+pub use final_check::{
+    check_exactly_once, check_exactly_once_before_recovery, check_rows, finish_and_check,
+};
 pub use limits::raise_open_files;
 pub use links::Links;
 pub use node::{Node, Placement, server_binary};
