@@ -419,8 +419,7 @@ async fn admin_routes_require_the_configured_token() -> anyhow::Result<()> {
     let scratch = tempfile::tempdir()?;
     let file = scratch.path().join("token");
     std::fs::write(&file, "open sesame\n")?;
-    let options = QuorumOptions::of(1);
-    let options = options.with("auth.admin-token-file", file.display().to_string());
+    let options = QuorumOptions::of(1).with("auth.admin-token-file", file.display().to_string());
     let mut quorum = Quorum::start(&options).await?;
     let rest = quorum.rest(1)?;
     let snapshot = async |token: &str| {

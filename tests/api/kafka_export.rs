@@ -49,8 +49,7 @@ async fn create(quorum: &mut Quorum, name: &str) -> anyhow::Result<()> {
 
 /// Starts a quorum that serves Kafka, with the brokers 101 to 103 and the topic `orders`.
 async fn start(nodes: u32) -> anyhow::Result<Quorum> {
-    let options = QuorumOptions::of(nodes);
-    let options = options.with_long_sessions();
+    let options = QuorumOptions::of(nodes).with_long_sessions();
     let mut quorum = Quorum::start(&options.with_kafka()).await?;
     let controller = quorum.controller().await?;
     start_fake_brokers(&quorum.rest(controller)?).await?;

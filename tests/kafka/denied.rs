@@ -58,8 +58,7 @@ fn foreign_fetch(leader_epoch: i32) -> FetchRequest {
 #[tokio::test]
 #[ignore = "starts a real node: cargo xtask test kafka"]
 async fn denied_broker_gets_no_metadata_and_is_not_held() -> anyhow::Result<()> {
-    let options = QuorumOptions::of(1);
-    let options = options.with("kafka.allow-everyone-if-no-acl-found", "true");
+    let options = QuorumOptions::of(1).with("kafka.allow-everyone-if-no-acl-found", "true");
     let mut quorum = Quorum::start(&options.with_kafka()).await?;
     quorum.serves_kafka(&[1]).await?;
     let connection = &mut quorum.kafka_connection().await?;

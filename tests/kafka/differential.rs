@@ -38,8 +38,7 @@ async fn listener_differs_from_kraft_only_as_the_manual_lists() -> anyhow::Resul
 
 async fn compare(allow_if_no_acl: &str, seeds: Seeds) -> anyhow::Result<()> {
     let page = std::fs::read_to_string(PAGE).with_context(|| format!("failed to read {PAGE}"))?;
-    let options = QuorumOptions::of(1);
-    let options = options
+    let options = QuorumOptions::of(1)
         .with_kafka()
         .with("kafka.super-users", differential::SUPER_USERS)
         .with("kafka.allow-everyone-if-no-acl-found", allow_if_no_acl)

@@ -422,8 +422,7 @@ async fn stray_process_is_held_but_only_a_broker_pauses_failover() -> anyhow::Re
 #[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test kafka"]
 async fn port_metrics_count_connections_denials_and_failed_logins() -> anyhow::Result<()> {
-    let options = QuorumOptions::of(1);
-    let options = options.with("kafka.super-users", "User:broker");
+    let options = QuorumOptions::of(1).with("kafka.super-users", "User:broker");
     let mut quorum = Quorum::start(&options.with_kafka()).await?;
     quorum.serves_kafka(&[1]).await?;
     let mut denied = quorum.kafka_connection().await?;

@@ -58,8 +58,7 @@ struct Trip<'a> {
 }
 
 pub(crate) async fn round_trip(case: Case) -> anyhow::Result<()> {
-    let options = QuorumOptions::of(case.nodes);
-    let options = options
+    let options = QuorumOptions::of(case.nodes)
         .with_kafka()
         .with("kafka.node-id-base", case.id_bases[1].to_string())
         .with("kafka.super-users", SUPER_USERS.1)

@@ -14,7 +14,6 @@ use dmq_harness::local::{
 use reqwest::Method;
 use serde_json::json;
 
-/// Uses a long session timeout, because the fake brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {
     QuorumOptions::of(nodes).with_long_sessions()
 }

@@ -3,7 +3,6 @@
 
 use dmq_harness::local::{Load, Quorum, QuorumOptions, check_exactly_once, wait_until};
 
-/// Uses a long session timeout, because the fake brokers send no heartbeats.
 fn options(nodes: u32) -> QuorumOptions {
     QuorumOptions::of(nodes).with_long_sessions()
 }
