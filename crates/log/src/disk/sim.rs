@@ -143,12 +143,6 @@ impl SimDisk {
         self.state().capacity_bytes = bytes;
     }
 
-    /// Sets how many [`DiskStats::busy_ticks`] each sync costs, so that a simulator with its own
-    /// clock can model a slow disk.
-    pub fn set_sync_ticks(&self, ticks: u64) {
-        self.state().sync_ticks = ticks;
-    }
-
     pub fn stats(&self) -> DiskStats {
         self.state().stats
     }

@@ -161,18 +161,10 @@ fn randomness_is_determined_by_the_seed() {
 }
 
 #[test]
-fn syncs_add_to_the_simulated_busy_time() {
+fn file_and_directory_syncs_are_counted() {
     let disk = disk();
-    disk.set_sync_ticks(3);
     let before = disk.stats();
     disk.open(path(), Access::Write).unwrap().sync().unwrap();
     disk.sync_dir(Path::new(DIR)).unwrap();
-    let after = disk.stats();
-    assert_eq!(
-        (
-            after.syncs - before.syncs,
-            after.busy_ticks - before.busy_ticks
-        ),
-        (2, 6)
-    );
+    assert_eq!(disk.stats().syncs - before.syncs, 2);
 }

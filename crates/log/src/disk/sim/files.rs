@@ -98,7 +98,6 @@ impl State {
 
     pub(super) fn count_sync(&mut self) {
         self.stats.syncs += 1;
-        self.stats.busy_ticks += self.sync_ticks;
     }
 
     pub(super) fn persist_matching(&mut self, matches: impl Fn(&Change) -> bool) {

@@ -22,8 +22,6 @@ pub struct DiskStats {
     pub syncs: u64,
     /// Number of segment writes and syncs that a process attempted after one had already failed.
     pub after_failure: u64,
-    /// Total simulated time spent in syncs; see [`super::SimDisk::set_sync_ticks`].
-    pub busy_ticks: u64,
 }
 
 /// Identifies a file across renames, like an inode number.
@@ -90,7 +88,6 @@ pub(super) struct State {
     /// Whether file syncs report success without persisting anything.
     pub(super) lies: bool,
     pub(super) capacity_bytes: u64,
-    pub(super) sync_ticks: u64,
     pub(super) stats: DiskStats,
     pub(super) random: Rng,
     /// Number of changes left before the scheduled power cut.
@@ -113,7 +110,6 @@ impl State {
             log_failed: false,
             lies: false,
             capacity_bytes: u64::MAX,
-            sync_ticks: 0,
             stats: DiskStats::default(),
             random: Rng::new(seed),
             power: None,
@@ -134,7 +130,6 @@ impl State {
             log_failed: self.log_failed,
             lies: self.lies,
             capacity_bytes: self.capacity_bytes,
-            sync_ticks: self.sync_ticks,
             stats: self.stats,
             random: self.random.clone(),
             power: self.power,
