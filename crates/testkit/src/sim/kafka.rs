@@ -79,7 +79,7 @@ pub(super) fn command(view: &View, nodes: usize, rng: &mut Rng) -> Option<Comman
     Some(if !view.image.serves_kafka() {
         let id_base = 9_000;
         Command::EnableKafka(EnableKafka { id_base, voters })
-    } else if rng.once_in(3) {
+    } else if rng.once_in(2) {
         super::hold::election(view, rng)?
     } else if rng.once_in(3) {
         Command::SetKafkaVoters(SetKafkaVoters { voters })
