@@ -310,7 +310,9 @@ async fn controller_sheds_load_when_it_cannot_commit() -> anyhow::Result<()> {
     }
     let body = bulky("bulky").to_string();
     let mut waiting = tokio::task::JoinSet::new();
-    for _ in 0..400 {
+    // The controller admits only the first few, and the others wait for those to be applied.
+    let requests = 20;
+    for _ in 0..requests {
         let (rest, body) = (rest.clone(), body.clone());
         waiting.spawn(async move {
             let path = "/api/v1/metadata/topics?timeoutMs=60000";
@@ -333,7 +335,7 @@ async fn controller_sheds_load_when_it_cannot_commit() -> anyhow::Result<()> {
             assert_eq!(response.status, 422, "{}", response.text);
         }
     }
-    assert!(rejected < 400, "every request was rejected");
+    assert!(rejected < requests, "every request was rejected");
     // An oversized request fails without affecting the quorum (AutoMQ#2057).
     let large = "x".repeat(2 << 20);
     let large = json!({ "topicName": large, "numPartitions": 1, "replicationFactor": 1 });

@@ -168,6 +168,9 @@ fn imported_broker_is_replaced_once_although_its_epoch_is_above_the_index() {
     initialize(&mut runtime);
     let is_leader = |node: &usize| runtime.status(*node).role == Role::Leader;
     let leader = (0..3).find(is_leader).unwrap();
+    runtime.until("brokers have had time to fetch", |runtime| {
+        !runtime.status(leader).is_leadership_frozen
+    });
     assert!(registers(&mut runtime, leader, 2));
     assert_eq!(row(&runtime, leader, BROKER).epoch.0, session.epoch.0 + 1);
     assert!(!registers(&mut runtime, leader, 1));
