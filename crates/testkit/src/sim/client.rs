@@ -281,7 +281,11 @@ impl Client {
     }
 
     /// Updates the client's state from a response and decides what to do next.
-    pub(super) fn react(&mut self, answer: &Result<ClientResponse, RequestError>) -> Next {
+    pub(super) fn react(
+        &mut self,
+        answer: &Result<ClientResponse, RequestError>,
+        is_any_held: bool,
+    ) -> Next {
         match answer {
             Err(error) => self.react_to_failure(error),
             Ok(ClientResponse::Committed(write)) => {
@@ -291,9 +295,11 @@ impl Client {
                 };
                 Next::Done
             }
-            // These heartbeats ask to be unfenced, and the response already reflects that.
+            // These heartbeats ask to be unfenced, and the response already reflects that, unless
+            // the controller knows of a held broker.
             Ok(ClientResponse::Heartbeat(beat))
-                if beat.fenced || *self.registered.get_or_insert(beat.epoch) != beat.epoch =>
+                if (beat.fenced && !is_any_held)
+                    || *self.registered.get_or_insert(beat.epoch) != beat.epoch =>
             {
                 Next::Unexpected
             }

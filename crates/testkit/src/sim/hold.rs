@@ -19,6 +19,10 @@ pub(super) struct HoldChecker {
 }
 
 impl HoldChecker {
+    pub(super) fn is_active(&self) -> bool {
+        self.held_after.is_some()
+    }
+
     pub(super) fn before_turn(&mut self, driver: &Driver, inputs: &[DriverInput]) {
         for input in inputs {
             if let DriverInput::HeldBrokers(held) = input {

@@ -184,7 +184,9 @@ impl World {
         if !self.nodes[node].corrupted {
             self.check_response(node, &call, answer)?;
         }
-        let next = self.requests.clients[call.client].react(answer);
+        let process = self.nodes[node].process.as_ref();
+        let is_any_held = process.is_some_and(|process| process.hold.is_active());
+        let next = self.requests.clients[call.client].react(answer, is_any_held);
         match next {
             Next::Done => self.task_done(call.client, node),
             Next::RetryFailed => {
