@@ -88,11 +88,16 @@ pub(crate) fn prerequisites(profile: &str) -> anyhow::Result<Vec<(&'static str, 
     apt::provide(&TOOLS)?;
     let postgres = apt::postgres().context("PostgreSQL is not available")?;
     let directory: PathBuf = build(profile, &[SERVER_BINARY, BINARY])?;
-    Ok(vec![
+    let mut environment = vec![
         ("DMQ_CHAOS_BIN", directory.join(BINARY).into()),
         ("DMQ_METADATA_BIN", directory.join(SERVER_BINARY).into()),
         ("DMQ_TEST_POSTGRES_BIN", postgres.into()),
         // After `su`, `PATH` may lack the `sbin` directories.
         ("PATH", std::env::join_paths(apt::search_path())?),
-    ])
+    ];
+    if profile != LONG_PROFILE {
+        // Unoptimised nodes manage about 450 operations per second on two slow cores.
+        environment.push(("DMQ_CHAOS_RATE_MIN", "150".into()));
+    }
+    Ok(environment)
 }

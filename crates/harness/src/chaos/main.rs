@@ -72,7 +72,7 @@ async fn execute(dir: &Path, options: &Options) -> anyhow::Result<ExitCode> {
         print_line(&format!("VIOLATIONS:\n{violations}"));
         return Ok(ExitCode::FAILURE);
     }
-    if let Some(why) = outcome.report.invalid() {
+    if let Some(why) = outcome.report.invalid(options.rate_min) {
         print_line(&format!("invalid run: {why}"));
         return Ok(ExitCode::from(INVALID));
     }

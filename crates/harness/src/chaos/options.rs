@@ -29,6 +29,9 @@ pub struct Options {
     /// Inject random faults for this many seconds, instead of each fault once
     #[arg(long)]
     pub(super) seconds: Option<u64>,
+    /// Operations per second between faults, below which a run is invalid
+    #[arg(long, env = "DMQ_CHAOS_RATE_MIN", default_value_t = 500)]
+    pub(super) rate_min: u64,
 }
 
 impl Options {

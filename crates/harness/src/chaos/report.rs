@@ -9,9 +9,6 @@ use super::faults::FaultName;
 use super::plan::Step;
 use crate::load::Window;
 
-/// Minimum fault-free throughput for a run to be valid.
-pub(super) const OPERATIONS_PER_SECOND_MIN: u64 = 500;
-
 /// Measurements for one fault.
 #[derive(Debug, Clone)]
 pub(super) struct Row {
@@ -39,13 +36,10 @@ impl Report {
     }
 
     /// Returns the reason why the run is invalid, if its throughput was too low.
-    pub(super) fn invalid(&self) -> Option<String> {
+    pub(super) fn invalid(&self, rate_min: u64) -> Option<String> {
         let rate = self.baseline_rate();
-        (rate < OPERATIONS_PER_SECOND_MIN).then(|| {
-            format!(
-                "only {rate} ops/s without faults, expected at least {OPERATIONS_PER_SECOND_MIN}"
-            )
-        })
+        (rate < rate_min)
+            .then(|| format!("only {rate} ops/s without faults, expected at least {rate_min}"))
     }
 
     /// Renders a Markdown table with one row per fault type.
