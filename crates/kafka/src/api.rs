@@ -1,5 +1,6 @@
 //! The supported requests, with their versions, layouts and handlers.
 
+mod builder;
 mod call;
 mod footprint;
 pub(crate) mod request;
@@ -334,62 +335,6 @@ pub(crate) fn find(key: i16) -> Option<&'static Api> {
 }
 
 impl Api {
-    /// Supports every version that the library has, on the leader only.
-    const fn new<Q: protocol::Request>(
-        name: &'static str,
-        layout: &'static Field,
-        rights: Rights,
-        decode: Decode,
-    ) -> Self {
-        Self {
-            name,
-            key: Q::KEY,
-            versions: Q::VERSIONS,
-            library_version: Q::VERSIONS.max,
-            layout,
-            rights,
-            requires: Requires::Leader,
-            is_forwardable: false,
-            is_urgent: false,
-            extra: footprint::NO_EXTRA,
-            decode,
-            header_version: Q::header_version,
-            #[cfg(test)]
-            recode: crate::length_check::tests::recode::<Q>,
-        }
-    }
-
-    const fn since(mut self, version: i16) -> Self {
-        self.versions.min = version;
-        self
-    }
-
-    /// Supports versions that the library lacks. They must only add tagged fields to the request.
-    const fn until(mut self, version: i16) -> Self {
-        self.versions.max = version;
-        self
-    }
-
-    const fn requiring(mut self, requires: Requires) -> Self {
-        self.requires = requires;
-        self
-    }
-
-    const fn forwardable(mut self) -> Self {
-        self.is_forwardable = true;
-        self
-    }
-
-    const fn urgent(mut self) -> Self {
-        self.is_urgent = true;
-        self
-    }
-
-    const fn needing(mut self, extra: Extra) -> Self {
-        self.extra = extra;
-        self
-    }
-
     pub(crate) fn supports(&self, version: i16) -> bool {
         (self.versions.min..=self.versions.max).contains(&version)
     }

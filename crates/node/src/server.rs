@@ -9,6 +9,7 @@ mod open_ports;
 mod ports;
 mod preflight;
 pub mod runtimes;
+mod servers;
 mod settings;
 pub mod shutdown;
 mod stale_database;
@@ -18,29 +19,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_replica::{DriverInput, ExitReason};
-use dmq_rest::{Forwarding, Java, Rest, Surface};
-use dmq_runtime::accounts::{Accounts, RateLimit};
+use dmq_rest::{Forwarding, Java, Rest};
+use dmq_runtime::accounts::Accounts;
 use dmq_runtime::config::{Config, Sources};
 use dmq_runtime::controller::{broker_configs, min_isr};
 use dmq_runtime::exit::{Exit, Failure};
-use dmq_runtime::net::listener::Listener;
-use dmq_runtime::peer::PeerTls;
 use dmq_runtime::queue::Sender;
 use dmq_runtime::status::PublishedStatus;
 use dmq_runtime::threads::ExitCause;
 use tokio::runtime;
 use tokio::sync::watch;
 
-use crate::kafka::Kafka;
 use components::Components;
 use ports::Ports;
+use servers::Servers;
 use shutdown::Signals;
 
-/// Fallback for a stuck driver, which normally bounds the shutdown sequence (hold, linger, flush)
+/// Fallback for a stuck driver, which normally bounds the shutdown sequence (transfer, linger, flush)
 /// itself.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the servers wait for in-flight requests on shutdown.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How many election timeouts a forwarded request waits for a new controller. An election normally
 /// takes one or two.
@@ -170,140 +167,6 @@ async fn notify_when_drained(
     }
     driver.push_always(DriverInput::Drained);
     std::future::pending().await
-}
-
-/// The REST, peer and Kafka servers.
-struct Servers {
-    rest: Rest,
-    stop: watch::Sender<bool>,
-    tasks: Vec<tokio::task::JoinHandle<()>>,
-}
-
-impl Servers {
-    /// Starts the servers. REST runs on the client runtime so that it cannot delay peer messages.
-    fn start(
-        config: &Config,
-        accounts: Accounts,
-        java: Option<Java>,
-        ports: Ports<Listener>,
-        components: &Components,
-        clients: &runtime::Handle,
-        brokers: Option<&runtime::Handle>,
-    ) -> Self {
-        let (stop, stopped) = watch::channel(false);
-        let rate_limit = RateLimit::new(config.wrong_tokens_per_second);
-        let settings = dmq_rest::Settings {
-            admin_token_file: config.admin_token_file.clone(),
-            accounts: accounts.clone(),
-            reloads: components.reloads.clone(),
-            java,
-            rate_limit: rate_limit.clone(),
-            kafka: components.kafka.as_ref().map(describe_listener),
-            tls: components.tls.clone(),
-            idle_timeout: config.server.idle_timeout,
-            forwarding: components.forwarding(config),
-            directory: config.node_dir(),
-            has_page: config.server.has_page,
-        };
-        let rest = {
-            let _on_clients = clients.enter();
-            Rest::new(
-                components.handle.clone(),
-                Arc::clone(&components.health),
-                Arc::clone(&components.metrics),
-                settings,
-            )
-        };
-        let surface = match ports.management {
-            Some(_) => Surface::Api,
-            None => Surface::Full,
-        };
-        let mut tasks = vec![
-            clients.spawn(serve_rest(
-                rest.clone(),
-                ports.rest,
-                surface,
-                stopped.clone(),
-            )),
-            tokio::spawn(serve_peers(
-                components.service(),
-                ports.peers,
-                components.tls.peers.clone(),
-                clients.clone(),
-                stopped.clone(),
-            )),
-        ];
-        let optional = [
-            (ports.management, Surface::Management),
-            (ports.controller, Surface::Controller),
-        ];
-        for (listener, surface) in optional {
-            let Some(listener) = listener else { continue };
-            let serving = serve_rest(rest.clone(), listener, surface, stopped.clone());
-            tasks.push(clients.spawn(serving));
-        }
-        if let (Some(listener), Some(state), Some(kafka), Some(brokers)) = (
-            ports.kafka,
-            components.kafka.clone(),
-            &config.kafka,
-            brokers,
-        ) {
-            let authentication = crate::kafka::Authentication {
-                tls: components.tls.kafka.clone(),
-                mechanisms: kafka.sasl_mechanisms.clone(),
-                accounts,
-                rate_limit,
-            };
-            let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
-            let serving =
-                crate::kafka::serve(listener, handle, state, authentication, budget, stopped);
-            tasks.push(brokers.spawn(serving));
-        }
-        Self { rest, stop, tasks }
-    }
-
-    async fn stop(self) {
-        self.stop.send_replace(true);
-        let all = futures::future::join_all(self.tasks);
-        drop(tokio::time::timeout(DRAIN_TIMEOUT, all).await);
-    }
-}
-
-fn describe_listener(kafka: &Arc<Kafka>) -> dmq_rest::KafkaListener {
-    let kafka = Arc::clone(kafka);
-    dmq_rest::KafkaListener {
-        policy: kafka.policy().clone(),
-        open_files: crate::kafka::connections_max() as u64,
-        broker_progress: Arc::new(move || kafka.broker_progress()),
-    }
-}
-
-async fn serve_rest(rest: Rest, listener: Listener, surface: Surface, stop: watch::Receiver<bool>) {
-    if let Err(error) = rest.serve(listener, surface, stop).await {
-        tracing::error!(%error, ?surface, "the REST server failed");
-    }
-}
-
-async fn serve_peers(
-    service: dmq_runtime::peer::RaftService,
-    listener: Listener,
-    tls: PeerTls,
-    handshakes: runtime::Handle,
-    mut stop: watch::Receiver<bool>,
-) {
-    let stopped = async move {
-        // A dropped sender also means stop.
-        let _ = stop.wait_for(|stop| *stop).await;
-    };
-    // Peer streams never finish on their own, so drop the server instead of draining it.
-    tokio::select! {
-        ended = dmq_runtime::peer::serve(listener, service, tls, handshakes, std::future::pending()) => {
-            if let Err(error) = ended {
-                tracing::error!(%error, "the peer server failed");
-            }
-        }
-        () = stopped => {}
-    }
 }
 
 impl Components {

@@ -2,13 +2,13 @@
 //! production: it trusts every client on the loopback interface.
 
 mod binaries;
+mod error;
 mod port;
 mod process;
 #[cfg(feature = "conformance")]
 mod reconfigure;
 mod user;
 
-use std::fmt;
 use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -22,6 +22,8 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 use self::binaries::Binaries;
+pub use self::error::LocalPostgresError;
+use self::error::io;
 use self::port::Port;
 use self::process::{Running, children_of, send};
 use self::user::User;
@@ -32,34 +34,6 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The database superuser, regardless of which OS user runs the server.
 const SUPERUSER: &str = "postgres";
-
-/// A failure to start or stop the server.
-#[derive(Debug, thiserror::Error)]
-pub enum LocalPostgresError {
-    #[error(
-        "cannot find the PostgreSQL server binaries (initdb, postgres) in \
-         $DMQ_TEST_POSTGRES_BIN, /usr/lib/postgresql/*/bin or $PATH; install the Debian package \
-         'postgresql'"
-    )]
-    NotInstalled,
-    /// This process runs as root, and there is no unprivileged user to switch to.
-    #[error("PostgreSQL cannot run as root, and neither user 'postgres' nor 'nobody' exists")]
-    NoUser,
-    /// A file or process operation failed.
-    #[error("{what}: {source}")]
-    Io {
-        /// The operation that failed, or the path it failed on.
-        what: String,
-        source: std::io::Error,
-    },
-    /// The server failed to start or stop.
-    #[error("{what}; last lines of the log:\n{log}")]
-    Server {
-        what: String,
-        /// The last lines of the server's log.
-        log: String,
-    },
-}
 
 /// A running server with its own data directory, Unix socket and loopback port. The server is
 /// stopped when this value is dropped, or when this process is killed.
@@ -394,9 +368,4 @@ impl PostgresServer {
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(20)..].join("\n")
     }
-}
-
-fn io(what: impl fmt::Display) -> impl FnOnce(std::io::Error) -> LocalPostgresError {
-    let what = what.to_string();
-    move |source| LocalPostgresError::Io { what, source }
 }
