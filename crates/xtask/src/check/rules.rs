@@ -11,15 +11,19 @@ const DOCUMENT: &str = "docs/development/testing.md";
 /// The heading of the section that contains the tables.
 const HEADING: &str = "## Safety rules and their tests";
 const SCENARIOS: &str = "crates/raft/testdata";
+/// Lists the cases that a macro turns into tests for each database, one per line.
+const CONFORMANCE: &str = "crates/store/src/conformance.rs";
 /// Suites that the table may cite in place of an individual test.
 const SUITES: [&str; 6] = ["walker", "sim", "mutants", "chaos", "crash", "fuzz"];
 
 pub(super) fn check() -> anyhow::Result<Verdict> {
     let text = std::fs::read_to_string(root().join(DOCUMENT)).context(DOCUMENT)?;
     let sources = texts(&["*.rs"])?;
+    let cases = std::fs::read_to_string(root().join(CONFORMANCE)).context(CONFORMANCE)?;
     let functions: BTreeSet<&str> = sources
         .iter()
         .flat_map(|(_, text)| tests_in(text))
+        .chain(cases.lines().map(str::trim))
         .collect();
     let scenario = |name: &str| root().join(SCENARIOS).join(name).is_file();
     let known = |name: &str| SUITES.contains(&name) || functions.contains(name) || scenario(name);
