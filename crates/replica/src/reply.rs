@@ -78,7 +78,11 @@ pub enum RequestError {
     /// Leadership is being transferred, and the next controller is not known yet.
     #[error("a leadership transfer is in progress")]
     Transferring,
-    #[error("partition leadership is frozen while a broker is held; run `dmqctl kafka status`")]
+    #[error(
+        "partition leadership and broker registrations are frozen, because a Kafka broker is held, \
+         or a recovery is unconfirmed and the new controller is still waiting for brokers; retry, \
+         or run `dmqctl kafka status`"
+    )]
     BrokersHeld,
     #[error("this node is shutting down")]
     Stopping,
