@@ -16,14 +16,18 @@ use super::world::World;
 pub(super) struct HoldChecker {
     /// The end of the log when a broker with replicas was reported, until it is released.
     held_after: Option<LogIndex>,
+    /// Whether a broker was held at any point of the last turn. After a pause, one turn can start a
+    /// hold, respond to a heartbeat, and end the hold.
+    was_active: bool,
 }
 
 impl HoldChecker {
-    pub(super) fn is_active(&self) -> bool {
-        self.held_after.is_some()
+    pub(super) fn was_active(&self) -> bool {
+        self.was_active
     }
 
     pub(super) fn before_turn(&mut self, driver: &Driver, inputs: &[DriverInput]) {
+        self.was_active = self.held_after.is_some();
         for input in inputs {
             if let DriverInput::HeldBrokers(held) = input {
                 let start = self
@@ -31,6 +35,7 @@ impl HoldChecker {
                     .unwrap_or_else(|| driver.status().last.index);
                 let has_replicas = held.iter().any(|broker| broker.has_replicas);
                 self.held_after = has_replicas.then_some(start);
+                self.was_active |= has_replicas;
             }
         }
     }

@@ -185,7 +185,7 @@ impl World {
             self.check_response(node, &call, answer)?;
         }
         let process = self.nodes[node].process.as_ref();
-        let is_any_held = process.is_some_and(|process| process.hold.is_active());
+        let is_any_held = process.is_some_and(|process| process.hold.was_active());
         let next = self.requests.clients[call.client].react(answer, is_any_held);
         match next {
             Next::Done => self.task_done(call.client, node),
