@@ -28,7 +28,7 @@ enum Command {
     Fix,
     /// Run the quick suites, or the long form of the named suites, or every suite with `--all`.
     Test(suite::Options),
-    /// Run the pre-merge checks: `test`, then `lint` and the short form of every other suite.
+    /// Run the pre-merge checks: `test`, `lint` and the short form of every other suite.
     Ci(suite::Options),
     /// Print the server's OpenAPI document, or write it to manifests/openapi.json.
     Openapi {

@@ -68,14 +68,11 @@ impl Options {
         self.short || self.is_quick()
     }
 
-    /// Returns options that select the short form of every suite except the quick ones.
-    pub(crate) fn remaining_ci_suites(&self) -> Self {
-        let quick = table::SUITES.iter().filter(|suite| suite.quick);
-        let quick = quick.map(|suite| suite.name.to_owned());
+    /// Returns options that select the short form of every suite.
+    pub(crate) fn for_ci(&self) -> Self {
         Self {
             all: true,
             short: true,
-            without: quick.chain(self.without.iter().cloned()).collect(),
             ..self.clone()
         }
     }
@@ -106,7 +103,7 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
 }
 
 /// Runs the selected suites and returns their results.
-pub(crate) fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
+fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
     let suites = table::chosen(options)?;
     let began = Instant::now();
     let tests = build::build(&suites, table::profile(&suites, options))?;
@@ -116,7 +113,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
 }
 
 /// Prints the summary, and fails if any suite failed.
-pub(crate) fn conclude(outcomes: &[Outcome], began: Instant) -> anyhow::Result<()> {
+fn conclude(outcomes: &[Outcome], began: Instant) -> anyhow::Result<()> {
     report::print(outcomes, began.elapsed());
     let failed = outcomes.iter().filter(|outcome| outcome.failed()).count();
     let skipped = outcomes.iter().filter(|outcome| outcome.skipped()).count();

@@ -423,23 +423,18 @@ mod tests {
 
     #[test]
     fn ci_runs_the_short_variant_of_every_suite_once() {
-        let quick = options("", "e2e");
-        let rest = quick.remaining_ci_suites();
-        assert!(quick.is_short() && rest.is_short());
-        let (quick, rest) = (chosen_names(&quick), chosen_names(&rest));
-        assert!(quick.contains(&"process") && rest.contains(&"kube"));
-        let mut ran = [quick, rest, vec!["e2e"]].concat();
-        let mut all = SUITES.map(|suite| suite.name);
-        ran.sort_unstable();
-        all.sort_unstable();
-        assert_eq!(ran, all);
+        let ci = options("", "e2e").for_ci();
+        let mut all = SUITES.map(|suite| suite.name).to_vec();
+        all.retain(|name| *name != "e2e");
+        assert!(ci.is_short());
+        assert_eq!(chosen_names(&ci), all);
     }
 
     #[test]
     fn only_long_forms_that_need_speed_are_optimised() {
         let profile = |options: Options| profile(&chosen(&options).unwrap(), &options);
         assert_eq!(profile(options("", "")), "test");
-        assert_eq!(profile(options("", "").remaining_ci_suites()), "test");
+        assert_eq!(profile(options("", "").for_ci()), "test");
         assert_eq!(profile(options("unit process", "")), "test");
         assert_eq!(profile(options("unit sim", "")), "long");
         assert_eq!(profile(options("kafka", "")), "long");
