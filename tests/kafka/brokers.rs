@@ -6,7 +6,7 @@ use dmq_harness::kafka::Distribution;
 use dmq_harness::local::{Quorum, QuorumOptions};
 
 use crate::cluster::Cluster;
-use crate::{access, clients, defaults, faults, migration, moves, restore, secure, soak};
+use crate::{access, clients, defaults, faults, migration, moves, rebuild, restore, secure, soak};
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
@@ -121,6 +121,27 @@ async fn restore_deletes_no_broker_data_until_it_is_confirmed() -> anyhow::Resul
         restore::held_broker_is_not_fenced(cluster).await?;
         restore::confirm(cluster).await?;
         restore::recover_without_loss(cluster).await
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker()
+-> anyhow::Result<()> {
+    let options = QuorumOptions::default().with("kafka.super-users", "User:ANONYMOUS");
+    let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        let workstation = rebuild::start(cluster).await?;
+        for round in 0..2 {
+            Box::pin(rebuild::lose_and_rebuild(cluster, &workstation, round)).await?;
+        }
+        Box::pin(rebuild::rebuild_instead_of_confirming(
+            cluster,
+            &workstation,
+        ))
+        .await?;
+        faults::finish_load(cluster).await
     };
     cluster.test(steps).await
 }

@@ -117,7 +117,9 @@ impl Cluster {
         let request = AlterPartitionRequest::default()
             .with_broker_epoch(self.leader.epoch)
             .with_topics(vec![topic]);
-        let response = Connection::open(self.port).await?.send(&request, 2).await?;
+        let mut connection = Connection::open(self.port).await?;
+        let response = connection.send(&request, 2);
+        let response = FakeBroker::while_fetching(self.port, self.leader.id, response).await?;
         let mut items = response.topics.iter().flat_map(|it| &it.partitions);
         Ok(items.next().map_or(response.error_code, |it| it.error_code))
     }

@@ -14,6 +14,7 @@ mod forwarded;
 mod limits;
 mod migration;
 mod moves;
+mod rebuild;
 mod restore;
 mod secure;
 mod soak;

@@ -5,6 +5,7 @@ mod catch_up;
 mod certificates;
 mod controller;
 mod failover;
+mod holds;
 mod import;
 mod java;
 mod listeners;

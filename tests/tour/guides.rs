@@ -38,10 +38,11 @@ const GUIDES: [&str; 11] = [
 
 /// These guides and the ones for Kubernetes are not part of the sequence. Those for Kafka need
 /// Java, so the `kafka` suite covers their settings instead.
-const OTHER_GUIDES: [&str; 5] = [
+const OTHER_GUIDES: [&str; 6] = [
     "kafka-brokers",
     "migrate-kafka",
     "monitor",
+    "rebuild-kafka",
     "secure-kafka",
     "troubleshoot",
 ];

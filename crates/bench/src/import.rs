@@ -1,6 +1,7 @@
-//! `bench import` measures the time and peak memory of `kafka import`, and compares that memory
-//! with a node's.
+//! `bench import` measures the time and peak memory of `kafka import` and `kafka rebuild`, and
+//! compares that memory with a node's.
 
+use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -26,22 +27,33 @@ pub(crate) async fn run(options: ImportOptions) -> anyhow::Result<()> {
     let directory = directory.path();
     let node = fill(directory, options.partitions).await?;
     say("finished creating the partitions");
-    let controllers = "--controllers=9001@127.0.0.1:9093";
+    let controllers = "--controllers=9001@127.0.0.1:9093,9002@127.0.0.1:9094,9003@127.0.0.1:9095";
     let export = ["kafka", "export", controllers, "--backup-is-latest"];
     let export = [&export[..], &["--output=kraft", "quorum.backup"]].concat();
     succeed(server(directory, &export)?)?;
-    let (took, peak) = import(directory).await?;
-    let percent = peak * 100 / node.max(1);
-    say(&format!(
-        "\n{BROKERS} brokers, replication factor 3.\n\n\
-         | partitions | import | peak memory of the import | memory of a node | ratio |\n\
-         |--:|--:|--:|--:|--:|\n\
-         | {} | {:.1} s | {} MiB | {} MiB | {percent} % |",
+    // An exported directory has the format of a broker's. Of any number of brokers, a rebuild
+    // replays three.
+    let copies = [
+        "kraft/controller-9001",
+        "kraft/controller-9002",
+        "kraft/controller-9003",
+    ];
+    let rebuild = [&["--backup=quorum.backup"], &copies[..]].concat();
+    let mut table = format!(
+        "\n{} partitions on {BROKERS} brokers, replication factor 3. A node needs {} MiB.\n\n\
+         | command | time | peak memory | share of a node's |\n|---|--:|--:|--:|",
         options.partitions,
-        took.as_secs_f64(),
-        peak >> 20,
-        node >> 20,
-    ));
+        node >> 20
+    );
+    for (command, sources) in [("import", &copies[..1]), ("rebuild", &rebuild[..])] {
+        let (took, peak) = measure(directory, command, sources).await?;
+        let (seconds, mib, percent) = (took.as_secs_f64(), peak >> 20, peak * 100 / node.max(1));
+        write!(
+            table,
+            "\n| {command} | {seconds:.1} s | {mib} MiB | {percent} % |"
+        )?;
+    }
+    say(&table);
     Ok(())
 }
 
@@ -70,23 +82,24 @@ async fn fill(directory: &Path, partitions: u32) -> anyhow::Result<u64> {
     smallest.context("failed to read the memory of a node")
 }
 
-/// Returns the duration and the peak memory of the import.
-async fn import(directory: &Path) -> anyhow::Result<(Duration, u64)> {
-    let output = "--output=imported.backup";
-    let mut command = server(
-        directory,
-        &["kafka", "import", output, "kraft/controller-9001"],
-    )?;
+/// Returns the duration and the peak memory of a `kafka` command that writes a backup.
+async fn measure(
+    directory: &Path,
+    name: &str,
+    sources: &[&str],
+) -> anyhow::Result<(Duration, u64)> {
+    let output = format!("{name}.backup");
+    let mut command = server(directory, &["kafka", name, "--output", &output])?;
     let started = Instant::now();
-    let mut import = Process::start(&mut command, directory.join("import.log"))?;
+    let mut import = Process::start(command.args(sources), directory.join(format!("{name}.log")))?;
     let mut peak = 0;
-    wait_for("the import has finished", async || {
+    wait_for("the command has finished", async || {
         peak = peak.max(memory(import.id(), "VmHWM:").unwrap_or_default());
         Ok(import.exit_status()?.map(drop))
     })
     .await?;
     let took = started.elapsed();
-    if !directory.join("imported.backup").exists() {
+    if !directory.join(output).exists() {
         import.check()?;
     }
     Ok((took, peak))

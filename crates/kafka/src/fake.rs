@@ -38,6 +38,16 @@ impl FakeListener {
         }
     }
 
+    /// Returns the name and the content of the file in which a broker would keep a snapshot.
+    pub fn checkpoint(&self) -> (String, Vec<u8>) {
+        let snapshot = Snapshot::encode(self.log.image(), self.log.term());
+        let (offset, epoch) = (snapshot.id().end_offset, snapshot.id().epoch);
+        (
+            format!("{offset:020}-{epoch:010}.checkpoint"),
+            snapshot.bytes.to_vec(),
+        )
+    }
+
     /// Returns the kept batches from `offset`, each with its first offset.
     pub fn batches(&self, offset: u64) -> Result<Vec<(u64, Bytes)>, String> {
         let mut all = Vec::new();

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use dmq_ids::Term;
-use dmq_metadata::Image;
 use dmq_metadata::kafka::{BATCH_RECORDS, METADATA_TOPIC};
+use dmq_metadata::{DirectoryId, Image};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_request::FetchPartition;
 use kafka_protocol::messages::fetch_response::{
@@ -41,8 +41,6 @@ pub const DENIED: ResponseError = ResponseError::TopicAuthorizationFailed;
 const WAIT_MAX: Duration = Duration::from_secs(5);
 /// The most entries in a response. This bounds the work of [`plan`], and what a slow reader holds.
 const ENTRIES_MAX: usize = 512;
-/// The offsets of one incarnation differ only in this many low bits.
-const INCARNATION_BITS: u32 = 40;
 
 /// How to respond to a fetch.
 #[derive(Debug)]
@@ -62,9 +60,16 @@ enum Content {
     /// An error that points the broker to the leader.
     Redirect(ResponseError),
     /// Nothing, because the broker has records that the quorum has lost.
-    Held,
-    /// Nothing, because this node has not yet applied everything that the broker has.
-    Ahead,
+    Lost,
+    /// Nothing, not even the leader, because the broker has followed a wiped quorum or another
+    /// restore of the same file. That had the same epochs, and a broker exits if it sees two leaders
+    /// in one.
+    Foreign,
+    /// Nothing, until the image records that the broker has been checked.
+    Unchecked,
+    /// Nothing, not even the leader, because this node cannot tell yet whether it is behind the
+    /// broker or the broker is foreign.
+    Undecided,
     Snapshot {
         /// The lowest end offset of a snapshot that the broker can continue from.
         end_min: u64,
@@ -92,13 +97,36 @@ pub fn plan(
         Ok(checked) => checked,
         Err(error) => return rejected(request, version, error),
     };
+    let (image, is_caught_up) = (context.image, context.quorum.is_caught_up);
+    let broker = u32::try_from(replica).ok().map(dmq_metadata::BrokerId);
+    let is_unchecked = broker.is_some_and(|broker| image.is_unchecked(broker));
+    let directory = DirectoryId(partition.replica_directory_id);
+    let is_suspect = broker.is_some_and(|broker| image.is_foreign_log(broker, directory, offset))
+        || offset > log.end_offset().max(image.kafka_offset());
+    // Only a caught-up leader has the image that settles it.
+    let suspect = if is_caught_up {
+        Content::Foreign
+    } else {
+        Content::Undecided
+    };
     let content = match leader.admit(partition.current_leader_epoch) {
-        Ok(()) => content(request, partition, offset, context, log),
+        // This incarnation has never served the broker.
+        _ if is_unchecked && image.is_current_offset(offset) => suspect,
+        Err(ResponseError::NotLeaderOrFollower) if is_suspect => Content::Undecided,
+        Ok(()) if is_suspect => suspect,
+        // Another history can have had more elections too.
+        Err(ResponseError::UnknownLeaderEpoch) if is_suspect && is_caught_up => Content::Foreign,
+        Ok(()) => match content(request, partition, offset, context, log) {
+            Content::Snapshot { .. } if is_unchecked => Content::Unchecked,
+            content => content,
+        },
         Err(error) => Content::Redirect(error),
     };
     let responds_immediately = match &content {
         Content::Redirect(_) | Content::Snapshot { .. } => true,
-        Content::Held | Content::Ahead => false,
+        // A follower sends the broker on to the next node.
+        Content::Undecided => !leader.is_local,
+        Content::Lost | Content::Foreign | Content::Unchecked => false,
         // Before version 18, the request's high watermark is the highest possible one.
         Content::Records { entries, .. } => {
             !entries.is_empty() || partition.high_watermark < partition.fetch_offset
@@ -169,22 +197,20 @@ fn content(
     log: &MetadataLog,
 ) -> Content {
     let (start, end) = (log.start_offset(), log.end_offset());
-    // The log can lag behind the context's image.
-    let applied = end.max(context.image.kafka_offset());
-    let is_this_incarnation =
-        offset > 0 && offset >> INCARNATION_BITS == applied >> INCARNATION_BITS;
     let (last_epoch, epoch) = (
         partition.last_fetched_epoch,
         epoch::batch(context.quorum.term),
     );
-    let is_foreign = last_epoch > epoch
-        || (is_this_incarnation && last_epoch != epoch)
-        || (offset > applied && context.quorum.is_caught_up);
-    if is_foreign || context.image.is_lost_offset(offset) {
-        return Content::Held;
+    let has_wrong_epoch =
+        last_epoch > epoch || (context.image.is_current_offset(offset) && last_epoch != epoch);
+    if context.image.is_lost_offset(offset) {
+        return Content::Lost;
+    }
+    if has_wrong_epoch {
+        return Content::Foreign;
     }
     if offset > end || end == 0 {
-        return Content::Ahead;
+        return Content::Undecided;
     }
     if offset < start {
         return Content::Snapshot {
@@ -203,7 +229,7 @@ fn content(
         .first()
         .is_some_and(|entry| !entry.starts_batch(offset))
     {
-        return Content::Held;
+        return Content::Foreign;
     }
     Content::Records {
         entries,
@@ -219,24 +245,28 @@ impl Plan {
     }
 
     /// Holds a broker that would be served. Once our log has grown past a broker from another
-    /// history, its request looks valid, and only the caller remembers that it was ahead.
+    /// history, its request looks valid. Until the hold is stored, only the caller knows better.
     pub fn hold(&mut self) {
         if self.is_served()
             && let Ok((_, content)) = &mut self.outcome
         {
-            *content = Content::Held;
+            *content = Content::Foreign;
             self.responds_immediately = false;
         }
     }
 
     /// Whether the broker has records that the quorum does not have, and therefore gets nothing.
     pub fn is_held(&self) -> bool {
-        matches!(self.content(), Some(Content::Held))
+        matches!(self.content(), Some(Content::Lost | Content::Foreign))
     }
 
-    /// Whether the broker gets records or a snapshot from this node, or is up to date.
+    /// Whether the broker can follow this node. An unchecked one must be recorded as checked first.
     pub fn is_served(&self) -> bool {
-        self.needs_snapshot() || matches!(self.content(), Some(Content::Records { .. }))
+        self.needs_snapshot()
+            || matches!(
+                self.content(),
+                Some(Content::Records { .. } | Content::Unchecked)
+            )
     }
 
     /// Whether the response offers a snapshot.
@@ -314,7 +344,8 @@ impl Plan {
         let mut records = Vec::new();
         match content {
             Content::Redirect(error) => partition.error_code = error.code(),
-            Content::Held | Content::Ahead => {}
+            Content::Lost | Content::Unchecked => {}
+            Content::Foreign | Content::Undecided => return Err(ResponseError::BrokerNotAvailable),
             Content::Snapshot { .. } => {
                 let snapshot = snapshot.filter(|snapshot| self.can_offer(snapshot));
                 let id = snapshot.ok_or(ResponseError::BrokerNotAvailable)?.id();

@@ -1,6 +1,6 @@
 //! The commands that a request needs, and how to respond once their outcomes are known.
 
-use dmq_metadata::Command;
+use dmq_metadata::{BrokerId, Command};
 
 use crate::context::Context;
 use crate::failure::Outcome;
@@ -14,6 +14,9 @@ pub struct Plan<R> {
     pub commands: Vec<Command>,
     /// Whether to preview the commands instead of proposing them.
     pub validate_only: bool,
+    /// A broker that acts on the response, and must therefore fetch the commands' records first.
+    /// Otherwise a rebuild from its log could undo a change that it relies on.
+    pub fetched_by: Option<BrokerId>,
     pub respond: Respond<R>,
 }
 
@@ -25,6 +28,7 @@ impl<R: 'static> Plan<R> {
         Self {
             commands,
             validate_only: false,
+            fetched_by: None,
             respond: Box::new(respond),
         }
     }
@@ -47,11 +51,20 @@ impl<R: 'static> Plan<R> {
 
     /// Converts the response.
     pub fn map<T>(self, convert: impl FnOnce(R) -> T + Send + 'static) -> Plan<T> {
-        let respond = self.respond;
+        self.wrap(move |respond, context, outcomes| convert(respond(context, outcomes)))
+    }
+
+    /// Replaces `respond` with a function that is given the old one, and keeps everything else.
+    pub(crate) fn wrap<T>(
+        self,
+        outer: impl FnOnce(Respond<R>, &Context<'_>, Vec<Outcome>) -> T + Send + 'static,
+    ) -> Plan<T> {
+        let inner = self.respond;
         Plan {
             commands: self.commands,
             validate_only: self.validate_only,
-            respond: Box::new(move |context, outcomes| convert(respond(context, outcomes))),
+            fetched_by: self.fetched_by,
+            respond: Box::new(move |context, outcomes| outer(inner, context, outcomes)),
         }
     }
 }

@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -101,6 +101,8 @@ pub mod envelope {
         AlterClientQuotas(super::AlterClientQuotas),
         #[prost(message, tag = "48")]
         SetCordon(super::SetCordon),
+        #[prost(message, tag = "49")]
+        UpdateKafkaHolds(super::UpdateKafkaHolds),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -480,6 +482,25 @@ pub struct KafkaFeatureUpdate {
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfirmKafkaRecovery {}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateKafkaHolds {
+    #[prost(message, repeated, tag = "1")]
+    pub holds: ::prost::alloc::vec::Vec<KafkaHold>,
+    #[prost(uint32, repeated, tag = "2")]
+    pub checked: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct KafkaHold {
+    #[prost(uint32, tag = "1")]
+    pub broker: u32,
+    #[prost(bytes = "vec", tag = "2")]
+    pub directory: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint64, tag = "3")]
+    pub offset: u64,
+    /// 0: lost, 1: foreign, 2: dormant.
+    #[prost(uint32, tag = "4")]
+    pub cause: u32,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct AssignDirectories {
     #[prost(uint32, tag = "1")]

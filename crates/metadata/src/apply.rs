@@ -11,7 +11,7 @@ use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
-use crate::kafka::{MalformedRow, Span, lost_offsets};
+use crate::kafka::{MalformedRow, Span, holds, lost_offsets};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
@@ -135,6 +135,7 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
     if image.serves_kafka() {
         let (offset, lost) = lost_offsets::start_at(image, index);
         image.update(lost.as_slice())?;
+        image.update(holds::uncheck_all(image).as_slice())?;
         image.set_kafka_offset(offset);
     }
     image.set_index(index);

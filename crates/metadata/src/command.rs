@@ -19,6 +19,7 @@ mod fail_directories;
 mod fence_brokers;
 mod groups;
 mod kafka_features;
+mod kafka_holds;
 mod kafka_recovery;
 mod kafka_voters;
 mod leadership;
@@ -55,6 +56,7 @@ pub use self::fence_brokers::BrokerSession;
 use self::fence_brokers::{SessionState, decide_together};
 pub use self::groups::{DeleteGroup, FindOrCreateGroup};
 pub use self::kafka_features::UpdateKafkaFeatures;
+pub use self::kafka_holds::UpdateKafkaHolds;
 pub use self::kafka_recovery::ConfirmKafkaRecovery;
 pub use self::kafka_voters::SetKafkaVoters;
 pub use self::operation::{OPERATIONS_MAX, Operation};
@@ -142,6 +144,8 @@ table::commands! { context:
     ALTER_CLIENT_QUOTAS since 6: AlterClientQuotas(alter: AlterClientQuotas) => alter.decide(context);
     /// Cordons or uncordons a broker.
     SET_CORDON since 6: SetCordon(set: SetCordon) => set.decide(context);
+    /// Stores which Kafka brokers are held, and which have been checked.
+    UPDATE_KAFKA_HOLDS since 7: UpdateKafkaHolds(update: UpdateKafkaHolds) => update.decide(context);
 }
 
 impl Command {

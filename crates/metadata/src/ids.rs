@@ -115,7 +115,7 @@ impl FeatureLevel {
     /// The lowest quorum feature level that this version supports.
     pub const MIN: Self = Self(1);
     /// The highest level that this version supports.
-    pub const MAX: Self = Self(6);
+    pub const MAX: Self = Self(7);
     /// The level that adds reassignments, config changes, batches, transactions and controlled
     /// shutdown.
     pub const CONTROLLER_WORK: Self = Self(4);
@@ -123,6 +123,8 @@ impl FeatureLevel {
     pub const REGISTRATION: Self = Self(5);
     /// The level that adds eligible leader replicas and stricter validation.
     pub const DATA_PROTECTION: Self = Self(6);
+    /// The level that stores the holds of Kafka brokers, and checks Kafka's offsets for divergence.
+    pub const STORED_HOLDS: Self = Self(7);
 }
 
 impl LogTime {

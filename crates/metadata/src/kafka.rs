@@ -8,6 +8,7 @@
 mod acls;
 pub(crate) mod configs;
 pub(crate) mod features;
+pub(crate) mod holds;
 pub mod import;
 pub(crate) mod lost_offsets;
 mod property_codec;
@@ -25,6 +26,7 @@ pub use self::acls::{
 };
 pub use self::configs::{config_problems, property_value, topic_configs};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};
+pub use self::holds::{HOLDS_MAX, Hold, HoldCause};
 pub use self::property_codec::NAME_LENGTH_MAX;
 pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
 pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit, has_records};

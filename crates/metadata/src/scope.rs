@@ -29,7 +29,7 @@ pub enum Scope {
     ScramCredentials,
     /// A quorum member's registration.
     Controller(NodeId),
-    /// The Kafka voters, the base of their IDs and the lost offsets.
+    /// The Kafka voters, the base of their IDs, the lost offsets and the holds.
     Kafka,
     /// The levels of Kafka's features.
     KafkaFeatures,

@@ -332,9 +332,13 @@ pub struct RestoreArgs {
     pub all_nodes: bool,
     /// Latest incarnation of the quorum, if it was restored or recovered after the backup was
     /// taken. Prevents its epochs from being reused. Always required if the quorum serves Kafka,
-    /// unless the backup was written by `kafka import`
+    /// unless the backup was written by `kafka import` or `kafka rebuild`
     #[arg(long, value_name = "INCARNATION", value_parser = incarnation)]
     pub last_incarnation: Option<Incarnation>,
+    /// Start exactly this incarnation, and keep the node's old data directory next to the new one.
+    /// A directory that already has this incarnation is left unchanged. Used by the operator
+    #[arg(long, value_parser = incarnation, conflicts_with_all = ["all_nodes", "last_incarnation"])]
+    pub incarnation: Option<Incarnation>,
     /// Also write the node's identity to this file as JSON
     #[arg(long, value_name = "FILE", value_parser = path())]
     pub identity_file: Option<PathBuf>,

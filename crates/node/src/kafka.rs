@@ -8,6 +8,7 @@ mod denials;
 mod fetch;
 mod frames;
 mod heartbeats;
+mod holds;
 mod lanes;
 mod login;
 mod positions;
@@ -38,6 +39,8 @@ pub(crate) struct Kafka {
     /// Signalled after each change to `applied`.
     applies: watch::Sender<()>,
     positions: Mutex<Positions>,
+    /// Signalled after a fetch is recorded in `positions`.
+    fetches: watch::Sender<()>,
     snapshots: SnapshotCache,
     policy: Policy,
     denials: DenialLog,
@@ -69,6 +72,7 @@ impl Kafka {
             }),
             applies: watch::Sender::new(()),
             positions: Mutex::default(),
+            fetches: watch::Sender::new(()),
             snapshots: SnapshotCache::default(),
             policy: config.policy.clone(),
             denials: DenialLog::new(metrics.denials.clone()),

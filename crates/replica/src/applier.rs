@@ -11,7 +11,7 @@ use dmq_raft::{Configuration, Entry, EntryId, EntryKind};
 use crate::snapshot::{self, SnapshotFailure};
 use crate::{
     AppliedBatch, AppliedEntry, ApplierInput, ApplierOutput, ApplierStop, ChangeSet,
-    CommittedEntries, DriverInput, FeedInput, InstalledImage, StateHashAt, View,
+    CommittedEntries, DriverInput, FeedInput, InstalledImage, StateHashAt, StoredHolds, View,
 };
 
 /// Maximum number of entries in one chunk of work.
@@ -232,7 +232,7 @@ impl<D: Disk> Applier<D> {
         if entry.index.0.is_multiple_of(HASH_INTERVAL) {
             chunk.hashes.push(StateHashAt {
                 index: entry.index,
-                hash: image.state_hash(),
+                hash: image.divergence_hash(),
                 level: image.feature_level(),
             });
         }
@@ -262,7 +262,7 @@ impl<D: Disk> Applier<D> {
             size_bytes: chunk.size_bytes,
             rows: chunk.rows,
             state_bytes: image.state_bytes(),
-            has_lost_offsets: !image.lost_offsets().is_empty(),
+            holds: StoredHolds::of(image),
             log_time: image.log_time(),
             feature_level: image.feature_level(),
             brokers: chunk.brokers_changed.then(|| image.broker_rows().clone()),

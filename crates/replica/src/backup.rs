@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::recovery::{fill, next_identity, start_new_history, survey};
 use crate::snapshot::{SnapshotFailure, counts, load};
-use crate::{RecoveryError, View};
+use crate::{INDEX_GAP, RecoveryError, View};
 
 /// A backup that has been fully read and verified.
 pub struct Backup {
@@ -41,15 +41,21 @@ pub enum BackupError {
 }
 
 impl Backup {
-    /// Reads and verifies the entire file.
-    pub fn read<D: Disk>(disk: &D, file: &Path) -> Result<Self, BackupError> {
+    /// Checks the file's checksums and feature level, without loading its state.
+    pub fn verify<D: Disk>(disk: &D, file: &Path) -> Result<SnapshotReader<D>, BackupError> {
         let reader = SnapshotReader::open(disk, file).map_err(SnapshotFailure::from)?;
-        let info = reader.info().clone();
-        let level = info.meta.feature_level;
+        let level = reader.info().meta.feature_level;
         if level > FeatureLevel::MAX.0 {
             let file = file.into();
             return Err(BackupError::NewerLevel { file, level });
         }
+        Ok(reader)
+    }
+
+    /// Reads and verifies the entire file.
+    pub fn read<D: Disk>(disk: &D, file: &Path) -> Result<Self, BackupError> {
+        let reader = Self::verify(disk, file)?;
+        let info = reader.info().clone();
         let sha256 = reader.file_sha256().to_owned();
         let (view, _) = load(&reader)?;
         Ok(Self {
@@ -60,13 +66,18 @@ impl Backup {
         })
     }
 
-    /// Writes the backup of an image that was imported from KRaft, and so belongs to no quorum.
+    /// Writes the backup of an image that was imported from KRaft or rebuilt from brokers, and so
+    /// belongs to no quorum. Each incarnation has a generation of its own, so none that led to this
+    /// state has a higher number than the file.
     pub fn write_imported(image: &Image, term: Term, out: impl Write) -> io::Result<()> {
         let meta = SnapshotMeta {
             last: EntryId::new(term, image.index()),
             configuration: (LogIndex(0), Configuration::default()),
             cluster_id: image.cluster_id().to_string(),
-            incarnation: Incarnation::FIRST,
+            incarnation: Incarnation {
+                number: image.index().0 / INDEX_GAP + 1,
+                nonce: 0,
+            },
             feature_level: image.feature_level().0,
             state_hash: image.state_hash().0,
         };
@@ -75,13 +86,11 @@ impl Backup {
         encoder.finish(counts(image))
     }
 
-    /// Whether [`Self::write_imported`] wrote the file. In any other first incarnation, there are
-    /// voters before there is any state.
+    /// Whether [`Self::write_imported`] wrote the file. Otherwise, only the first incarnation has
+    /// no nonce, and that has voters before it has any state.
     pub fn is_imported(&self) -> bool {
         let meta = &self.info.meta;
-        self.serves_kafka()
-            && meta.incarnation == Incarnation::FIRST
-            && meta.configuration.1.is_empty()
+        self.serves_kafka() && meta.incarnation.nonce == 0 && meta.configuration.1.is_empty()
     }
 
     /// Whether the cluster served Kafka brokers when the backup was taken.

@@ -89,7 +89,7 @@ pub struct KafkaListener {
     pub policy: Policy,
     /// The listener's share of the open file limit.
     pub open_files: u64,
-    /// Returns the progress of each registered Kafka broker, for the metrics.
+    /// Returns the progress of each registered Kafka broker.
     pub broker_progress: Arc<dyn Fn() -> Vec<BrokerProgress> + Send + Sync>,
 }
 

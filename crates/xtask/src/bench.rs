@@ -53,7 +53,7 @@ pub enum Command {
     ///
     /// Takes about six minutes on two cores with the default options.
     Kafka(KafkaOptions),
-    /// Measure the time and peak memory of `kafka import`, and compare that memory with a node's.
+    /// Measure the time and peak memory of `kafka import` and `kafka rebuild`.
     Import(ImportOptions),
 }
 

@@ -32,6 +32,20 @@ pub struct KafkaResponse {
     pub config_problems: Vec<String>,
 }
 
+/// The whole response to `GET /kafka`, including the fields that [`KafkaResponse`] lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct KafkaStatusResponse {
+    /// The fields that every release has.
+    #[serde(flatten)]
+    pub kafka: KafkaResponse,
+    /// The Kafka brokers that have not fetched from this controller, and so may have seen lost
+    /// changes. Present only on the controller, while a restore or recovery is not confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchecked_brokers: Option<Vec<u32>>,
+}
+
 /// A node's Kafka listener.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]

@@ -1,9 +1,9 @@
 //! The `backup` subcommand: saves a fresh snapshot to a file for `dmq-metadata restore`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
-use dmq_api::client::{BackupFile, ClientError, SnapshotDownload};
+use dmq_api::client::{BackupFile, ClientError, SnapshotDownload, SnapshotHead};
 use dmq_api::rest::quorum::QuorumResponse;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 use serde_json::json;
@@ -29,16 +29,8 @@ impl Command {
     }
 
     async fn save(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        let file = BackupFile::create(&self.file, self.force)?;
-        let (source, download) = request(connection).await?;
-        let style =
-            ProgressStyle::with_template("downloading {wide_bar} {bytes} of {total_bytes}")?;
-        let bar = ProgressBar::new(download.head().map_or(0, |head| head.bytes))
-            .with_style(style)
-            .with_finish(ProgressFinish::AndClear);
-        let verified = file.fill(download, |bytes| bar.inc(bytes)).await?;
-        drop(bar);
-        let (head, name) = (verified.persist()?, self.file.display().to_string());
+        let (source, head) = download(connection, &self.file, self.force).await?;
+        let name = self.file.display().to_string();
         let incarnation = incarnation(connection, source).await;
         let saved = json!({
             "file": name,
@@ -62,6 +54,22 @@ impl Command {
             ))
         })
     }
+}
+
+/// Saves a fresh snapshot. Returns the URL of the node that sent it, and its description.
+pub(crate) async fn download(
+    connection: &Connection,
+    file: &Path,
+    overwrite: bool,
+) -> anyhow::Result<(String, SnapshotHead)> {
+    let file = BackupFile::create(file, overwrite)?;
+    let (source, download) = request(connection).await?;
+    let style = ProgressStyle::with_template("downloading {wide_bar} {bytes} of {total_bytes}")?;
+    let bar = ProgressBar::new(download.head().map_or(0, |head| head.bytes))
+        .with_style(style)
+        .with_finish(ProgressFinish::AndClear);
+    let verified = file.fill(download, |bytes| bar.inc(bytes)).await?;
+    Ok((source, verified.persist()?))
 }
 
 /// Returns the incarnation of a fresh snapshot from `source`. That is the quorum's incarnation from

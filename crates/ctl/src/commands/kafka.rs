@@ -1,11 +1,15 @@
 //! The `kafka` subcommand.
 
+use std::path::{Path, PathBuf};
+
 use anyhow::{bail, ensure};
 use clap::Subcommand;
 use dmq_api::rest::brokers::BrokerResponse;
-use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse};
+use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse, KafkaStatusResponse};
 use dmq_api::rest::quorum::QuorumResponse;
+use dmq_import::{Losses, read_backup};
 
+use super::backup::download;
 use crate::connect::Connection;
 use crate::output::{Format, joined, key_values, line, print_stderr};
 use crate::table::Table;
@@ -16,29 +20,63 @@ pub(crate) enum Command {
     #[command(alias = "describe")]
     Status,
     /// Release the brokers that have seen changes lost in a restore or recovery. They then delete
-    /// the data of every topic that the quorum does not have.
+    /// the data of every topic that the quorum does not have, and any partition can lose records.
     ConfirmRecovery {
         /// Confirm by giving the cluster ID. Without this flag, the command only explains what
         /// would happen.
         #[arg(long, value_name = "CLUSTER ID", allow_hyphen_values = true)]
         force_cluster_id: Option<String>,
+        /// A held broker's metadata directory, or a copy of it. The command then lists what
+        /// confirming would cost.
+        #[arg(long, value_name = "DIR", conflicts_with = "force_cluster_id")]
+        broker_copy: Option<PathBuf>,
     },
 }
+
+const FOREIGN_ADVICE: &str = "Confirming does not release a broker that has followed a wiped quorum \
+    or another restore of the same file; see \"Kafka brokers are held\" in the troubleshooting guide.";
 
 impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let quorum: QuorumResponse = connection.read("/quorum").await?;
-        let status = status(connection, &quorum).await?;
-        let unchecked = unchecked_brokers(connection, &status).await?;
-        let Self::ConfirmRecovery { force_cluster_id } = self else {
-            return show(&status, &unchecked, format);
+        let mut whole = status(connection, &quorum).await?;
+        let is_harmless = is_harmless(&whole);
+        if whole.kafka.recovery_unconfirmed && whole.unchecked_brokers.is_none() {
+            whole.unchecked_brokers = fenced_brokers(connection, &whole.kafka).await?;
+        }
+        let Self::ConfirmRecovery {
+            force_cluster_id,
+            broker_copy,
+        } = self
+        else {
+            return show(&whole, format);
         };
-        ensure!(status.enabled, "the cluster does not serve Kafka brokers");
+        ensure!(
+            whole.kafka.enabled,
+            "the cluster does not serve Kafka brokers"
+        );
         let mut response = ConfirmRecoveryResponse { confirmed: false };
-        if status.recovery_unconfirmed {
-            let given = force_cluster_id.as_deref();
-            check_force(&status, &unchecked, &quorum.cluster_id, given)?;
+        if whole.kafka.recovery_unconfirmed {
+            let cluster = &quorum.cluster_id;
+            match (force_cluster_id, broker_copy) {
+                (Some(given), _) if given == *cluster => {}
+                (Some(given), _) => {
+                    bail!("nothing was changed: this is cluster {cluster}, not {given}")
+                }
+                (None, None) if is_harmless => bail!(
+                    "nothing was changed. Every broker follows this quorum, so confirming loses \
+                     nothing; run this command again with --force-cluster-id={cluster}"
+                ),
+                (None, None) => bail!(consequences(&whole, cluster, None)),
+                (None, Some(copy)) => {
+                    let losses = losses(connection, &copy).await?;
+                    bail!(consequences(&whole, cluster, Some(&losses)))
+                }
+            }
             response = connection.client.confirm_kafka_recovery().await?.body;
+        } else if !whole.kafka.held_brokers.is_empty() {
+            print_stderr(&format!("Held brokers: {}", held(&whole.kafka)));
+            print_stderr(FOREIGN_ADVICE);
         }
         format.one(&response, response.confirmed, || {
             line(if response.confirmed {
@@ -51,68 +89,82 @@ impl Command {
 }
 
 /// Returns the controller's response if it is reachable, because only that lists the held brokers.
-async fn status(connection: &Connection, quorum: &QuorumResponse) -> anyhow::Result<KafkaResponse> {
-    let mut status: KafkaResponse = connection.read("/kafka").await?;
-    if !status.is_controller
+async fn status(
+    connection: &Connection,
+    quorum: &QuorumResponse,
+) -> anyhow::Result<KafkaStatusResponse> {
+    let mut status: KafkaStatusResponse = connection.read("/kafka").await?;
+    if !status.kafka.is_controller
         && connection.controller_view(quorum).await.is_some()
         && let Some(theirs) = connection.ask(quorum.leader_url.as_ref(), "/kafka").await
     {
         status = theirs;
     }
-    if status.enabled && !status.is_controller {
+    if status.kafka.enabled && !status.kafka.is_controller {
         print_stderr("The controller is not reachable from here, so the held brokers are unknown.");
     }
     Ok(status)
 }
 
-/// Returns the brokers that may have seen lost changes without being held. A hold starts with a
-/// fetch, and a broker that is stopped, cut off or denied is fenced instead.
-async fn unchecked_brokers(
+/// Stands in for the unchecked brokers of a controller from before version 0.3.0. A broker that is
+/// stopped, cut off or denied is fenced after a while.
+async fn fenced_brokers(
     connection: &Connection,
     status: &KafkaResponse,
-) -> anyhow::Result<Vec<u32>> {
-    if !status.recovery_unconfirmed {
-        return Ok(Vec::new());
+) -> anyhow::Result<Option<Vec<u32>>> {
+    if !status.is_controller {
+        return Ok(None);
     }
     let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
     let is_held = |id: &u32| status.held_brokers.iter().any(|held| held.id == *id);
-    let fenced = brokers.iter().filter(|broker| broker.fenced);
-    Ok(fenced
-        .map(|broker| broker.id)
-        .filter(|id| !is_held(id))
-        .collect())
+    let fenced = brokers.iter().filter(|it| it.fenced).map(|it| it.id);
+    Ok(Some(fenced.filter(|id| !is_held(id)).collect()))
 }
 
-fn describe_unchecked(brokers: &[u32]) -> String {
-    if brokers.is_empty() {
-        return joined(brokers);
-    }
-    format!(
-        "{} (fenced, so they may have seen lost changes too)",
-        joined(brokers)
-    )
-}
-
-/// Fails with the consequences of confirming, unless the user has named the cluster.
-fn check_force(
-    status: &KafkaResponse,
-    unchecked: &[u32],
-    cluster: &str,
-    given: Option<&str>,
-) -> anyhow::Result<()> {
-    match given {
-        Some(given) if given == cluster => Ok(()),
-        Some(given) => bail!("nothing was changed: this is cluster {cluster}, not {given}"),
-        None => bail!(
-            "nothing was changed. Once you confirm, every broker that has seen lost changes \
-             deletes the data of the topics that the quorum does not have, and partitions that \
-             moved in the meantime may be served empty.\nHeld brokers: {}\nUnchecked brokers: \
-             {}\nCopy any data that you need, then run this command again with \
-             --force-cluster-id={cluster}",
-            held(status),
-            describe_unchecked(unchecked)
+fn unchecked(status: &KafkaStatusResponse) -> String {
+    match &status.unchecked_brokers {
+        None => "unknown".to_owned(),
+        Some(brokers) if brokers.is_empty() => joined(brokers),
+        Some(brokers) => format!(
+            "{} (they have not fetched, and may have seen lost changes too)",
+            joined(brokers)
         ),
     }
+}
+
+/// Compares a broker's copy of the metadata with the quorum's current state.
+async fn losses(connection: &Connection, copy: &Path) -> anyhow::Result<Losses> {
+    let scratch = tempfile::tempdir()?;
+    let file = scratch.path().join("quorum.backup");
+    download(connection, &file, false).await?;
+    let ours = read_backup(&file)?.into_image();
+    Ok(Losses::of_broker(copy.to_owned(), &ours)?)
+}
+
+/// Whether confirming loses nothing. Only the controller's own list of unchecked brokers shows that.
+fn is_harmless(status: &KafkaStatusResponse) -> bool {
+    status.kafka.held_brokers.is_empty() && status.unchecked_brokers == Some(Vec::new())
+}
+
+/// Explains what confirming does, and how to avoid it.
+fn consequences(status: &KafkaStatusResponse, cluster: &str, losses: Option<&Losses>) -> String {
+    let (held, unchecked) = (held(&status.kafka), unchecked(status));
+    let cost = match losses {
+        Some(losses) => format!("Compared with that broker's metadata, confirming costs:{losses}"),
+        None => {
+            "Without a broker's copy of the metadata (--broker-copy), this command cannot know \
+                 what confirming costs. Each broker deletes the data of the topics that the quorum \
+                 does not have, and records of any partition can be lost."
+                .to_owned()
+        }
+    };
+    format!(
+        "nothing was changed.\nHeld brokers: {held}\nUnchecked brokers: {unchecked}\n{cost}\n\
+         To lose nothing, rebuild the quorum from the brokers instead, with `dmq-metadata kafka \
+         rebuild` or `kubectl dmq kafka rebuild`.\nOtherwise, stop the brokers first: a stopped \
+         broker keeps lost topics as -stray directories, and a running one deletes them. Then \
+         run this command again with --force-cluster-id={cluster}\n{FOREIGN_ADVICE}"
+    )
 }
 
 fn held(status: &KafkaResponse) -> String {
@@ -122,17 +174,18 @@ fn held(status: &KafkaResponse) -> String {
     joined(status.held_brokers.iter().map(|broker| broker.id))
 }
 
-fn show(status: &KafkaResponse, unchecked: &[u32], format: Format) -> anyhow::Result<()> {
+fn show(whole: &KafkaStatusResponse, format: Format) -> anyhow::Result<()> {
+    let status = &whole.kafka;
     let state = if status.enabled {
         "enabled"
     } else {
         "disabled"
     };
-    format.one(status, state, || {
+    format.one(whole, state, || {
         if !status.enabled {
             return line("Kafka is disabled; set kafka.port on every node to enable it");
         }
-        key_values(&summary(status, unchecked))?;
+        key_values(&summary(whole))?;
         line("")?;
         let rows = status.voters.iter().map(|voter| {
             vec![
@@ -145,13 +198,18 @@ fn show(status: &KafkaResponse, unchecked: &[u32], format: Format) -> anyhow::Re
     })
 }
 
-fn summary(status: &KafkaResponse, unchecked: &[u32]) -> Vec<(&'static str, String)> {
+fn summary(whole: &KafkaStatusResponse) -> Vec<(&'static str, String)> {
+    let status = &whole.kafka;
     let mut pairs = vec![("End offset", status.end_offset.to_string())];
     let features = status.features.iter();
     pairs.extend(features.map(|(name, level)| ("Feature", format!("{name}={level}"))));
     pairs.push(("Held brokers", held(status)));
+    if !status.held_brokers.is_empty() {
+        let advice = "rebuild the quorum from the brokers, to keep what they have seen";
+        pairs.push(("Next step", advice.to_owned()));
+    }
     if status.recovery_unconfirmed {
-        pairs.push(("Unchecked brokers", describe_unchecked(unchecked)));
+        pairs.push(("Unchecked brokers", unchecked(whole)));
         let advice = "not confirmed; see `dmqctl kafka confirm-recovery`";
         pairs.push(("Recovery", advice.to_owned()));
     }
@@ -166,39 +224,49 @@ mod tests {
 
     use super::*;
 
-    fn holding() -> KafkaResponse {
-        KafkaResponse {
+    fn unconfirmed(held: &[u32], unchecked: &[u32]) -> KafkaStatusResponse {
+        let mut status = KafkaStatusResponse::default();
+        status.kafka = KafkaResponse {
             enabled: true,
             recovery_unconfirmed: true,
             is_controller: true,
-            held_brokers: [0, 2].map(|id| HeldBroker { id, offset: 7 }).to_vec(),
+            held_brokers: held
+                .iter()
+                .map(|&id| HeldBroker { id, offset: 7 })
+                .collect(),
             ..KafkaResponse::default()
-        }
+        };
+        status.unchecked_brokers = Some(unchecked.to_vec());
+        status
     }
 
     #[test]
-    fn recovery_is_confirmed_only_with_the_cluster_id() {
-        let check = |given| check_force(&holding(), &[5], "prod", given);
-        assert!(check(Some("prod")).is_ok());
-        assert!(check(Some("test")).is_err());
-        let text = check(None).unwrap_err().to_string();
+    fn confirmation_is_called_harmless_only_if_every_broker_follows() {
+        let text = consequences(&unconfirmed(&[0, 2], &[5]), "prod", None);
         for part in [
-            "deletes the data",
             "Held brokers: 0,2",
-            "Unchecked brokers: 5 (fenced",
+            "Unchecked brokers: 5 (",
+            "cannot know",
+            "records of any partition can be lost",
+            "kafka rebuild",
+            "stop the brokers first",
             "--force-cluster-id=prod",
         ] {
             assert!(text.contains(part), "{text}");
         }
+        for (held, unchecked, expected) in [(0, 0, true), (1, 0, false), (0, 1, false)] {
+            let status = unconfirmed(&[1][..held], &[2][..unchecked]);
+            assert_eq!(is_harmless(&status), expected);
+        }
     }
 
     #[test]
-    fn held_brokers_are_unknown_unless_the_controller_responded() {
-        let status = KafkaResponse {
-            is_controller: false,
-            held_brokers: Vec::new(),
-            ..holding()
-        };
-        assert!(summary(&status, &[]).contains(&("Held brokers", "unknown".to_owned())));
+    fn brokers_are_unknown_unless_the_controller_responded() {
+        let mut status = unconfirmed(&[], &[]);
+        (status.kafka.is_controller, status.unchecked_brokers) = (false, None);
+        for key in ["Held brokers", "Unchecked brokers"] {
+            assert!(summary(&status).contains(&(key, "unknown".to_owned())));
+        }
+        assert!(!is_harmless(&status));
     }
 }

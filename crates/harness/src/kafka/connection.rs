@@ -27,6 +27,11 @@ impl Connection {
         })
     }
 
+    /// Returns the port that it is connected to.
+    pub(super) fn port(&self) -> anyhow::Result<u16> {
+        Ok(self.stream.peer_addr()?.port())
+    }
+
     /// Sends a request in the given version, and returns the response.
     pub async fn send<R: Request>(
         &mut self,

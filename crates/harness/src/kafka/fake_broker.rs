@@ -10,6 +10,8 @@ use uuid::Uuid;
 
 use super::{CLUSTER_ID, Connection};
 
+const FETCH_INTERVAL: std::time::Duration = std::time::Duration::from_millis(10);
+
 /// The version in which [`FakeBroker::fetch_request`] is sent.
 pub const FETCH_VERSION: i16 = 17;
 
@@ -27,17 +29,42 @@ pub struct FakeBroker {
 }
 
 impl FakeBroker {
-    /// Finds the controller's epoch and end offset, without registering.
-    pub async fn connect(port: u16, id: i32) -> anyhow::Result<Self> {
-        let mut broker = Self {
+    /// Connects without sending anything.
+    pub async fn connect_only(port: u16, id: i32) -> anyhow::Result<Self> {
+        Ok(Self {
             id,
             epoch: -1,
             leader_epoch: 0,
             end_offset: 0,
             connection: Connection::open(port).await?,
-        };
+        })
+    }
+
+    /// Finds the controller's epoch and end offset, without registering.
+    pub async fn connect(port: u16, id: i32) -> anyhow::Result<Self> {
+        let mut broker = Self::connect_only(port, id).await?;
         broker.catch_up().await?;
         Ok(broker)
+    }
+
+    /// Follows the log under a broker's ID until `work` ends. The controller acknowledges an ISR
+    /// change only once its sender has fetched it.
+    pub async fn while_fetching<T>(port: u16, id: i32, work: impl Future<Output = T>) -> T {
+        let follow = async || -> anyhow::Result<()> {
+            let mut broker = Self::connect(port, id).await?;
+            loop {
+                tokio::time::sleep(FETCH_INTERVAL).await;
+                broker.catch_up().await?;
+            }
+        };
+        let mut work = std::pin::pin!(work);
+        loop {
+            tokio::select! {
+                done = &mut work => return done,
+                // The port may be overloaded, or belong to KRaft.
+                _ = follow() => tokio::time::sleep(FETCH_INTERVAL).await,
+            }
+        }
     }
 
     /// Registers a broker and has it unfenced.

@@ -152,6 +152,7 @@ impl Cluster {
             commands,
             validate_only,
             respond,
+            ..
         } = self.with_context(|context| handler(request, version, context));
         let execute = |command| self.execute(command, validate_only).map_err(Failure::from);
         let outcomes: Vec<_> = commands.into_iter().map(execute).collect();

@@ -10,7 +10,7 @@ use super::{FORWARDING, Responder};
 use crate::auth::{Access, Client, Notice};
 use crate::context::Context;
 use crate::error_response::ErrorResponse;
-use crate::failure::{Failure, Outcome};
+use crate::failure::Failure;
 use crate::plan::Plan;
 use crate::response::Encoded;
 
@@ -92,11 +92,10 @@ impl Call {
             return Plan::ready(self.refuse(&failure));
         }
         let plan = self.request.plan(self.responder, &context);
-        let (client, respond) = (self.forwarded_client().cloned(), plan.respond);
-        let respond = move |context: &Context<'_>, outcomes: Vec<Outcome>| {
+        let client = self.forwarded_client().cloned();
+        plan.wrap(move |respond, context, outcomes| {
             respond(&as_seen_by(client.as_ref(), context), outcomes)
-        };
-        Plan::new(plan.commands, respond).with_validate_only(plan.validate_only)
+        })
     }
 
     fn check_envelope(&self, connection: &Access<'_>) -> Result<(), Failure> {
@@ -136,8 +135,7 @@ fn as_seen_by<'a>(client: Option<&'a Client>, context: &Context<'a>) -> Context<
 impl<Q: ErrorResponse> Translate for TypedRequest<Q> {
     fn plan(&self, responder: Responder, context: &Context<'_>) -> Plan<Encoded> {
         let plan = (self.handler)(self.request.clone(), responder.version(), context);
-        let respond = plan.respond;
-        let encode = move |context: &Context<'_>, outcomes: Vec<Outcome>| {
+        plan.wrap(move |respond, context, outcomes| {
             let mut failures = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
             if failures.any(|failure| failure.error == ResponseError::NotController)
                 && let Some(redirect) = responder.redirect()
@@ -145,8 +143,7 @@ impl<Q: ErrorResponse> Translate for TypedRequest<Q> {
                 return redirect;
             }
             responder.encode(&respond(context, outcomes))
-        };
-        Plan::new(plan.commands, encode).with_validate_only(plan.validate_only)
+        })
     }
 
     fn refuse(&self, responder: Responder, failure: &Failure) -> Encoded {

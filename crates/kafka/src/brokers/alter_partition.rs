@@ -43,7 +43,7 @@ pub(crate) fn alter_partition(
     let (leader, count) = (broker.id, operations.len());
     let batches = operations.chunks(OPERATIONS_MAX).map(<[Operation]>::to_vec);
     let commands = batches.map(|operations| Command::Batch(Batch { operations }));
-    Plan::new(commands.collect(), move |_, outcomes| {
+    let plan = Plan::new(commands.collect(), move |_, outcomes| {
         let outcomes = match all_items(outcomes, count, OPERATIONS_MAX) {
             Ok(outcomes) => outcomes,
             Err(failure) => return failed(failure),
@@ -53,7 +53,11 @@ pub(crate) fn alter_partition(
             complete(item, leader, outcome);
         }
         AlterPartitionResponse::default().with_topics(topics)
-    })
+    });
+    Plan {
+        fetched_by: (count > 0).then_some(leader),
+        ..plan
+    }
 }
 
 /// Validates the item too, because one invalid operation would fail its whole batch.

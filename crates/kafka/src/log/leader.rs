@@ -18,7 +18,7 @@ pub(crate) struct Leader {
     pub(crate) epoch: i32,
     pub(crate) host: StrBytes,
     pub(crate) port: u16,
-    is_local: bool,
+    pub(crate) is_local: bool,
 }
 
 impl Leader {

@@ -108,7 +108,10 @@ fn of_property(row: &Property) -> Option<Record<'_>> {
         KafkaValue::Credential(credential) => Security::Credential(credential).into(),
         KafkaValue::Feature(name, level) => Record::FeatureLevel(name, level),
         KafkaValue::Voters(voters) => Record::Voters(voters.to_vec()),
-        KafkaValue::IdBase(_) | KafkaValue::LostOffsets(_) => return None,
+        KafkaValue::IdBase(_)
+        | KafkaValue::LostOffsets(_)
+        | KafkaValue::Holds(_)
+        | KafkaValue::Unchecked(_) => return None,
     })
 }
 

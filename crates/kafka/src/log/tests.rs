@@ -8,7 +8,7 @@ mod properties;
 use dmq_ids::{LogIndex, NodeId, Term};
 use dmq_metadata::{
     Applied, BrokerId, BrokerSession, Command, CreateTopic, EnableKafka, FeatureLevel, Image, Noop,
-    TopicConfigs, TopicId, TopicLayout, apply, start_new_history_at,
+    TopicConfigs, TopicId, TopicLayout, UpdateKafkaHolds, apply, start_new_history_at,
 };
 use uuid::Uuid;
 
@@ -69,8 +69,21 @@ impl Cluster {
         }
     }
 
-    /// Starts a new incarnation from an earlier image.
+    /// Starts a new incarnation from an earlier image, and lets it serve its brokers.
     fn restore(&mut self, backup: Image) {
+        self.restore_unchecked(backup);
+        self.check_brokers();
+    }
+
+    fn check_brokers(&mut self) {
+        let (holds, checked) = (Vec::new(), self.image.unchecked_brokers().to_vec());
+        self.expect(Command::UpdateKafkaHolds(UpdateKafkaHolds {
+            holds,
+            checked,
+        }));
+    }
+
+    fn restore_unchecked(&mut self, backup: Image) {
         let index = LogIndex(self.image.index().0 + (1 << 32));
         self.image = backup;
         start_new_history_at(&mut self.image, index).unwrap();

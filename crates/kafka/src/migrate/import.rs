@@ -1,4 +1,4 @@
-//! Reads a KRaft controller's metadata log and converts its state to an image.
+//! Reads the metadata log of a KRaft controller or a broker, and converts its state to an image.
 //!
 //! [`Files`] selects the files of `__cluster_metadata-0`. The caller opens them, and passes them to
 //! a [`Replay`] in order, which keeps the state as KRaft does. [`Replay::finish`] then moves that
@@ -16,7 +16,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use self::batches::{Position, ReadError, Scan};
+pub use self::batches::{BatchId, Position, ReadError, Scan};
 pub use self::convert::{ImportedCluster, Options};
 pub use self::files::{Files, MetaProperties};
 pub use self::problems::Problems;

@@ -39,6 +39,7 @@ impl Command {
             | Self::SetKafkaVoters(_)
             | Self::UpdateKafkaFeatures(_)
             | Self::ConfirmKafkaRecovery(_)
+            | Self::UpdateKafkaHolds(_)
             | Self::AlterAcls(_)
             | Self::AlterScramCredentials(_)
             | Self::AlterClientQuotas(_) => false,

@@ -7,13 +7,16 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use imbl::OrdMap;
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::Image;
-use crate::ids::TopicId;
+use crate::ids::{BrokerId, FeatureLevel, TopicId};
+use crate::kafka::holds::{HOLDS, UNCHECKED};
 use crate::kafka::lost_offsets::LOST_OFFSETS;
 use crate::kafka::voters::{ID_BASE, VOTERS};
-use crate::kafka::{Acl, KafkaValue, Quota, ScramCredential, Voter};
+use crate::kafka::{Acl, Hold, KafkaValue, Quota, ScramCredential, Voter};
 use crate::property::Property;
+use crate::row::StateHash;
 use crate::scope::{PropertyKey, Scope};
 use crate::topic::Topic;
 
@@ -28,6 +31,8 @@ pub(crate) struct KafkaState {
     pub(crate) id_base: u32,
     pub(crate) voters: Arc<[(i32, Voter)]>,
     pub(crate) lost_offsets: Arc<[Range<u64>]>,
+    pub(crate) holds: Arc<[Hold]>,
+    pub(crate) unchecked: Arc<[BrokerId]>,
 }
 
 /// The rows of one scope with their parsed values. They are ordered by the stored name, like the
@@ -50,6 +55,15 @@ impl Image {
     /// the index, it is not part of the state hash.
     pub fn kafka_offset(&self) -> u64 {
         self.kafka_offset
+    }
+
+    /// Returns the hash that members compare to detect divergence. From level 7, it also covers the
+    /// end offset, because members with equal rows could still serve them at different offsets.
+    pub fn divergence_hash(&self) -> StateHash {
+        if self.feature_level() < FeatureLevel::STORED_HOLDS || !self.serves_kafka() {
+            return self.state_hash();
+        }
+        StateHash(self.state_hash().0 ^ xxh3_128(&self.kafka_offset.to_be_bytes()))
     }
 
     pub(crate) fn set_kafka_offset(&mut self, offset: u64) {
@@ -86,6 +100,8 @@ impl Image {
             Some(KafkaValue::IdBase(base)) => kafka.id_base = base,
             Some(KafkaValue::Voters(voters)) => kafka.voters = voters,
             Some(KafkaValue::LostOffsets(ranges)) => kafka.lost_offsets = ranges,
+            Some(KafkaValue::Holds(holds)) => kafka.holds = holds,
+            Some(KafkaValue::Unchecked(brokers)) => kafka.unchecked = brokers,
             None => {}
         }
         self.properties.insert(row.key(), row);
@@ -102,6 +118,8 @@ impl Image {
             (Scope::Kafka, ID_BASE) => kafka.id_base = 0,
             (Scope::Kafka, VOTERS) => kafka.voters = Arc::default(),
             (Scope::Kafka, LOST_OFFSETS) => kafka.lost_offsets = Arc::default(),
+            (Scope::Kafka, HOLDS) => kafka.holds = Arc::default(),
+            (Scope::Kafka, UNCHECKED) => kafka.unchecked = Arc::default(),
             _ => {}
         }
         self.properties.remove(key)

@@ -3,6 +3,7 @@
 //! Rows get the validation of the commands that would have created them. A rejected row is left
 //! out, so the image stays valid and the caller can collect every problem.
 
+mod rebuild;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -56,6 +57,11 @@ pub struct Builder {
     index: LogIndex,
     end_offset: u64,
     time: WallTime,
+    /// Whether a quorum has accepted the rows before. A later change to a default may have made
+    /// a topic's configs conflict, which must not stop a rebuild.
+    is_rebuild: bool,
+    /// Added to the epochs of every partition.
+    epoch_gap: u32,
 }
 
 impl Origin {
@@ -100,6 +106,8 @@ impl Builder {
             index,
             end_offset: origin.end_offset,
             time: origin.time,
+            is_rebuild: false,
+            epoch_gap: 0,
         })
     }
 
@@ -197,9 +205,20 @@ impl Builder {
             let rule = "a cluster that serves Kafka needs a cluster-wide value";
             return Err(invalid_name(MIN_INSYNC_REPLICAS, rule));
         }
+        self.image.set_feature_level(self.level());
         self.image.set_index(self.index);
         self.image.set_kafka_offset(self.end_offset);
         Ok((self.image, Term(self.index.0)))
+    }
+
+    /// Returns the feature level of the finished image. A broker that registered over REST could
+    /// not register again at a level that it does not support.
+    fn level(&self) -> FeatureLevel {
+        if self.image.brokers().all(|broker| broker.kafka.is_some()) {
+            FeatureLevel::STORED_HOLDS
+        } else {
+            FeatureLevel::DATA_PROTECTION
+        }
     }
 
     fn put(&mut self, property: Property) -> Result<(), Rejection> {

@@ -71,7 +71,11 @@ pub(crate) fn kafka_broker(id: u32) -> RegisterBroker {
 
 /// Creates a cluster that serves Kafka, with Kafka brokers 1 to `count` unfenced.
 pub(crate) fn serving(count: u32) -> Cluster {
-    let mut cluster = Cluster::new();
+    serving_at(FeatureLevel::MAX, count)
+}
+
+pub(crate) fn serving_at(level: FeatureLevel, count: u32) -> Cluster {
+    let mut cluster = Cluster::at_level(level);
     cluster.expect(enable());
     for id in 1..=count {
         cluster.expect(Command::RegisterBroker(kafka_broker(id)));
@@ -345,4 +349,17 @@ fn offsets_only_grow_and_survive_snapshots_in_random_histories() {
         assert!(!reached.iter().any(is_lost), "seed {seed}");
     }
     assert!(spans > 100 && recoveries > 20, "{spans} {recoveries}");
+}
+
+#[test]
+fn divergence_hash_covers_the_end_offset_from_level_7() {
+    for (level, is_covered) in [(6, false), (7, true)] {
+        let mut cluster = Cluster::at_level(FeatureLevel(level));
+        cluster.expect(enable());
+        let mut shifted = cluster.image.clone();
+        shifted.set_kafka_offset(cluster.image.kafka_offset() + 1);
+        assert_eq!(shifted.state_hash(), cluster.image.state_hash());
+        let differs = shifted.divergence_hash() != cluster.image.divergence_hash();
+        assert_eq!(differs, is_covered);
+    }
 }

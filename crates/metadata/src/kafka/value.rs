@@ -3,9 +3,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, LOST_OFFSETS};
 use super::voters::{self, ID_BASE, VOTERS};
-use super::{Acl, Quota, ScramCredential, Voter, features};
+use super::{Acl, Hold, Quota, ScramCredential, Voter, features};
+use crate::ids::BrokerId;
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::{PropertyKey, Scope};
@@ -23,6 +25,9 @@ pub enum KafkaValue {
     /// The voters with their Kafka IDs, in ID order.
     Voters(Arc<[(i32, Voter)]>),
     LostOffsets(Arc<[Range<u64>]>),
+    Holds(Arc<[Hold]>),
+    /// In ID order.
+    Unchecked(Arc<[BrokerId]>),
 }
 
 /// A property that does not have the format of its scope. The value is omitted, because it may be
@@ -57,6 +62,8 @@ impl KafkaValue {
             (Scope::Kafka, ID_BASE) => value.parse().ok().map(Self::IdBase),
             (Scope::Kafka, VOTERS) => voters::parse(value).map(Self::Voters),
             (Scope::Kafka, LOST_OFFSETS) => lost_offsets::parse(value).map(Self::LostOffsets),
+            (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),
+            (Scope::Kafka, UNCHECKED) => holds::parse_unchecked(value).map(Self::Unchecked),
             (Scope::Kafka, _) => None,
             _ => return Ok(None),
         };

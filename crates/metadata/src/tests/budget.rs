@@ -218,6 +218,7 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
                 Command::EnableKafka(_)
                     | Command::SetKafkaVoters(_)
                     | Command::UpdateKafkaFeatures(_)
+                    | Command::UpdateKafkaHolds(_)
             );
             let is_exempt = is_exempt || is_kafka_state || has_election_settings(&command);
             let before = cluster.image.state_bytes();

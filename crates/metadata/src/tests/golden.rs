@@ -313,8 +313,8 @@ fn written_4() -> String {
 
 /// Pins the rows, offsets and snapshot of a cluster that serves Kafka and has been recovered.
 fn written_kafka() -> String {
-    use crate::kafka::tests::{kafka_broker, recover, serving};
-    let mut cluster = serving(1);
+    use crate::kafka::tests::{kafka_broker, recover, serving_at};
+    let mut cluster = serving_at(FeatureLevel(6), 1);
     let register = Command::RegisterBroker(kafka_broker(2));
     let outcome = cluster.run(register.clone());
     let mut text = lines(vec![register], &[outcome]);

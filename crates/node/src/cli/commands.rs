@@ -34,8 +34,8 @@ fn print_next_steps(identity: &Identity) -> Result<(), Failure> {
 fn print_kafka_guard() -> Result<(), Failure> {
     print(
         "  a Kafka broker that has read newer metadata than this state is held, because it would \
-         delete the topics that the state lacks; once the quorum runs, check `dmqctl kafka \
-         status`, and release such brokers with `dmqctl kafka confirm-recovery`",
+         lose records. If `dmqctl kafka status` lists any, do not confirm the recovery, but stop \
+         the quorum and run `dmq-metadata kafka rebuild` on the brokers' metadata directories",
     )
 }
 

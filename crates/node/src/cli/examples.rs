@@ -5,7 +5,7 @@ use clap::{Command, CommandFactory as _, FromArgMatches as _};
 use super::Cli;
 
 /// Each line appears on the page of its command, and on that of the command's group.
-const EXAMPLES: [&str; 18] = [
+const EXAMPLES: [&str; 20] = [
     "dev",
     "serve --config quorum.yaml --dmq.kraft.node-id 1",
     "dev --kafka --fresh",
@@ -17,6 +17,8 @@ const EXAMPLES: [&str; 18] = [
     "restore quorum.backup --config quorum.yaml --node-id 1",
     "kafka import --dry-run /var/lib/kafka/metadata",
     "kafka import --output kraft.backup /var/lib/kafka/metadata",
+    "kafka rebuild --backup quorum.backup --output rebuilt.backup broker-0 broker-1 broker-2",
+    "kafka receive /var/lib/dmq/log/rebuilt.backup",
     "kafka export --controllers 1@kraft-1:9093 --output kraft /var/lib/dmq-metadata/node-1",
     "token --token-file admin-token",
     "log verify /var/lib/dmq-metadata/node-1",

@@ -73,6 +73,11 @@ impl Service {
         } else {
             self.propose_all(plan.commands, &sender).await
         };
+        if let Some(broker) = plan.fetched_by
+            && outcomes.iter().all(Result::is_ok)
+        {
+            self.fetched_by(broker).await?;
+        }
         Ok((plan.respond, outcomes))
     }
 

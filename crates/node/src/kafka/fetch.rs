@@ -5,7 +5,9 @@ use std::time::{Duration, Instant};
 
 use dmq_kafka::auth::Client;
 use dmq_kafka::messages::{FetchRequest, FetchSnapshotRequest, FetchSnapshotResponse};
-use dmq_kafka::{Body, Encoded, FrameError, Responder, Snapshot, fetch, snapshot};
+use dmq_kafka::{
+    Body, Encoded, Failure, FrameError, Responder, ResponseError, Snapshot, fetch, snapshot,
+};
 use dmq_metadata::{BrokerId, DirectoryId};
 use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
@@ -18,6 +20,8 @@ use super::{Kafka, quorum};
 const SNAPSHOT_IDLE: Duration = Duration::from_secs(15);
 /// Keeps a broker that may not read a snapshot from retrying 50 times per second.
 const DENIAL_DELAY: Duration = Duration::from_millis(500);
+/// How long a response waits for its broker to fetch the change. The broker then retries.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a response that is still being sent is checked for bytes that the log has dropped.
 const DROPPED_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -88,6 +92,18 @@ impl Kafka {
 }
 
 impl Service {
+    /// Waits until a broker has fetched everything that this node has applied by now.
+    pub(super) async fn fetched_by(&self, broker: BrokerId) -> Result<(), Failure> {
+        let end = self.handle.view().image.kafka_offset();
+        let mut fetches = self.kafka.fetches.subscribe();
+        let has_fetched = |(): &()| self.kafka.positions().served_offset(broker.0) >= Some(end);
+        let waited = tokio::time::timeout(FETCH_TIMEOUT, fetches.wait_for(has_fetched)).await;
+        waited.map(drop).map_err(|_| {
+            let message = "the change is committed, but the broker has not fetched it";
+            Failure::new(ResponseError::RequestTimedOut, message)
+        })
+    }
+
     pub(super) async fn fetch(
         &self,
         request: &FetchRequest,
@@ -189,6 +205,7 @@ impl Service {
         });
         // A new hold is urgent. The upkeep reports every other change.
         let has_changed = self.kafka.positions().record(broker, fetched, registered);
+        self.kafka.fetches.send_replace(());
         if has_changed && plan.is_held() {
             self.kafka.report_held_brokers();
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
 use dmq_metadata::{BrokerId, DirectoryId};
 use dmq_replica::HeldBroker;
 
@@ -141,6 +142,51 @@ impl Positions {
             .collect()
     }
 
+    /// Returns the holds to store: the `stored` ones, as revised by the fetches from this leader.
+    pub(super) fn revise(
+        &self,
+        stored: &[Hold],
+        is_lost: impl Fn(u64) -> bool,
+        now: Instant,
+    ) -> Vec<Hold> {
+        let is_new_leader =
+            (self.cleared_at).is_none_or(|at| now.duration_since(at) < FOREIGN_HELD_FOR);
+        let revised = stored.iter().filter_map(|hold| {
+            let last = self.brokers.get(&hold.broker.0).map(|it| it.last);
+            let cause = match hold.cause {
+                _ if last.is_some_and(|last| last.directory == hold.directory) => return None,
+                HoldCause::Lost if last.is_some() || !is_lost(hold.offset) => return None,
+                HoldCause::Foreign if last.is_some() || !is_new_leader => HoldCause::Dormant,
+                cause => cause,
+            };
+            Some(Hold { cause, ..*hold })
+        });
+        let duplicates = self.duplicates.iter().map(|(id, last)| (*id, last, true));
+        let brokers = self.iter().map(|(id, it)| (id, &it.last, false));
+        let found = duplicates
+            .chain(brokers)
+            .filter_map(|(id, last, is_duplicate)| {
+                let is_active = !is_duplicate && last.is_held(&is_lost, now);
+                let cause = match last.state {
+                    FetchState::Lost if is_active => HoldCause::Lost,
+                    FetchState::Foreign if is_active => HoldCause::Foreign,
+                    FetchState::Foreign => HoldCause::Dormant,
+                    FetchState::Lost | FetchState::CaughtUp | FetchState::Behind => return None,
+                };
+                Some(Hold {
+                    broker: BrokerId(id),
+                    directory: last.directory,
+                    offset: last.offset,
+                    cause,
+                })
+            });
+        let keyed = (revised.chain(found)).map(|hold| ((hold.broker, hold.directory), hold));
+        let mut holds: Vec<Hold> = keyed.collect::<BTreeMap<_, _>>().into_values().collect();
+        holds.sort_by_key(|hold| hold.cause);
+        holds.truncate(HOLDS_MAX);
+        holds
+    }
+
     /// Whether the log was found to be from another history, and has not changed since.
     pub(super) fn is_foreign(&self, broker: u32, directory: DirectoryId, offset: u64) -> bool {
         let own = self.brokers.get(&broker).map(|position| &position.last);
@@ -250,6 +296,38 @@ mod tests {
             assert!(positions.is_foreign(1, other(at).directory, 7));
             assert!(!positions.is_foreign(1, own.directory, 7));
         }
+    }
+
+    #[test]
+    fn stored_holds_pass_to_the_next_leader_and_end_with_their_cause() {
+        use HoldCause::{Dormant, Foreign, Lost};
+        let causes =
+            |holds: &[Hold]| -> Vec<_> { holds.iter().map(|it| (it.broker.0, it.cause)).collect() };
+        let (mut old, mut new, start) =
+            (Positions::default(), Positions::default(), Instant::now());
+        old.record(1, fetched(FetchState::Lost, start), None);
+        old.record(2, fetched(FetchState::Foreign, start), None);
+        old.record(3, fetched(FetchState::CaughtUp, start), None);
+        let stored = old.revise(&[], |_| true, start);
+        assert_eq!(causes(&stored), [(1, Lost), (2, Foreign)]);
+
+        new.clear(start);
+        assert_eq!(new.revise(&stored, |_| true, start), stored);
+        let later = new.revise(&stored, |_| true, start + FOREIGN_HELD_FOR);
+        assert_eq!(causes(&later), [(1, Lost), (2, Dormant)]);
+        assert_eq!(
+            causes(&new.revise(&later, |_| false, start)),
+            [(2, Dormant)]
+        );
+
+        // Broker 1 returns on another disk, and broker 2 without its metadata log.
+        let wiped = LastFetch {
+            directory: DirectoryId::from_u128(101),
+            ..fetched(FetchState::Behind, start)
+        };
+        new.record(1, wiped, None);
+        new.record(2, fetched(FetchState::Behind, start), None);
+        assert_eq!(new.revise(&stored, |_| true, start), []);
     }
 
     #[test]

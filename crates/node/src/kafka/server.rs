@@ -14,11 +14,11 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use super::Kafka;
 use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
+use super::{Kafka, holds};
 
 /// A broker opens about six connections.
 const CONNECTIONS_MAX: usize = 8_192;
@@ -59,6 +59,7 @@ pub(crate) async fn serve(
         lanes,
     };
     let upkeep = tokio::spawn(upkeep(service.clone()));
+    let holds = tokio::spawn(holds::store(service.clone()));
     let port = Arc::new(Port::new(service, authentication));
     let limit = connections_max().min(budget / CONNECTION_BYTES);
     let mut slots = Slots::new(limit);
@@ -83,6 +84,7 @@ pub(crate) async fn serve(
     }
     drop(listener);
     upkeep.abort();
+    holds.abort();
     let drained = async { while connections.join_next().await.is_some() {} };
     if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
         tracing::warn!(

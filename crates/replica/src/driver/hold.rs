@@ -2,14 +2,14 @@
 //! or recovery lost. Otherwise a broker that was behind would take over its partitions, and the held
 //! one would later truncate its logs to match.
 //!
-//! The listener reports the processes that it holds. All that follows from a report is decided here,
-//! for every front end.
+//! The listener reports the processes that it holds, and the image has those that any controller has
+//! stored. All that follows from either is decided here, for every front end.
 
 use dmq_metadata::{BrokerId, Command};
 
 use super::Driver;
 use super::controller::ControllerState;
-use crate::{HeldBroker, RequestError};
+use crate::{HeldBroker, RequestError, StoredHolds};
 
 impl HeldBroker {
     /// The hold protects replicas, so a process without any must not stop the cluster.
@@ -24,9 +24,26 @@ impl Driver {
         self.out.turn.status = true;
     }
 
+    pub(super) fn set_stored_holds(&mut self, holds: StoredHolds) {
+        self.out.turn.status |= holds.held != self.image.holds.held;
+        self.image.holds = holds;
+    }
+
+    /// Returns one held process per ID, in order. A broker hides a duplicate with its ID.
+    pub(super) fn all_held_brokers(&self) -> Vec<HeldBroker> {
+        let mut held: Vec<HeldBroker> = self.holds().copied().collect();
+        held.sort_by_key(|it| (it.id, it.is_duplicate));
+        held.dedup_by_key(|it| it.id);
+        held
+    }
+
+    fn holds(&self) -> impl Iterator<Item = &HeldBroker> {
+        self.held_brokers.iter().chain(&self.image.holds.held)
+    }
+
     /// Whether a broker with replicas is known to be held.
     pub(super) fn is_any_broker_held(&self) -> bool {
-        self.held_brokers.iter().any(HeldBroker::freezes_leadership)
+        self.holds().any(HeldBroker::freezes_leadership)
     }
 
     /// Whether a broker is held, or one with a lost offset may not have found this controller yet.
@@ -35,27 +52,34 @@ impl Driver {
             return false;
         };
         self.is_any_broker_held()
-            || (self.image.has_lost_offsets
+            || (self.image.holds.has_lost_offsets
                 && active.sessions.age() < self.settings.discovery_ticks)
     }
 
     /// Whether a process without replicas is held under this ID. It must not be given any.
     pub(super) fn is_stray(&self, id: BrokerId) -> bool {
-        let mut held = self.held_brokers.iter();
+        let mut held = self.holds();
         held.any(|it| it.id == id && !it.has_replicas && !it.is_duplicate)
+    }
+
+    /// Whether the broker may come from another history, which has issued the same producer IDs.
+    fn is_unverified(&self, id: BrokerId) -> bool {
+        self.image.holds.unchecked.contains(&id)
+            || self.holds().any(|it| it.id == id && !it.is_duplicate)
     }
 
     /// Returns why the hold does not allow a command, if it does not.
     pub(super) fn hold_error(&self, command: &Command) -> Option<RequestError> {
-        if let Command::RegisterBroker(register) = command
-            && register.kafka.is_some()
-            && self.is_stray(register.broker_id)
-        {
-            let text = "the broker is held; run `dmqctl kafka status`";
-            Some(RequestError::Unavailable(text.into()))
-        } else {
-            let is_blocked = self.is_leadership_frozen() && command.may_move_leadership();
-            is_blocked.then_some(RequestError::BrokersHeld)
+        let is_sender_held = match command {
+            Command::RegisterBroker(it) => it.kafka.is_some() && self.is_stray(it.broker_id),
+            Command::AllocateProducerIds(it) => self.is_unverified(it.broker_id),
+            _ => false,
+        };
+        if is_sender_held {
+            let text = "the broker is held or unchecked; run `dmqctl kafka status`";
+            return Some(RequestError::Unavailable(text.into()));
         }
+        let is_blocked = self.is_leadership_frozen() && command.may_move_leadership();
+        is_blocked.then_some(RequestError::BrokersHeld)
     }
 }

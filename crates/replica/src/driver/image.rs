@@ -12,7 +12,8 @@ use super::pipeline::{Next, Pipeline};
 use super::readiness::{KnownCommit, Readiness};
 use super::snapshots::ROWS_PER_ENTRY;
 use crate::{
-    AlarmKind, AppliedBatch, ApplierInput, ApplierStop, ExitReason, InstalledImage, Settings, View,
+    AlarmKind, AppliedBatch, ApplierInput, ApplierStop, ExitReason, InstalledImage, Settings,
+    StoredHolds, View,
 };
 
 /// The state of the image, as last reported by the applier.
@@ -22,7 +23,7 @@ pub(super) struct ImageState {
     feature_level: FeatureLevel,
     brokers: Brokers,
     state_bytes: u64,
-    pub(super) has_lost_offsets: bool,
+    pub(super) holds: StoredHolds,
     pub(super) runs: Incarnations,
     /// Whether the applier has stopped at an entry that this version does not support.
     is_stopped: bool,
@@ -45,7 +46,7 @@ impl ImageState {
             feature_level: view.image.feature_level(),
             brokers: view.image.broker_rows().clone(),
             state_bytes: view.image.state_bytes(),
-            has_lost_offsets: !view.image.lost_offsets().is_empty(),
+            holds: StoredHolds::of(&view.image),
             runs: Incarnations::new(view.image.broker_rows()),
             is_stopped: false,
             clock: LogClock::new(view.image.log_time(), settings.tick),
@@ -105,7 +106,7 @@ impl Driver {
             self.reports.record_hash(sample);
         }
         self.image.state_bytes = batch.state_bytes;
-        self.image.has_lost_offsets = batch.has_lost_offsets;
+        self.set_stored_holds(batch.holds);
         if let Some(brokers) = &batch.brokers {
             self.image.runs.observe(batch.broker_rows.iter(), brokers);
         }
@@ -127,7 +128,7 @@ impl Driver {
             .observe(image.brokers(), image.broker_rows());
         let brokers = Some(image.broker_rows().clone());
         self.image.state_bytes = image.state_bytes();
-        self.image.has_lost_offsets = !image.lost_offsets().is_empty();
+        self.set_stored_holds(StoredHolds::of(image));
         self.image_moved(view.last, image.feature_level(), image.log_time(), brokers);
         let decided = self.requests.writes.forget_up_to(view.last);
         self.writes_decided(decided);

@@ -43,7 +43,7 @@ impl Driver {
             alarms: self.out.alarms().clone(),
             claim: self.claim(),
             held_brokers: if self.core.leads() {
-                self.held_brokers.clone()
+                self.all_held_brokers()
             } else {
                 Vec::new()
             },

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use dmq_metadata::audit::Event;
-use dmq_metadata::{Broker, Brokers, FeatureLevel, LogTime, Outcome, StateHash};
+use dmq_metadata::{Broker, BrokerId, Brokers, FeatureLevel, Image, LogTime, Outcome, StateHash};
 use dmq_raft::{EntryId, IoSeq, LogIndex, MemberId, Persist};
 
 use super::{CommittedEntries, DriverInput, FeedInput, View};
+use crate::HeldBroker;
 
 #[derive(Debug)]
 pub enum LogInput {
@@ -75,8 +76,7 @@ pub struct AppliedBatch {
     pub rows: u64,
     /// The estimated state size after the batch.
     pub state_bytes: u64,
-    /// Whether a recovery has lost Kafka offsets, and is not confirmed yet.
-    pub has_lost_offsets: bool,
+    pub holds: StoredHolds,
     /// The log time after the batch.
     pub log_time: LogTime,
     /// The feature level after the batch.
@@ -88,6 +88,32 @@ pub struct AppliedBatch {
     pub broker_rows: Vec<Arc<Broker>>,
     /// The state hashes at indexes that are multiples of 1,024.
     pub hashes: Vec<StateHashAt>,
+}
+
+/// What the image says about Kafka brokers that may have seen lost changes.
+#[derive(Clone, Debug, Default)]
+pub struct StoredHolds {
+    /// Whether a recovery has lost Kafka offsets, and is not confirmed yet.
+    pub has_lost_offsets: bool,
+    pub held: Vec<HeldBroker>,
+    /// The brokers that have not fetched since the incarnation began.
+    pub unchecked: Vec<BrokerId>,
+}
+
+impl StoredHolds {
+    pub(crate) fn of(image: &Image) -> Self {
+        let held = image.active_holds().map(|hold| HeldBroker {
+            id: hold.broker,
+            offset: hold.offset,
+            has_replicas: image.broker(hold.broker).is_some() && image.has_replicas_on(hold.broker),
+            is_duplicate: false,
+        });
+        Self {
+            has_lost_offsets: !image.lost_offsets().is_empty(),
+            held: held.collect(),
+            unchecked: image.unchecked_brokers().to_vec(),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -1,14 +1,17 @@
 //! While a Kafka broker is held, nothing moves partition leadership.
 
-use dmq_metadata::kafka::Voter;
+use dmq_metadata::kafka::{Hold, HoldCause, Voter};
 use dmq_metadata::{
-    Batch, BrokerEpoch, BrokerId, Command, ConfirmKafkaRecovery, Election, EnableKafka, Noop,
-    Operation, PartitionId, TopicId, TopicRef, UpdateLeader,
+    AllocateProducerIds, Batch, BrokerEpoch, BrokerId, Command, ConfirmKafkaRecovery, CreateTopic,
+    DirectoryId, Election, EnableKafka, Noop, Operation, PartitionId, TopicConfigs, TopicId,
+    TopicLayout, TopicRef, UpdateKafkaHolds, UpdateLeader,
 };
 use dmq_replica::{Ack, DriverInput, Heartbeat, HeldBroker, RequestError};
 
 use crate::backup::take_backup;
-use crate::heartbeats::{SESSION, call, registered, row, send, want_fence, want_shut_down};
+use crate::heartbeats::{
+    SESSION, call, elect_another, registered, row, send, want_fence, want_shut_down,
+};
 use crate::restore_all::{initialize, restored};
 use crate::runtime::{Runtime, heartbeat, register};
 
@@ -43,6 +46,70 @@ fn is_admitted(runtime: &mut Runtime, command: Command) -> bool {
     runtime.wait_for_response(&pending);
     assert!(pending.is_done() || *pending.error() == RequestError::BrokersHeld);
     pending.is_done()
+}
+
+pub(crate) fn enable_kafka(runtime: &mut Runtime) {
+    let voter = Voter {
+        node: runtime.member(0).node,
+        directory: runtime.member(0).directory,
+        listener: "CONTROLLER".parse().unwrap(),
+        host: "localhost".parse().unwrap(),
+        port: 9_093,
+    };
+    let (id_base, voters) = (9_000, vec![voter]);
+    let enable = Command::EnableKafka(EnableKafka { id_base, voters });
+    assert!(is_admitted(runtime, enable));
+}
+
+#[test]
+fn stored_hold_binds_the_next_controller_without_a_report() {
+    let mut runtime = registered();
+    call(&mut runtime, heartbeat(1));
+    enable_kafka(&mut runtime);
+    let create = Command::CreateTopic(CreateTopic {
+        topic_id: TopicId("00000000-0000-0000-0000-000000000200".parse().unwrap()),
+        name: "t".parse().unwrap(),
+        layout: TopicLayout::Automatic {
+            partitions: 1,
+            replication_factor: 1,
+        },
+        configs: TopicConfigs::default(),
+    });
+    let holds = vec![Hold {
+        broker: HELD.id,
+        directory: DirectoryId::from_u128(100),
+        offset: HELD.offset,
+        cause: HoldCause::Foreign,
+    }];
+    let checked = Vec::new();
+    for command in [
+        create,
+        Command::UpdateKafkaHolds(UpdateKafkaHolds { holds, checked }),
+    ] {
+        assert!(is_admitted(&mut runtime, command));
+    }
+    runtime.kill(0);
+    let leader = elect_another(&mut runtime);
+    wait(&mut runtime, 2 * SESSION);
+    assert_eq!(runtime.status(leader).held_brokers, [HELD]);
+    assert!(runtime.status(leader).is_leadership_frozen && !row(&runtime, leader, 1).fenced);
+
+    let release = Command::UpdateKafkaHolds(UpdateKafkaHolds::default());
+    runtime.propose(leader, release, Ack::Applied);
+    runtime.until("the session expires", |it| row(it, leader, 1).fenced);
+}
+
+#[test]
+fn held_broker_gets_no_producer_ids() {
+    let mut runtime = registered();
+    report(&mut runtime, &[HELD]);
+    for (id, is_allocated) in [(1, false), (2, true)] {
+        let (broker_id, epoch) = (BrokerId(id), row(&runtime, 0, id).epoch);
+        let command = Command::AllocateProducerIds(AllocateProducerIds { broker_id, epoch });
+        let pending = runtime.propose(0, command, Ack::Applied);
+        runtime.wait_for_response(&pending);
+        assert_eq!(pending.is_done(), is_allocated);
+    }
 }
 
 #[test]
@@ -118,16 +185,7 @@ fn new_controller_waits_for_brokers_with_lost_offsets_until_the_recovery_is_conf
         let mut runtime = restored(&take_backup().0);
         initialize(&mut runtime);
         assert!(is_admitted(&mut runtime, election().into()));
-        let voter = Voter {
-            node: runtime.member(0).node,
-            directory: runtime.member(0).directory,
-            listener: "CONTROLLER".parse().unwrap(),
-            host: "localhost".parse().unwrap(),
-            port: 9_093,
-        };
-        let (id_base, voters) = (9_000, vec![voter]);
-        let enable = Command::EnableKafka(EnableKafka { id_base, voters });
-        assert!(is_admitted(&mut runtime, enable));
+        enable_kafka(&mut runtime);
         assert!(!is_admitted(&mut runtime, election().into()));
         let unfencing = send(&mut runtime, 0, heartbeat(1));
         assert!(unfencing.done().fenced);

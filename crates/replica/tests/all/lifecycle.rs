@@ -298,7 +298,7 @@ fn report(runtime: &Runtime, node: usize, hash: u128) -> DriverInput {
     let sample = StateHashAt {
         index: LogIndex(1024),
         hash: StateHash(hash),
-        level: FeatureLevel(1),
+        level: runtime.status(node).feature_level,
     };
     DriverInput::PeerReport(MemberReport {
         from: member,
@@ -313,6 +313,25 @@ fn report(runtime: &Runtime, node: usize, hash: u128) -> DriverInput {
             budgets: Vec::new(),
         }],
     })
+}
+
+#[test]
+fn members_compare_a_hash_that_covers_kafkas_end_offset() {
+    let mut runtime = Runtime::initialized(3, |_| ());
+    runtime.until("the feature level is raised", |it| {
+        it.status(0).feature_level == FeatureLevel::MAX
+    });
+    crate::hold::enable_kafka(&mut runtime);
+    while runtime.status(0).applied.index.0 < 1_024 {
+        runtime.write(0, 7, Ack::Applied);
+    }
+    let member = runtime.nodes[0].member.as_ref().unwrap();
+    let image = member.applier.view().image.clone();
+    for (hash, differs) in [(image.divergence_hash(), false), (image.state_hash(), true)] {
+        let input = report(&runtime, 1, hash.0);
+        runtime.send_input(0, input);
+        assert_eq!(runtime.nodes[0].has_alarm(AlarmKind::Diverged), differs);
+    }
 }
 
 #[test]

@@ -3,14 +3,17 @@
 mod alter;
 mod lists;
 
+use std::collections::BTreeSet;
+
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::kafka::{ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaVoter};
+use dmq_api::rest::kafka::{
+    ConfirmRecoveryResponse, HeldBroker, KafkaResponse, KafkaStatusResponse, KafkaVoter,
+};
 use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
 use dmq_metadata::kafka::{Voter, config_problems};
 use dmq_metadata::{Command, ConfirmKafkaRecovery, Image, Reply};
 use dmq_runtime::config::authority;
-use dmq_runtime::handle::Handle;
 use utoipa_axum::routes;
 
 use super::submit::submit_or_dry_run;
@@ -31,22 +34,23 @@ pub(crate) fn routes() -> Vec<Routes> {
 
 /// Returns the state of the listener for Apache Kafka brokers.
 ///
-/// Only the controller lists the held brokers.
+/// Only the controller lists the held and the unchecked brokers.
 #[utoipa::path(
     get, path = "/kafka", tag = "cluster", operation_id = "getKafka",
     params(ReadQuery),
     responses(
-        (status = 200, description = "The state of the Kafka listener", body = KafkaResponse),
+        (status = 200, description = "The state of the Kafka listener", body = KafkaStatusResponse),
         ReadErrors,
     )
 )]
 pub(super) async fn get_kafka(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(freshness(&query)?).await?;
-    let status = handle.status();
-    let body = KafkaResponse {
+    let view = app.handle.read(freshness(&query)?).await?;
+    let status = app.handle.status();
+    let mut body = KafkaStatusResponse::default();
+    body.kafka = KafkaResponse {
         is_controller: status.is_leader(),
         held_brokers: (status.held_brokers.iter())
             .map(|it| HeldBroker {
@@ -56,6 +60,15 @@ pub(super) async fn get_kafka(
             .collect(),
         ..describe(&view.image)
     };
+    if body.kafka.is_controller && body.kafka.recovery_unconfirmed {
+        let progress = app.kafka.as_ref().map(|it| (it.broker_progress)());
+        let served = progress.iter().flatten().filter(|it| it.lag.is_some());
+        let held = body.kafka.held_brokers.iter().map(|it| it.id);
+        let checked: BTreeSet<u32> = served.map(|it| it.id).chain(held).collect();
+        let brokers = view.image.brokers().filter(|it| it.kafka.is_some());
+        let unchecked = brokers.map(|it| it.id.0).filter(|id| !checked.contains(id));
+        body.unchecked_brokers = Some(unchecked.collect());
+    }
     respond::viewed(&view, &body)
 }
 

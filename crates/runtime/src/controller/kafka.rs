@@ -139,10 +139,11 @@ fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<Stri
     };
     let lost = ids(true).map(|ids| {
         format!(
-            "Kafka brokers {ids} get no metadata, because they have seen changes that a restore or \
-             recovery lost. Once released, they delete the data of every topic that the quorum \
-             does not have, and partitions that moved in the meantime may be served empty. Stop \
-             the brokers and copy that data, then run `dmqctl kafka confirm-recovery`"
+            "Kafka brokers {ids} get no metadata, because they may have seen changes that a restore \
+             or recovery lost. To keep those changes and every record, rebuild the quorum with \
+             `dmq-metadata kafka rebuild`. Once released, the brokers delete the data of every \
+             topic that the quorum does not have, and any partition can lose records. To accept \
+             that, run `dmqctl kafka confirm-recovery`"
         )
     });
     let foreign = ids(false).map(|ids| {
@@ -150,13 +151,17 @@ fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<Stri
             return format!(
                 "stray processes with the broker IDs {ids} get no metadata, because their metadata \
                  log belongs to another history. They hold no replicas of this cluster, so \
-                 failover continues. Stop them, or point them to their own controllers"
+                 failover continues. If this quorum has replaced theirs, rebuild it from them with \
+                 `dmq-metadata kafka rebuild`. Otherwise stop them, or point them to their own \
+                 controllers"
             );
         }
         format!(
             "Kafka brokers {ids} get no metadata, because their metadata log belongs to another \
-             history. Stop each one and copy its data, then delete its `__cluster_metadata-0` \
-             directory and start it. It then discards the topics that the quorum does not have"
+             history. If that history has your topics, rebuild the quorum from it with \
+             `dmq-metadata kafka rebuild`. Otherwise stop each broker, copy its data, delete its \
+             `__cluster_metadata-0` directory and start it. It then discards the topics that the \
+             quorum does not have"
         )
     });
     let causes: Vec<String> = lost.into_iter().chain(foreign).collect();

@@ -17,6 +17,7 @@ use uuid::Uuid;
 use super::side::{Observation, Side, broker_ids, topic_name};
 use super::state::{NO_LEADER, Partition};
 use super::{brokers, pick, pick_case, topics};
+use crate::kafka::FakeBroker;
 
 const ISR_FAULTS: [&str; 11] = [
     "stale broker epoch",
@@ -92,7 +93,8 @@ pub(super) async fn alter_isr(side: &mut Side, rng: &mut SeededRng) -> anyhow::R
         .with_broker_id(BrokerId(sender))
         .with_broker_epoch(epoch)
         .with_topics(vec![topic.with_partitions(vec![data])]);
-    let response = side.send(&request, 3).await?;
+    let port = side.connection.port()?;
+    let response = FakeBroker::while_fetching(port, sender, side.send(&request, 3)).await?;
     let mut observed = Observation::new("AlterPartition", case);
     observed.error("", response.error_code);
     for result in response.topics.iter().flat_map(|topic| &topic.partitions) {

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use dmq_ids::{NodeId, Term};
+use dmq_ids::{NodeId, Rng, Term};
 use dmq_metadata::{Command, ConfirmKafkaRecovery, Noop};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
 use kafka_protocol::protocol::StrBytes;
 
+use super::properties::kafka_registration;
 use super::{Cluster, create};
 use crate::Quorum;
 use crate::fake::{FakeBroker, FakeListener};
@@ -39,6 +40,11 @@ fn assert_is_empty(partition: &PartitionData) {
     let offsets = (partition.high_watermark, partition.snapshot_id.end_offset);
     assert_eq!((partition.error_code, offsets), (0, (-1, -1)));
     assert!(partition.records.as_ref().unwrap().is_empty());
+}
+
+fn assert_names_no_leader(response: &FetchResponse) {
+    let error = ResponseError::BrokerNotAvailable.code();
+    assert_eq!((response.error_code, response.responses.len()), (error, 0));
 }
 
 #[test]
@@ -118,7 +124,7 @@ fn fetch_beyond_the_end_gets_no_high_watermark_and_is_held_by_a_caught_up_leader
         quorum.is_caught_up = is_caught_up;
         let plan = cluster.node.plan(&request_at(2), &quorum);
         assert_eq!((plan.is_held(), plan.wait()), (is_caught_up, WAIT));
-        assert_is_empty(&cluster.node.respond(&plan).responses[0].partitions[0]);
+        assert_names_no_leader(&cluster.node.respond(&plan));
     }
 }
 
@@ -129,9 +135,21 @@ fn fetch_from_another_history_is_held() {
     let mut other_epoch = request_at(1);
     other_epoch.topics[0].partitions[0].last_fetched_epoch = 2;
     for request in [other_epoch, request_at(3)] {
-        assert!(cluster.node.plan(&request, &cluster.quorum()).is_held());
-        assert_is_empty(&fetch(&mut cluster, &request));
+        let plan = cluster.node.plan(&request, &cluster.quorum());
+        assert!(plan.is_held());
+        assert_names_no_leader(&cluster.node.respond(&plan));
     }
+}
+
+/// A quorum that starts empty counts its terms from the start, so its epoch can be the broker's.
+#[test]
+fn follower_names_no_leader_to_a_broker_in_its_epoch_that_may_be_foreign() {
+    let mut cluster = Cluster::new(100);
+    let mut quorum = cluster.quorum();
+    (quorum.leader, quorum.is_caught_up) = (Some(NodeId(2)), false);
+    let plan = cluster.node.plan(&request_at(2), &quorum);
+    assert_eq!((plan.is_held(), plan.wait()), (false, None));
+    assert_names_no_leader(&cluster.node.respond(&plan));
 }
 
 #[test]
@@ -142,7 +160,7 @@ fn fetch_that_the_node_holds_waits_and_gets_no_records() {
     assert_eq!((plan.is_held(), plan.wait()), (false, None));
     plan.hold();
     assert_eq!((plan.is_held(), plan.wait()), (true, WAIT));
-    assert_is_empty(&cluster.node.respond(&plan).responses[0].partitions[0]);
+    assert_names_no_leader(&cluster.node.respond(&plan));
 }
 
 #[test]
@@ -242,4 +260,45 @@ fn restore_holds_only_the_brokers_that_saw_lost_records_until_it_is_confirmed() 
     cluster.noops(1);
     cluster.catch_up(&mut ahead);
     assert_eq!(ahead.snapshots, 2);
+}
+
+#[test]
+fn broker_beyond_the_end_is_held_even_if_its_epoch_is_higher() {
+    let cluster = Cluster::new(100);
+    for (offset, is_held) in [(1, false), (2, true)] {
+        let mut request = request_at(offset);
+        request.topics[0].partitions[0].current_leader_epoch = 9;
+        let plan = cluster.node.plan(&request, &cluster.quorum());
+        assert_eq!(plan.is_held(), is_held);
+    }
+}
+
+#[test]
+fn unchecked_broker_is_served_only_from_before_the_incarnation_and_once_it_is_recorded() {
+    let mut cluster = Cluster::new(100);
+    let registration = kafka_registration(4, &mut Rng::new(1));
+    cluster.expect(Command::RegisterBroker(registration));
+    let mut broker = FakeBroker::new(4);
+    cluster.catch_up(&mut broker);
+    cluster.restore_unchecked(cluster.image.clone());
+    let restored = cluster.image.clone();
+    (0..5).for_each(|_| cluster.poll(&mut broker));
+    let plan = cluster
+        .node
+        .plan(&broker.fetch_request(), &cluster.quorum());
+    assert!(plan.is_served() && broker.snapshots == 1);
+    cluster.check_brokers();
+    cluster.catch_up(&mut broker);
+
+    // The same file is restored again, and its log grows past the broker's.
+    cluster.node.log.restart(&restored, cluster.term);
+    cluster.image = restored;
+    cluster.noops(3);
+    for is_caught_up in [true, false] {
+        let mut quorum = cluster.quorum();
+        quorum.is_caught_up = is_caught_up;
+        let plan = cluster.node.plan(&broker.fetch_request(), &quorum);
+        assert_eq!((plan.is_held(), plan.is_served()), (is_caught_up, false));
+        assert!(cluster.node.respond(&plan).responses.is_empty());
+    }
 }

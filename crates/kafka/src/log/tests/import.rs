@@ -138,6 +138,62 @@ fn importing_any_snapshot_and_the_log_after_it_gives_the_same_rows() {
     }
 }
 
+/// Describes what only a backup can supply.
+fn unsent_rows(image: &Image) -> Vec<String> {
+    let properties = image.properties();
+    let properties = properties.filter(|row| matches!(row.scope, Scope::User(_) | Scope::Cordons));
+    let topics = image.topics().map(|row| format!("{row:?}"));
+    let moves = image.moving_partitions();
+    let moves = moves.map(|row| format!("{:?}", row.reassignment));
+    let brokers = image.brokers();
+    let brokers = brokers.map(|row| format!("{:?} {:?}", row.registered_at, row.listeners));
+    let properties = properties.map(|row| format!("{row:?}"));
+    properties
+        .chain(topics)
+        .chain(moves)
+        .chain(brokers)
+        .collect()
+}
+
+#[test]
+fn state_rebuilt_from_any_brokers_log_equals_ours_at_its_offset() {
+    for seed in 0..12 {
+        let rng = &mut Rng::new(seed);
+        let mut cluster = Cluster::new(1_000_000);
+        let mut start = checkpoint(&cluster);
+        let options = Options {
+            cluster_id: cluster.image.cluster_id().clone(),
+            epoch: 0,
+            id_base: 9_000,
+            min_insync_replicas: None,
+        };
+        for step in 0..100 {
+            if rng.once_in(40) {
+                cluster.restore(cluster.image.clone());
+                start = checkpoint(&cluster);
+            } else if rng.once_in(20) {
+                start = checkpoint(&cluster);
+            }
+            cluster.run(draw(&cluster, rng));
+            let (id, ours) = (start.0, &cluster.image);
+            let log = log_from(&cluster, id.end_offset).concat();
+            let backup = rng.once_in(2).then_some(ours);
+            let replay = replay(id, &start.1, id.end_offset, &log).unwrap();
+            let rebuilt = replay
+                .rebuild(&options, &[], &[].into(), backup)
+                .unwrap()
+                .image;
+            let place = format!("seed {seed}, step {step}");
+            assert_eq!(rows(&rebuilt), rows(ours), "{place}");
+            assert_eq!(rebuilt.kafka_offset(), ours.kafka_offset(), "{place}");
+            assert_eq!(rebuilt.index().0 >> 32, ours.index().0 >> 32, "{place}");
+            if backup.is_some() {
+                assert_eq!(unsent_rows(&rebuilt), unsent_rows(ours), "{place}");
+            }
+        }
+    }
+}
+
 #[test]
 fn import_detects_every_truncation_and_flipped_bit() {
     let mut cluster = Cluster::new(100);

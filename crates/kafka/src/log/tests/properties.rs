@@ -152,7 +152,7 @@ fn alter(resource: ConfigResource, name: &str, rng: &mut Rng) -> Command {
     Command::AlterConfigs(AlterConfigs { resource, edits })
 }
 
-fn kafka_registration(id: u32, rng: &mut Rng) -> RegisterBroker {
+pub(super) fn kafka_registration(id: u32, rng: &mut Rng) -> RegisterBroker {
     let features = FEATURES.iter().map(|feature| BrokerFeature {
         name: feature.name.into(),
         min: feature.min,

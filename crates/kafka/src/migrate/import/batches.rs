@@ -33,12 +33,23 @@ pub struct ReadError {
     pub reason: String,
 }
 
+/// Tells a batch from the one that another history has at the same offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchId {
+    pub base_offset: u64,
+    pub end_offset: u64,
+    /// In Unix milliseconds.
+    pub timestamp: i64,
+    checksum: u32,
+}
+
 /// A batch whose checksum is correct.
 pub(super) struct Batch<'a> {
     pub(super) base_offset: u64,
     pub(super) epoch: u32,
     pub(super) timestamp: i64,
     pub(super) is_control: bool,
+    checksum: u32,
     count: u32,
     records: &'a [u8],
 }
@@ -63,11 +74,25 @@ impl Scan {
     }
 
     /// Checks the next segment, whose name has the offset `base`, without decoding its records.
-    pub fn read_segment(&mut self, base: u64, input: impl Read) -> Result<(), ReadError> {
-        self.visit(base, input, |_, _| Ok(()))
+    /// `seen` gets every valid batch. After an error, the position is the end of the last of them.
+    pub fn read_segment(
+        &mut self,
+        base: u64,
+        input: impl Read,
+        mut seen: impl FnMut(BatchId),
+    ) -> Result<(), ReadError> {
+        self.visit(base, input, |batch, _| {
+            seen(BatchId {
+                base_offset: batch.base_offset,
+                end_offset: batch.end_offset(),
+                timestamp: batch.timestamp,
+                checksum: batch.checksum,
+            });
+            Ok(())
+        })
     }
 
-    /// Passes each batch that is beyond the checkpoint to `visit`, with the first new offset.
+    /// Passes each batch to `visit`, with the first offset that nothing before it has covered.
     pub(super) fn visit(
         &mut self,
         base: u64,
@@ -85,7 +110,7 @@ impl Scan {
         let read = read_batches(input, base, |batch| {
             let Position { epoch, end_offset } = self.position;
             if batch.end_offset() <= end_offset {
-                return Ok(());
+                return visit(batch, end_offset);
             }
             // A leader starts its epoch with a control batch.
             if batch.epoch < epoch || (batch.epoch > epoch && !batch.is_control) {
@@ -181,12 +206,13 @@ impl<'a> Batch<'a> {
             epoch,
             timestamp,
             is_control: attributes & CONTROL_ATTRIBUTE != 0,
+            checksum,
             count,
             records: fields.rest(),
         })
     }
 
-    fn end_offset(&self) -> u64 {
+    pub(super) fn end_offset(&self) -> u64 {
         self.base_offset + u64::from(self.count)
     }
 

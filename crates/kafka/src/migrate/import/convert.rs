@@ -1,6 +1,6 @@
 //! Moves the replayed state into an image, and finds everything that cannot be carried over.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use dmq_metadata::kafka::import::{Builder, Origin, Session, check_config};
@@ -70,6 +70,32 @@ impl Replay {
     /// # Errors
     /// Lists everything that cannot be carried over.
     pub fn finish(self, options: &Options) -> Result<ImportedCluster, Problems> {
+        self.convert(options, Builder::new)?.finish()
+    }
+
+    /// Like [`Self::finish`], for a broker's copy of our own log. `included` lists the brokers whose
+    /// copies are prefixes of it, and `abandoned` the offsets at which those of other histories end.
+    pub fn rebuild(
+        self,
+        options: &Options,
+        included: &[BrokerId],
+        abandoned: &BTreeSet<u64>,
+        backup: Option<&Image>,
+    ) -> Result<ImportedCluster, Problems> {
+        let mut conversion = self.convert(options, Builder::for_rebuild)?;
+        let builder = &mut conversion.builder;
+        let result = backup.map_or(Ok(()), |backup| builder.inherit(backup));
+        let result = result.and_then(|()| builder.hold_missing(included));
+        let result = result.and_then(|()| builder.hold_at(abandoned));
+        conversion.check(Fix::Config, "the rebuilt cluster", result);
+        conversion.finish()
+    }
+
+    fn convert(
+        self,
+        options: &Options,
+        start: fn(&Origin, u32) -> Result<Builder, Rejection>,
+    ) -> Result<Conversion, Problems> {
         let position = self.position();
         let (state, mut problems) = (self.state, self.problems);
         let origin = Origin {
@@ -79,7 +105,7 @@ impl Replay {
             next_producer_id: state.next_producer_id,
             time: WallTime(self.timestamp),
         };
-        let builder = match Builder::new(&origin, options.id_base) {
+        let builder = match start(&origin, options.id_base) {
             Ok(builder) => builder,
             Err(rejection) => {
                 problems.add(Fix::Source, &rejection.message);
@@ -101,7 +127,7 @@ impl Replay {
         conversion.brokers(options.id_base);
         conversion.topics();
         conversion.security();
-        conversion.finish()
+        Ok(conversion)
     }
 }
 

@@ -6,10 +6,13 @@
 use std::collections::BTreeSet;
 use std::io::Read;
 
+use dmq_metadata::{Image, Term};
+
 use super::batches::{Batch, Position, ReadError, Scan, read_batches};
 use super::problems::{Fix, Problems};
 use super::records::{Control, Record};
-use super::state::State;
+use super::state::{State, TOPIC};
+use crate::snapshot::Snapshot;
 
 /// The state of a KRaft cluster after the files that have been read.
 #[derive(Default)]
@@ -20,6 +23,8 @@ pub struct Replay {
     pub(super) transaction: Option<Vec<(u64, Record)>>,
     /// Empty for a static quorum, whose log does not list them.
     voters: BTreeSet<u32>,
+    /// An end offset from which on the topic configs have not changed.
+    topic_configs_since: u64,
     /// The latest time in any batch.
     pub(super) timestamp: i64,
     /// The records that were skipped because they are unknown.
@@ -27,6 +32,43 @@ pub struct Replay {
 }
 
 impl Replay {
+    /// Replays the snapshot that a broker would get of an image that serves Kafka.
+    pub fn of_image(image: &Image, term: Term) -> Result<Self, ReadError> {
+        let snapshot = Snapshot::encode(image, term);
+        let id = Position {
+            epoch: snapshot.id().epoch.cast_unsigned(),
+            end_offset: snapshot.id().end_offset,
+        };
+        let mut replay = Self::default();
+        replay.read_checkpoint(id, &snapshot.bytes[..])?;
+        Ok(replay)
+    }
+
+    /// Drops the topic configs that another copy of the same log lacks, and returns their number.
+    ///
+    /// If a Kafka 4.0 broker applies a topic's creation and deletion together, it keeps the topic's
+    /// configs, and writes them to its checkpoints. They would pass to the next topic of that name.
+    pub fn drop_topic_configs_missing_from(&mut self, other: &Self) -> usize {
+        let mut dropped = 0;
+        self.state.configs.retain(|resource, configs| {
+            let theirs = other.state.configs.get(resource);
+            let before = configs.len();
+            if resource.0 == TOPIC {
+                configs.retain(|config| theirs.is_some_and(|theirs| theirs.contains(config)));
+            }
+            dropped += before - configs.len();
+            !configs.is_empty()
+        });
+        dropped
+    }
+
+    /// Returns the lowest end offset at which a copy of the same log has the same topic configs, or
+    /// `None` if there are none.
+    pub fn topic_configs_since(&self) -> Option<u64> {
+        let mut resources = self.state.configs.keys();
+        (resources.any(|resource| resource.0 == TOPIC)).then_some(self.topic_configs_since)
+    }
+
     pub fn position(&self) -> Position {
         self.scan.position()
     }
@@ -66,6 +108,7 @@ impl Replay {
             return Err(ReadError { byte: size, reason });
         }
         self.scan = Scan::after(id);
+        self.topic_configs_since = id.end_offset;
         Ok(())
     }
 
@@ -78,6 +121,9 @@ impl Replay {
     }
 
     fn batch(&mut self, batch: &Batch<'_>, first: u64) -> Result<(), String> {
+        if batch.end_offset() <= first {
+            return Ok(());
+        }
         self.timestamp = self.timestamp.max(batch.timestamp);
         batch.for_each(|offset, key, value| {
             if offset < first {
@@ -108,6 +154,9 @@ impl Replay {
             (Record::Begin, None) => self.transaction = Some(Vec::new()),
             (Record::Abort, Some(_)) => {}
             (Record::End, Some(records)) => {
+                if records.iter().any(|(_, it)| changes_topic_configs(it)) {
+                    self.topic_configs_since = offset + 1;
+                }
                 for (offset, record) in records {
                     self.apply(record).map_err(|reason| {
                         format!("it commits an invalid record at offset {offset}: {reason}")
@@ -121,7 +170,12 @@ impl Replay {
                 records.push((offset, record));
                 self.transaction = Some(records);
             }
-            (record, None) => self.apply(record)?,
+            (record, None) => {
+                if changes_topic_configs(&record) {
+                    self.topic_configs_since = offset + 1;
+                }
+                self.apply(record)?;
+            }
         }
         Ok(())
     }
@@ -144,4 +198,11 @@ impl Replay {
     fn skip(&mut self, name: &str) {
         self.problems.add(Fix::Upgrade, &format!("unknown {name}"));
     }
+}
+
+fn changes_topic_configs(record: &Record) -> bool {
+    matches!(
+        record,
+        Record::Config((TOPIC, _), ..) | Record::Topic(_, None)
+    )
 }

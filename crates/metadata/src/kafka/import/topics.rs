@@ -41,8 +41,14 @@ impl Builder {
             configs: TopicConfigs::parse(pairs)?,
         };
         check_topic(&self.image, &topic)?;
+        if !self.is_rebuild {
+            let given: Vec<&str> = topic.configs.iter().map(|(name, _)| name).collect();
+            conflicts::check_topic(&given, |name| self.image.topic_setting(&topic, name))?;
+        }
         self.image.update(&[Change::PutTopic(Arc::new(topic))])?;
-        for (number, row) in (0..).zip(partitions) {
+        for (number, mut row) in (0..).zip(partitions) {
+            row.leader_epoch.0 = row.leader_epoch.0.saturating_add(self.epoch_gap);
+            row.partition_epoch.0 = row.partition_epoch.0.saturating_add(self.epoch_gap);
             let broken = if row.topic_id == id && row.partition_id.0 == number {
                 broken_rule(&row)
             } else {
@@ -75,9 +81,7 @@ fn check_topic(image: &Image, topic: &Topic) -> Result<(), Rejection> {
         );
         return Err(invalid("topicName", name, &rule));
     }
-    topic.configs.check_for_kafka()?;
-    let given: Vec<&str> = topic.configs.iter().map(|(name, _)| name).collect();
-    conflicts::check_topic(&given, |name| image.topic_setting(topic, name))
+    topic.configs.check_for_kafka()
 }
 
 /// Returns the first invariant of [`Partition`] that the row breaks.

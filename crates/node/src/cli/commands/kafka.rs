@@ -1,11 +1,18 @@
-//! The `kafka` commands, which move a cluster between KRaft controllers and the quorum.
+//! The `kafka` commands, which move a cluster between KRaft controllers and the quorum, and
+//! rebuild the quorum from its brokers.
 
 mod export;
 mod import;
+mod rebuild;
 
 use std::path::Path;
 
+use dmq_import::{parent_of, write_backup};
+use dmq_kafka::migrate::import::ImportedCluster;
 use dmq_runtime::exit::{Exit, Failure};
+
+use super::backup::print_summary;
+use crate::cli::progress;
 
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KafkaCommand {
@@ -13,18 +20,30 @@ pub enum KafkaCommand {
     Import(import::ImportArgs),
     /// Write metadata directories that KRaft controllers start from
     Export(export::ExportArgs),
+    /// Convert the metadata directories of brokers, running or stopped, to a backup for `restore`
+    Rebuild(rebuild::RebuildArgs),
+    /// Verify a backup from standard input, and store it. Used by `kubectl dmq kafka rebuild`
+    Receive(rebuild::ReceiveArgs),
 }
 
 pub fn kafka(command: &KafkaCommand) -> Result<(), Failure> {
     match command {
         KafkaCommand::Import(args) => import::import(args),
         KafkaCommand::Export(args) => export::export(args),
+        KafkaCommand::Rebuild(args) => rebuild::rebuild(args),
+        KafkaCommand::Receive(args) => rebuild::receive(args),
     }
 }
 
-fn directory_of(path: &Path) -> &Path {
-    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
-    parent.unwrap_or(Path::new("."))
+#[allow(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]
+fn unusable(error: dmq_import::Error) -> Failure {
+    Failure::new(Exit::DataDirectory, error)
+}
+
+/// Writes the backup as the progress step `step`, and prints its summary.
+fn write(step: &'static str, output: &Path, cluster: ImportedCluster) -> Result<(), Failure> {
+    let backup = progress::during(step, || write_backup(output, cluster));
+    print_summary(output, &backup.map_err(Failure::failed)?)
 }
 
 /// Fails before the slow part if `output` cannot be created, or would modify one of the sources.
@@ -39,7 +58,7 @@ fn check_output(
     if output.symlink_metadata().is_ok() {
         return Err(usage("it already exists; choose another name"));
     }
-    let directory = directory_of(output).canonicalize();
+    let directory = parent_of(output).canonicalize();
     let directory = directory.map_err(|error| usage(&format!("invalid directory: {error}")))?;
     let sources = sources.into_iter();
     let mut sources = sources.filter_map(|source| source.as_ref().canonicalize().ok());

@@ -1,6 +1,8 @@
 //! The `restore` command: starts a new incarnation from a backup, on one node or on all of them.
 
-use dmq_log::{FileDisk, FormatOptions, Identity};
+use std::path::{Path, PathBuf};
+
+use dmq_log::{DataDir, DataDirError, FileDisk, FormatOptions, Identity};
 use dmq_metadata::{ClusterId, Incarnation, LogIndex};
 use dmq_replica::Backup;
 use dmq_runtime::config::{RestoreConfig, Sources};
@@ -35,12 +37,18 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
     }
     print_summary(&args.file, &backup)?;
     check_cluster(&config, &backup)?;
-    let latest = args.last_incarnation;
+    let latest = match args.incarnation {
+        Some(next) => Some(before(next, &backup)?),
+        None => args.last_incarnation,
+    };
     // No quorum has served an imported state, so there is no last incarnation to name.
     let has_served_kafka = backup.serves_kafka() && !backup.is_imported();
     check_latest(latest, backup.info.meta.incarnation, has_served_kafka)?;
-    let found = backup.find_restored(&FileDisk, &root, latest);
-    if let Some((identity, was_used)) = found.map_err(rejected)? {
+    let found = match args.incarnation {
+        Some(next) => find_begun(&root, next)?.map(|identity| (identity, false)),
+        None => (backup.find_restored(&FileDisk, &root, latest)).map_err(rejected)?,
+    };
+    if let Some((identity, was_used)) = found {
         let place = root.display();
         // With `--identity-file`, the caller only needs the identity that the earlier run created.
         if was_used && args.identity_file.is_none() {
@@ -54,14 +62,22 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         ))?;
         return report_result(args, &identity);
     }
-    let identity = backup
+    let mut identity = backup
         .first_member(&FileDisk, config.node_id, latest)
         .map_err(rejected)?;
+    identity.incarnation = args.incarnation.unwrap_or(identity.incarnation);
     check_database(&config, &identity)?;
+    let kept = args.incarnation.map(|next| set_aside(&root, next));
+    let kept = kept.transpose()?.flatten();
+    let is_imported = backup.is_imported();
     let view = progress::during("2/2 writing the data directory", || {
         backup.restore(&FileDisk, &root, &identity, &FormatOptions::default())
-    })
-    .map_err(rejected)?;
+    });
+    let view = view.map_err(|error| put_back(kept.as_deref(), &root, error))?;
+    if let Some(kept) = kept {
+        let kept = kept.display();
+        print(format_args!("the old directory is kept as {kept}"))?;
+    }
     print(format_args!("{}: restored ({identity})", root.display()))?;
     print(format_args!(
         "  the new incarnation begins at index {} (term {}) with state hash {}; partition epochs \
@@ -70,10 +86,60 @@ pub fn restore(args: &RestoreArgs) -> Result<(), Failure> {
         view.last.term,
         view.image.state_hash()
     ))?;
-    if view.image.serves_kafka() {
+    if view.image.serves_kafka() && !is_imported {
         print_kafka_guard()?;
     }
     report_result(args, &identity)
+}
+
+/// Validates `--incarnation`, and returns the last incarnation that it implies.
+fn before(next: Incarnation, backup: &Backup) -> Result<Incarnation, Failure> {
+    let found = backup.info.meta.incarnation;
+    if next.number <= found.number || next.nonce == 0 {
+        let message = format!(
+            "invalid --incarnation={next}: expected <number>-<random hex digits>, with a number \
+             above the backup's incarnation, {found}"
+        );
+        return Err(Failure::new(Exit::Usage, message));
+    }
+    Ok(Incarnation {
+        number: next.number - 1,
+        nonce: 0,
+    })
+}
+
+/// Returns the node's identity if an earlier run has started the incarnation `next`.
+fn find_begun(root: &Path, next: Incarnation) -> Result<Option<Identity>, Failure> {
+    match DataDir::open(&FileDisk, root) {
+        Ok(dir) => Ok(Some(dir.identity().clone()).filter(|it| it.incarnation == next)),
+        Err(error @ DataDirError::Locked { .. }) => Err(rejected(error)),
+        // Whatever is there will be set aside.
+        Err(_) => Ok(None),
+    }
+}
+
+/// Renames the old data directory, if there is one. Placing the new one syncs their parent.
+fn set_aside(root: &Path, next: Incarnation) -> Result<Option<PathBuf>, Failure> {
+    let kept = root.with_extension(format!("before-{next}"));
+    match std::fs::rename(root, &kept) {
+        Ok(()) => Ok(Some(kept)),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(rejected(format!(
+            "cannot rename {}: {error}",
+            root.display()
+        ))),
+    }
+}
+
+/// Undoes [`set_aside`] after a failure. This may be the only member with data, so it must be able to
+/// start as it was.
+fn put_back(kept: Option<&Path>, root: &Path, error: impl std::fmt::Display) -> Failure {
+    match kept {
+        Some(kept) if std::fs::rename(kept, root).is_err() => {
+            rejected(format!("{error}; the old directory is {}", kept.display()))
+        }
+        _ => rejected(error),
+    }
 }
 
 /// Writes `--identity-file`, if requested, and prints the next steps.

@@ -14,7 +14,7 @@ use dmq_metadata::{Image, ListenerName};
 use dmq_runtime::exit::{Exit, Failure};
 
 use self::source::Source;
-use super::{check_output, directory_of};
+use super::check_output;
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
 
@@ -92,7 +92,7 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
 }
 
 fn write(output: &Path, files: &Export) -> io::Result<()> {
-    let parent = directory_of(output);
+    let parent = dmq_import::parent_of(output);
     let mut staging = tempfile::Builder::new()
         .suffix(".part")
         .permissions(Permissions::from_mode(DIRECTORY_MODE))

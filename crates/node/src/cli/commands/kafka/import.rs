@@ -1,20 +1,18 @@
 //! The `kafka import` command: converts a KRaft controller's metadata directory to a backup.
 
 mod report;
-mod source;
 
 use std::collections::BTreeSet;
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use dmq_kafka::migrate::import::{ImportedCluster, Options};
-use dmq_log::{Disk as _, FileDisk};
-use dmq_replica::Backup;
+use dmq_import::{Directory, Error, contents, same_cluster};
+use dmq_kafka::migrate::import::Options;
 use dmq_runtime::exit::{Exit, Failure};
+use rustix::process::{Flock, FlockType, fcntl_getlk};
 
-use self::source::Source;
-use super::{check_output, directory_of};
-use crate::cli::commands::backup::print_summary;
+use super::{check_output, unusable, write};
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
 
@@ -43,54 +41,46 @@ pub struct ImportArgs {
 
 /// Reads the most up-to-date directory, reports what it has, and writes the backup.
 pub(super) fn import(args: &ImportArgs) -> Result<(), Failure> {
-    let sources = args.directories.iter().map(|path| Source::open(path));
-    let sources = sources.collect::<Result<Vec<_>, _>>()?;
+    let sources = args.directories.iter().map(|path| open_stopped(path));
+    let sources = sources.collect::<Result<Vec<_>, _>>().map_err(unusable)?;
     if let Some(output) = &args.output {
         check_output(output, sources.iter().map(|it| &it.root))?;
     }
+    let cluster_id = same_cluster(&sources).map_err(unusable)?;
     let source = most_up_to_date(&sources)?;
-    let replay = source.replay()?;
+    let replay = source.replay(&progress::bytes("1/3 reading the log", source.bytes()));
+    let replay = replay.map_err(unusable)?;
     let voters = match replay.voters() {
         listed if listed.is_empty() => source.static_voters.clone(),
         listed => listed.clone(),
     };
     print(report::origin(source, replay.position(), &sources, &voters))?;
     let options = Options {
-        cluster_id: source.meta.cluster_id.clone(),
+        cluster_id,
         epoch: sources.iter().map(|it| it.epoch).max().unwrap_or_default(),
         id_base: args.node_id_base,
         min_insync_replicas: args.min_insync_replicas,
     };
-    let imported = progress::during("2/4 converting the metadata", || replay.finish(&options));
+    let imported = progress::during("2/3 converting the metadata", || replay.finish(&options));
     let imported = imported.map_err(|problems| {
         let message = format!("cannot import the cluster, and nothing was written:{problems}");
         Failure::new(Exit::DataDirectory, message)
     })?;
-    print(report::contents(&imported))?;
+    print(contents(&imported))?;
     print(report::reminders(&imported.image, &voters))?;
     let Some(output) = args.output.as_ref().filter(|_| !args.dry_run) else {
         return print("dry run: the cluster can be imported; nothing was written");
     };
-    print_summary(output, &write(output, imported)?)?;
+    write("3/3 writing the backup", output, imported)?;
     print(report::next_steps(output, &options.cluster_id))
 }
 
 /// Returns the directory that KRaft would elect. If a majority is given, it has every committed
 /// record.
-fn most_up_to_date(sources: &[Source]) -> Result<&Source, Failure> {
+fn most_up_to_date(sources: &[Directory]) -> Result<&Directory, Failure> {
     let Some((first, others)) = sources.split_first() else {
         return Err(Failure::new(Exit::Usage, "no directory was given"));
     };
-    let cluster = &first.meta.cluster_id;
-    if let Some(other) = others.iter().find(|it| it.meta.cluster_id != *cluster) {
-        let message = format!(
-            "{} belongs to cluster {cluster}, but {} belongs to cluster {}",
-            first.root.display(),
-            other.root.display(),
-            other.meta.cluster_id
-        );
-        return Err(Failure::new(Exit::DataDirectory, message));
-    }
     let mut nodes = BTreeSet::new();
     if let Some(again) = sources.iter().find(|it| !nodes.insert(it.meta.node_id)) {
         let (path, node) = (again.root.display(), again.meta.node_id);
@@ -100,9 +90,10 @@ fn most_up_to_date(sources: &[Source]) -> Result<&Source, Failure> {
     if others.is_empty() {
         return Ok(first);
     }
-    let mut best = (first, first.scan()?);
+    let _line = progress::step("1/3 comparing the logs");
+    let mut best = (first, first.scan(drop).map_err(unusable)?);
     for other in others {
-        let position = other.scan()?;
+        let position = other.scan(drop).map_err(unusable)?;
         if position > best.1 {
             best = (other, position);
         }
@@ -110,28 +101,27 @@ fn most_up_to_date(sources: &[Source]) -> Result<&Source, Failure> {
     Ok(best.0)
 }
 
-/// Writes a temporary file that only the user can read, verifies it, and renames it into place.
-fn write(output: &Path, imported: ImportedCluster) -> Result<Backup, Failure> {
-    let failed =
-        |error: io::Error| Failure::failed(format!("cannot write {}: {error}", output.display()));
-    let directory = directory_of(output);
-    let part = tempfile::Builder::new()
-        .suffix(".part")
-        .tempfile_in(directory);
-    let part = part.map_err(failed)?;
-    progress::during("3/4 writing the backup", || {
-        Backup::write_imported(&imported.image, imported.term, part.as_file())?;
-        part.as_file().sync_all()
-    })
-    .map_err(failed)?;
-    // The verification loads a second image, which reuses this one's memory.
-    drop(imported);
-    let backup = progress::during("4/4 verifying the backup", || {
-        Backup::read(&FileDisk, part.path())
-    })
-    .map_err(Failure::failed)?;
-    let placed = part.persist_noclobber(output);
-    placed.map_err(|error| failed(error.error))?;
-    FileDisk.sync_dir(directory).map_err(failed)?;
-    Ok(backup)
+/// Opens a directory, unless its controller is running. It is opened again after that check, in
+/// case the controller wrote more before it stopped.
+fn open_stopped(path: &Path) -> Result<Directory, Error> {
+    check_stopped(&Directory::open(path)?.root)?;
+    Directory::open(path)
+}
+
+/// Kafka holds a POSIX lock on `.lock` while it runs. `F_GETLK` tests for it without taking it.
+fn check_stopped(root: &Path) -> Result<(), Error> {
+    let path = root.join(".lock");
+    let file = match File::open(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        file => file.map_err(|error| Error::at(&path, error))?,
+    };
+    let holder = fcntl_getlk(&file, &Flock::from(FlockType::ReadLock));
+    let holder =
+        holder.map_err(|error| Error::at(&path, format!("cannot test the lock: {error}")))?;
+    if holder.is_some() {
+        let reason = "the controller is still running; stop all controllers first. For a dry run, \
+                      you can use a copy of the directory";
+        return Err(Error::at(root, reason));
+    }
+    Ok(())
 }

@@ -11,7 +11,7 @@ use dmq_runtime::exit::{Exit, Failure};
 
 use super::ExportArgs;
 
-/// Holds exist only in a running controller's memory, so any lost offset may belong to a broker.
+/// A broker is held only once it fetches, so any lost offset may belong to one.
 const UNCONFIRMED: &str = "the last import, restore or recovery is not confirmed, so a held broker \
      may have newer metadata; start the quorum, check `dmqctl kafka status`, and run `dmqctl kafka \
      confirm-recovery`";

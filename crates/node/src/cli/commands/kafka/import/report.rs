@@ -3,24 +3,18 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use dmq_kafka::migrate::import::{ImportedCluster, Position};
+use dmq_import::{Directory, list};
+use dmq_kafka::migrate::import::Position;
 use dmq_metadata::{BrokerId, ClusterId, Image, MIN_INSYNC_REPLICAS, Scope};
-
-use super::source::Source;
 
 /// The node IDs that a quorum usually has.
 const NODES: std::ops::RangeInclusive<u32> = 1..=7;
 
-fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
-    let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
-    items.join(", ")
-}
-
 /// Says which directory is used, and warns if another one might have more.
 pub(super) fn origin(
-    source: &Source,
+    source: &Directory,
     position: Position,
-    all: &[Source],
+    all: &[Directory],
     voters: &BTreeSet<u32>,
 ) -> String {
     let mut lines = vec![format!(
@@ -51,60 +45,6 @@ pub(super) fn origin(
             list(voters)
         ));
     }
-    lines.join("\n")
-}
-
-/// Counts what was found, and what is left behind.
-pub(super) fn contents(imported: &ImportedCluster) -> String {
-    let image = &imported.image;
-    let counts = image.counts();
-    let features = image.kafka_features();
-    let features = list(features.map(|(name, level)| format!("{name}={level}")));
-    let with_eligible = image.partitions();
-    let with_eligible = with_eligible.filter(|row| !row.eligible_replicas().is_empty());
-    let topic_configs: usize = image.topics().map(|row| row.configs.iter().len()).sum();
-    let other_configs = image.properties().filter(|row| {
-        matches!(
-            row.scope,
-            Scope::Broker(_) | Scope::Group(_) | Scope::ClientMetrics(_)
-        )
-    });
-    let minimum = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
-    let mut lines = vec![
-        format!("  features: {features}"),
-        format!(
-            "  brokers: {} ({} fenced)",
-            image.brokers().count(),
-            counts.fenced_brokers
-        ),
-        format!("  topics: {}", counts.topics),
-        format!(
-            "  partitions: {} ({} offline, {} being reassigned, {} with eligible replicas)",
-            counts.partitions,
-            counts.offline_partitions,
-            counts.moving_partitions,
-            with_eligible.count()
-        ),
-        format!(
-            "  configs: {topic_configs} of topics, {} others; default min.insync.replicas: {}",
-            other_configs.count(),
-            minimum.unwrap_or_default()
-        ),
-        format!(
-            "  ACLs: {}, SCRAM credentials: {}, quotas: {}",
-            image.acls().count(),
-            image.scram_credentials().count(),
-            image.quotas().count()
-        ),
-        format!("  next producer ID: {}", imported.next_producer_id),
-    ];
-    let mut quotas = image.quotas();
-    if quotas.any(|quota| quota.key.name == "controller_mutation_rate") {
-        let warning = "warning: controller_mutation_rate quotas are kept, but not enforced";
-        lines.push(warning.to_owned());
-    }
-    let left_behind = imported.left_behind.iter();
-    lines.extend(left_behind.map(|(what, count)| format!("  left behind: {what}: {count}")));
     lines.join("\n")
 }
 
@@ -182,7 +122,7 @@ pub(super) fn next_steps(output: &Path, cluster: &ClusterId) -> String {
          2. start the nodes with `kafka.port` set: dmq-metadata serve --config FILE\n  \
          3. once `dmqctl kafka status` lists no broker as held or unchecked: dmqctl kafka \
          confirm-recovery --force-cluster-id={cluster}\n  \
-         4. take a backup of the quorum, and delete this file; restoring it again without \
-         --last-incarnation would reuse offsets and producer IDs"
+         4. take a backup of the quorum, and delete this file; if it is restored again, the \
+         brokers are held"
     )
 }

@@ -1,0 +1,257 @@
+//! Rebuilds the quorum's state from the brokers' copies of the metadata log. See
+//! `docs/development/kafka-rebuild.md`.
+
+mod history;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use dmq_kafka::migrate::import::{ImportedCluster, Options, Replay};
+use dmq_metadata::{BrokerId, ClusterId, Image, Term};
+use indicatif::ProgressBar;
+
+use self::history::{History, LogCopy};
+use crate::{Directory, Error, Losses, contents, list, same_cluster};
+
+/// The base of the nodes' Kafka IDs, unless a quorum was given another one.
+const DEFAULT_ID_BASE: u32 = 9_000;
+/// Voters with IDs up to this far above the default base are taken to use it.
+const NODE_ID_MAX: u32 = 999;
+/// How many other copies must confirm the topic configs of the chosen one.
+const WITNESSES_MAX: usize = 2;
+
+/// The sources of a rebuild.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Rebuild<'a> {
+    /// The brokers' metadata directories.
+    pub directories: &'a [PathBuf],
+    /// The state in the quorum's latest backup.
+    pub backup: Option<&'a Image>,
+    /// A broker of the history to continue. It is required if there are several.
+    pub from_broker: Option<u32>,
+    /// The number that the quorum added to its node IDs.
+    pub id_base: Option<u32>,
+}
+
+/// The newest state that the sources have seen.
+pub struct Rebuilt {
+    pub cluster: ImportedCluster,
+    /// Says what was found, where it came from, and what is lost or at risk.
+    pub report: String,
+}
+
+impl Rebuild<'_> {
+    /// Reads the sources, and modifies none of them.
+    pub fn run(&self) -> Result<Rebuilt, Error> {
+        let directories = self.directories.iter().map(|path| Directory::open(path));
+        let directories = directories.collect::<Result<Vec<_>, _>>()?;
+        let cluster_id = same_cluster(&directories)?;
+        self.check_backup(&cluster_id)?;
+        let copies = directories.into_iter().map(LogCopy::of);
+        let mut copies = copies.collect::<Result<Vec<_>, _>>()?;
+        let mut lines: Vec<String> = copies.iter().map(report::copy).collect();
+        let epoch = self.highest_epoch(&copies);
+        copies.retain(|copy| copy.end_offset() > 0);
+        let (chosen, others) = self.choose(History::group(copies)?)?;
+        self.check_current(&chosen)?;
+        let replay = replay(&chosen, &mut lines)?;
+        let options = Options {
+            cluster_id,
+            epoch,
+            id_base: self.id_base(replay.voters())?,
+            min_insync_replicas: None,
+        };
+        let included = chosen.brokers();
+        let abandoned = others.iter().flat_map(History::copies);
+        let abandoned = abandoned.map(LogCopy::end_offset).collect();
+        let convert = |replay: Replay| {
+            let rebuilt = replay.rebuild(&options, &included, &abandoned, self.backup);
+            rebuilt.map_err(|problems| {
+                Error(format!(
+                    "cannot rebuild the state, which no quorum could have served. To move in from \
+                     KRaft, use `kafka import`:{problems}"
+                ))
+            })
+        };
+        let mut cluster = convert(replay)?;
+        let backup = self.backup;
+        let newer_backup = backup.filter(|it| continues(it, &chosen.newest, &cluster.image));
+        if let Some(backup) = newer_backup {
+            drop(cluster);
+            let replay = Replay::of_image(backup, Term(backup.index().0));
+            let replay = replay.map_err(|error| Error(format!("invalid backup: {error}")))?;
+            cluster = convert(replay)?;
+            lines.push(report::NEWER_BACKUP.to_owned());
+        } else {
+            lines.push(format!(
+                "using the copy of broker {}",
+                chosen.newest.broker()
+            ));
+            lines.extend(report::incomplete(&chosen, &cluster.image));
+        }
+        let image = &cluster.image;
+        check_complete(&chosen, image)?;
+        lines.push(contents(&cluster));
+        lines.extend(report::unsent(image, backup));
+        if let Some(backup) = backup.filter(|it| it.serves_kafka() && newer_backup.is_none()) {
+            let losses = Losses::between(image, backup);
+            lines.push(format!("restoring the backup instead would cost:{losses}"));
+        }
+        for other in &others {
+            let theirs = convert(quietly(&other.newest)?)?;
+            lines.push(report::abandoned(
+                other,
+                &Losses::between(&theirs.image, image),
+            ));
+        }
+        let given = others.iter().flat_map(History::brokers).chain(included);
+        lines.extend(report::missing(image, &given.collect()));
+        let report = lines.join("\n");
+        Ok(Rebuilt { cluster, report })
+    }
+
+    fn check_backup(&self, cluster: &ClusterId) -> Result<(), Error> {
+        match self.backup.map(Image::cluster_id) {
+            Some(other) if other != cluster => Err(Error(format!(
+                "the backup belongs to cluster {other}, but the brokers belong to cluster {cluster}"
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// A later incarnation that does not hold these brokers has served them, or is meant to.
+    fn check_current(&self, history: &History) -> Result<(), Error> {
+        let copy = &history.newest;
+        let has_moved_on = |backup: &Image| {
+            backup.kafka_offset() >> 40 > copy.generation()
+                && !backup.is_lost_offset(copy.end_offset())
+        };
+        if self.from_broker.is_some() || !self.backup.is_some_and(has_moved_on) {
+            return Ok(());
+        }
+        Err(Error(format!(
+            "the backup is from a later incarnation than these copies, so they are probably stale; \
+             copy the brokers' directories again. If the brokers never followed that incarnation, \
+             pass --from-broker={}",
+            copy.broker()
+        )))
+    }
+
+    /// Returns an epoch in the latest generation that any source knows of.
+    fn highest_epoch(&self, copies: &[LogCopy]) -> u32 {
+        let generations = copies.iter().map(|copy| copy.end.reached >> 40);
+        let generations = generations.chain(self.backup.map(|backup| backup.index().0 >> 32));
+        let epochs = generations.map(|it| u32::try_from(it << 22).unwrap_or(u32::MAX));
+        let epochs = epochs.chain(copies.iter().map(|copy| copy.directory.epoch));
+        epochs.max().unwrap_or_default()
+    }
+
+    /// Returns the history to continue, and the others.
+    fn choose(&self, mut histories: Vec<History>) -> Result<(History, Vec<History>), Error> {
+        let position = match (self.from_broker, histories.len()) {
+            (_, 0) => return Err(Error("none of these brokers has any metadata".to_owned())),
+            (None, 1) => 0,
+            (None, _) => return Err(Error(report::choice(&histories))),
+            (Some(id), _) => {
+                let has_broker = |it: &History| it.brokers().contains(&BrokerId(id));
+                histories.iter().position(has_broker).ok_or_else(|| {
+                    Error(format!(
+                        "--from-broker={id}: no copy of that broker has any metadata"
+                    ))
+                })?
+            }
+        };
+        Ok((histories.remove(position), histories))
+    }
+
+    /// Brokers know the nodes' Kafka IDs, but not which part of them is the base.
+    fn id_base(&self, voters: &BTreeSet<u32>) -> Result<u32, Error> {
+        let backup = self.backup.filter(|backup| backup.serves_kafka());
+        let usual = DEFAULT_ID_BASE + 1..=DEFAULT_ID_BASE + NODE_ID_MAX;
+        let is_default = voters.iter().all(|id| usual.contains(id));
+        let known = self.id_base.or(backup.map(Image::kafka_id_base));
+        known.or(is_default.then_some(DEFAULT_ID_BASE)).ok_or_else(|| {
+            Error(format!(
+                "the nodes had the Kafka IDs {}; pass the number that was added to their node IDs \
+                 as --node-id-base, which is {} if the first of them was node 1",
+                list(voters),
+                voters.first().map_or(0, |first| first.saturating_sub(1))
+            ))
+        })
+    }
+}
+
+impl Losses {
+    /// Compares the copy in a broker's metadata directory with an older state of its cluster.
+    pub fn of_broker(directory: PathBuf, older: &Image) -> Result<Self, Error> {
+        let rebuild = Rebuild {
+            directories: &[directory],
+            id_base: Some(older.kafka_id_base()),
+            ..Rebuild::default()
+        };
+        let newer = rebuild.run()?.cluster.image;
+        let backup = Some(older);
+        Rebuild { backup, ..rebuild }.check_backup(newer.cluster_id())?;
+        Ok(Self::between(&newer, older))
+    }
+}
+
+fn quietly(copy: &LogCopy) -> Result<Replay, Error> {
+    copy.directory.replay(&ProgressBar::hidden())
+}
+
+/// Replays the newest copy of a history.
+fn replay(history: &History, lines: &mut Vec<String>) -> Result<Replay, Error> {
+    let mut replay = quietly(&history.newest)?;
+    let since = replay.topic_configs_since();
+    let Some(since) = since.filter(|_| history.newest.directory.has_checkpoint()) else {
+        return Ok(replay);
+    };
+    let others = history.others.iter();
+    let others = others.filter(|it| it.broker() != history.newest.broker());
+    let mut witnesses = others.filter(|it| it.end_offset() >= since).peekable();
+    if witnesses.peek().is_none() {
+        lines.push(report::UNCONFIRMED_CONFIGS.to_owned());
+    }
+    for witness in witnesses.take(WITNESSES_MAX) {
+        let dropped = replay.drop_topic_configs_missing_from(&quietly(witness)?);
+        if dropped > 0 {
+            lines.push(format!(
+                "left out {dropped} topic configs that broker {} does not have, and that an \
+                 earlier topic of the same name had set",
+                witness.broker()
+            ));
+        }
+    }
+    Ok(replay)
+}
+
+/// Whether the backup is a later state of the copy's history. `state` is that of the copy.
+fn continues(backup: &Image, copy: &LogCopy, state: &Image) -> bool {
+    let knows = |id: BrokerId, epoch| {
+        backup.broker(id).is_some_and(|it| it.epoch >= epoch)
+            && !backup.is_unchecked(id)
+            && backup.holds().iter().all(|hold| hold.broker != id)
+    };
+    backup.is_current_offset(copy.end_offset())
+        && backup.kafka_offset() > copy.end_offset()
+        && state.brokers().all(|it| knows(it.id, it.epoch))
+}
+
+/// Fails if a broker is known to have seen more than the rebuilt state.
+fn check_complete(history: &History, image: &Image) -> Result<(), Error> {
+    let mut copies = history.copies();
+    let Some(copy) = copies.find(|it| it.end.reached > image.kafka_offset()) else {
+        return Ok(());
+    };
+    let reason = format!(
+        "the log continues at offset {}, but the records before that are missing or damaged in \
+         every copy ({}); copy the directory again, or add those of other brokers",
+        copy.end.reached,
+        copy.end.damage.as_deref().unwrap_or_default()
+    );
+    Err(Error::at(&copy.directory.root, reason))
+}

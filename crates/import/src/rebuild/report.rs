@@ -1,0 +1,176 @@
+//! The text of a rebuild's report. It never includes a sensitive value.
+
+use std::collections::BTreeSet;
+
+use dmq_metadata::{BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Scope, min_isr};
+use jiff::Timestamp;
+
+use super::history::{History, LogCopy};
+use crate::losses::LISTED_MAX;
+use crate::{Losses, list};
+
+pub(super) const UNCONFIRMED_CONFIGS: &str = "warning: no other copy confirms the topic configs. \
+    With Kafka 4.0, a recreated topic can inherit those of its predecessor, so check its retention";
+
+pub(super) const NEWER_BACKUP: &str = "warning: using the backup, which is newer than every copy. \
+    Unless it was taken just before the loss, the copies are stale or damaged, so copy them again";
+
+/// Warns if the copies show that a broker has probably seen more than the rebuilt state.
+pub(super) fn incomplete(history: &History, image: &Image) -> Option<String> {
+    let end = history.newest.end_offset();
+    let mut newest = history.copies().filter(|it| it.end_offset() == end);
+    let broker = history.newest.broker();
+    let cause = if newest.all(|it| it.end.damage.is_some()) {
+        "ends in a torn or damaged batch"
+    } else if image.broker(broker).is_none() {
+        "lacks its own registration"
+    } else {
+        return None;
+    };
+    Some(format!(
+        "warning: the copy of broker {broker} {cause}, so later changes may be missing. Copy it \
+         again, or add other brokers. A broker that has seen more will be held"
+    ))
+}
+
+fn brokers(ids: &[BrokerId]) -> String {
+    let noun = if ids.len() == 1 { "broker" } else { "brokers" };
+    format!("{noun} {}", list(ids))
+}
+
+pub(super) fn copy(copy: &LogCopy) -> String {
+    let (root, broker) = (copy.directory.root.display(), copy.broker());
+    let damage = copy.end.damage.as_ref();
+    let damage = damage.map(|damage| format!("; ignoring the rest, from {damage}"));
+    format!(
+        "{root}: broker {broker}, {}{}",
+        end(copy),
+        damage.unwrap_or_default()
+    )
+}
+
+fn end(copy: &LogCopy) -> String {
+    let time = copy.end.last_batch.map(|batch| batch.timestamp / 1_000);
+    let time = time.and_then(|seconds| Timestamp::from_second(seconds).ok());
+    let time = time.map(|time| format!(", last record at {time}"));
+    format!(
+        "up to offset {}{}",
+        copy.end_offset(),
+        time.unwrap_or_default()
+    )
+}
+
+/// Asks the user to choose between histories.
+pub(super) fn choice(histories: &[History]) -> String {
+    let describe = |history: &History| {
+        let has_met_later = |it: &LogCopy| u64::from(it.directory.epoch >> 22) > it.generation();
+        let held = if history.copies().any(has_met_later) {
+            "; a later quorum was holding them, so this history probably has your records"
+        } else {
+            ""
+        };
+        let brokers = brokers(&history.brokers());
+        format!("\n  - {brokers}: {}{held}", end(&history.newest))
+    };
+    format!(
+        "the brokers have followed different histories:{}\nPass --from-broker with a broker of the \
+         history that clients last wrote to. A higher offset does not show that, because it may \
+         come from the restore of an old backup. The report then lists what the others lose",
+        histories.iter().map(describe).collect::<String>()
+    )
+}
+
+/// Says where the state that brokers are never sent has come from.
+pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
+    let defaults = Scope::Broker(None);
+    let configs = image.describe(&defaults).into_iter();
+    let configs = configs.filter(|it| ConfigSpec::is_controller_only(&defaults, it.name));
+    let setting = |name| image.setting(&defaults, name).unwrap_or_default();
+    let configs = list(configs.map(|it| format!("{}={}", it.name, setting(it.name))));
+    let users = image.properties();
+    let users = users.filter(|row| matches!(row.scope, Scope::User(_)));
+    let cordons = image.cordoned_brokers();
+    let mut lines = vec![
+        match backup {
+            Some(_) => "from the backup, without any later changes:".to_owned(),
+            None => "reset to the defaults, because brokers are never sent them and no backup was \
+                     given. The nodes' kafka.initial-* settings then apply:"
+                .to_owned(),
+        },
+        format!("  controller configs: {configs}"),
+        format!(
+            "  cordoned brokers: {}",
+            if cordons.is_empty() {
+                "none".to_owned()
+            } else {
+                list(cordons)
+            }
+        ),
+        format!(
+            "  settings of REST users: {}, feature flags: {}, consumer groups of the Java client: {}",
+            users.count(),
+            image.flags().count(),
+            image.groups().count()
+        ),
+        format!(
+            "node N will have the Kafka ID {} + N, and the feature level will be {}. Idempotency \
+             records are dropped, and producer IDs continue above all earlier ones",
+            image.kafka_id_base(),
+            image.feature_level()
+        ),
+    ];
+    lines.extend(moves(image));
+    lines
+}
+
+fn moves(image: &Image) -> Option<String> {
+    let lowerings = min_isr::lowerings(image);
+    let moving: BTreeSet<_> = image.moving_partitions().map(|row| row.topic_id).collect();
+    let topics = moving.iter().filter(|id| !lowerings.contains_key(id));
+    let topics = topics.filter_map(|id| image.topic_by_id(*id));
+    let lowered = topics.filter(|topic| topic.configs.own(MIN_INSYNC_REPLICAS).is_some());
+    let lowered = list(lowered.take(LISTED_MAX).map(|topic| &topic.name));
+    let advice = (!lowered.is_empty()).then(|| {
+        format!(
+            ". If a move lowered {MIN_INSYNC_REPLICAS}, set it back once the move has ended. That \
+             may apply to topics such as {lowered}"
+        )
+    });
+    (!moving.is_empty()).then(|| {
+        format!(
+            "warning: the reassignments continue, but cancelling one may change its preferred \
+             leader{}",
+            advice.unwrap_or_default()
+        )
+    })
+}
+
+pub(super) fn abandoned(history: &History, losses: &Losses) -> String {
+    format!(
+        "warning: {} followed another history, and will be held. Confirming the recovery \
+         will cost:{losses}",
+        brokers(&history.brokers())
+    )
+}
+
+/// Warns about the Kafka brokers of which no copy has any metadata.
+pub(super) fn missing(image: &Image, given: &BTreeSet<BrokerId>) -> Option<String> {
+    let known = image.brokers().filter(|broker| broker.kafka.is_some());
+    let missing = known.map(|it| it.id).filter(|id| !given.contains(id));
+    let missing: Vec<BrokerId> = missing.collect();
+    let held = image.holds().iter().map(|hold| hold.broker);
+    let held: Vec<BrokerId> = held.filter(|id| missing.contains(id)).collect();
+    let advice = (!held.is_empty()).then(|| {
+        format!(
+            ". Otherwise, elections wait for a fetch from {}, or for you to confirm the recovery",
+            brokers(&held)
+        )
+    });
+    (!missing.is_empty()).then(|| {
+        format!(
+            "warning: there is no copy from {}, which may have newer metadata. Add what you can{}",
+            brokers(&missing),
+            advice.unwrap_or_default()
+        )
+    })
+}

@@ -1,0 +1,197 @@
+//! A quorum that serves its log, and the brokers' copies of that.
+
+use std::fs;
+use std::path::PathBuf;
+
+use dmq_kafka::fake::FakeListener;
+use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
+use dmq_metadata::{
+    AlterConfigs, BrokerId, BrokerIncarnation, BrokerSession, Command, ConfigAction, ConfigEdit,
+    ConfigResource, CreateTopic, DirectoryId, EnableKafka, Envelope, FeatureLevel, Image, Listener,
+    LogIndex, LogTime, NodeId, Principal, RegisterBroker, RequestId, Scope, Term, TopicConfigs,
+    TopicId, TopicLayout, TopicRef, WallTime, apply, start_new_history_at,
+};
+use uuid::Uuid;
+
+use crate::{PARTITION_DIRECTORY, Rebuild, Rebuilt};
+
+/// A quorum with the brokers 1 to 3, and the log since its last checkpoint.
+pub(super) struct Quorum {
+    pub(super) image: Image,
+    node: FakeListener,
+    pub(super) checkpoint: (String, Vec<u8>),
+    pub(super) base: u64,
+    pub(super) time: i64,
+}
+
+impl Quorum {
+    pub(super) fn new(id_base: u32) -> Self {
+        let mut quorum = Self::of(Image::new("dmq".parse().unwrap()));
+        quorum.run(Command::SetFeatureLevel(FeatureLevel::MAX));
+        let voters = vec![Voter {
+            node: NodeId(1),
+            directory: DirectoryId::from_u128(900),
+            listener: "CONTROLLER".parse().unwrap(),
+            host: "n".parse().unwrap(),
+            port: 9_093,
+        }];
+        quorum.run(Command::EnableKafka(EnableKafka { id_base, voters }));
+        let mut quorum = Self::of(quorum.image);
+        for id in 1..=3 {
+            quorum.run(registration(id));
+            quorum.run(Command::UnfenceBroker(quorum.session(id)));
+        }
+        quorum.create("orders", 2);
+        quorum
+    }
+
+    pub(super) fn of(image: Image) -> Self {
+        let node = FakeListener::new(&image, Term(image.index().0), 1_000_000);
+        Self {
+            checkpoint: node.checkpoint(),
+            base: image.kafka_offset(),
+            node,
+            image,
+            time: 1_000,
+        }
+    }
+
+    pub(super) fn restored(mut image: Image) -> Self {
+        let index = LogIndex(image.index().0 + (1 << 32));
+        start_new_history_at(&mut image, index).unwrap();
+        Self::of(image)
+    }
+
+    pub(super) fn run(&mut self, command: Command) {
+        let index = self.image.index().next();
+        let envelope = Envelope {
+            request_id: RequestId::default(),
+            principal: Principal::anonymous(),
+            idempotency: None,
+            log_time: LogTime(0),
+            wall_clock: WallTime(self.time),
+            seed: index.0,
+            is_admin: true,
+            state_budget: None,
+            command,
+        };
+        let applied = apply(&mut self.image, index, &envelope).unwrap();
+        let entry = (index, Term(index.0), &applied.changes);
+        self.node.log.append(std::iter::once(entry), &self.image);
+        applied.outcome.unwrap();
+    }
+
+    pub(super) fn session(&self, id: u32) -> BrokerSession {
+        let (broker_id, broker) = (BrokerId(id), self.image.broker(BrokerId(id)));
+        let epoch = broker.unwrap().epoch;
+        BrokerSession { broker_id, epoch }
+    }
+
+    pub(super) fn create(&mut self, name: &str, partitions: u32) {
+        self.run(Command::CreateTopic(CreateTopic {
+            topic_id: TopicId(Uuid::from_u128(200 + u128::from(self.image.index().0))),
+            name: name.parse().unwrap(),
+            layout: TopicLayout::Automatic {
+                partitions,
+                replication_factor: 3,
+            },
+            configs: TopicConfigs::default(),
+        }));
+    }
+
+    pub(super) fn set(&mut self, resource: &str, name: &str, value: &str) {
+        let topic = |_| ConfigResource::Topic(TopicRef::Name(resource.parse().unwrap()));
+        let edit = ConfigEdit {
+            name: name.to_owned(),
+            action: ConfigAction::Set,
+            value: value.to_owned(),
+        };
+        self.run(Command::AlterConfigs(AlterConfigs {
+            resource: Scope::parse(resource).map_or_else(topic, ConfigResource::Scope),
+            edits: vec![edit],
+        }));
+    }
+
+    pub(super) fn batches(&self) -> Vec<Vec<u8>> {
+        let batches = self.node.batches(self.base).unwrap();
+        batches.iter().map(|(_, bytes)| bytes.to_vec()).collect()
+    }
+}
+
+fn registration(id: u32) -> Command {
+    let features = FEATURES.iter().map(|feature| BrokerFeature {
+        name: feature.name.to_owned(),
+        min: 0,
+        max: feature.max,
+    });
+    let kafka = Registration {
+        features: features.collect(),
+        directories: vec![DirectoryId::from_u128(1_000 + u128::from(id))],
+    };
+    Command::RegisterBroker(RegisterBroker {
+        broker_id: BrokerId(id),
+        cluster_id: None,
+        incarnation: Some(BrokerIncarnation(Uuid::from_u128(id.into()))),
+        host: "b".parse().unwrap(),
+        port: 9_092,
+        rack: None,
+        listeners: vec![Listener {
+            name: "PLAINTEXT".parse().unwrap(),
+            host: "b".parse().unwrap(),
+            port: 9_092,
+            security_protocol: "PLAINTEXT".parse().unwrap(),
+        }],
+        features: None,
+        previous_epoch: None,
+        live_from_epoch: None,
+        kafka: Some(Box::new(kafka)),
+    })
+}
+
+/// The brokers' directories.
+pub(super) struct Copies {
+    pub(super) root: tempfile::TempDir,
+    pub(super) directories: Vec<PathBuf>,
+}
+
+impl Copies {
+    pub(super) fn new() -> Self {
+        Self {
+            root: tempfile::tempdir().unwrap(),
+            directories: Vec::new(),
+        }
+    }
+
+    /// Adds a broker that has fetched everything so far, and returns the path of its segment.
+    pub(super) fn add(&mut self, broker: u32, quorum: &Quorum) -> PathBuf {
+        let root = self.root.path().join(self.directories.len().to_string());
+        let partition = root.join(PARTITION_DIRECTORY);
+        fs::create_dir_all(&partition).unwrap();
+        let meta = format!("version=1\ncluster.id=dmq\nnode.id={broker}\n");
+        fs::write(root.join("meta.properties"), meta).unwrap();
+        fs::write(partition.join(&quorum.checkpoint.0), &quorum.checkpoint.1).unwrap();
+        let segment = partition.join(format!("{:020}.log", quorum.base));
+        fs::write(&segment, quorum.batches().concat()).unwrap();
+        self.directories.push(root);
+        segment
+    }
+
+    pub(super) fn of_all(quorum: &Quorum) -> Self {
+        let mut copies = Self::new();
+        for broker in 1..=3 {
+            copies.add(broker, quorum);
+        }
+        copies
+    }
+
+    pub(super) fn sources(&self) -> Rebuild<'_> {
+        Rebuild {
+            directories: &self.directories,
+            ..Rebuild::default()
+        }
+    }
+
+    pub(super) fn rebuild(&self) -> Rebuilt {
+        self.sources().run().unwrap()
+    }
+}

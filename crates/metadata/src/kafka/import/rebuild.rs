@@ -1,0 +1,145 @@
+//! Completes an image that is rebuilt from a broker's copy of our own log. See
+//! `docs/development/kafka-rebuild.md`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{Builder, Origin};
+use crate::kafka::{Hold, HoldCause, holds, lost_offsets, property_value, topic_configs};
+use crate::{
+    Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, PARTITION_EPOCH_GAP, Partition,
+    Property, Rejection, Scope, Topic,
+};
+
+impl Builder {
+    /// Like [`Self::new`], for rows that a quorum has accepted before. The origin's epoch may be in
+    /// a later generation than its offset.
+    pub fn for_rebuild(origin: &Origin, id_base: u32) -> Result<Self, Rejection> {
+        let mut builder = Self::new(origin, id_base)?;
+        let skipped = origin.generation() - (origin.end_offset >> 40);
+        let gap = skipped.saturating_mul(PARTITION_EPOCH_GAP.into());
+        builder.epoch_gap = u32::try_from(gap).unwrap_or(u32::MAX);
+        builder.is_rebuild = true;
+        let earlier = lost_offsets::before_generation(origin.end_offset);
+        builder.image.update(earlier.as_slice())?;
+        Ok(builder)
+    }
+
+    /// Takes from a backup what brokers are never sent. Call it after all rows have been added.
+    pub fn inherit(&mut self, backup: &Image) -> Result<(), Rejection> {
+        let image = &self.image;
+        let properties = backup.properties().filter(|row| is_inherited(image, row));
+        let groups = backup.groups();
+        let groups = groups.filter(|group| image.broker(group.leader).is_some());
+        let brokers = backup.brokers().filter_map(|old| broker(image, old));
+        let topics = backup.topics().filter_map(|old| topic(image, old));
+        let moves = backup.moving_partitions();
+        let moves = moves.filter_map(|old| reassignment(image, old));
+        let changes: Vec<Change> = (properties.cloned().map(Change::PutProperty))
+            .chain(groups.cloned().map(Change::PutGroup))
+            .chain(brokers.map(|row| Change::PutBroker(Arc::new(row))))
+            .chain(topics.map(|row| Change::PutTopic(Arc::new(row))))
+            .chain(moves.map(|row| Change::PutPartition(Arc::new(row))))
+            .collect();
+        self.image.update(&changes)?;
+        // Flags come last, because they depend on the features that the brokers have inherited.
+        let is_supported = |flag: &str| self.image.brokers().all(|it| it.supports_flag(flag));
+        let flags = backup.configs_in(&Scope::Flags);
+        let flags = flags.filter(|row| is_supported(&row.name));
+        let flags = flags.map(|row| Change::PutProperty(Arc::new(row.clone())));
+        let flags: Vec<Change> = flags.collect();
+        Ok(self.image.update(&flags)?)
+    }
+
+    /// Holds the brokers that fetch from these offsets, at which copies of other histories end.
+    pub fn hold_at(&mut self, offsets: &BTreeSet<u64>) -> Result<(), Rejection> {
+        let change = lost_offsets::including(&self.image, self.end_offset, offsets);
+        Ok(self.image.update(change.as_slice())?)
+    }
+
+    /// Holds the unfenced brokers whose copies are missing, until they fetch or the recovery is
+    /// confirmed. One of them may be a leader that alone has seen an ISR shrink.
+    pub fn hold_missing(&mut self, included: &[BrokerId]) -> Result<(), Rejection> {
+        if self.level() < FeatureLevel::STORED_HOLDS {
+            return Ok(());
+        }
+        let image = &self.image;
+        let missing = image.brokers().filter(|broker| {
+            !broker.fenced && !included.contains(&broker.id) && image.has_replicas_on(broker.id)
+        });
+        let hold = |broker: &Arc<Broker>| Hold {
+            broker: broker.id,
+            directory: DirectoryId::from_u128(0),
+            offset: self.end_offset.saturating_add(1),
+            cause: HoldCause::Lost,
+        };
+        let change = holds::put(image, &missing.map(hold).collect::<Vec<_>>());
+        Ok(self.image.update(change.as_slice())?)
+    }
+}
+
+fn is_inherited(image: &Image, row: &Property) -> bool {
+    match &row.scope {
+        Scope::Broker(_) => {
+            property_value(row).is_none() && image.property(&row.scope, &row.name).is_none()
+        }
+        Scope::User(_) => true,
+        Scope::Cordons => (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some()),
+        // Flags are handled separately, the nodes register again, and brokers have the rest.
+        Scope::Flags
+        | Scope::Controller(_)
+        | Scope::Group(_)
+        | Scope::ClientMetrics(_)
+        | Scope::Acls
+        | Scope::ClientQuotas
+        | Scope::ScramCredentials
+        | Scope::Kafka
+        | Scope::KafkaFeatures => false,
+    }
+}
+
+fn broker(image: &Image, old: &Broker) -> Option<Broker> {
+    let new = image.broker(old.id).filter(|new| new.epoch == old.epoch)?;
+    let mut row = Broker {
+        registered_at: old.registered_at,
+        features: old.features.clone(),
+        ..Broker::clone(new)
+    };
+    // A record does not say which address is the main one, and may list it as one more listener.
+    if old.listeners.iter().all(|it| new.listeners.contains(it))
+        && (new.listeners.iter()).any(|it| (&it.host, it.port) == (&old.host, old.port))
+        && old.kafka.is_none()
+    {
+        (row.host, row.port) = (old.host.clone(), old.port);
+        row.listeners.clone_from(&old.listeners);
+    }
+    Some(row)
+}
+
+fn topic(image: &Image, old: &Topic) -> Option<Topic> {
+    let mut row = Topic {
+        created_at: old.created_at,
+        created_index: old.created_index,
+        ..Topic::clone(image.topic_by_id(old.id)?)
+    };
+    let sent = topic_configs(old);
+    for (name, value) in old.configs.iter() {
+        if sent.iter().all(|(known, _)| *known != name) && row.configs.own(name).is_none() {
+            row.configs.put(name, Some(value.to_owned()));
+        }
+    }
+    Some(row)
+}
+
+/// Restores the replicas that a cancellation returns to, if the same move is still running.
+fn reassignment(image: &Image, old: &Partition) -> Option<Partition> {
+    let new = image.partition(old.topic_id, old.partition_id)?;
+    let (before, now) = (old.reassignment.as_ref()?, new.reassignment.as_ref()?);
+    let is_same = before.target == now.target
+        && before.adding() == now.adding()
+        && before.original.iter().all(|id| new.is_replica(*id));
+    is_same.then(|| Partition {
+        reassignment: Some(before.clone()),
+        ..Partition::clone(new)
+    })
+}

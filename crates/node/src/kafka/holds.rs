@@ -1,0 +1,40 @@
+//! Stores the holds that fetches have revealed, so that they outlive this leader.
+
+use std::time::{Duration, Instant};
+
+use dmq_metadata::kafka::HOLDS_MAX;
+use dmq_metadata::{Command, FeatureLevel, UpdateKafkaHolds};
+use dmq_runtime::handle::CommandRequest;
+
+use super::service::Service;
+
+/// Also how long an unchecked broker waits for its snapshot.
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs forever. A command that fails is still due at the next check.
+pub(super) async fn store(service: Service) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        if let Some(update) = due(&service) {
+            let request = CommandRequest::own(Command::UpdateKafkaHolds(update));
+            if let Err(error) = service.handle.propose(request).await {
+                tracing::debug!(%error, "failed to store the held Kafka brokers; retrying");
+            }
+        }
+    }
+}
+
+fn due(service: &Service) -> Option<UpdateKafkaHolds> {
+    let (view, quorum) = service.state();
+    let image = &view.image;
+    if !quorum.is_caught_up || image.feature_level() < FeatureLevel::STORED_HOLDS {
+        return None;
+    }
+    let positions = service.kafka.positions();
+    let is_lost = |offset| image.is_lost_offset(offset);
+    let holds = positions.revise(image.holds(), is_lost, Instant::now());
+    let unchecked = image.unchecked_brokers().iter().copied();
+    let checked = unchecked.filter(|id| positions.served_offset(id.0).is_some());
+    let checked: Vec<_> = checked.take(HOLDS_MAX).collect();
+    (holds != image.holds() || !checked.is_empty()).then_some(UpdateKafkaHolds { holds, checked })
+}
