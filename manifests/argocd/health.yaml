@@ -33,6 +33,8 @@ data:
       return health("Degraded", "Ready")
     elseif ready.status ~= "True" then
       return health("Progressing", "Ready")
+    elseif is("BrokersServed", "False") then
+      return health("Degraded", "BrokersServed")
     elseif is("CertificatesValid", "False") then
       return health("Degraded", "CertificatesValid")
     elseif is("BackupHealthy", "False") then

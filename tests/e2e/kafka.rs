@@ -6,6 +6,7 @@
 #[allow(dead_code, reason = "this test runs the driver only in a pod")]
 mod driver;
 mod pods;
+mod rebuild;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kube::{Namespace, Operator, Quorum, get, kubectl, until};

@@ -78,7 +78,7 @@ fn quorum_recovers_from_last_surviving_volume() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn lose_volumes(quorum: &Quorum, pods: &[&str]) -> anyhow::Result<()> {
+pub(crate) fn lose_volumes(quorum: &Quorum, pods: &[&str]) -> anyhow::Result<()> {
     let ns = quorum.namespace();
     for pod in pods {
         let (log, data) = (format!("log-{pod}"), format!("data-{pod}"));

@@ -5,7 +5,9 @@ use std::process::Command;
 
 use dmq_crd::Reason;
 use dmq_crd::backup::BackupPhase;
-use dmq_crd::condition::{BACKUP_HEALTHY, CERTIFICATES_VALID, PAUSED, READY, SPREAD, STALLED};
+use dmq_crd::condition::{
+    BACKUP_HEALTHY, BROKERS_SERVED, CERTIFICATES_VALID, PAUSED, READY, SPREAD, STALLED,
+};
 use dmq_crd::status::Phase;
 use serde_json::{Value, json};
 
@@ -55,8 +57,9 @@ fn quorum_health_follows_the_conditions() {
     let mut approval = condition(STALLED, "True");
     approval["reason"] = Reason::ApprovalRequired.as_str().into();
     let [stalled, paused] = [STALLED, PAUSED].map(|type_| condition(type_, "True"));
-    let [spread, certificates, backups] =
-        [SPREAD, CERTIFICATES_VALID, BACKUP_HEALTHY].map(|type_| condition(type_, "False"));
+    let [spread, certificates, backups, held] =
+        [SPREAD, CERTIFICATES_VALID, BACKUP_HEALTHY, BROKERS_SERVED]
+            .map(|type_| condition(type_, "False"));
     for (phase, ready, other, expected) in [
         (Phase::Running, "True", &spread, "Healthy: Ready"),
         (Phase::Updating, "False", &spread, "Progressing: Ready"),
@@ -68,6 +71,7 @@ fn quorum_health_follows_the_conditions() {
         (Phase::Suspended, "True", &paused, "Suspended: Paused"),
         (Phase::Hibernated, "False", &backups, "Suspended: Ready"),
         (Phase::Running, "True", &backups, "Degraded: BackupHealthy"),
+        (Phase::Running, "True", &held, "Degraded: BrokersServed"),
         (
             Phase::Running,
             "True",

@@ -20,6 +20,11 @@ pub const BACKUP_HEALTHY: &str = "BackupHealthy";
 /// The certificates in use are valid and their source is usable. Present only if TLS is enabled.
 /// Does not affect `Ready`.
 pub const CERTIFICATES_VALID: &str = "CertificatesValid";
+/// The controller holds no Kafka broker. Present only if `spec.kafka` is set. Does not affect
+/// `Ready`.
+pub const BROKERS_SERVED: &str = "BrokersServed";
+/// The reason of [`BROKERS_SERVED`] while it is false, and of the event that reports that.
+pub const BROKERS_HELD_REASON: &str = "BrokersHeld";
 /// `spec.suspend` is set. The operator still updates the status.
 pub const PAUSED: &str = "Paused";
 /// The operator is working towards the desired state.

@@ -59,6 +59,10 @@ pub mod annotation {
     /// majority is permanently lost. Each request runs once; see
     /// [`recovery_request`](crate::DmqMetadataClusterStatus::recovery_request).
     pub const RECOVER_QUORUM: &str = "dmq.io/recover-quorum";
+    /// Set on the custom resource to `<pod UID>:<incarnation number>:<deadline in Unix seconds>` by
+    /// `kubectl dmq kafka rebuild`. The operator replaces the quorum's data with
+    /// [`super::REBUILT_BACKUP`] from that pod's volume, in an incarnation above the given one.
+    pub const REBUILD_FROM: &str = "dmq.io/rebuild-from";
     /// Hash of the settings that require a restart, set on the pod template.
     pub const CONFIG_HASH: &str = "dmq.io/config-hash";
     /// On a pod, records the last address update and its time; updating the pod makes the kubelet
@@ -244,6 +248,9 @@ pub fn voters_of(name: &str, number: u32) -> String {
 pub fn recovery_pod(name: &str, ordinal: i32) -> String {
     format!("{}-recover", pod(name, ordinal))
 }
+
+/// The file on a member's log volume from which a rebuild restores the quorum.
+pub const REBUILT_BACKUP: &str = "/var/lib/dmq/log/rebuilt.backup";
 
 /// Returns `<name>-restore`, the pod that initialises the quorum from a backup.
 pub fn restore_pod(name: &str) -> String {

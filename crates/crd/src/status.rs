@@ -98,7 +98,7 @@ pub struct DmqMetadataClusterStatus {
     /// Current conditions. `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`,
     /// `ProjectionHealthy` and `Paused` are always present. `Reconciling` and `Stalled` appear only
     /// while true, `BackupHealthy` only with a backup schedule or a warning about earlier backups,
-    /// and `CertificatesValid` only with TLS.
+    /// `CertificatesValid` only with TLS, and `BrokersServed` only with `spec.kafka`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(transform = conditions)]
     pub conditions: Vec<Condition>,

@@ -114,13 +114,15 @@ quorum remove 4
 # Show the current feature level and the supported range
 features get
 # Raise the feature level once every node is upgraded
-features set --level 6
+features set --level 7
 # Check whether all brokers support a flag
 features set --on zstd-batches --dry-run
 # Show the addresses that Kafka brokers must reach
 kafka status
 # List the held brokers, without releasing them
 kafka confirm-recovery
+# List what confirming would cost, from a copy of a broker's metadata directory
+kafka confirm-recovery --broker-copy broker-0
 # Release the held brokers of the cluster prod
 kafka confirm-recovery --force-cluster-id prod
 # Back up the metadata
@@ -155,6 +157,10 @@ logs meta --ordinal 1 --previous
 restart meta
 # Make the pod meta-2 the controller
 promote 2 --quorum meta
+# Show what the brokers' copies of the metadata have, without changing anything
+kafka rebuild --backup quorum.backup
+# Rebuild the quorum of the cluster prod from the pods with a label
+kafka rebuild --selector app=kafka --force-cluster-id prod
 # Collect an archive to attach to a bug report
 report meta --file report.tar.gz
 ";

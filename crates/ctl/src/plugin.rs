@@ -4,6 +4,7 @@
 mod forward;
 mod kubectl;
 mod problems;
+mod rebuild;
 mod report;
 mod status;
 
@@ -20,6 +21,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use self::forward::Forwarder;
 use self::kubectl::{KIND, Kubectl};
 use crate::args::Metadata;
+use crate::commands::kafka;
 use crate::options::Options;
 use crate::output::{line, with_notice};
 
@@ -50,6 +52,10 @@ enum Command {
     Status(QuorumName),
     #[command(flatten)]
     Metadata(Metadata),
+    /// Inspect the listener for Apache Kafka brokers, rebuild the quorum from them, or confirm a
+    /// recovery.
+    #[command(subcommand)]
+    Kafka(KafkaCommand),
     /// Print the logs of the nodes.
     Logs(Logs),
     /// Request a rolling restart. The controller is restarted last.
@@ -67,6 +73,14 @@ enum Command {
         #[arg(long)]
         file: Option<PathBuf>,
     },
+}
+
+#[derive(Subcommand)]
+enum KafkaCommand {
+    #[command(flatten)]
+    Shared(kafka::Command),
+    /// Rebuild a quorum that has lost its data from the metadata in the brokers' pods.
+    Rebuild(rebuild::Command),
 }
 
 #[derive(clap::Args)]
@@ -128,6 +142,17 @@ impl Args {
                 };
                 with_notice(options.timeout, Box::pin(run)).await
             }
+            Command::Kafka(KafkaCommand::Shared(command)) => {
+                let run = async {
+                    let as_admin = !matches!(command, kafka::Command::Status);
+                    let (connection, _forward) = forwarder.to_controller(as_admin).await?;
+                    command.run(&connection, options.output).await
+                };
+                with_notice(options.timeout, Box::pin(run)).await
+            }
+            Command::Kafka(KafkaCommand::Rebuild(command)) => {
+                Box::pin(command.run(&forwarder)).await
+            }
             Command::Logs(args) => logs(kubectl, cluster, &args).await,
             Command::Restart(_) => restart(kubectl, cluster).await,
             Command::Promote { ordinal } => promote(&forwarder, ordinal.into()).await,
@@ -143,7 +168,7 @@ impl Command {
             | Self::Restart(named)
             | Self::Logs(Logs { named, .. })
             | Self::Report { named, .. } => named.name.as_deref(),
-            Self::Metadata(_) | Self::Promote { .. } => None,
+            Self::Metadata(_) | Self::Kafka(_) | Self::Promote { .. } => None,
         }
     }
 }

@@ -50,7 +50,8 @@ use kube::core::ApiResource;
 
 pub use self::backup::BackupTask;
 pub use self::create_once::{
-    cleanup_command, kept_settings, parse_identity, parse_recovery, parse_voters, restore_conflict,
+    cleanup_command, kept_settings, parse_identity, parse_recovery, parse_voters, repeated_restore,
+    restore_conflict, restore_record,
 };
 pub use self::digest::{APPLIED, MarkedStatefulSet};
 pub use self::effective::{cluster_domain, cluster_id, image, rest_url, version};

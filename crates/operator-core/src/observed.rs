@@ -54,6 +54,8 @@ pub struct Observed {
     /// The backup file to restore, or why it is unavailable. Looked up only until the quorum has
     /// been created.
     pub restore_from: Option<Result<BackupFile, String>>,
+    /// The newest completed `DmqMetadataBackup` of this name. Looked up only if the data is lost.
+    pub newest_backup: Option<String>,
     /// Whether a PVC, ConfigMap or Secret that may outlive the custom resource lacks the owner or
     /// the metadata that the retention policy calls for.
     pub needs_retention: bool,
@@ -71,6 +73,13 @@ pub struct Observed {
 }
 
 impl Observed {
+    /// Whether the controller holds Kafka brokers, or `None` if no controller has responded.
+    pub(crate) fn holds_brokers(&self) -> Option<bool> {
+        let controller = self.members.get(&self.leader.as_ref()?.ordinal())?;
+        let mut alarms = controller.quorum.alarms.iter();
+        Some(alarms.any(|alarm| alarm == "KAFKA_BROKERS_HELD"))
+    }
+
     /// Returns the numeric suffix of the latest identity and voters ConfigMaps.
     pub fn incarnation_number(&self) -> u32 {
         self.recovery.as_ref().map_or(1, |recovery| recovery.number)
@@ -160,6 +169,9 @@ pub struct Recovery {
     pub survivor: i32,
     /// First UIDs of the other members' log PVCs, which hold no data from this incarnation.
     pub former_claims: Vec<String>,
+    /// UID of the pod that received a state rebuilt from Kafka brokers, if that replaces the
+    /// survivor's own data.
+    pub rebuilt_from: Option<String>,
 }
 
 /// A voter in the initial configuration.

@@ -64,6 +64,7 @@ pub use self::forwarding::all_forward;
 pub use self::hints::pod_hint;
 pub use self::kafka::broker_restart_deadline;
 use self::operation::RunningOperation;
+pub(crate) use self::recover::REBUILD_REASON;
 pub use self::replace::replace_command;
 pub use self::rotation::{Rotation, renewal_time, rotation};
 pub use self::security_mode::{certificates, pod_without_tls, protection};
@@ -85,6 +86,11 @@ pub fn plan(observed: &Observed) -> Plan {
         return preview::describe(observed, plan);
     }
     plan
+}
+
+/// Whether every member has lost its data, in which case the plan needs the newest backup.
+pub fn is_data_lost(observed: &Observed) -> bool {
+    lost_data::find(&View::new(observed)).is_some()
 }
 
 fn next_steps(observed: &Observed) -> Plan {
@@ -119,6 +125,8 @@ fn next_steps(observed: &Observed) -> Plan {
     owned_resources::apply(&view, &mut plan);
     addresses::notify_pods(&view, &mut plan);
     let (stage, requeue) = if let Some(next) = recover::advance(&view, &mut plan) {
+        next
+    } else if let Some(next) = recover::begin_rebuild(&view, &running, &mut plan) {
         next
     } else if let Some(message) = lost_data::find(&view) {
         plan.stall(Reason::DataLost, message);

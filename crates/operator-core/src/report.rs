@@ -14,6 +14,7 @@ mod condition_rules;
 mod conditions;
 mod events;
 mod inputs;
+mod kafka;
 mod members;
 mod phase;
 mod placement;

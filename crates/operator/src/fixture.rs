@@ -176,6 +176,7 @@ pub(crate) fn observation(ready: [bool; 3]) -> Observation {
         refused: BTreeMap::new(),
         claims: BTreeMap::new(),
         restore_from: None,
+        newest_backup: None,
         needs_retention: false,
         invalid: Vec::new(),
         conflicts: Vec::new(),

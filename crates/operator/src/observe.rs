@@ -230,6 +230,7 @@ fn partial_observation(
         k8s_nodes: BTreeMap::new(),
         refused: BTreeMap::new(),
         restore_from: None,
+        newest_backup: None,
         needs_retention: false,
         conflicts: Vec::new(),
         missing: Vec::new(),
@@ -275,8 +276,11 @@ fn retained_claims(live: Vec<PersistentVolumeClaim>, observed: &Observed) -> Vec
     metas.filter(stays).collect()
 }
 
-/// Looks up why members are missing, if any are.
+/// Looks up why members are missing, if any are, and the newest backup if all data is lost.
 async fn explain(reader: &Reader<'_>, observation: &mut Observation) {
+    if plan::is_data_lost(&observation.state) {
+        observation.state.newest_backup = reader.newest_backup(&observation.state.cluster).await;
+    }
     let replicas = observation.size.pods;
     let event_queries = events::event_queries(&observation.state, replicas);
     if event_queries != EventQueries::default() {

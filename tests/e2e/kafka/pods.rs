@@ -20,7 +20,7 @@ const IMAGE: &str = "localhost/kafka:test";
 const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
 const BROKERS: [&str; 3] = ["kafka-0", "kafka-1", "kafka-2"];
 const CLIENT: &str = "client";
-const BOOTSTRAP: &str = "kafka:9092";
+pub(crate) const BOOTSTRAP: &str = "kafka:9092";
 
 const TRUST: &str = "security.protocol=SSL
 ssl.truststore.type=PEM
@@ -106,7 +106,7 @@ impl Cluster {
     }
 
     /// Retries, because a broker may be fenced briefly on a busy machine.
-    fn create(&mut self, topic: &str, replicas: &str) -> anyhow::Result<()> {
+    pub(crate) fn create(&mut self, topic: &str, replicas: &str) -> anyhow::Result<()> {
         let line = format!(
             "TopicCommand --bootstrap-server {BOOTSTRAP} --create --if-not-exists --topic {topic} \
              --replica-assignment {replicas}"
@@ -160,10 +160,16 @@ impl Cluster {
 
     /// Runs the guide's shell block with this tag in the test's namespace, and returns its output.
     pub(crate) fn run_guide(&self, tag: &str) -> anyhow::Result<String> {
-        let block = page_blocks(GUIDE)?.into_iter().find(|it| it.0 == tag);
-        let (_, block) = block.with_context(|| format!("{GUIDE} has no block `{tag}`"))?;
+        self.run_block(GUIDE, tag)
+    }
+
+    pub(crate) fn run_block(&self, page: &str, tag: &str) -> anyhow::Result<String> {
+        let block = page_blocks(page)?.into_iter().find(|it| it.0 == tag);
+        let (_, block) = block.with_context(|| format!("{page} has no block `{tag}`"))?;
         let ns = self.quorum.namespace();
-        let wrapper = format!(r#"kubectl() {{ command kubectl --namespace={ns} "$@"; }}"#);
+        // Flags must follow the name of a plugin.
+        let wrapper =
+            format!(r#"kubectl() {{ command kubectl "$1" --namespace={ns} "${{@:2}}"; }}"#);
         let script = format!("{wrapper}\n{block}");
         fs::write(self.shell.dir().join("block.sh"), script)?;
         self.shell.out("timeout 600 bash -eo pipefail block.sh")

@@ -12,7 +12,7 @@ use crate::output::joined;
 pub(super) const KIND: &str = "dmqmetadataclusters.dmq.io";
 
 /// Flags passed through to `kubectl`.
-#[derive(clap::Args)]
+#[derive(Clone, clap::Args)]
 #[command(next_help_heading = "Connection options")]
 pub(super) struct Kubectl {
     /// Kubernetes namespace of the quorum.
@@ -27,6 +27,14 @@ pub(super) struct Kubectl {
 }
 
 impl Kubectl {
+    /// Returns the same flags for another namespace, if one is given.
+    pub(super) fn in_namespace(&self, namespace: Option<&str>) -> Self {
+        Self {
+            namespace: namespace.or(self.namespace.as_deref()).map(str::to_owned),
+            ..self.clone()
+        }
+    }
+
     /// Fetches the named quorum or, without a name, the only quorum in the namespace.
     pub(super) async fn cluster(&self, name: Option<&str>) -> anyhow::Result<DmqMetadataCluster> {
         if let Some(name) = name {

@@ -31,7 +31,10 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
         cluster.instance(),
         || {
             let name = format!("{}/{}", cluster.in_namespace(), cluster.instance());
-            key_values(&[vec![("Quorum", name)], overview(&status, now)].concat())?;
+            let newest = views.values().max_by_key(|view| view.term);
+            let incarnation = or_dash(newest.map(|view| &view.incarnation));
+            let identity = vec![("Quorum", name), ("Incarnation", incarnation)];
+            key_values(&[identity, overview(&status, now)].concat())?;
             line("")?;
             format.table(&members(&status, &views))?;
             line("")?;

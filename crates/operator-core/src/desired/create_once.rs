@@ -24,6 +24,8 @@ const CLUSTER_DOMAIN: &str = "clusterDomain";
 const SURVIVOR: &str = "survivor";
 /// Key for the UIDs of the other members' log PVCs.
 const FORMER_CLAIMS: &str = "formerClaims";
+/// Key for the UID of the pod that received a rebuilt state.
+const REBUILT_FROM: &str = "rebuiltFrom";
 /// Key for the `spec.bootstrap.restoreFrom` that the quorum was created with.
 const RESTORED_FROM: &str = "restoredFrom";
 const VOTERS: &str = "voters.json";
@@ -60,8 +62,26 @@ impl Desired<'_> {
         let data = first.data.get_or_insert_default();
         data.insert(SURVIVOR.to_owned(), recovery.survivor.to_string());
         data.insert(FORMER_CLAIMS.to_owned(), recovery.former_claims.join(" "));
+        let rebuilt_from = recovery.rebuilt_from.clone();
+        data.extend(rebuilt_from.map(|uid| (REBUILT_FROM.to_owned(), uid)));
         first.metadata.name = Some(names::identity_of(self.name(), recovery.number));
         first
+    }
+
+    /// Builds the ConfigMap that [`restore_record`] names. It has no owner and no cluster label, so
+    /// it outlives the resource and the clean-up of its volumes.
+    pub fn restore_record_config_map(&self, identity: &Identity) -> Option<ConfigMap> {
+        let from = json!(self.cluster.restore_from()?).to_string();
+        let data = [
+            (RESTORED_FROM, from),
+            (INCARNATION, identity.incarnation.clone()),
+            (CLUSTER_UID, identity.cluster_uid.clone()),
+        ];
+        let data = data.map(|(key, value)| (key.to_owned(), value));
+        let mut record = self.immutable(restore_record(self.cluster)?, data.into());
+        record.metadata.owner_references = None;
+        record.metadata.labels.as_mut()?.remove(label::CLUSTER);
+        Some(record)
     }
 
     /// Builds the `<name>-voters-<number>` ConfigMap.
@@ -110,6 +130,7 @@ pub fn parse_recovery(found: Option<&ConfigMap>) -> Option<Recovery> {
         number,
         survivor: data.get(SURVIVOR)?.parse().ok()?,
         former_claims: claims.map(str::to_owned).collect(),
+        rebuilt_from: data.get(REBUILT_FROM).cloned(),
     })
 }
 
@@ -153,6 +174,30 @@ pub fn restore_conflict(found: Option<&ConfigMap>, cluster: &DmqMetadataCluster)
              quorum. To keep that quorum, recreate this resource without spec.bootstrap. To \
              restore the backup instead, delete this resource, delete those volumes with the \
              following command, and then recreate the resource:\n{command}"
+        )
+    })
+}
+
+/// Returns the name of the ConfigMap that records that `spec.bootstrap.restoreFrom` has run, if the
+/// quorum serves Kafka. A second run would issue the same offsets and producer IDs again.
+pub fn restore_record(cluster: &DmqMetadataCluster) -> Option<String> {
+    let from = cluster.spec.kafka.as_ref().and(cluster.restore_from())?;
+    let digest: String = super::digest(&json!(from)).chars().take(10).collect();
+    Some(format!("{}-restored-{digest}", cluster.instance()))
+}
+
+/// Rejects the restore if an earlier resource has left this [`restore_record`]. The resource's own
+/// record only shows that the operator stopped before it created the identity.
+pub fn repeated_restore(record: &ConfigMap, cluster: &DmqMetadataCluster) -> Option<String> {
+    let creator = record.data.as_ref().and_then(|data| data.get(CLUSTER_UID));
+    (creator != cluster.metadata.uid.as_ref()).then(|| {
+        format!(
+            "spec.bootstrap.restoreFrom has run before, as ConfigMap {} records, and Kafka brokers \
+             must not see its offsets and producer IDs again. Recreate this resource without \
+             spec.bootstrap and with spec.clusterId, and run `kubectl dmq kafka rebuild`. If no \
+             broker has ever reached that quorum, or the file has been replaced, delete the \
+             ConfigMap instead",
+            record.metadata.name.as_deref().unwrap_or_default()
         )
     })
 }

@@ -72,10 +72,31 @@ fn has_other_directory(view: &View<'_>, ordinal: i32, voters: &[Voter]) -> bool 
 }
 
 fn advice(view: &View<'_>, what: &str) -> String {
+    let (namespace, name) = (view.observed.cluster.in_namespace(), view.name());
+    let backup = view.observed.newest_backup.as_ref();
+    let cleanup = desired::cleanup_command(namespace, name);
+    if view.spec().kafka.is_none() {
+        let backup = backup.map(|it| format!(", or the newest backup, DmqMetadataBackup {it}"));
+        return format!(
+            "{what}. The operator never initialises a quorum twice. Restore the volumes{}. To \
+             start with an empty quorum instead, delete this resource, delete its volumes with \
+             the following command, and recreate the resource:\n{cleanup}",
+            backup.unwrap_or_default()
+        );
+    }
+    let backup = backup.map_or_else(
+        || "No completed backup was found, so the settings that brokers lack are reset".to_owned(),
+        |it| {
+            format!(
+                "The newest backup is DmqMetadataBackup {it}; pass its file with --backup for the \
+                 settings that brokers lack. Restoring it alone can lose records"
+            )
+        },
+    );
     format!(
-        "{what}. The operator never initialises a quorum twice. Restore the volumes. To start \
-         with an empty quorum instead, delete this resource, delete its volumes with the \
-         following command, and recreate the resource:\n{}",
-        desired::cleanup_command(view.observed.cluster.in_namespace(), view.name()),
+        "{what}. The Kafka brokers have a copy of the metadata, so leave them running, and rebuild \
+         the quorum with `kubectl dmq kafka rebuild -n {namespace} -q {name}`. {backup}. Do not \
+         start with an empty quorum while spec.kafka is set: brokers that followed it would drop \
+         every topic"
     )
 }

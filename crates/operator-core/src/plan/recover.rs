@@ -7,11 +7,15 @@
 //! `<name>-voters-<number>` completes the recovery. The quorum then scales out as usual
 //! ([`super::scale`]), and only at that point are the other members' old volumes deleted.
 //!
+//! A rebuild from Kafka brokers takes the same steps. Its survivor is the member that has received
+//! the rebuilt state, to which `dmq-metadata restore` is applied instead.
+//!
 //! Progress is derived from the ConfigMaps and the recovery pod. Until the first ConfigMap exists,
 //! no volume has been modified, and `status.operation` identifies the survivor.
 
 mod request;
 
+use dmq_crd::names::annotation::{REBUILD_FROM, RECOVER_QUORUM};
 use dmq_crd::status::OperationType;
 use dmq_crd::{Reason, names};
 use serde_json::json;
@@ -20,11 +24,14 @@ pub(super) use self::request::{pending, recovery_hint};
 use super::builder::PlanBuilder;
 use super::crash_loop;
 use super::operation::{self, RunningOperation};
-use super::recovery_state::{Step, recorded, step, unconfirmed};
+use super::recovery_state::{RebuildRequest, Step, recorded, step, unconfirmed};
 use super::types::{Action, Requeue, Stage};
 use super::view::View;
 use crate::desired::{self, Task};
 use crate::observed::{CreateOnce, Identity, Leader, Problem, Recovery, TaskPod, Voter};
+
+/// The reason in the `status.operation` of a rebuild.
+pub(crate) const REBUILD_REASON: &str = "restoring the state that was rebuilt from the brokers";
 
 /// Derives the state of the recovery in `status.operation`.
 pub(super) fn running<'a>(view: &View<'a>) -> RunningOperation<'a> {
@@ -53,6 +60,27 @@ pub(super) fn begin_if_requested(
         operation::begin(view, OperationType::Recover, pod, reason, plan);
     }
     Requeue::Now
+}
+
+/// Starts a rebuild if the annotation names one of the pods. Returns `None` if it does not.
+pub(super) fn begin_rebuild(
+    view: &View<'_>,
+    running: &RunningOperation<'_>,
+    plan: &mut PlanBuilder,
+) -> Option<(Stage, Requeue)> {
+    let observed = view.observed;
+    let request = RebuildRequest::of(observed).filter(|_| unconfirmed(observed).is_none())?;
+    let (ordinal, pod) = view.pods().find(|(_, pod)| pod.uid == request.pod_uid)?;
+    if let Some(obstacle) = request::rebuild_obstacle(view, &request, ordinal) {
+        let message = format!("Ignoring the annotation {REBUILD_FROM}: {obstacle}");
+        plan.reject(Problem::new(Reason::RecoveryRejected, message));
+        return None;
+    }
+    plan.wait(Reason::RecoveringQuorum, REBUILD_REASON);
+    if !matches!(running, RunningOperation::Ended(_)) {
+        operation::begin(view, OperationType::Recover, pod, REBUILD_REASON, plan);
+    }
+    Some((Stage::Recovering, Requeue::Now))
 }
 
 /// Plans the next step of a recovery. Returns `None` if no recovery is in progress.
@@ -125,7 +153,9 @@ fn begin_incarnation(view: &View<'_>, survivor: i32, plan: &mut PlanBuilder) -> 
     // Pod UIDs are random, so no other recovery of this quorum derives the same incarnation.
     let random = desired::digest(&json!([identity.cluster_uid, operation.pod_uid]));
     let nonce: String = random.chars().take(16).collect();
-    let incarnation = format!("{}-{nonce}", number(&identity.incarnation) + 1);
+    let rebuilt = RebuildRequest::running(observed).map_or(0, |it| it.incarnation);
+    let last = number(&identity.incarnation).max(rebuilt.into());
+    let incarnation = format!("{}-{nonce}", last + 1);
     plan.act(next_identity(
         view,
         identity,
@@ -153,6 +183,7 @@ fn next_identity(
         number: observed.incarnation_number() + 1,
         survivor,
         former_claims: logs.map(|(_, claim)| claim.first_uid.clone()).collect(),
+        rebuilt_from: RebuildRequest::running(observed).map(|it| it.pod_uid.to_owned()),
     };
     let identity = Identity {
         cluster_id: identity.cluster_id.clone(),
@@ -181,14 +212,19 @@ fn convert(view: &View<'_>, survivor: i32, plan: &mut PlanBuilder) -> Requeue {
         plan.act(Action::DeleteTask { pod: name, uid });
     } else if found.is_none_or(|task| task.problem.is_some() && !task.terminating) {
         // A pod that fails to run is recreated if the spec now yields a different pod.
+        let (command, source) = if is_rebuild(view) {
+            ("restore", names::REBUILT_BACKUP.to_owned())
+        } else {
+            (
+                "recover",
+                format!("--force-cluster-id={}", identity.cluster_id),
+            )
+        };
+        let incarnation = format!("--incarnation={}", identity.incarnation);
         plan.act(Action::CreateTask(Task {
             name,
             ordinal: survivor,
-            command: vec![
-                "recover".to_owned(),
-                format!("--force-cluster-id={}", identity.cluster_id),
-                format!("--incarnation={}", identity.incarnation),
-            ],
+            command: vec![command.to_owned(), source, incarnation],
             volumes: Vec::new(),
         }));
     }
@@ -199,6 +235,11 @@ fn convert(view: &View<'_>, survivor: i32, plan: &mut PlanBuilder) -> Requeue {
     let message = format!("recovering the volume of pod {pod}");
     plan.wait(Reason::RecoveringQuorum, message);
     Requeue::Soon
+}
+
+fn is_rebuild(view: &View<'_>) -> bool {
+    let recovery = view.observed.recovery.as_ref();
+    recovery.is_some_and(|recovery| recovery.rebuilt_from.is_some())
 }
 
 /// Stops a recovery pod that an injected sidecar keeps running. Until then, the survivor's volumes
@@ -230,7 +271,11 @@ fn report_problem(view: &View<'_>, survivor: i32, task: &TaskPod, plan: &mut Pla
     let message = format!(
         "{why}. To abort the recovery and restart the pods unchanged, remove the annotation {} \
          and delete ConfigMap {}",
-        names::annotation::RECOVER_QUORUM,
+        if is_rebuild(view) {
+            REBUILD_FROM
+        } else {
+            RECOVER_QUORUM
+        },
         names::identity_of(view.name(), view.observed.incarnation_number()),
     );
     plan.stall(Reason::RecoveryFailed, message);

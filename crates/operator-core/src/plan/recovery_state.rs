@@ -2,7 +2,7 @@
 //! progressed. [`super::recover`] acts on the result.
 
 use dmq_crd::DmqMetadataCluster;
-use dmq_crd::names::{self, annotation::RECOVER_QUORUM};
+use dmq_crd::names::{self, annotation::REBUILD_FROM, annotation::RECOVER_QUORUM};
 use dmq_crd::status::{Operation, OperationType};
 
 use crate::observed::{CreateOnce, Observed, Recovery, is_initialized};
@@ -28,6 +28,40 @@ impl<'a> Request<'a> {
     }
 }
 
+/// The parsed `dmq.io/rebuild-from` annotation.
+pub(super) struct RebuildRequest<'a> {
+    /// The pod whose volume has the rebuilt state. The rebuild deletes it, so the request can neither
+    /// run twice nor apply to another quorum.
+    pub(super) pod_uid: &'a str,
+    /// The number of the rebuilt state's incarnation.
+    pub(super) incarnation: u32,
+    /// The Unix time after which the state is too old to start with. A request that was left behind
+    /// must not replace the quorum at some later election.
+    pub(super) deadline: i64,
+}
+
+impl<'a> RebuildRequest<'a> {
+    /// Returns `None` once the request has started an incarnation.
+    pub(super) fn of(observed: &'a Observed) -> Option<Self> {
+        let (pod_uid, rest) = observed.cluster.annotation(REBUILD_FROM)?.split_once(':')?;
+        let (incarnation, deadline) = rest.split_once(':')?;
+        let recovery = observed.recovery.as_ref();
+        let is_done = recovery.is_some_and(|it| it.rebuilt_from.as_deref() == Some(pod_uid));
+        let incarnation = incarnation.parse().ok().filter(|_| !is_done)?;
+        Some(Self {
+            pod_uid,
+            incarnation,
+            deadline: deadline.parse().ok()?,
+        })
+    }
+
+    /// Returns the request if it is the one that `status.operation` carries out.
+    pub(super) fn running(observed: &'a Observed) -> Option<Self> {
+        let operation = recorded(observed).filter(|_| unconfirmed(observed).is_none())?;
+        Self::of(observed).filter(|request| request.pod_uid == operation.pod_uid)
+    }
+}
+
 /// The phase of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -41,10 +75,15 @@ pub(super) enum Step {
 
 /// Returns the current phase of the recovery and the survivor's ordinal.
 pub(super) fn step(observed: &Observed) -> Option<(Step, i32)> {
+    let recorded = recorded(observed);
+    // A rebuild also replaces a quorum that has a controller, but holds its brokers.
+    if RebuildRequest::running(observed).is_some() {
+        let survivor = ordinal(recorded?).filter(|it| !observed.has_doomed_log(*it))?;
+        return Some((Step::Stopping, survivor));
+    }
     if observed.leader.is_some() {
         return None;
     }
-    let recorded = recorded(observed);
     let Some(recovery) = unconfirmed(observed) else {
         let survivor = ordinal(recorded?)?;
         let request = Request::of(&observed.cluster)?;

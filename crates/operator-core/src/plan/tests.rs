@@ -17,6 +17,7 @@ mod minimal_restarts;
 mod model;
 mod operations;
 mod quiescence;
+mod rebuilding;
 mod recovering;
 mod recreating;
 mod rejections;

@@ -63,12 +63,12 @@ fn min_available(observed: &Observed, quorum: &QuorumResponse) -> i32 {
 /// a user may have scaled the StatefulSet manually, its own count is trusted only while the
 /// quorum's identity is unknown.
 pub fn replicas(observed: &Observed) -> i32 {
+    if let Some(pods) = recovery_state::pods(observed) {
+        return pods;
+    }
     let wanted = observed.cluster.spec.replicas;
     if let Some(leader) = &observed.leader {
         return wanted.max(pods_of(all_voters(&leader.quorum).map(|voter| voter.id)));
-    }
-    if let Some(pods) = recovery_state::pods(observed) {
-        return pods;
     }
     // If the StatefulSet was deleted, infer its size from the orphaned pods.
     let left = || observed.pods.keys().next_back().map(|last| last + 1);

@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use super::certificates;
 use super::condition_rules::{self, Verdict};
 use super::inputs::Inputs;
+use super::kafka;
 use super::placement;
 use super::projection;
 
@@ -25,6 +26,7 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
         Some(condition_rules::up_to_date(inputs)),
         Some(projection::verdict(inputs).unwrap_or_else(|| unchanged_projection(inputs))),
         certificates::verdict(inputs.observed),
+        kafka::verdict(inputs.observed),
         Some(condition_rules::paused(inputs)),
         condition_rules::needs_human(inputs),
         reconciling,

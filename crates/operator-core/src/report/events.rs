@@ -2,13 +2,14 @@
 
 use dmq_crd::DmqMetadataClusterStatus as Status;
 use dmq_crd::condition::{
-    CERTIFICATES_VALID, PROJECTION_HEALTHY, QUORUM_HEALTHY, SPREAD, STALLED, UP_TO_DATE,
+    BROKERS_SERVED, CERTIFICATES_VALID, PROJECTION_HEALTHY, QUORUM_HEALTHY, SPREAD, STALLED,
+    UP_TO_DATE,
 };
 use dmq_crd::status::{Operation, OperationType, Phase};
 use dmq_crd::{Reason, names};
 
 use super::text;
-use crate::plan::{Action, MemberChange, Plan, SecretChange, Stage, voter_count};
+use crate::plan::{Action, MemberChange, Plan, REBUILD_REASON, SecretChange, Stage, voter_count};
 
 /// Maximum length of an event note in bytes, slightly below the API server's limit.
 pub const NOTE_MAX: usize = 1_000;
@@ -84,6 +85,7 @@ pub fn events(
         notes.extend(done.iter().filter_map(of_renewal));
     }
     notes.extend(of_certificates(last, next));
+    notes.extend(of_hold(last, next));
     notes
 }
 
@@ -137,12 +139,15 @@ fn of_recovery(name: &str, action: &Action) -> Option<EventNote> {
         Action::BeginOperation(Operation {
             type_: OperationType::Recover,
             pod_name,
+            reason,
             ..
         }) => {
-            let note = format!(
-                "The quorum lost its majority. Stopping all pods to recover from the data on \
-                 {pod_name}"
-            );
+            let cause = if reason == REBUILD_REASON {
+                "The state was rebuilt from the brokers"
+            } else {
+                "The quorum lost its majority"
+            };
+            let note = format!("{cause}. Stopping all pods to recover from the data on {pod_name}");
             Some(EventNote::warning(Reason::RecoveryStarted, &note).about(pod_name))
         }
         Action::EndRecovery { survivor, .. } => {
@@ -379,6 +384,13 @@ fn of_certificates(last: &Status, next: &Status) -> Option<EventNote> {
     let needs_user = now.status == "False" || reason == Reason::CertificateExpiring;
     let is_new = now.message != message(last, CERTIFICATES_VALID);
     (needs_user && is_new).then(|| EventNote::warning(reason, &now.message))
+}
+
+/// Returns a warning when the controller starts to hold Kafka brokers.
+fn of_hold(last: &Status, next: &Status) -> Option<EventNote> {
+    let now = next.condition(BROKERS_SERVED)?;
+    let is_new = now.status == "False" && now.message != message(last, BROKERS_SERVED);
+    is_new.then(|| EventNote::warning(Reason::from(now.reason.as_str()), &now.message))
 }
 
 fn message<'a>(status: &'a Status, type_: &str) -> &'a str {

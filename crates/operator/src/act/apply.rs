@@ -13,6 +13,7 @@ use super::{Actor, delete_params, patch_params};
 use crate::desired::{KUBECTL_RESTARTED_AT, MarkedStatefulSet, OwnedResource};
 use crate::error::{Error, ErrorContext as _};
 use crate::observe::Fingerprint;
+use crate::observed::CreateOnce;
 
 impl Actor<'_> {
     /// Applies all owned resources except the StatefulSet.
@@ -23,6 +24,11 @@ impl Actor<'_> {
         }
         for (kind, name) in self.desired.absent() {
             changed |= self.remove(&kind, &name).await?;
+        }
+        // The quorum may have been restored by an older operator, or before it served Kafka. Either
+        // change shows here, so a quorum at rest costs no request.
+        if changed && let CreateOnce::Set(identity) = &self.observation.state.identity {
+            self.record_restore(identity).await?;
         }
         Ok(changed | self.keep_earlier_configs().await?)
     }

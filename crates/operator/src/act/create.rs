@@ -17,9 +17,20 @@ use crate::observed::{CreateOnce, Identity, Recovery, Voter};
 
 impl Actor<'_> {
     pub(super) async fn create_identity(&self, identity: &Identity) -> Result<bool, Error> {
+        // An identity that is adopted from running nodes has not been restored now.
+        if self.observation.state.restore_from.is_some() {
+            self.record_restore(identity).await?;
+        }
         let wanted = self.desired.identity_config_map(identity);
         let found = self.create_or_read(&wanted).await?;
         same_content(&found, &parse_identity(Some(&found)), identity)
+    }
+
+    pub(super) async fn record_restore(&self, identity: &Identity) -> Result<(), Error> {
+        if let Some(record) = self.desired.restore_record_config_map(identity) {
+            self.create_or_read(&record).await?;
+        }
+        Ok(())
     }
 
     pub(super) async fn begin_incarnation(

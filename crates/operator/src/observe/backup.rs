@@ -1,14 +1,16 @@
 //! Resolves `spec.bootstrap.restoreFrom` to a backup file, and checks the prerequisites for
-//! fetching it.
+//! fetching it. Also finds the newest backup of a quorum that has lost its data.
 
 use dmq_crd::backup::{BackupPhase, Destination};
 use dmq_crd::{BackupFile, DmqMetadataBackup, DmqMetadataCluster, RestoreFrom};
-use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use kube::ResourceExt as _;
+use kube::api::ListParams;
 
 use super::reads::Reader;
 use crate::backup::record::{Record, with_recorded_status};
 use crate::backup::{pvc, store};
+use crate::desired;
 use crate::error::Error;
 use crate::resources::secret_problem;
 
@@ -20,6 +22,12 @@ impl Reader<'_> {
         cluster: &DmqMetadataCluster,
         from: &RestoreFrom,
     ) -> Result<Result<BackupFile, String>, Error> {
+        if let Some(name) = desired::restore_record(cluster)
+            && let Some(record) = self.get::<ConfigMap>(&name).await?
+            && let Some(problem) = desired::repeated_restore(&record, cluster)
+        {
+            return Ok(Err(problem));
+        }
         let file = match (&from.backup, &from.file) {
             (Some(backup), None) => self.file_of(cluster, &backup.name).await?,
             (None, Some(file)) => Ok(file.clone()),
@@ -39,6 +47,19 @@ impl Reader<'_> {
                 None => Ok(file),
             },
         )
+    }
+
+    /// Returns the name of the newest completed backup. It only improves a message, so a failure
+    /// to list them is ignored.
+    pub(super) async fn newest_backup(&self, cluster: &DmqMetadataCluster) -> Option<String> {
+        let all = self.list::<DmqMetadataBackup>(&ListParams::default()).await;
+        let all = all.ok()?.into_iter().map(with_recorded_status);
+        let completed = all.filter(|backup| {
+            backup.spec.cluster_name == cluster.instance()
+                && backup.phase() == BackupPhase::Completed
+        });
+        let newest = completed.max_by_key(|it| Some(it.status.as_ref()?.completed_at.as_ref()?.0));
+        newest.map(|backup| backup.name_any())
     }
 
     /// Returns the reason that a destination's PVC or Secret is unusable, if any.

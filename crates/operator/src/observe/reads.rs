@@ -287,7 +287,7 @@ impl<'a> Reader<'a> {
         instance(manifest).as_ref() == Some(&self.key.name)
     }
 
-    async fn list<K>(&self, which: &ListParams) -> Result<Vec<K>, Error>
+    pub(super) async fn list<K>(&self, which: &ListParams) -> Result<Vec<K>, Error>
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>,
         K: Clone + DeserializeOwned + std::fmt::Debug,

@@ -2699,7 +2699,7 @@ spec:
                   reason: Pending
                   status: Unknown
                   type: Ready
-                description: Current conditions. `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`, `ProjectionHealthy` and `Paused` are always present. `Reconciling` and `Stalled` appear only while true, `BackupHealthy` only with a backup schedule or a warning about earlier backups, and `CertificatesValid` only with TLS.
+                description: Current conditions. `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`, `ProjectionHealthy` and `Paused` are always present. `Reconciling` and `Stalled` appear only while true, `BackupHealthy` only with a backup schedule or a warning about earlier backups, `CertificatesValid` only with TLS, and `BrokersServed` only with `spec.kafka`.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

@@ -126,3 +126,27 @@ fn operator_token_is_stored_in_its_own_secret() {
     assert_eq!(secret.metadata.name.as_deref(), Some("meta-operator-token"));
     assert_eq!(secret.data.unwrap()["token"].0, b"s3cret");
 }
+
+#[test]
+fn restore_for_kafka_runs_once_even_if_the_resource_is_recreated() {
+    use crate::desired::{repeated_restore, restore_record};
+    let from = |yaml: &str| serde_yaml::from_str(&format!("restoreFrom: {yaml}")).unwrap();
+    let mut cluster = cluster("minimal");
+    cluster.metadata.uid = Some(identity().cluster_uid);
+    cluster.spec.bootstrap = from("{backup: {name: nightly}}");
+    assert_eq!(restore_record(&cluster), None);
+
+    cluster.spec.kafka = Some(serde_yaml::from_str("tls: {mode: Disabled}").unwrap());
+    let record = Desired::new(&cluster, &settings(), "dmq").restore_record_config_map(&identity());
+    let record = record.unwrap();
+    assert_eq!(record.metadata.owner_references, None);
+    assert_eq!(repeated_restore(&record, &cluster), None);
+
+    cluster.metadata.uid = Some("recreated".to_owned());
+    assert_eq!(restore_record(&cluster), record.metadata.name);
+    let problem = repeated_restore(&record, &cluster).unwrap();
+    assert!(problem.contains("kubectl dmq kafka rebuild"), "{problem}");
+
+    cluster.spec.bootstrap = from("{backup: {name: nightly}, lastIncarnation: 2}");
+    assert_ne!(restore_record(&cluster), record.metadata.name);
+}

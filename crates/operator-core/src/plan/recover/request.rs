@@ -7,10 +7,11 @@ use dmq_crd::Reason;
 use dmq_crd::names::annotation::RECOVER_QUORUM;
 
 use super::super::builder::PlanBuilder;
-use super::super::recovery_state::Request;
+use super::super::recovery_state::RebuildRequest;
 use super::super::upgrade;
 use super::super::view::View;
 use crate::observed::{CreateOnce, Pod, Problem, is_initialized};
+use crate::plan::recovery_state::Request;
 
 impl Request<'_> {
     /// Whether this request was already carried out or rejected, and has not been removed since.
@@ -74,12 +75,21 @@ pub(in crate::plan) fn recovery_hint(view: &View<'_>) -> String {
         format!("{} (term {term}, index {index})", survivor.pod.name)
     });
     let each: Vec<String> = each.collect();
+    let rebuild = view.spec().kafka.as_ref().map(|_| {
+        format!(
+            " The Kafka brokers may have newer metadata than any of them, so prefer `kubectl dmq \
+             kafka rebuild -n {} -q {}`.",
+            view.observed.cluster.in_namespace(),
+            view.name()
+        )
+    });
     format!(
         ". If the other volumes are permanently lost, the quorum can be recovered from {}. \
          Reachable members, most recent log first: {}. Recovery wipes the other members' volumes \
-         and loses any writes stored only there. To recover, run:\n{}",
+         and loses any writes stored only there.{} To recover, run:\n{}",
         best.pod.name,
         each.join(", "),
+        rebuild.unwrap_or_default(),
         command(view, best.ordinal),
     )
 }
@@ -194,6 +204,26 @@ pub(super) fn may_run(pod: &Pod) -> Option<Problem> {
         pod.name
     );
     Some(Problem::new(Reason::PodStuck, message))
+}
+
+/// Returns why a rebuild must not start on the pod with this ordinal.
+pub(super) fn rebuild_obstacle(
+    view: &View<'_>,
+    request: &RebuildRequest<'_>,
+    ordinal: i32,
+) -> Option<String> {
+    let observed = view.observed;
+    if observed.now.as_second() > request.deadline {
+        let text = "it has expired. Remove it, or check your clock and run the rebuild again";
+        Some(text.to_owned())
+    } else if observed.leader.is_some() && observed.holds_brokers() != Some(true) {
+        Some("the quorum has a controller, which holds no broker".to_owned())
+    } else if observed.has_doomed_log(ordinal) {
+        let pod = view.pod_name(ordinal);
+        Some(format!("the log PVC of pod {pod} is being deleted"))
+    } else {
+        Some(observed.pods.values().find_map(may_run)?.message)
+    }
 }
 
 /// Rejects a recovery request while the quorum has a controller, unless it is the request that was

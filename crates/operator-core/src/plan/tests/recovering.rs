@@ -28,7 +28,7 @@ pub(super) fn lost(survivor: i32) -> (World, Plan) {
 }
 
 /// Reconciles until a plan satisfies `is`.
-fn until(world: &mut World, is: impl Fn(&Plan) -> bool) -> Plan {
+pub(super) fn until(world: &mut World, is: impl Fn(&Plan) -> bool) -> Plan {
     for _ in 0..60 {
         world.tick();
         let plan = world.reconcile(&mut Log::default());

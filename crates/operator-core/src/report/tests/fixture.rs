@@ -208,6 +208,7 @@ pub(super) fn running() -> Reconcile {
         refused: std::collections::BTreeMap::new(),
         claims: std::collections::BTreeMap::new(),
         restore_from: None,
+        newest_backup: None,
         needs_retention: false,
         invalid: Vec::new(),
         conflicts: Vec::new(),

@@ -48,6 +48,7 @@ impl World {
             refused: BTreeMap::new(),
             claims: self.claims(),
             restore_from: self.restore_from(),
+            newest_backup: None,
             needs_retention: false,
             invalid: Vec::from_iter(self.invalid.then(|| "a rule is broken".to_owned())),
             conflicts: self
