@@ -28,7 +28,7 @@ use crate::api::Responder;
 use crate::context::Context;
 use crate::epoch;
 use crate::log::leader::{Leader, size_limit};
-use crate::log::{Entry, MetadataLog, int64};
+use crate::log::{Entry, MetadataLog, batches, int64};
 use crate::response::Encoded;
 use crate::snapshot::Snapshot;
 
@@ -385,21 +385,4 @@ fn with_records(response: &FetchResponse, records: Bytes) -> FetchResponse {
         partition.records = Some(records);
     }
     response
-}
-
-/// Selects whole batches from `offset` up to `bytes_max`. The first batch is exempt from that limit,
-/// so that the broker always makes progress.
-fn batches(entries: &[Arc<Entry>], offset: u64, bytes_max: usize) -> Option<Vec<Bytes>> {
-    let mut chosen: Vec<Bytes> = Vec::new();
-    let mut size = 0;
-    'entries: for entry in entries {
-        for batch in entry.batches_from(offset)? {
-            size += batch.len();
-            if size > bytes_max && !chosen.is_empty() {
-                break 'entries;
-            }
-            chosen.push(batch.clone());
-        }
-    }
-    Some(chosen)
 }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use dmq_ids::{LogIndex, Term};
 use dmq_metadata::{Changes, Image};
 
-pub(crate) use self::entry::Entry;
+pub(crate) use self::entry::{Entry, batches};
 
 /// A bounded buffer of the applied entries that have records, and the image that follows them.
 #[derive(Debug)]

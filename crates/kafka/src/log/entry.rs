@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::ops::Range;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use dmq_ids::{LogIndex, Term};
@@ -88,4 +88,21 @@ impl fmt::Debug for Entry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Entry {{ {}, {:?} }}", self.index, self.span.offsets)
     }
+}
+
+/// Selects whole batches from `offset` up to `bytes_max`. The first batch is exempt from that limit,
+/// so that the broker always makes progress.
+pub(crate) fn batches(entries: &[Arc<Entry>], offset: u64, bytes_max: usize) -> Option<Vec<Bytes>> {
+    let mut chosen: Vec<Bytes> = Vec::new();
+    let mut size = 0;
+    'entries: for entry in entries {
+        for batch in entry.batches_from(offset)? {
+            size += batch.len();
+            if size > bytes_max && !chosen.is_empty() {
+                break 'entries;
+            }
+            chosen.push(batch.clone());
+        }
+    }
+    Some(chosen)
 }

@@ -15,6 +15,7 @@ mod rows;
 mod state;
 #[cfg(test)]
 mod tests;
+mod translate;
 
 pub use self::batches::{BatchId, Position, ReadError, Scan};
 pub use self::convert::{ImportedCluster, Options};
