@@ -14,6 +14,10 @@ const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   storage: {size: 1Gi, retentionPolicy: {whenDeleted: Retain}}
   updateStrategy: {minReadySeconds: 1}";
 
+/// The rollouts count elections, and all pods share a disk with other tests. At the default
+/// timeout, a short stall of that disk causes an election of its own.
+const STABLE_LEADER: &str = "  raft: {electionTimeoutMs: 5000}";
+
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
 fn quorum_survives_full_lifecycle() -> anyhow::Result<()> {
@@ -30,6 +34,7 @@ fn quorum_survives_full_lifecycle() -> anyhow::Result<()> {
     unresponsive_member_is_reported(&quorum, &load)?;
     kubelet_returns_a_marked_pod_to_the_services(&quorum)?;
     controller_pod_is_deleted(&quorum, &load)?;
+    quorum.reapply(&format!("{SPEC}\n{STABLE_LEADER}"))?;
     new_image_is_rolled_out(&quorum, &load)?;
     config_rollout_survives_operator_crash(&operator, &quorum, &load)?;
     kubectl_restarts(&quorum, &load)?;
@@ -219,7 +224,7 @@ fn controller_pod_is_deleted(quorum: &Quorum, load: &Load) -> anyhow::Result<()>
 
 fn new_image_is_rolled_out(quorum: &Quorum, load: &Load) -> anyhow::Result<()> {
     check_rollout(quorum, load, "new image", || {
-        quorum.reapply(&format!("{SPEC}\n  image: {{tag: 0.3.1}}"))?;
+        quorum.reapply(&format!("{SPEC}\n  image: {{tag: 0.3.1}}\n{STABLE_LEADER}"))?;
         Ok(())
     })?;
     let image = |pod: &serde_json::Value| pod["spec"]["containers"][0]["image"].clone();
@@ -241,7 +246,7 @@ fn config_rollout_survives_operator_crash(
     check_rollout(quorum, load, "new configuration, operator killed", || {
         let before = quorum.pod_uids()?;
         quorum.reapply(&format!(
-            "{SPEC}\n  image: {{tag: 0.3.1}}\n  config: {{broker.session-timeout-ms: '12000'}}"
+            "{SPEC}\n  image: {{tag: 0.3.1}}\n{STABLE_LEADER}\n  config: {{broker.session-timeout-ms: '12000'}}"
         ))?;
         until("the first pod is replaced", || {
             let now = quorum.pod_uids()?;
@@ -299,13 +304,13 @@ fn check_rollout(
         6,
         "each pod must restart exactly once ({what})"
     );
-    let leaders: Vec<String> = columns.leaders().into_iter().map(|(pod, _)| pod).collect();
+    let leaders = columns.leaders();
     assert_eq!(
         leaders.len(),
         2,
         "leadership must move exactly once ({what}): {leaders:?}"
     );
-    assert_eq!(leaders[0], leader);
+    assert_eq!(leaders[0].0, leader);
     no_write_failed(load)
 }
 
