@@ -89,7 +89,8 @@ async fn denied_broker_gets_no_metadata_and_is_not_held() -> anyhow::Result<()> 
     .await?;
 
     allow(connection, AclOperation::ClusterAction).await?;
-    assert_eq!(connection.send(&fetch, 17).await?.error_code, 0);
+    let held = ResponseError::BrokerNotAvailable.code();
+    assert_eq!(connection.send(&fetch, 17).await?.error_code, held);
     assert_eq!(describe(connection).await?, (leader_epoch, 1));
     Ok(())
 }

@@ -330,12 +330,8 @@ async fn create_acls(cluster: &mut Cluster, factor: usize) -> anyhow::Result<()>
         let responded = expect_responses(clients, 10_000).await;
         assert_eq!(responded.is_ok(), is_valid, "{responded:?}");
     }
-    ensure!(
-        cluster
-            .quorum
-            .logs()
-            .contains("MiB of memory, but the limit is")
-    );
+    let log = cluster.quorum.node(1)?.log();
+    ensure!(log.contains("MiB of memory, but the limit is"));
     let rejected = Connection::open(cluster.port)
         .await?
         .send(&acls(100_000, 6), 3)
@@ -388,7 +384,7 @@ async fn stray_process_is_held_but_only_a_broker_pauses_failover() -> anyhow::Re
     let has_failed_over = async || {
         for stray in [&mut unregistered, &mut empty] {
             let fetched = stray.fetch(beyond).await?;
-            assert_eq!(fetched.responses[0].partitions[0].high_watermark, -1);
+            assert_eq!(fetched.error_code, ResponseError::BrokerNotAvailable.code());
         }
         Ok((cluster.partition().await?["isr"] == json!([0, 1])).then_some(()))
     };
