@@ -21,7 +21,7 @@ use self::replay::{State, decode};
 use crate::auth::Access;
 use crate::log::{MetadataLog, int64};
 use crate::snapshot::{self, Snapshot};
-use crate::{Context, Quorum, fetch};
+use crate::{Context, Quorum, epoch, fetch};
 
 /// What a node keeps for its brokers.
 #[derive(Debug)]
@@ -132,6 +132,11 @@ impl FakeBroker {
         let plan = node.plan(&self.fetch_request(), quorum);
         self.is_held = plan.is_held();
         self.handle_fetch(&node.respond(&plan))
+    }
+
+    /// Whether the broker knows of a later term than the node does.
+    pub fn is_ahead_of(&self, quorum: &Quorum) -> bool {
+        epoch::leader(quorum.term).is_some_and(|epoch| self.epoch > epoch)
     }
 
     /// Whether the broker's log reaches the end of the node's log.

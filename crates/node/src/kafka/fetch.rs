@@ -171,11 +171,11 @@ impl Service {
         let Some((broker, directory)) = broker.zip(directory) else {
             return plan;
         };
-        if self
-            .kafka
-            .positions()
-            .is_foreign(broker, directory, plan.offset)
-        {
+        let (mut positions, now) = (self.kafka.positions(), Instant::now());
+        if !positions.enter(quorum.term, now) {
+            return plan;
+        }
+        if positions.is_foreign(broker, directory, plan.offset) {
             plan.hold();
         }
         let state = if plan.is_held() {
@@ -195,7 +195,7 @@ impl Service {
             directory,
             offset: plan.offset,
             state,
-            at: Instant::now(),
+            at: now,
         };
         let row = context.image.broker(BrokerId(broker)).cloned();
         drop(applied);
@@ -204,7 +204,8 @@ impl Service {
             registration.map_or(&[][..], |it| &it.directories)
         });
         // A new hold is urgent. The upkeep reports every other change.
-        let has_changed = self.kafka.positions().record(broker, fetched, registered);
+        let has_changed = positions.record(broker, fetched, registered);
+        drop(positions);
         self.kafka.fetches.send_replace(());
         if has_changed && plan.is_held() {
             self.kafka.report_held_brokers();

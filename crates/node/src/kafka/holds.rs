@@ -30,9 +30,10 @@ fn due(service: &Service) -> Option<UpdateKafkaHolds> {
     if !quorum.is_caught_up || image.feature_level() < FeatureLevel::STORED_HOLDS {
         return None;
     }
-    let positions = service.kafka.positions();
+    let (mut positions, now) = (service.kafka.positions(), Instant::now());
+    positions.enter(quorum.term, now).then_some(())?;
     let is_lost = |offset| image.is_lost_offset(offset);
-    let holds = positions.revise(image.holds(), is_lost, Instant::now());
+    let holds = positions.revise(image.holds(), is_lost, now);
     let unchecked = image.unchecked_brokers().iter().copied();
     let checked = unchecked.filter(|id| positions.served_offset(id.0).is_some());
     let checked: Vec<_> = checked.take(HOLDS_MAX).collect();

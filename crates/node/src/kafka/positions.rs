@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use dmq_metadata::kafka::{HOLDS_MAX, Hold, HoldCause};
 use dmq_metadata::{BrokerId, DirectoryId};
+use dmq_raft::Term;
 use dmq_replica::HeldBroker;
 
 /// How long a broker that has stopped fetching is still listed, as in Kafka.
@@ -44,6 +45,8 @@ pub(super) struct Position {
 
 #[derive(Debug, Default)]
 pub(super) struct Positions {
+    /// The term in which the fetches were classified.
+    term: Term,
     brokers: BTreeMap<u32, Position>,
     /// The held processes that use the ID of a broker, but are known not to be that broker.
     duplicates: BTreeMap<u32, LastFetch>,
@@ -72,6 +75,17 @@ impl LastFetch {
 }
 
 impl Positions {
+    /// Forgets what an earlier term found, and returns whether `term` is the latest. A deposed
+    /// leader takes the brokers that follow its successor for foreign ones. It cannot store that,
+    /// and must not do so after it is elected again.
+    pub(super) fn enter(&mut self, term: Term, now: Instant) -> bool {
+        if term > self.term {
+            self.clear(now);
+            self.term = term;
+        }
+        term == self.term
+    }
+
     /// `registered` has the log directories of the broker's registration, if it has one. Returns
     /// whether the state of the process has changed.
     pub(super) fn record(
@@ -216,6 +230,7 @@ impl Positions {
 
     pub(super) fn clear(&mut self, now: Instant) {
         *self = Self {
+            term: self.term,
             cleared_at: Some(now),
             reported: std::mem::take(&mut self.reported),
             ..Self::default()
@@ -255,6 +270,17 @@ mod tests {
         assert_eq!(held(&positions, false, later), []);
         positions.expire(|_| false, later);
         assert_eq!(positions.iter().count(), 0);
+    }
+
+    #[test]
+    fn verdict_of_a_deposed_leader_ends_with_its_term() {
+        let (mut positions, now) = (Positions::default(), Instant::now());
+        assert!(positions.enter(Term(3), now));
+        positions.record(1, fetched(FetchState::Foreign, now), None);
+        assert!(positions.enter(Term(3), now) && positions.is_foreign(1, DIRECTORY, 7));
+        assert!(positions.enter(Term(5), now) && !positions.is_foreign(1, DIRECTORY, 7));
+        assert_eq!(positions.revise(&[], |_| false, now), []);
+        assert!(!positions.enter(Term(3), now));
     }
 
     #[test]

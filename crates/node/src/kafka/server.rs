@@ -122,6 +122,7 @@ async fn upkeep(service: Service) {
         tokio::time::sleep(UPKEEP_INTERVAL).await;
         kafka.snapshots.drop_if_idle();
         let (view, quorum) = service.state();
+        kafka.positions().enter(quorum.term, Instant::now());
         if quorum.is_caught_up {
             let is_lost = |offset| view.image.is_lost_offset(offset);
             kafka.positions().expire(is_lost, Instant::now());
