@@ -5,7 +5,9 @@
 
 mod connection;
 mod controllers;
+mod hosts;
 mod observer;
+mod producer;
 mod real;
 mod report;
 mod simulated;
@@ -13,16 +15,27 @@ mod supervised;
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
+use dmq_harness::chaos::namespaces;
 use dmq_harness::kafka::{CLUSTER_ID, Distribution};
 use dmq_xtask::bench::KafkaOptions;
 
+use self::hosts::Hosts;
 use self::report::{Measurement, Metric, Report};
-use crate::disk;
 use crate::process::say;
+use crate::{apt, disk};
 
-const REAL: [Metric; 3] = [Metric::Create, Metric::Stall, Metric::Shutdown];
-const SIMULATED: [Metric; 4] = [
+const REAL: [Metric; 7] = [
+    Metric::Create,
+    Metric::Stall,
+    Metric::Shutdown,
+    Metric::Crash,
+    Metric::DoubleCrash,
+    Metric::Vanish,
+    Metric::Rolling,
+];
+const SIMULATED: [Metric; 5] = [
+    Metric::CatchUp,
     Metric::IdleMemory,
     Metric::LoadedMemory,
     Metric::Fencing,
@@ -31,20 +44,26 @@ const SIMULATED: [Metric; 4] = [
 
 pub(crate) async fn run(options: KafkaOptions) -> anyhow::Result<()> {
     let kafka = Distribution::new(dmq_testenv::kafka::install(dmq_testenv::kafka::NEWEST)?);
+    let Some(run_dir) = namespaces::inside() else {
+        apt::provide(&[("ip", "iproute2"), ("nft", "nftables"), ("socat", "socat")])?;
+        ensure!(namespaces::run_inside()?.success(), "the benchmark failed");
+        return Ok(());
+    };
+    let hosts = Hosts::new(&run_dir, options.delay_ms.into())?;
     let directory = disk::directory(options.dir.as_deref())?;
     let mut report = Report::new(&options);
     let is_selected = |metric: &Metric| options.rows.contains(&metric.row());
     if REAL.iter().any(is_selected) {
         for &side in &options.sides {
             let dir = directory.path().join(format!("real-{side:?}"));
-            let ran = real::run(&kafka, side, &dir, &options, &mut report).await;
+            let ran = real::run(&kafka, &hosts, side, &dir, &options, &mut report).await;
             report.finish(side, &REAL, ran);
         }
     }
     if SIMULATED.iter().any(is_selected) {
         for &side in &options.sides {
             let dir = directory.path().join(format!("simulated-{side:?}"));
-            let ran = simulated::run(&kafka, side, &dir, &options, &mut report).await;
+            let ran = simulated::run(&kafka, &hosts, side, &dir, &options, &mut report).await;
             report.finish(side, &SIMULATED, ran);
         }
     }
@@ -59,8 +78,8 @@ pub(crate) async fn run(options: KafkaOptions) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Repeats a trial until there are enough, or the row's time is up, and returns the median of those
-/// that succeeded. The trial gets its number, counted from 0.
+/// Repeats a trial until there are enough, or the row's time is up, and returns the median. The
+/// trial gets its number, counted from 0.
 async fn trials(
     options: &KafkaOptions,
     mut trial: impl AsyncFnMut(u16) -> anyhow::Result<Duration>,
@@ -68,13 +87,14 @@ async fn trials(
     let deadline = Instant::now() + Duration::from_secs(options.seconds);
     let mut seconds = Vec::new();
     for number in 0..options.trials {
-        match trial(number).await {
-            Ok(took) => seconds.push(took.as_secs_f64()),
-            Err(error) => say(&format!("trial {} failed: {error:#}", number + 1)),
-        }
+        let took = trial(number).await;
+        seconds.push(
+            took.with_context(|| format!("trial {} failed", number + 1))?
+                .as_secs_f64(),
+        );
         if Instant::now() >= deadline {
             break;
         }
     }
-    Measurement::median(seconds).context("no trial succeeded")
+    Measurement::median(seconds).context("no trial ran")
 }

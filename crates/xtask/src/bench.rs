@@ -51,7 +51,7 @@ pub enum Command {
     Readers(ReadersOptions),
     /// Compare with three KRaft controllers, using the same Apache Kafka brokers on both.
     ///
-    /// Takes about six minutes on two cores with the default options.
+    /// Needs root, and takes about 15 minutes on two cores with the default options.
     Kafka(KafkaOptions),
     /// Measure the time and peak memory of `kafka import` and `kafka rebuild`.
     Import(ImportOptions),
@@ -223,7 +223,7 @@ pub struct KafkaOptions {
     /// Controllers to measure, in this order.
     #[arg(long, value_enum, value_delimiter = ',', default_values_t = KafkaSide::ALL)]
     pub sides: Vec<KafkaSide>,
-    /// Maximum number of trials for `stall`, `shutdown`, `start` and `fencing`.
+    /// Maximum number of trials for each row but `memory` and `create`.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=100))]
     pub trials: u16,
     /// Start no further trial once a row has run for this many seconds on one side.
@@ -232,7 +232,7 @@ pub struct KafkaOptions {
     /// Number of timed requests for `create`.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=10_000))]
     pub requests: u16,
-    /// Number of partitions for `memory` and `start`. Raised if `fencing` needs more.
+    /// Number of partitions for `memory`, `catch-up` and `start`. Raised if `fencing` needs more.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(i32).range(1..=10_000_000))]
     pub partitions: i32,
     /// Number of partitions that the fenced broker leads.
@@ -241,6 +241,9 @@ pub struct KafkaOptions {
     /// Number of simulated brokers, not counting those that are fenced.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(i32).range(3..=500))]
     pub brokers: i32,
+    /// One-way delay between any two controllers or real brokers, in milliseconds.
+    #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(..=100))]
+    pub delay_ms: u8,
     /// Data directory, which should be on the disk under test.
     #[arg(long)]
     pub dir: Option<PathBuf>,
@@ -249,6 +252,16 @@ pub struct KafkaOptions {
 /// A measurement in the comparison with KRaft.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum KafkaRow {
+    /// How long writes stall after a broker is killed.
+    Crash,
+    /// How long writes stall after a broker and the controller are killed together.
+    DoubleCrash,
+    /// How long writes stall after the controller's host vanishes and a broker is killed.
+    Vanish,
+    /// How long writes stall, and how many fail, during a rolling restart of the brokers.
+    Rolling,
+    /// Time until a new broker has loaded the metadata and serves clients.
+    CatchUp,
     /// Memory of an idle controller, without and with partitions.
     Memory,
     /// How long admin requests stall after the controller is killed.
@@ -264,7 +277,12 @@ pub enum KafkaRow {
 }
 
 impl KafkaRow {
-    const ALL: [Self; 6] = [
+    const ALL: [Self; 11] = [
+        Self::Crash,
+        Self::DoubleCrash,
+        Self::Vanish,
+        Self::Rolling,
+        Self::CatchUp,
         Self::Memory,
         Self::Stall,
         Self::Create,

@@ -1,5 +1,6 @@
 //! A Kafka client with one request in flight.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -15,13 +16,13 @@ use crate::load::next_id;
 
 const TIMEOUT_MS: u16 = 30_000;
 
-/// A plaintext connection to a loopback port. It must be dropped after a failed request.
+/// A plaintext connection. It must be dropped after a failed request.
 pub(super) struct Connection(TcpStream);
 
 impl Connection {
-    pub(super) async fn open(port: u16) -> anyhow::Result<Self> {
-        let stream = TcpStream::connect(("127.0.0.1", port)).await;
-        let stream = stream.with_context(|| format!("failed to connect to port {port}"))?;
+    pub(super) async fn open(address: SocketAddr) -> anyhow::Result<Self> {
+        let stream = TcpStream::connect(address).await;
+        let stream = stream.with_context(|| format!("failed to connect to {address}"))?;
         stream.set_nodelay(true)?;
         Ok(Self(stream))
     }
@@ -98,6 +99,9 @@ pub(super) fn small_topic() -> CreateTopicsRequest {
 }
 
 /// Sends `CreateTopics` on a new connection.
-pub(super) async fn create_once(port: u16, request: &CreateTopicsRequest) -> anyhow::Result<()> {
-    Connection::open(port).await?.create(request).await
+pub(super) async fn create_once(
+    address: SocketAddr,
+    request: &CreateTopicsRequest,
+) -> anyhow::Result<()> {
+    Connection::open(address).await?.create(request).await
 }

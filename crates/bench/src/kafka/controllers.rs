@@ -1,17 +1,19 @@
 //! Runs three controllers of either kind. Once they run, only Kafka's protocol is used.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::Distribution;
-use dmq_harness::local::free_ports;
+use dmq_harness::local::{Placement, Rest};
 use dmq_xtask::bench::KafkaSide;
 use kafka_protocol::messages::DescribeClusterRequest;
 
 use super::CLUSTER_ID;
 use super::connection::{Connection, check};
+use super::hosts::Hosts;
 use super::supervised::{Supervised, retry, write_properties};
 use crate::dmq::{self, NODES};
 
@@ -28,9 +30,7 @@ const FEATURES: [&str; 4] = [
 
 /// KRaft controllers run with the defaults of `kafka-server-start.sh`, and log only warnings. Brokers
 /// run in the tests' light JVM, which leaves the CPU to the controllers.
-const STOCK_FLAGS: [&str; 10] = [
-    "-Xms1G",
-    "-Xmx1G",
+const STOCK_FLAGS: [&str; 8] = [
     "-server",
     "-XX:+UseG1GC",
     "-XX:MaxGCPauseMillis=20",
@@ -46,24 +46,40 @@ const CONTROLLERS: i8 = 2;
 
 pub(super) struct Controllers {
     pub(super) servers: Vec<Supervised>,
-    pub(super) ports: [u16; NODES],
+    pub(super) addresses: [SocketAddr; NODES],
+    /// The REST API of one of our nodes. KRaft has none.
+    pub(super) rest: Option<Rest>,
+}
+
+/// What differs between the quorums of one side.
+#[derive(Clone, Copy)]
+pub(super) struct Sizing {
+    /// The brokers' timeout.
+    pub(super) session: Duration,
+    /// KRaft's heap, which is 1 GiB by default.
+    pub(super) heap_gibibytes: i32,
 }
 
 impl Controllers {
-    /// Starts a new quorum in `dir` and waits for a leader. `session` is the brokers' timeout.
+    /// Starts a new quorum in `dir` and waits for a leader.
     pub(super) async fn start(
         kafka: &Distribution,
+        hosts: &Hosts,
         side: KafkaSide,
         dir: &Path,
-        session: Duration,
+        sizing: Sizing,
     ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;
-        let ports = free_ports::<NODES>()?;
-        let servers = match side {
-            KafkaSide::Kraft => kraft(kafka, dir, ports, session).await?,
-            KafkaSide::Dmq => dmq(dir, ports, session).await?,
+        let addresses = Hosts::addresses(Hosts::CONTROLLERS)?;
+        let (servers, rest) = match side {
+            KafkaSide::Kraft => (kraft(kafka, hosts, dir, addresses, sizing).await?, None),
+            KafkaSide::Dmq => dmq(hosts, dir, addresses, sizing.session).await?,
         };
-        let mut controllers = Self { servers, ports };
+        let mut controllers = Self {
+            servers,
+            addresses,
+            rest,
+        };
         controllers.heal().await?;
         Ok(controllers)
     }
@@ -71,20 +87,20 @@ impl Controllers {
     /// Starts the controllers that are not running, and returns the index of the leader.
     pub(super) async fn heal(&mut self) -> anyhow::Result<usize> {
         self.servers.iter_mut().try_for_each(Supervised::start)?;
-        let (what, ports) = ("the controllers agree on a leader", self.ports);
-        retry(what, &mut self.servers, async || leader(ports).await).await
+        let (what, addresses) = ("the controllers agree on a leader", self.addresses);
+        retry(what, &mut self.servers, async || leader(addresses).await).await
     }
 
-    /// Calls `attempt` with the leader's port until it succeeds.
+    /// Calls `attempt` with the leader's address until it succeeds.
     pub(super) async fn on_leader<T>(
         &mut self,
         what: &str,
-        mut attempt: impl AsyncFnMut(u16) -> anyhow::Result<T>,
+        mut attempt: impl AsyncFnMut(SocketAddr) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        let ports = self.ports;
+        let addresses = self.addresses;
         retry(what, &mut self.servers, async || {
-            let index = leader(ports).await?;
-            attempt(ports[index]).await
+            let index = leader(addresses).await?;
+            attempt(addresses[index]).await
         })
         .await
     }
@@ -100,10 +116,10 @@ impl Controllers {
 }
 
 /// Returns the properties with which a broker or a KRaft controller finds the quorum.
-pub(super) fn quorum_properties(ports: [u16; NODES]) -> String {
-    let voters = IDS.into_iter().zip(ports);
+pub(super) fn quorum_properties(addresses: [SocketAddr; NODES]) -> String {
+    let voters = IDS.into_iter().zip(addresses);
     let voters: Vec<String> = voters
-        .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))
+        .map(|(id, address)| format!("{id}@{address}"))
         .collect();
     format!(
         "controller.quorum.voters={}\ncontroller.listener.names=CONTROLLER\n",
@@ -112,14 +128,14 @@ pub(super) fn quorum_properties(ports: [u16; NODES]) -> String {
 }
 
 /// Returns the index of the leader. Fails unless all controllers know it and each other.
-async fn leader(ports: [u16; NODES]) -> anyhow::Result<usize> {
+async fn leader(addresses: [SocketAddr; NODES]) -> anyhow::Result<usize> {
     let request = DescribeClusterRequest::default().with_endpoint_type(CONTROLLERS);
     let mut seen = Vec::new();
-    for port in ports {
-        let response = Connection::open(port).await?.send(&request, 1).await?;
+    for address in addresses {
+        let response = Connection::open(address).await?.send(&request, 1).await?;
         check(response.error_code)?;
         let known = response.brokers.len();
-        ensure!(known == NODES, "port {port} lists {known} controllers");
+        ensure!(known == NODES, "{address} lists {known} controllers");
         seen.push(response.controller_id.0);
     }
     IDS.iter()
@@ -129,22 +145,20 @@ async fn leader(ports: [u16; NODES]) -> anyhow::Result<usize> {
 
 async fn kraft(
     kafka: &Distribution,
+    hosts: &Hosts,
     dir: &Path,
-    ports: [u16; NODES],
-    session: Duration,
+    addresses: [SocketAddr; NODES],
+    sizing: Sizing,
 ) -> anyhow::Result<Vec<Supervised>> {
-    let (quorum, session) = (quorum_properties(ports), session.as_millis());
+    let (quorum, session) = (quorum_properties(addresses), sizing.session.as_millis());
     let (mut servers, mut formats) = (Vec::new(), Vec::new());
-    for (id, port) in IDS.into_iter().zip(ports) {
+    for ((id, address), host) in IDS.into_iter().zip(addresses).zip(Hosts::CONTROLLERS) {
         let data = dir.join(format!("controller-{id}"));
-        // The fetch timeout is how long a KRaft follower waits for its leader, so it is lowered to
-        // our election timeout.
         let properties = format!(
             "{quorum}process.roles=controller\n\
              node.id={id}\n\
-             listeners=CONTROLLER://127.0.0.1:{port}\n\
+             listeners=CONTROLLER://{address}\n\
              min.insync.replicas=2\n\
-             controller.quorum.fetch.timeout.ms=1000\n\
              broker.session.timeout.ms={session}\n"
         );
         let properties = write_properties(&data, &properties)?;
@@ -154,10 +168,12 @@ async fn kraft(
         formats.push(tokio::task::spawn_blocking(move || tool.output()));
         let mut command = Command::new("java");
         command
+            .args(["-Xms", "-Xmx"].map(|flag| format!("{flag}{}G", sizing.heap_gibibytes)))
             .args(STOCK_FLAGS)
             .arg("-cp")
             .arg(kafka.home().join("libs/*"));
         command.arg("kafka.Kafka").arg(properties);
+        let command = hosts.place(host, &command);
         servers.push(Supervised::new(command, data.with_extension("log")));
     }
     for running in formats {
@@ -173,16 +189,28 @@ async fn kraft(
 }
 
 async fn dmq(
+    hosts: &Hosts,
     dir: &Path,
-    ports: [u16; NODES],
+    addresses: [SocketAddr; NODES],
     session: Duration,
-) -> anyhow::Result<Vec<Supervised>> {
-    let mut quorum = dmq::prepare(dir, &dmq::options(session)).await?;
+) -> anyhow::Result<(Vec<Supervised>, Option<Rest>)> {
+    let mut options = dmq::options(session);
+    let place = |(host, address): (u32, SocketAddr)| Placement {
+        host: address.ip().to_string(),
+        entry: hosts.entry(host),
+        volume: dir.join("data"),
+    };
+    options.places = Hosts::CONTROLLERS
+        .into_iter()
+        .zip(addresses)
+        .map(place)
+        .collect();
+    let mut quorum = dmq::prepare(dir, &options).await?;
     let mut servers = Vec::new();
-    for (node, port) in quorum.nodes().iter_mut().zip(ports) {
-        node.set("kafka.port", &port.to_string());
+    for (node, address) in quorum.nodes().iter_mut().zip(addresses) {
+        node.set("kafka.port", &address.port().to_string());
         let log = dir.join(format!("node-{}.log", node.id));
         servers.push(Supervised::new(node.command()?, log));
     }
-    Ok(servers)
+    Ok((servers, Some(quorum.rest(1)?)))
 }

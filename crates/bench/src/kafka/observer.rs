@@ -1,5 +1,6 @@
 //! Follows the metadata log as a broker does, but reads only the headers of the batches.
 
+use std::net::SocketAddr;
 use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
@@ -59,10 +60,14 @@ pub(super) struct Observer {
 }
 
 impl Observer {
-    pub(super) async fn open(port: u16, id: i32, position: Position) -> anyhow::Result<Self> {
+    pub(super) async fn open(
+        address: SocketAddr,
+        id: i32,
+        position: Position,
+    ) -> anyhow::Result<Self> {
         Ok(Self {
             id,
-            connection: Connection::open(port).await?,
+            connection: Connection::open(address).await?,
             position,
         })
     }

@@ -11,12 +11,17 @@ use crate::process::say;
 /// A line of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Metric {
+    Crash,
+    DoubleCrash,
+    Vanish,
+    Rolling,
     IdleMemory,
     LoadedMemory,
     Stall,
     Create,
     Shutdown,
     Start,
+    CatchUp,
     Fencing,
 }
 
@@ -25,6 +30,11 @@ impl Metric {
     pub(super) fn row(self) -> KafkaRow {
         match self {
             Self::IdleMemory | Self::LoadedMemory => KafkaRow::Memory,
+            Self::Crash => KafkaRow::Crash,
+            Self::DoubleCrash => KafkaRow::DoubleCrash,
+            Self::Vanish => KafkaRow::Vanish,
+            Self::Rolling => KafkaRow::Rolling,
+            Self::CatchUp => KafkaRow::CatchUp,
             Self::Stall => KafkaRow::Stall,
             Self::Create => KafkaRow::Create,
             Self::Shutdown => KafkaRow::Shutdown,
@@ -38,8 +48,13 @@ impl Metric {
         match self {
             Self::IdleMemory | Self::LoadedMemory => ("under 1/4", ratio < 1.0 / 4.0),
             Self::Stall => ("under 1/5", ratio < 1.0 / 5.0),
-            Self::Create | Self::Start => ("under 1/3", ratio < 1.0 / 3.0),
-            Self::Shutdown | Self::Fencing => ("no slower", ratio <= 1.0),
+            Self::Crash => ("under 1/6", ratio < 1.0 / 6.0),
+            // A failed write fails the row.
+            Self::Rolling => ("no write fails", true),
+            Self::DoubleCrash | Self::Create | Self::Start => ("under 1/3", ratio < 1.0 / 3.0),
+            Self::Vanish | Self::CatchUp | Self::Shutdown | Self::Fencing => {
+                ("no slower", ratio <= 1.0)
+            }
         }
     }
 
@@ -47,7 +62,7 @@ impl Metric {
         match self {
             Self::IdleMemory | Self::LoadedMemory => format!("{value:.0} MiB"),
             Self::Create | Self::Fencing => format!("{:.1} ms (n={samples})", value * 1_000.0),
-            Self::Stall | Self::Shutdown | Self::Start => format!("{value:.2} s (n={samples})"),
+            _ => format!("{value:.2} s (n={samples})"),
         }
     }
 }
@@ -158,6 +173,15 @@ impl<'a> Report<'a> {
         let partitions = Layout::new(self.options).partitions;
         let (leaders, brokers) = (self.options.leaders, self.options.brokers);
         match metric {
+            Metric::Crash => "write stall after `kill -9` of a broker".to_owned(),
+            Metric::DoubleCrash => {
+                "write stall after `kill -9` of a broker and the controller".to_owned()
+            }
+            Metric::Vanish => {
+                "write stall after the controller vanishes and a broker is killed".to_owned()
+            }
+            Metric::Rolling => "write stall during a rolling restart".to_owned(),
+            Metric::CatchUp => format!("start of a new broker, {partitions} partitions"),
             Metric::IdleMemory => "memory of an idle controller".to_owned(),
             Metric::LoadedMemory => format!("memory at {partitions} partitions"),
             Metric::Stall => "admin stall after `kill -9` of the controller".to_owned(),
@@ -192,6 +216,7 @@ mod tests {
             partitions: 100_000,
             leaders: 10_000,
             brokers: 100,
+            delay_ms: 0,
             dir: None,
         }
     }

@@ -1,5 +1,6 @@
 //! The rows that use simulated brokers, which register and fetch but store nothing.
 
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -16,8 +17,10 @@ use tokio::time::sleep;
 use uuid::Uuid;
 
 use super::connection::{Connection, check, create_once, create_request, small_topic, topic};
-use super::controllers::Controllers;
+use super::controllers::{Controllers, Sizing};
+use super::hosts::Hosts;
 use super::observer::{Observer, Position};
+use super::real;
 use super::report::{Measurement, Metric, Report};
 use super::supervised::{Supervised, retry};
 use super::{CLUSTER_ID, trials};
@@ -25,6 +28,8 @@ use crate::dmq::LONG_SESSION;
 
 /// The number of fencings that are not timed.
 const WARM_UP: u16 = 2;
+/// Sizes the heaps of KRaft and of a new broker.
+const PARTITIONS_PER_GIBIBYTE: i32 = 250_000;
 const PARTITIONS_PER_TOPIC: u16 = 100;
 /// KRaft rejects a request that results in more than 10,000 records.
 const TOPICS_PER_REQUEST: usize = 50;
@@ -104,17 +109,22 @@ struct Cluster {
 
 pub(super) async fn run(
     kafka: &Distribution,
+    hosts: &Hosts,
     side: KafkaSide,
     dir: &Path,
     options: &KafkaOptions,
     report: &mut Report<'_>,
 ) -> anyhow::Result<()> {
-    let mut controllers = Controllers::start(kafka, side, dir, LONG_SESSION).await?;
+    let layout = Layout::new(options);
+    let sizing = Sizing {
+        session: LONG_SESSION,
+        heap_gibibytes: (layout.partitions / PARTITIONS_PER_GIBIBYTE).max(1),
+    };
+    let mut controllers = Controllers::start(kafka, hosts, side, dir, sizing).await?;
     let wants_memory = options.rows.contains(&KafkaRow::Memory);
     if wants_memory {
         report.record(side, Metric::IdleMemory, idle_memory(&controllers).await);
     }
-    let layout = Layout::new(options);
     let heartbeats = populate(&mut controllers, layout).await?;
     if wants_memory {
         report.record(side, Metric::LoadedMemory, idle_memory(&controllers).await);
@@ -127,6 +137,14 @@ pub(super) async fn run(
     };
     if options.rows.contains(&KafkaRow::Fencing) {
         report.record(side, Metric::Fencing, cluster.fencings(options).await);
+    }
+    if options.rows.contains(&KafkaRow::CatchUp) {
+        let join = async |trial| {
+            cluster.controllers.heal().await?;
+            let id = layout.ids().end + i32::from(trial);
+            real::join(kafka, hosts, dir, id, sizing.heap_gibibytes).await
+        };
+        report.record(side, Metric::CatchUp, trials(options, join).await);
     }
     if options.rows.contains(&KafkaRow::Start) {
         let measurement = trials(options, async |_| cluster.restart().await).await;
@@ -146,23 +164,28 @@ async fn populate(
     layout: Layout,
 ) -> anyhow::Result<Vec<BrokerHeartbeatRequest>> {
     let what = "the simulated brokers are registered";
-    let registered = controllers.on_leader(what, async |port| register(port, layout.ids()).await);
+    let registered =
+        controllers.on_leader(what, async |address| register(address, layout.ids()).await);
     let heartbeats = registered.await?;
     let what = "the simulated brokers are unfenced";
-    let unfenced = controllers.on_leader(what, async |port| unfence(port, &heartbeats).await);
+    let unfenced = controllers.on_leader(what, async |address| unfence(address, &heartbeats).await);
     unfenced.await?;
     let firsts = (0..layout.partitions).step_by(PARTITIONS_PER_TOPIC.into());
     for chunk in firsts.collect::<Vec<_>>().chunks(TOPICS_PER_REQUEST) {
         let request = create_request(chunk.iter().map(|first| layout.topic(*first)).collect());
         let what = "the topics are created";
-        let created = controllers.on_leader(what, async |port| create_once(port, &request).await);
+        let created =
+            controllers.on_leader(what, async |address| create_once(address, &request).await);
         created.await?;
     }
     Ok(heartbeats)
 }
 
-async fn register(port: u16, ids: Range<i32>) -> anyhow::Result<Vec<BrokerHeartbeatRequest>> {
-    let mut connection = Connection::open(port).await?;
+async fn register(
+    address: SocketAddr,
+    ids: Range<i32>,
+) -> anyhow::Result<Vec<BrokerHeartbeatRequest>> {
+    let mut connection = Connection::open(address).await?;
     let mut heartbeats = Vec::new();
     for id in ids {
         let response = connection.send(&registration(id), 4).await?;
@@ -200,10 +223,10 @@ fn registration(id: i32) -> BrokerRegistrationRequest {
         .with_log_dirs(vec![uuid])
 }
 
-async fn unfence(port: u16, heartbeats: &[BrokerHeartbeatRequest]) -> anyhow::Result<()> {
-    let scout = Observer::open(port, 0, Position::default()).await?;
+async fn unfence(address: SocketAddr, heartbeats: &[BrokerHeartbeatRequest]) -> anyhow::Result<()> {
+    let scout = Observer::open(address, 0, Position::default()).await?;
     let applied = scout.catch_up().await?.end_offset - 1;
-    let mut connection = Connection::open(port).await?;
+    let mut connection = Connection::open(address).await?;
     let mut fenced = 0;
     for heartbeat in heartbeats {
         let heartbeat = heartbeat.clone().with_current_metadata_offset(applied);
@@ -227,15 +250,15 @@ impl Cluster {
     /// resulting records.
     async fn fence(&mut self, victim: u16) -> anyhow::Result<Duration> {
         let leader = self.controllers.heal().await?;
-        let port = self.controllers.ports[leader];
+        let address = self.controllers.addresses[leader];
         // One broker catches up for all, because the history is not part of the measurement.
-        let scout = Observer::open(port, 0, self.position).await?;
+        let scout = Observer::open(address, 0, self.position).await?;
         self.position = scout.catch_up().await?;
         // Both sides write one record for each partition that changes.
         let target = self.position.end_offset + i64::from(self.layout.leaders);
         let mut observers = JoinSet::new();
         for id in 0..self.layout.brokers {
-            let observer = Observer::open(port, id, self.position).await?;
+            let observer = Observer::open(address, id, self.position).await?;
             observers.spawn_local(observer.follow(target));
         }
         let id = usize::try_from(self.layout.brokers)? + usize::from(victim);
@@ -243,7 +266,7 @@ impl Cluster {
             .clone()
             .with_current_metadata_offset(self.position.end_offset - 1)
             .with_want_fence(true);
-        let mut connection = Connection::open(port).await?;
+        let mut connection = Connection::open(address).await?;
         sleep(CALM).await;
         let started = Instant::now();
         let response = connection.send(&heartbeat, 1).await?;
@@ -258,9 +281,11 @@ impl Cluster {
     /// Kills all controllers. Returns the time from starting a majority until it creates a topic.
     /// The third controller stays down, so that on two cores each JVM has one.
     async fn restart(&mut self) -> anyhow::Result<Duration> {
-        let Controllers { servers, ports } = &mut self.controllers;
+        let Controllers {
+            servers, addresses, ..
+        } = &mut self.controllers;
         servers.iter_mut().for_each(Supervised::kill);
-        let ([one, other, _], request) = (*ports, small_topic());
+        let ([one, other, _], request) = (*addresses, small_topic());
         let started = Instant::now();
         servers[..2].iter_mut().try_for_each(Supervised::start)?;
         let (first, rest) = servers.split_at_mut(1);

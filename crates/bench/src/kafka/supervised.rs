@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use dmq_harness::local::Process;
 
 /// The longest wait for one step, so that a broken server does not hold up the other rows.
-pub(super) const STEP_TIMEOUT: Duration = Duration::from_mins(1);
+pub(super) const STEP_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Shorter would take CPU time from a server that is starting.
 const BACKOFF: Duration = Duration::from_millis(20);

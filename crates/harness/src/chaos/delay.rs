@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
+use std::ops::RangeInclusive;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 use std::process::Command;
@@ -14,10 +15,6 @@ use std::time::{Duration, Instant};
 use dmq_ids::SeededRng;
 
 use crate::local::Process;
-
-/// Packets are delayed by 75 ± 50 ms.
-const DELAY_MS_MIN: u64 = 25;
-const DELAY_MS_SPREAD: usize = 101;
 
 const FRAME_BYTES_MAX: usize = 1 << 16;
 
@@ -36,8 +33,13 @@ pub(super) struct DelayLine {
 }
 
 impl DelayLine {
-    /// Starts delaying all frames sent on `device`.
-    pub(super) fn start(dir: &Path, device: &str, seed: u64) -> anyhow::Result<Self> {
+    /// Starts delaying all frames sent on `device`, each by a random number of milliseconds.
+    pub(super) fn start(
+        dir: &Path,
+        device: &str,
+        millis: RangeInclusive<usize>,
+        seed: u64,
+    ) -> anyhow::Result<Self> {
         let (ours, theirs) = (dir.join("delay-in"), dir.join("delay-out"));
         // Bind before starting `socat`, so that its first datagram has a receiver.
         let socket = UnixDatagram::bind(&ours)?;
@@ -57,6 +59,7 @@ impl DelayLine {
             socket,
             relay: theirs,
             waiting: BinaryHeap::new(),
+            millis,
             rng: SeededRng::new(seed),
         };
         let stopped = Arc::clone(&stop);
@@ -80,6 +83,7 @@ struct Line {
     socket: UnixDatagram,
     relay: std::path::PathBuf,
     waiting: BinaryHeap<Reverse<(Instant, Vec<u8>)>>,
+    millis: RangeInclusive<usize>,
     rng: SeededRng,
 }
 
@@ -93,8 +97,8 @@ impl Line {
                 .socket
                 .set_read_timeout(Some(pause.max(Duration::from_micros(100))));
             if let Ok(length) = self.socket.recv(&mut frame) {
-                let delay =
-                    Duration::from_millis(DELAY_MS_MIN + self.rng.below(DELAY_MS_SPREAD) as u64);
+                let (min, max) = (*self.millis.start(), *self.millis.end());
+                let delay = Duration::from_millis((min + self.rng.below(max - min + 1)) as u64);
                 self.waiting
                     .push(Reverse((Instant::now() + delay, frame[..length].to_vec())));
             }

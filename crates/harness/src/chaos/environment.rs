@@ -51,7 +51,7 @@ impl Environment {
         seed: u64,
     ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;
-        let network = Network::build(dir, nodes + 1, seed)?;
+        let network = Network::build(dir, nodes + 1, 25..=125, seed)?;
         let mut volumes = Vec::new();
         for id in network.nodes() {
             let volume = Volume::make(dir, &format!("disk-{id}"))?;

@@ -18,7 +18,7 @@ mod delay;
 mod environment;
 mod faults;
 mod main;
-mod namespaces;
+pub mod namespaces;
 mod network;
 mod options;
 mod plan;
@@ -29,5 +29,6 @@ mod shell;
 mod volume;
 
 pub use main::main;
+pub use network::Network;
 pub use options::Options;
 pub use report::print_line;

@@ -12,14 +12,14 @@ use anyhow::{Context as _, ensure};
 const RUN_DIR_VAR: &str = "DMQ_CHAOS_FOLDER";
 
 /// Returns the run directory if this is the inner process.
-pub(super) fn inside() -> Option<PathBuf> {
+pub fn inside() -> Option<PathBuf> {
     std::env::var_os(RUN_DIR_VAR).map(PathBuf::from)
 }
 
 /// Re-executes this binary with the same arguments as PID 1 of new namespaces. The child is killed
 /// if this process dies. The run directory is kept, and its path printed, if the run fails or
 /// `DMQ_TEST_KEEP` is set.
-pub(super) fn run_inside() -> anyhow::Result<ExitStatus> {
+pub fn run_inside() -> anyhow::Result<ExitStatus> {
     ensure!(
         rustix::process::geteuid().is_root(),
         "must run as root to use namespaces, nftables and mounts"

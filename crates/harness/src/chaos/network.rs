@@ -2,6 +2,7 @@
 //! delay packets between nodes. Clients and databases live in the bridge's namespace and are never
 //! affected.
 
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use super::delay::DelayLine;
@@ -13,7 +14,7 @@ const HUB: &str = "198.18.240.254/24";
 
 /// The network namespaces, the bridge and the active rules.
 #[derive(Debug)]
-pub(super) struct Network {
+pub struct Network {
     dir: PathBuf,
     nodes: u32,
     rules: Rules,
@@ -22,8 +23,13 @@ pub(super) struct Network {
 
 impl Network {
     /// Builds the network. Must run inside the [namespaces](super::namespaces), which clean it up on
-    /// exit.
-    pub(super) fn build(dir: &Path, nodes: u32, seed: u64) -> anyhow::Result<Self> {
+    /// exit. `delay_ms` applies only to the packets that are delayed later.
+    pub fn build(
+        dir: &Path,
+        nodes: u32,
+        delay_ms: RangeInclusive<usize>,
+        seed: u64,
+    ) -> anyhow::Result<Self> {
         std::fs::create_dir_all(dir)?;
         shell::feed("sh", &["-e"], &hub_script())?;
         for id in 1..=nodes {
@@ -33,18 +39,30 @@ impl Network {
             dir: dir.to_owned(),
             nodes,
             rules: Rules::default(),
-            _delay: DelayLine::start(dir, DELAY_DEVICE, seed)?,
+            _delay: DelayLine::start(dir, DELAY_DEVICE, delay_ms, seed)?,
         };
         network.load()?;
         Ok(network)
     }
 
     /// Returns the command prefix that runs a process in the node's network namespace.
-    pub(super) fn entry(&self, id: u32) -> Vec<String> {
+    pub fn entry(&self, id: u32) -> Vec<String> {
         let namespace = namespace(&self.dir, id);
         ["nsenter", &format!("--net={}", namespace.display()), "--"]
             .map(str::to_owned)
             .to_vec()
+    }
+
+    /// Returns the IP address of a node.
+    pub fn address(id: u32) -> String {
+        address(id)
+    }
+
+    /// Delays all packets between nodes or none, and drops those from and to an `isolated` node.
+    pub fn shape(&mut self, is_delayed: bool, isolated: Option<u32>) -> anyhow::Result<()> {
+        let delayed = Rules::delayed(if is_delayed { self.nodes } else { 0 });
+        let is_cut = |from, to| isolated.is_some_and(|id| id == from || id == to);
+        self.set(delayed.with(Rules::dropped(self.nodes, is_cut)))
     }
 
     /// Returns the IDs of all nodes.

@@ -16,7 +16,7 @@ pub(super) enum Treatment {
     Dropped,
     /// Half of the packets are dropped.
     Lossy,
-    /// Packets are delayed by 25 to 125 ms and may be reordered.
+    /// Packets are delayed, and may be reordered.
     Delayed,
 }
 
@@ -40,6 +40,12 @@ impl Rules {
     /// Delays all packets between nodes.
     pub(super) fn delayed(nodes: u32) -> Self {
         Self::of(nodes, Treatment::Delayed, |_, _| true)
+    }
+
+    /// Adds the rules of `other`, which take precedence.
+    pub(super) fn with(mut self, other: Self) -> Self {
+        self.treated.extend(other.treated);
+        self
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -1,0 +1,197 @@
+//! Decides which brokers to probe, and when a refused probe shows that a broker has crashed.
+//!
+//! A refusal alone proves little, because a firewall or a forwarded port can cause one too. It counts
+//! only if the same address has recently accepted a probe of this node for the same broker epoch, and
+//! the broker has had time to connect, but has not.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::time::{Duration, Instant};
+
+use dmq_metadata::{BrokerId, BrokerSession};
+
+/// How often a reachable broker is probed, which is as often as a kubelet does by default.
+const INTERVAL: Duration = Duration::from_secs(10);
+/// How long an accepted probe vouches for its address. Covers an interval and a failover.
+const TRUSTED_FOR: Duration = Duration::from_secs(15);
+/// The time between probes of a missing broker, and the first backoff for an unreachable one.
+const RETRY: Duration = Duration::from_millis(500);
+/// A live broker whose connections were reset fetches again within about 100 ms.
+const RECONNECT_TIME: Duration = Duration::from_millis(300);
+/// The time that brokers get to find a new controller.
+const DISCOVERY_TIME: Duration = Duration::from_millis(1_500);
+const IN_FLIGHT_MAX: usize = 32;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Probe {
+    pub(super) session: BrokerSession,
+    pub(super) address: SocketAddr,
+    started: Instant,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Accepted,
+    Refused,
+    /// Any other error, or a timeout.
+    Unknown,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Detector {
+    targets: BTreeMap<BrokerId, Target>,
+    /// The number of open connections on which each broker has fetched or sent a heartbeat.
+    connections: BTreeMap<BrokerId, usize>,
+    leading_since: Option<Instant>,
+    in_flight: usize,
+}
+
+/// An unfenced broker whose IP address is known.
+#[derive(Debug)]
+struct Target {
+    session: BrokerSession,
+    ip: IpAddr,
+    /// The last address that accepted a probe, and when.
+    accepted: Option<(SocketAddr, Instant)>,
+    /// The number of probes since then.
+    failures: u32,
+    probed_at: Option<Instant>,
+    is_in_flight: bool,
+    disconnected_at: Option<Instant>,
+}
+
+impl Target {
+    fn trusted(&self, now: Instant) -> Option<SocketAddr> {
+        let (address, at) = self.accepted?;
+        (now.duration_since(at) < TRUSTED_FOR).then_some(address)
+    }
+
+    fn is_due(&self, is_missing: bool, now: Instant) -> bool {
+        let backoff = match self.failures {
+            _ if is_missing && self.trusted(now).is_some() => RETRY,
+            0 => INTERVAL,
+            failures => INTERVAL.min(RETRY * (1 << (failures - 1).min(8))),
+        };
+        !self.is_in_flight && self.probed_at.is_none_or(|at| now >= at + backoff)
+    }
+}
+
+impl Detector {
+    pub(super) fn connect(&mut self, broker: BrokerId) {
+        *self.connections.entry(broker).or_default() += 1;
+    }
+
+    pub(super) fn disconnect(&mut self, broker: BrokerId, now: Instant) {
+        match self.connections.remove(&broker) {
+            Some(open) if open > 1 => drop(self.connections.insert(broker, open - 1)),
+            _ => {
+                if let Some(target) = self.targets.get_mut(&broker) {
+                    target.disconnected_at = Some(now);
+                }
+            }
+        }
+    }
+
+    /// Records the address from which a broker sends its heartbeats.
+    pub(super) fn locate(&mut self, session: BrokerSession, ip: IpAddr) {
+        let known = self.targets.get(&session.broker_id);
+        if known.is_some_and(|it| (it.session, it.ip) == (session, ip) || it.session > session) {
+            return;
+        }
+        let target = Target {
+            session,
+            ip,
+            accepted: None,
+            failures: 0,
+            probed_at: None,
+            is_in_flight: false,
+            disconnected_at: None,
+        };
+        self.targets.insert(session.broker_id, target);
+    }
+
+    pub(super) fn locations(&self) -> impl Iterator<Item = (BrokerSession, IpAddr)> {
+        self.targets.values().map(|it| (it.session, it.ip))
+    }
+
+    /// Returns the probes to start now. `ports` returns the registered ports of a session, and none
+    /// if it is fenced or has been replaced.
+    pub(super) fn start_probes(
+        &mut self,
+        is_leader: bool,
+        ports: impl Fn(BrokerSession) -> Vec<u16>,
+        now: Instant,
+    ) -> Vec<Probe> {
+        self.leading_since = is_leader.then(|| self.leading_since.unwrap_or(now));
+        self.targets.retain(|_, it| !ports(it.session).is_empty());
+        let targets = self.targets.values();
+        let targets = targets.map(|it| (it, self.is_missing(it, now)));
+        let mut due: Vec<_> = targets.filter(|(it, missing)| it.is_due(*missing, now)).collect();
+        due.sort_by_key(|(it, is_missing)| (!is_missing, it.probed_at));
+        due.truncate(IN_FLIGHT_MAX - self.in_flight);
+        let probe = |(target, _): (&Target, bool)| {
+            // Tries the broker's listeners in turn, until one accepts.
+            let port = ports(target.session).into_iter().cycle();
+            let next = port.map(|port| SocketAddr::new(target.ip, port)).nth(target.failures as usize % 1_024);
+            let recent = target.accepted.filter(|_| target.failures == 0).map(|it| it.0);
+            Some(Probe {
+                session: target.session,
+                address: target.trusted(now).or(recent).or(next)?,
+                started: now,
+            })
+        };
+        let probes: Vec<Probe> = due.into_iter().filter_map(probe).collect();
+        for probe in &probes {
+            self.in_flight += 1;
+            if let Some(target) = self.targets.get_mut(&probe.session.broker_id) {
+                (target.probed_at, target.is_in_flight) = (Some(now), true);
+            }
+        }
+        probes
+    }
+
+    /// Returns whether the broker has crashed. That is reported only once, so that a report which the
+    /// driver has ignored during a hold does not come back after it.
+    pub(super) fn finish_probe(&mut self, probe: Probe, outcome: Outcome, now: Instant) -> bool {
+        self.in_flight -= 1;
+        let has_crashed = outcome == Outcome::Refused && self.is_conclusive(probe, now);
+        let target = self.targets.get_mut(&probe.session.broker_id);
+        let Some(target) = target.filter(|it| (it.session, it.ip) == (probe.session, probe.address.ip())) else {
+            return false;
+        };
+        target.is_in_flight = false;
+        if outcome == Outcome::Accepted {
+            (target.accepted, target.failures) = (Some((probe.address, now)), 0);
+        } else {
+            target.failures = target.failures.saturating_add(1);
+            target.accepted.take_if(|_| has_crashed);
+        }
+        has_crashed
+    }
+
+    fn is_conclusive(&self, probe: Probe, now: Instant) -> bool {
+        // Behind NAT, the process at this address may be another broker.
+        let mut targets = self.targets.values();
+        let is_shared = targets.any(|it| {
+            it.session != probe.session && it.trusted(now) == Some(probe.address)
+        });
+        let target = self.targets.get(&probe.session.broker_id);
+        !is_shared
+            && target.is_some_and(|it| {
+                it.session == probe.session
+                    && it.trusted(now) == Some(probe.address)
+                    && self.is_missing(it, probe.started)
+            })
+    }
+
+    /// Whether the broker would have a connection to this controller if it were running.
+    fn is_missing(&self, target: &Target, now: Instant) -> bool {
+        let has_passed = |since: Instant, time| now >= since + time;
+        !self.connections.contains_key(&target.session.broker_id)
+            && (self.leading_since).is_some_and(|at| has_passed(at, DISCOVERY_TIME))
+            && (target.disconnected_at).is_none_or(|at| has_passed(at, RECONNECT_TIME))
+    }
+}
+
+#[cfg(test)]
+mod tests;

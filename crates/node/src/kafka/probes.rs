@@ -1,0 +1,116 @@
+//! Feeds the [`Detector`] with the brokers' connections, and runs its probes.
+
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use dmq_metadata::{BrokerEpoch, BrokerId, BrokerSession, Image};
+use dmq_replica::DriverInput;
+use dmq_runtime::health::{BrokerAddress, Health};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+use super::Kafka;
+use super::crashes::{Outcome, Probe};
+use super::service::Service;
+
+/// Half of the time in which the driver gathers crashes.
+const TICK: Duration = Duration::from_millis(50);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Counts a connection as a broker's, from its first authorised request until it is dropped.
+pub(super) struct Presence<'a> {
+    kafka: &'a Kafka,
+    broker: OnceLock<BrokerId>,
+}
+
+impl<'a> Presence<'a> {
+    pub(super) fn new(kafka: &'a Kafka) -> Self {
+        let broker = OnceLock::new();
+        Self { kafka, broker }
+    }
+
+    pub(super) fn identify(&self, broker: BrokerId) {
+        if self.broker.set(broker).is_ok() {
+            self.kafka.detector().connect(broker);
+        }
+    }
+}
+
+impl Drop for Presence<'_> {
+    fn drop(&mut self) {
+        if let Some(broker) = self.broker.get() {
+            self.kafka.detector().disconnect(*broker, Instant::now());
+        }
+    }
+}
+
+/// Runs forever.
+pub(super) async fn run(service: Service, health: Arc<Health>) {
+    let (kafka, mut probes) = (&service.kafka, JoinSet::new());
+    let (mut ticks, mut reported) = (interval(TICK), health.broker_addresses.subscribe());
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            Some(Ok((probe, outcome))) = probes.join_next() => {
+                // The lock keeps the report ahead of any heartbeat on a new connection.
+                let mut detector = kafka.detector();
+                if detector.finish_probe(probe, outcome, Instant::now()) {
+                    kafka.driver.push_always(DriverInput::BrokerCrashed(probe.session));
+                }
+            }
+            _ = ticks.tick() => {
+                let (view, quorum) = service.state();
+                if quorum.is_caught_up {
+                    health.broker_addresses.send_replace(shared_addresses(kafka));
+                } else if reported.has_changed().unwrap_or(false) {
+                    adopt(kafka, &reported.borrow_and_update());
+                }
+                let ports = |session| ports_of(&view.image, session);
+                let due = kafka.detector().start_probes(quorum.is_caught_up, ports, Instant::now());
+                probes.extend(due.into_iter().map(connect));
+            }
+        }
+    }
+}
+
+/// A loopback address means another machine to the other members, unless they all share this one.
+fn shared_addresses(kafka: &Kafka) -> Vec<BrokerAddress> {
+    let address = |(session, ip): (BrokerSession, IpAddr)| BrokerAddress {
+        broker: session.broker_id.0,
+        epoch: session.epoch.0,
+        ip,
+    };
+    let detector = kafka.detector();
+    let all = detector.locations().map(address);
+    all.filter(|it| kafka.is_on_loopback || !it.ip.is_loopback()).collect()
+}
+
+fn adopt(kafka: &Kafka, addresses: &[BrokerAddress]) {
+    let mut detector = kafka.detector();
+    for address in addresses {
+        let (broker_id, epoch) = (BrokerId(address.broker), BrokerEpoch(address.epoch));
+        detector.locate(BrokerSession { broker_id, epoch }, address.ip);
+    }
+}
+
+fn ports_of(image: &Image, session: BrokerSession) -> Vec<u16> {
+    let broker = image.broker(session.broker_id);
+    let serving = broker.filter(|it| it.epoch == session.epoch && !it.fenced && it.kafka.is_some());
+    let listeners = serving.iter().flat_map(|broker| &broker.listeners);
+    listeners.map(|listener| listener.port).collect()
+}
+
+/// Sends no data, so that the broker logs nothing above the debug level.
+async fn connect(probe: Probe) -> (Probe, Outcome) {
+    let outcome = match timeout(CONNECT_TIMEOUT, TcpStream::connect(probe.address)).await {
+        Ok(Ok(_)) => Outcome::Accepted,
+        Ok(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Outcome::Refused,
+        Ok(Err(_)) | Err(_) => Outcome::Unknown,
+    };
+    let (broker, address) = (probe.session.broker_id.0, probe.address);
+    tracing::debug!(broker, %address, ?outcome, "probed a Kafka broker");
+    (probe, outcome)
+}

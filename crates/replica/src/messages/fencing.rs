@@ -1,0 +1,42 @@
+//! Why the controller fenced a broker.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use dmq_metadata::BrokerSession;
+
+/// The reason for the latest decision to fence each broker.
+pub type FenceReasons = Arc<BTreeMap<BrokerSession, FenceReason>>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FenceReason {
+    /// Its connections closed, and its port refused a connection.
+    Crashed,
+    SessionTimeout,
+    ControlledShutdown,
+    /// Its heartbeat asked for it.
+    Requested,
+    /// It has no replicas, and its metadata log is from another history.
+    Held,
+}
+
+impl FenceReason {
+    pub const ALL: [Self; 5] = [
+        Self::Crashed,
+        Self::SessionTimeout,
+        Self::ControlledShutdown,
+        Self::Requested,
+        Self::Held,
+    ];
+
+    /// Returns the name in logs, events and metrics.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Crashed => "CRASHED",
+            Self::SessionTimeout => "SESSION_TIMEOUT",
+            Self::ControlledShutdown => "CONTROLLED_SHUTDOWN",
+            Self::Requested => "REQUESTED",
+            Self::Held => "HELD",
+        }
+    }
+}
