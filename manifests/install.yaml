@@ -450,6 +450,12 @@ spec:
       name: ClusterId
       priority: 1
       type: string
+    - jsonPath: .status.conditions[?(@.type=="BrokersOnline")].message
+      name: Brokers
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="PartitionsAvailable")].message
+      name: Unavailable
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -3083,7 +3089,7 @@ spec:
                   reason: Pending
                   status: Unknown
                   type: Ready
-                description: Current conditions. `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`, `ProjectionHealthy` and `Paused` are always present. `Reconciling` and `Stalled` appear only while true, `BackupHealthy` only with a backup schedule or a warning about earlier backups, `CertificatesValid` only with TLS, and `BrokersServed` only with `spec.kafka`.
+                description: Current conditions. `Reconciling` and `Stalled` appear only while true, and those about backups, TLS and brokers only where they apply.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:
@@ -3435,7 +3441,8 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, create, patch, delete]
-  # Mark the pod of an unresponsive member as not Ready, which takes it out of the Services.
+  # Mark the pod of an unresponsive member as not Ready, which takes it out of the Services, and
+  # set the readiness gate of Kafka brokers' pods.
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]

@@ -62,6 +62,12 @@ spec:
       name: ClusterId
       priority: 1
       type: string
+    - jsonPath: .status.conditions[?(@.type=="BrokersOnline")].message
+      name: Brokers
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="PartitionsAvailable")].message
+      name: Unavailable
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -2695,7 +2701,7 @@ spec:
                   reason: Pending
                   status: Unknown
                   type: Ready
-                description: Current conditions. `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`, `ProjectionHealthy` and `Paused` are always present. `Reconciling` and `Stalled` appear only while true, `BackupHealthy` only with a backup schedule or a warning about earlier backups, `CertificatesValid` only with TLS, and `BrokersServed` only with `spec.kafka`.
+                description: Current conditions. `Reconciling` and `Stalled` appear only while true, and those about backups, TLS and brokers only where they apply.
                 items:
                   description: Condition contains details for one aspect of the current state of this API Resource.
                   properties:

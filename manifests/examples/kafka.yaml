@@ -112,8 +112,6 @@ spec:
   replicas: 3
   serviceName: kafka-brokers
   podManagementPolicy: Parallel
-  # A broker is Ready before its replicas have caught up, so pause between restarts.
-  minReadySeconds: 30
   selector:
     matchLabels:
       app.kubernetes.io/name: kafka
@@ -121,7 +119,12 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: kafka
+        dmq.io/broker-of: meta
     spec:
+      # With the label above, the operator keeps a broker's pod unready until it is in all its ISRs.
+      # Rolling updates and node drains then wait for it.
+      readinessGates:
+        - conditionType: dmq.io/in-sync
       automountServiceAccountToken: false
       enableServiceLinks: false
       # Time for a controlled shutdown, which moves leadership to the other brokers.

@@ -82,3 +82,21 @@ groups:
         annotations:
           summary: One or more partitions have no leader.
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqofflinepartitions
+      - alert: DmqUnderMinIsr
+        expr: |
+          dmq_controller_under_min_isr_partitions{job=~"dmq-metadata.*"} > 0
+          and ignoring (state) dmq_raft_current_state{job=~"dmq-metadata.*",state="LEADER"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: One or more partitions reject writes with acks=all.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqunderminisr
+      - alert: DmqBrokerFenced
+        expr: |
+          dmq_controller_fenced_brokers{job=~"dmq-metadata.*"} > 0
+          and ignoring (state) dmq_raft_current_state{job=~"dmq-metadata.*",state="LEADER"} == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: One or more brokers are fenced.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerfenced

@@ -7,6 +7,7 @@
 mod driver;
 mod pods;
 mod rebuild;
+mod restarts;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kube::{Namespace, Operator, Quorum, get, kubectl, until};

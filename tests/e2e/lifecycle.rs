@@ -95,7 +95,16 @@ fn columns_show_controller(quorum: &Quorum) -> anyhow::Result<()> {
         .lines()
         .map(|line| line.split_whitespace().collect::<Vec<_>>());
     let titles = [
-        "NAME", "REPLICAS", "READY", "LEADER", "TERM", "VERSION", "STATUS", "AGE",
+        "NAME",
+        "REPLICAS",
+        "READY",
+        "LEADER",
+        "TERM",
+        "VERSION",
+        "STATUS",
+        "AGE",
+        "BROKERS",
+        "UNAVAILABLE",
     ];
     assert_eq!(lines.next().unwrap(), titles);
     let row = lines.next().unwrap();

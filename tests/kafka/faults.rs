@@ -31,12 +31,12 @@ pub(crate) async fn finish_load(cluster: &mut Cluster) -> anyhow::Result<()> {
 }
 
 /// Waits until every partition accepts and delivers new records.
-async fn progress(cluster: &mut Cluster) -> anyhow::Result<()> {
+pub(crate) async fn progress(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.run(&["load-progress"]).await.map(drop)
 }
 
 /// Waits until all replicas are in sync, lets every broker lead, and verifies the records.
-async fn recover(cluster: &mut Cluster) -> anyhow::Result<()> {
+pub(crate) async fn recover(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.in_sync(LOAD).await?;
     let partitions = cluster.partitions(LOAD).await?;
     for (id, partition) in partitions.iter().enumerate() {

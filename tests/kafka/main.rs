@@ -4,6 +4,7 @@ mod access;
 mod brokers;
 mod clients;
 mod cluster;
+mod crashes;
 mod defaults;
 mod denied;
 mod dev;

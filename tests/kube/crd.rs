@@ -553,11 +553,16 @@ async fn kubectl_get_prints_expected_columns() -> anyhow::Result<()> {
         let fields: Vec<&str> = row.split_whitespace().take(7).collect();
         Ok((fields == ["meta", "3", "3", "meta-1", "12", "0.1.0", "Running"]).then_some(()))
     })?;
-    assert_eq!(seen.lines().next(), Some(narrow), "{seen}");
+    let brokers = "   BROKERS   UNAVAILABLE";
+    assert_eq!(
+        seen.lines().next(),
+        Some(&*format!("{narrow}{brokers}")),
+        "{seen}"
+    );
     let all = fixture.kubectl(&["get", "dmq", "-o", "wide"])?;
     let header = all.lines().next().unwrap_or_default();
     assert!(
-        header.starts_with(narrow) && header.trim_end().ends_with(wide),
+        header.starts_with(narrow) && header.contains(wide) && header.trim_end().ends_with(brokers),
         "{all}"
     );
     assert!(

@@ -142,3 +142,19 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{alertname="DmqOfflinePartitions",job="dmq-metadata"}', value: 1}]
+  - name: partitions below their minimum ISR fire before a fenced broker, and only on the controller
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_controller_under_min_isr_partitions{job="dmq-metadata"}', values: '2x8 0x22'}
+      - {series: 'dmq_controller_fenced_brokers{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_controller_under_min_isr_partitions{job="dmq-metadata-well"}', values: '2x30'}
+      - {series: 'dmq_controller_fenced_brokers{job="dmq-metadata-well"}', values: '1x30'}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="DmqUnderMinIsr",job="dmq-metadata"}', value: 1}]
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="DmqBrokerFenced",job="dmq-metadata"}', value: 1}]

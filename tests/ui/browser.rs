@@ -250,7 +250,8 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     navigate(&browser, "view=settings").await?;
     wait_for_text(&browser, "#settings", "num.io.threads").await?;
     wait_for_text(&browser, "#verdict.bad strong", "tolerates 1 failure.").await?;
-    wait_for_text(&browser, "#verdict li", "1 partition is offline").await
+    wait_for_text(&browser, "#verdict li", "Offline partitions: 1").await?;
+    wait_for_text(&browser, "#verdict li", "is fenced").await
 }
 
 #[tokio::test]

@@ -195,7 +195,7 @@ pub struct MemberDetails {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HealthReply {
-    /// The JSON of `GET /quorum/health`.
+    /// The JSON of `GET /quorum/health`, with further keys that only members read.
     #[prost(string, tag = "1")]
     pub verdict: ::prost::alloc::string::String,
 }

@@ -2,6 +2,7 @@
 //! absent. Responses serialise missing IDs as `null`.
 
 pub mod batch;
+pub mod broker_health;
 pub mod brokers;
 pub mod changes;
 pub mod configs;

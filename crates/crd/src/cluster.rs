@@ -61,6 +61,9 @@ use crate::tls::{Certificates, ClientTls, Port, Tls};
     printcolumn(name = "Operation", type_ = "string", json_path = ".status.operation.type", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.conditions[?(@.type==\"Ready\")].message", priority = 1),
     printcolumn(name = "ClusterId", type_ = "string", json_path = ".status.clusterId", priority = 1),
+    // These come last, so that scripts find the older columns where they were.
+    printcolumn(name = "Brokers", type_ = "string", json_path = ".status.conditions[?(@.type==\"BrokersOnline\")].message"),
+    printcolumn(name = "Unavailable", type_ = "string", json_path = ".status.conditions[?(@.type==\"PartitionsAvailable\")].message"),
     validation = Rule::new("size(self.metadata.name) <= 40")
         .message("metadata.name must not be longer than 40 characters, because Service and pod names \
              are derived from it"),

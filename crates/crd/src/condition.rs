@@ -25,6 +25,13 @@ pub const CERTIFICATES_VALID: &str = "CertificatesValid";
 pub const BROKERS_SERVED: &str = "BrokersServed";
 /// The reason of [`BROKERS_SERVED`] while it is false, and of the event that reports that.
 pub const BROKERS_HELD_REASON: &str = "BrokersHeld";
+/// Every broker that has replicas is registered and unfenced. Present only once a broker has
+/// registered. Does not affect `Ready`.
+pub const BROKERS_ONLINE: &str = "BrokersOnline";
+/// No partition is offline or below its minimum ISR. Present together with [`BROKERS_ONLINE`].
+pub const PARTITIONS_AVAILABLE: &str = "PartitionsAvailable";
+/// The readiness gate of a broker's pod, which the operator sets once the broker has caught up.
+pub const BROKER_IN_SYNC: &str = "dmq.io/in-sync";
 /// `spec.suspend` is set. The operator still updates the status.
 pub const PAUSED: &str = "Paused";
 /// The operator is working towards the desired state.

@@ -31,6 +31,8 @@ pub mod label {
     /// Set to `true` on the pod that the `<name>-controller` Service selects, and absent on the
     /// others.
     pub const CONTROLLER: &str = "dmq.io/controller";
+    /// Set by users on a broker's pod to the name of its quorum, for the pod's readiness gate.
+    pub const BROKER_OF: &str = "dmq.io/broker-of";
     /// The pod's ordinal, set by Kubernetes.
     pub const POD_INDEX: &str = "apps.kubernetes.io/pod-index";
     /// The pod's template revision, set by Kubernetes.
@@ -50,6 +52,8 @@ pub mod annotation {
     /// Set on the custom resource for a dry run: the operator changes nothing and reports its next
     /// steps in the `Paused` condition.
     pub const PLAN_ONLY: &str = "dmq.io/plan-only";
+    /// Set by users on a broker's pod to the difference between its broker ID and its ordinal.
+    pub const BROKER_ID_BASE: &str = "dmq.io/broker-id-base";
     /// Digest of the inputs from which a task pod was built.
     pub const TASK: &str = "dmq.io/task";
     /// Set on the custom resource to a pod ordinal to rebuild that member on an empty volume. Each

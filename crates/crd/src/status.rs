@@ -95,10 +95,8 @@ pub struct DmqMetadataClusterStatus {
     /// Other operators ignore the resource as long as that Lease is being renewed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operator: Option<String>,
-    /// Current conditions. `Ready`, `Available`, `QuorumHealthy`, `Spread`, `UpToDate`,
-    /// `ProjectionHealthy` and `Paused` are always present. `Reconciling` and `Stalled` appear only
-    /// while true, `BackupHealthy` only with a backup schedule or a warning about earlier backups,
-    /// `CertificatesValid` only with TLS, and `BrokersServed` only with `spec.kafka`.
+    /// Current conditions. `Reconciling` and `Stalled` appear only while true, and those about
+    /// backups, TLS and brokers only where they apply.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(transform = conditions)]
     pub conditions: Vec<Condition>,

@@ -35,6 +35,10 @@ partitions rejoin 102 --topic orders --partition 0
 brokers list
 # Show a broker's listeners and load
 brokers get 4
+# Wait until broker 4 can stop without blocking any write
+brokers wait --safe-to-restart 4
+# Wait up to ten minutes until broker 4 is back in all its ISRs
+brokers wait --caught-up 4 --max-wait 600
 # Preview how draining broker 4 would change each broker's load
 brokers drain 4 --dry-run
 # Drain two brokers, copying at most 50 MB per second per broker

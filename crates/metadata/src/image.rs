@@ -243,6 +243,16 @@ impl Image {
         first.is_some_and(|(id, _)| *id == broker)
     }
 
+    /// Returns the IDs of the brokers that have replicas, registered or not, in order.
+    pub fn brokers_with_replicas(&self) -> impl Iterator<Item = BrokerId> {
+        let first_from = |id: u32| {
+            let index = &self.indexes.partitions_by_broker;
+            let first = index.get_next(&(BrokerId(id), PartitionKey::default()));
+            first.map(|(broker, _)| *broker)
+        };
+        std::iter::successors(first_from(0), move |id| first_from(id.0.checked_add(1)?))
+    }
+
     /// Returns the offline partitions that have a replica on any of `brokers`, sorted by topic ID
     /// and partition ID.
     pub fn offline_partitions_on_any(&self, brokers: &[BrokerId]) -> Vec<&Arc<Partition>> {

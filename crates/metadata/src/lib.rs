@@ -50,6 +50,7 @@ mod property;
 mod reassignment;
 mod rejection;
 mod reply;
+mod restart;
 mod row;
 mod scope;
 mod size;
@@ -89,6 +90,7 @@ pub use reply::{
     BatchDone, Noop, Outcome, Reply, SessionChanged, SessionsChanged, TopicCreated, TopicDeleted,
     TransactionDone,
 };
+pub use restart::StopImpact;
 pub use row::{Row, Settings, StateHash};
 pub use scope::{PropertyKey, Scope};
 pub use topic::{Topic, TopicRef};

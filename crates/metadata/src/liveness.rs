@@ -63,6 +63,8 @@ struct LastSeen {
     /// The state that the broker asked for, or `None` if this controller has not had a heartbeat
     /// yet.
     intent: Option<Intent>,
+    /// Whether the process is known to have exited since then.
+    has_crashed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -123,6 +125,7 @@ impl Sessions {
                 read: Some(LogIndex(0)),
                 shutdown_at: None,
                 intent: None,
+                has_crashed: false,
             });
         }
     }
@@ -133,8 +136,35 @@ impl Sessions {
         for (id, last_seen) in &mut self.last_seen {
             if brokers.get(id).is_some_and(|broker| !broker.fenced) {
                 (last_seen.at, last_seen.intent) = (now, Some(Intent::Serve));
+                last_seen.has_crashed = false;
             }
         }
+    }
+
+    /// Ends a session as its timeout would, until the next heartbeat. Returns whether that is news.
+    pub fn crash(&mut self, session: BrokerSession) -> bool {
+        let last_seen = self.last_seen.get_mut(&session.broker_id);
+        let current = last_seen.filter(|last_seen| last_seen.epoch == session.epoch);
+        current.is_some_and(|last_seen| !std::mem::replace(&mut last_seen.has_crashed, true))
+    }
+
+    /// Forgets the crashes if no broker is left to take over. Fencing would gain nothing then, and
+    /// the cause may be a firewall in front of all brokers.
+    pub fn dismiss_total_crash(&mut self, now: u64, brokers: &Brokers) {
+        let is_serving = |id: &BrokerId| brokers.get(id).is_some_and(|broker| !broker.fenced);
+        let mut all = self.last_seen.iter();
+        if !all.any(|(id, last_seen)| is_serving(id) && !self.has_ended(now, last_seen)) {
+            let serving = self.last_seen.iter_mut().filter(|(id, _)| is_serving(id));
+            serving.for_each(|(_, last_seen)| last_seen.has_crashed = false);
+        }
+    }
+
+    pub fn has_crashed(&self, broker: BrokerId) -> bool {
+        self.last_seen.get(&broker).is_some_and(|it| it.has_crashed)
+    }
+
+    fn has_ended(&self, now: u64, last_seen: &LastSeen) -> bool {
+        last_seen.has_crashed || now.saturating_sub(last_seen.at) >= self.timeout
     }
 
     /// Records a heartbeat and returns the response.
@@ -159,6 +189,7 @@ impl Sessions {
             read: heartbeat.metadata_index,
             shutdown_at: broker.shutdown_index.map(|_| began.unwrap_or(now)),
             intent: Some(heartbeat.intent()),
+            has_crashed: false,
         };
         self.last_seen.insert(broker.id, last_seen);
         let is_caught_up = heartbeat
@@ -177,9 +208,9 @@ impl Sessions {
     /// Returns the epoch of the broker's current instance if its session should block this
     /// registration, even while that instance is fenced.
     ///
-    /// A session ends with a timeout or a controlled shutdown. Until then, it blocks the instance
-    /// that it replaced. It blocks new instances only while its heartbeats show that it is starting
-    /// up; an instance that has been serving and then asks to be fenced releases its broker ID.
+    /// A session ends with a timeout, a crash or a controlled shutdown. Until then, it blocks the
+    /// instance that it replaced. It blocks new instances only while its heartbeats show that it is
+    /// starting up; an instance that has been serving and then asks to be fenced releases its ID.
     pub fn blocking_epoch(
         &self,
         now: u64,
@@ -193,7 +224,7 @@ impl Sessions {
             Some(Intent::Fence) if !runs.was_unfenced(register.broker_id) => true,
             Some(Intent::Fence) | None => runs.is_predecessor(register),
         };
-        (blocks && now.saturating_sub(last_seen.at) < self.timeout).then_some(last_seen.epoch)
+        (blocks && !self.has_ended(now, last_seen)).then_some(last_seen.epoch)
     }
 
     /// Whether a broker in controlled shutdown can stop. It keeps serving until all active brokers
@@ -211,7 +242,7 @@ impl Sessions {
                 .all(|broker| !broker.is_active() || has_read(broker))
     }
 
-    /// Returns the unfenced brokers whose sessions have timed out, sorted by ID.
+    /// Returns the unfenced brokers that have crashed or whose sessions have timed out, sorted by ID.
     ///
     /// If all the remaining brokers have missed heartbeats for two thirds of the timeout, none of
     /// them could take over. In that case the list is empty until the last session times out, so
@@ -225,7 +256,7 @@ impl Sessions {
         let serving = self.last_seen.iter();
         let serving = serving.filter(|last_seen| serves(brokers, session(*last_seen)));
         let (ended, others): (Vec<_>, Vec<_>) =
-            serving.partition(|(_, last_seen)| silence(last_seen) >= self.timeout);
+            serving.partition(|(_, last_seen)| self.has_ended(now, last_seen));
         let is_quiet =
             |(_, last_seen): &(_, &LastSeen)| silence(last_seen) >= self.timeout - self.timeout / 3;
         if !others.is_empty() && others.iter().all(is_quiet) {

@@ -4,6 +4,7 @@
 mod admission;
 mod calls;
 mod connection;
+mod crashes;
 mod denials;
 mod fetch;
 mod frames;
@@ -12,10 +13,12 @@ mod holds;
 mod lanes;
 mod login;
 mod positions;
+mod probes;
 mod quorum;
 mod server;
 mod service;
 
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Instant;
 
@@ -23,10 +26,12 @@ use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
 use dmq_replica::{DriverInput, FeedInput, View};
 use dmq_runtime::config::KafkaConfig;
+use dmq_runtime::health::Health;
 use dmq_runtime::metrics::{BrokerProgress, KafkaMetrics};
 use dmq_runtime::queue::Sender;
 use tokio::sync::watch;
 
+use self::crashes::Detector;
 use self::denials::DenialLog;
 use self::fetch::SnapshotCache;
 pub(crate) use self::login::Authentication;
@@ -41,11 +46,16 @@ pub(crate) struct Kafka {
     positions: Mutex<Positions>,
     /// Signalled after a fetch is recorded in `positions`.
     fetches: watch::Sender<()>,
+    detector: Mutex<Detector>,
+    fences_crashed_brokers: bool,
+    /// Whether this node advertises a loopback address.
+    is_on_loopback: bool,
     snapshots: SnapshotCache,
     policy: Policy,
     denials: DenialLog,
     metrics: KafkaMetrics,
     driver: Sender<DriverInput>,
+    health: Arc<Health>,
 }
 
 /// The log and the view at its end. They share a lock, so that they always agree.
@@ -63,7 +73,9 @@ impl Kafka {
         config: &KafkaConfig,
         metrics: KafkaMetrics,
         driver: Sender<DriverInput>,
+        health: Arc<Health>,
     ) -> Self {
+        let host = config.endpoint.host.as_str();
         Self {
             applied: RwLock::new(Applied {
                 log: MetadataLog::new(&view.image, view.last.term, config.kept_records),
@@ -73,11 +85,16 @@ impl Kafka {
             applies: watch::Sender::new(()),
             positions: Mutex::default(),
             fetches: watch::Sender::new(()),
+            detector: Mutex::default(),
+            fences_crashed_brokers: config.fences_crashed_brokers,
+            is_on_loopback: host == "localhost"
+                || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()),
             snapshots: SnapshotCache::default(),
             policy: config.policy.clone(),
             denials: DenialLog::new(metrics.denials.clone()),
             metrics,
             driver,
+            health,
         }
     }
 
@@ -160,6 +177,10 @@ impl Kafka {
 
     fn applied(&self) -> RwLockReadGuard<'_, Applied> {
         self.applied.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn detector(&self) -> MutexGuard<'_, Detector> {
+        self.detector.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn positions(&self) -> MutexGuard<'_, Positions> {

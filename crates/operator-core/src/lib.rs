@@ -5,6 +5,7 @@
 //! owned resources) and [`report`] (status and events). [`schedule`] evaluates cron expressions,
 //! and [`quiescence`] decides whether a quorum is at rest.
 
+pub mod broker_gate;
 pub mod desired;
 pub mod observed;
 pub mod plan;

@@ -9,6 +9,7 @@
 //! and `conditions`, `placement` (Kubernetes nodes), `certificates`, `pod_problems`
 //! (troubleshooting hints), `phase` and `events`.
 
+mod brokers;
 mod certificates;
 mod condition_rules;
 mod conditions;

@@ -59,6 +59,8 @@ pub(crate) struct QuorumState {
     pub(crate) applied: AppliedManifests,
     pub(crate) failure: LastFailure,
     pub(crate) backoff: Backoff,
+    /// A client for the controller, and its URL, as of the last reconcile.
+    pub(crate) controller: Option<(Arc<MemberClient>, String)>,
     /// Set if the quorum was at rest in its last reconcile.
     pub(crate) at_rest: Option<Arc<LastObservation>>,
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_api::client::{Client, ClientError, EventStream, SILENCE_MAX};
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerPostRestart};
 use dmq_api::rest::controller::ControllerResponse;
 use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
@@ -109,6 +110,21 @@ impl MemberClient {
     /// Returns the active feature level and the levels that the node supports.
     pub async fn features(&self, url: &str) -> Result<FeaturesResponse, RequestError> {
         self.ask(url, "/features").await
+    }
+
+    /// Returns the node's verdict on the brokers.
+    pub async fn broker_health(&self, url: &str) -> Result<BrokerHealth, RequestError> {
+        self.ask(url, "/broker-health").await
+    }
+
+    /// Checks whether a broker is back in all its ISRs.
+    pub async fn broker_post_restart(
+        &self,
+        url: &str,
+        broker: u32,
+    ) -> Result<BrokerPostRestart, RequestError> {
+        self.ask(url, &format!("/brokers/{broker}/probe/post-restart"))
+            .await
     }
 
     /// Opens the node's event stream.

@@ -4,6 +4,7 @@
 //! Start with [`main`], then `controller` (watches), `reconcile`, `lease` (leader election) and
 //! `health`.
 
+mod broker_gates;
 mod check;
 mod client;
 mod controller;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use dmq_metadata::{FeatureLevel, Incarnation, LogTime};
 use dmq_raft::{Configuration, EntryId, LogIndex, MemberId, NodeId, PeerStatus, Role, Term};
 
-use crate::{AlarmKind, Claim, HeldBroker, ProjectionHealth, ReportRow};
+use crate::{AlarmKind, Claim, FenceReason, FenceReasons, HeldBroker, ProjectionHealth, ReportRow};
 
 /// The identity stored in a member's data directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -75,6 +75,8 @@ pub struct Status {
     pub held_brokers: Vec<HeldBroker>,
     /// Whether commands that may move partition leadership are rejected.
     pub is_leadership_frozen: bool,
+    /// Empty unless this member is the controller.
+    pub fence_reasons: FenceReasons,
     /// The number of pending requests.
     pub waiting: usize,
     pub counters: Counters,
@@ -113,6 +115,7 @@ impl Status {
             alarms: BTreeMap::new(),
             claim: None,
             held_brokers: Vec::new(),
+            fence_reasons: FenceReasons::default(),
             is_leadership_frozen: false,
             waiting: 0,
             counters: Counters::default(),
@@ -220,6 +223,8 @@ pub struct Counters {
     pub snapshots_installed: u64,
     /// Broker sessions that timed out while this member was the controller.
     pub sessions_timed_out: u64,
+    /// Brokers that this member fenced, in the order of [`FenceReason::ALL`].
+    pub fenced: [u64; FenceReason::ALL.len()],
 }
 
 /// One line of `GET /quorum/events`.

@@ -23,9 +23,9 @@ use crate::error::ApiError;
 use crate::http::controller_port;
 use crate::openapi::{Description, describe_errors};
 use crate::routes::{
-    batch, brokers, changes, cluster, configs, controller, events, features, health, kafka, load,
-    membership, partitions, plans, probes, quorum, quorum_health, snapshots, summary, topics,
-    transaction, ui,
+    batch, broker_health, broker_probes, brokers, changes, cluster, configs, controller, events,
+    features, health, kafka, load, membership, partitions, plans, probes, quorum, quorum_health,
+    snapshots, summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -139,6 +139,8 @@ fn metadata_routes() -> Vec<Routes> {
         transaction::routes(),
         summary::routes(),
         brokers::routes(),
+        broker_health::routes(),
+        broker_probes::routes(),
         load::routes(),
         plans::routes(),
         configs::routes(),

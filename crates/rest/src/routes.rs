@@ -2,6 +2,8 @@
 //! `pagination` contain shared helpers.
 
 pub(crate) mod batch;
+pub(crate) mod broker_health;
+pub(crate) mod broker_probes;
 pub(crate) mod brokers;
 pub(crate) mod changes;
 pub(crate) mod cluster;

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod auth;
+mod broker_health;
 mod budget;
 mod change_fanout;
 mod change_history;

@@ -6,13 +6,14 @@
 
 mod assessment;
 mod events;
+mod report;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use dmq_api::peer::{HealthRequest, MemberDetails};
-use dmq_api::rest::health::{HealthEvents, QuorumHealth, QuorumStatus};
+use dmq_api::rest::health::{ExplainedEvents, QuorumHealth, QuorumStatus};
 use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
@@ -20,6 +21,7 @@ use dmq_settings::quorum::disk_percent_used;
 use tokio::sync::watch;
 
 use self::events::Recorder;
+pub use self::report::{BrokerAddress, ControllerReport};
 use crate::handle::Handle;
 use crate::ids::now;
 use crate::peer::{Connection, Links, LocalPeer};
@@ -36,6 +38,9 @@ const VERSION_CHARS_MAX: usize = 64;
 pub struct Health {
     /// The latest measurement of the log's disk.
     pub disk: watch::Sender<Option<DiskResponse>>,
+    /// Written by the controller's Kafka listener, and copied to the other members, so that the next
+    /// controller can tell that a broker has crashed.
+    pub broker_addresses: watch::Sender<Vec<BrokerAddress>>,
     observations: Mutex<Observations>,
     /// The latest count of partition states. The lock allows one scan at a time.
     states: Arc<tokio::sync::Mutex<Option<(LogIndex, StateCounts)>>>,
@@ -65,14 +70,14 @@ impl Health {
             .verdict(status, self.own_details(tls), Instant::now())
     }
 
-    /// Records the details of a polling member. Returns the verdict if this node is the controller.
+    /// Records the details of a polling member. Returns the report if this node is the controller.
     pub fn serve_poll(
         &self,
         status: &PublishedStatus,
         tls: &NodeTls,
         from: MemberId,
         mut details: MemberDetails,
-    ) -> Option<QuorumHealth> {
+    ) -> Option<ControllerReport> {
         if !status.is_leader() {
             return None;
         }
@@ -83,10 +88,14 @@ impl Health {
         observations
             .details
             .retain(|member, _| members.is_member(member));
-        Some(observations.verdict(status, self.own_details(tls), now))
+        Some(ControllerReport {
+            verdict: observations.verdict(status, self.own_details(tls), now),
+            fencings: report::fencings(status),
+            broker_addresses: self.broker_addresses.borrow().clone(),
+        })
     }
 
-    pub fn events(&self) -> HealthEvents {
+    pub fn events(&self) -> ExplainedEvents {
         self.observations().events.history()
     }
 
@@ -179,43 +188,52 @@ pub async fn watch_members(
         tokio::time::sleep(POLL_INTERVAL).await;
         // A node has no connection to itself, so the controller does not poll.
         let controller = handle.status().leader;
-        let details = health.own_details(&tls);
-        if let Some(connection) = controller.and_then(|member| links.connection(member))
-            && let Some(polled) = poll(connection, &own, details).await
+        let (details, asked_at) = (health.own_details(&tls), Instant::now());
+        if let Some(controller) = controller
+            && let Some(connection) = links.connection(controller)
+            && let Ok(report) = poll(connection, &own, details).await
         {
-            health.observations().polled = Some(polled);
+            let mut observations = health.observations();
+            let verdict = report.map(|report| {
+                observations.events.explain(&report.fencings);
+                health
+                    .broker_addresses
+                    .send_replace(report.broker_addresses);
+                report.verdict
+            });
+            observations.polled = Some(PollResult {
+                controller,
+                verdict,
+                asked_at,
+            });
         }
-        let verdict = health.verdict(&handle.status(), &tls);
+        let status = handle.status();
+        let verdict = health.verdict(&status, &tls);
         let mut observations = health.observations();
+        observations.events.explain(&report::fencings(&status));
         observations.events.observe_members(&verdict, now().0);
     }
 }
 
+/// Returns `None` if the controller's release gives no report.
 async fn poll(
     connection: Connection,
     own: &LocalPeer,
     details: MemberDetails,
-) -> Option<PollResult> {
-    let (controller, asked_at) = (connection.member, Instant::now());
+) -> Result<Option<ControllerReport>, Box<dyn std::error::Error + Send + Sync>> {
     let request = HealthRequest {
-        address: Some(own.address(controller)),
+        address: Some(own.address(connection.member)),
         details: Some(details),
     };
     let mut client = connection.membership();
-    let response = tokio::time::timeout(AGE_MAX, client.health(request)).await;
-    let verdict = match response.ok()? {
-        Ok(reply) => Some(serde_json::from_str(&reply.get_ref().verdict).ok()?),
-        Err(error) if error.code() == tonic::Code::Unimplemented => None,
+    match tokio::time::timeout(AGE_MAX, client.health(request)).await? {
+        Ok(reply) => Ok(Some(serde_json::from_str(&reply.get_ref().verdict)?)),
+        Err(error) if error.code() == tonic::Code::Unimplemented => Ok(None),
         Err(error) => {
             tracing::debug!(%error, "failed to get the controller's health report");
-            return None;
+            Err(error.into())
         }
-    };
-    Some(PollResult {
-        controller,
-        verdict,
-        asked_at,
-    })
+    }
 }
 
 /// Records changes to the brokers, until the node exits. The log that is replayed at startup
@@ -326,7 +344,7 @@ mod tests {
         ] {
             let details = with_free(other).own_details(&tls);
             let got = with_free(own).serve_poll(&status, &tls, member(2), details);
-            let got = got.unwrap();
+            let got = got.unwrap().verdict;
             let problem = got.problems.first().and_then(|it| it.split(';').next());
             assert_eq!(problem, expected);
             assert_eq!(got.status == QuorumStatus::Healthy, expected.is_none());
@@ -344,7 +362,7 @@ mod tests {
         };
         health.serve_poll(&status, &tls, member(9), details.clone());
         let got = health.serve_poll(&status, &tls, member(2), details.clone());
-        let members = got.unwrap().members;
+        let members = got.unwrap().verdict.members;
         let versions: Vec<_> = members.iter().map(|it| it.version.as_deref()).collect();
         assert_eq!(
             versions,
@@ -358,9 +376,7 @@ mod tests {
             .observations()
             .verdict(&status, details.clone(), later);
         assert_eq!(got.members[1].version, None);
-        assert_eq!(
-            health.serve_poll(&follower(Some(1)), &tls, member(3), details),
-            None
-        );
+        let of_follower = health.serve_poll(&follower(Some(1)), &tls, member(3), details);
+        assert!(of_follower.is_none());
     }
 }

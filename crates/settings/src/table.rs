@@ -186,6 +186,9 @@ settings! {
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",
         "Number of recent metadata records kept in memory; a broker that is further behind gets \
          a snapshot; the default is reduced on nodes with little memory";
+    KAFKA_FENCE_CRASHED_BROKERS = "kafka.fence-crashed-brokers", OneOf(&["true", "false"]), "true",
+        "Fences a Kafka broker as soon as its connections have closed and its port refuses \
+         connections; if false, this node never connects to a broker";
     KAFKA_SUPER_USERS = "kafka.super-users", List(';'), "",
         "Principals that ACLs do not restrict, separated by semicolons, such as \
          User:CN=broker;User:alice; turns the authorizer on";

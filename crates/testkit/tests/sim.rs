@@ -197,6 +197,7 @@ fn kafka_brokers_get_the_same_records_from_every_node() {
     assert!(total.faults.kafka_records > 100, "{total}");
     assert!(total.faults.kafka_snapshots > 0, "{total}");
     assert!(total.faults.rejected_for_hold > 0, "{total}");
+    assert!(total.faults.fenced_early > 0, "{total}");
 }
 
 /// Maximum driver delays in microseconds: a negligible one, and two thirds of the election timeout.

@@ -116,6 +116,15 @@ impl Cluster {
         })
     }
 
+    /// Waits until the brokers are Ready after a restart that the test has caused.
+    pub(crate) fn accept_restarts(&mut self) -> anyhow::Result<()> {
+        let uids = BROKERS
+            .iter()
+            .map(|pod| wait_ready(self.quorum.namespace(), pod));
+        self.uids = uids.collect::<anyhow::Result<_>>()?;
+        Ok(())
+    }
+
     fn check_brokers(&self) -> anyhow::Result<()> {
         let ns = self.quorum.namespace();
         for (name, uid) in BROKERS.into_iter().zip(&self.uids) {

@@ -316,7 +316,7 @@ pub struct HealthEvent {
     pub id: u32,
 }
 
-/// Response to `GET /quorum/health/events`.
+/// The basic fields of the response to `GET /quorum/health/events`. [`ExplainedEvents`] has all.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HealthEvents {
@@ -366,4 +366,35 @@ mod tests {
         let released: PartitionList = serde_json::from_value(page).unwrap();
         assert_eq!(released.partitions, [status.row]);
     }
+}
+
+/// A health event with everything that current releases report about it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ExplainedEvent {
+    /// What happened, and when.
+    #[serde(flatten)]
+    pub event: HealthEvent,
+    /// Why a broker was fenced: `CRASHED`, `SESSION_TIMEOUT`, `CONTROLLED_SHUTDOWN`, `REQUESTED` or
+    /// `HELD`. Omitted if the responding node has not learned it from the controller.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+impl From<HealthEvent> for ExplainedEvent {
+    fn from(event: HealthEvent) -> Self {
+        let reason = None;
+        Self { event, reason }
+    }
+}
+
+/// Response to `GET /quorum/health/events`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = HealthEvents)]
+#[non_exhaustive]
+pub struct ExplainedEvents {
+    /// The latest events, oldest first.
+    pub events: Vec<ExplainedEvent>,
 }

@@ -1,5 +1,7 @@
 //! The `brokers` subcommand.
 
+mod wait;
+
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
@@ -22,6 +24,8 @@ pub(crate) enum Command {
         /// Broker ID.
         id: u32,
     },
+    /// Wait until a broker is safe to restart, or has caught up after a restart.
+    Wait(wait::Command),
     /// Cordon brokers and move all their replicas to other brokers. Run it again to resume.
     Drain {
         /// Broker IDs.
@@ -81,6 +85,7 @@ impl Command {
                 format.list(&rows, &table(&rows, format), "brokers")
             }
             Self::Get { id } => Box::pin(get(connection, id, format)).await,
+            Self::Wait(command) => Box::pin(command.run(connection, format)).await,
             Self::Drain { mut ids, flags } => {
                 ids.sort_unstable();
                 ids.dedup();

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::health::ClusterSummary;
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
 use dmq_settings::quorum::{CONTACT_MAX_MS, MemberState as State, alarm_problem, disk_problem};
@@ -13,6 +14,7 @@ use serde_json::json;
 use crate::commands::quorum::{percent_used, state};
 use crate::connect::Connection;
 use crate::hints::explain;
+use crate::moves::api::found;
 use crate::output::{Format, line, or_dash, print_stderr, write};
 
 /// Maximum staleness of the quorum status that a node reports.
@@ -26,8 +28,8 @@ pub(crate) async fn run(
     connection: anyhow::Result<Connection>,
     format: Format,
 ) -> anyhow::Result<()> {
-    let found = async { reasons(&connection?).await }.await;
-    let (reasons, unchecked) = found.unwrap_or_else(|error| (vec![explain(&error)], Vec::new()));
+    let checked = async { reasons(&connection?).await }.await;
+    let (reasons, unchecked) = checked.unwrap_or_else(|error| (vec![explain(&error)], Vec::new()));
     for id in &unchecked {
         print_stderr(&format!(
             "Node {id} is not reachable from here. Its disk and database were not checked, and \
@@ -87,7 +89,7 @@ async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u3
     let members = view.voters.iter().chain(&view.observers);
     let not_asked = members.filter(|member| own_of(member).is_none());
     reasons.extend(not_asked.flat_map(|member| reported_alarms(&view, member)));
-    reasons.extend(of_partitions(&connection.read("/summary?limit=1").await?));
+    reasons.extend(broker_problems(connection, "dmqctl").await?);
     Ok((reasons, unchecked))
 }
 
@@ -140,19 +142,27 @@ fn of_node(own: &QuorumResponse) -> Vec<String> {
     reasons
 }
 
-/// A partition that is only being reassigned is not a problem.
-fn of_partitions(summary: &ClusterSummary) -> impl Iterator<Item = String> + use<> {
-    let counts = [
-        (summary.offline_partitions, "offline"),
-        (summary.under_min_isr_partitions, "under-min-isr"),
-        (summary.under_replicated_partitions, "under-replicated"),
-    ];
-    counts
-        .into_iter()
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, kind)| {
-            format!("{kind} partitions: {count}; see `dmqctl partitions list --{kind}`")
-        })
+/// Returns what is wrong with the brokers, each with the command of `program` that shows more.
+pub(crate) async fn broker_problems(
+    connection: &Connection,
+    program: &str,
+) -> anyhow::Result<Vec<String>> {
+    let health = match found(connection.read("/broker-health").await)? {
+        Some(health) => health,
+        None => of_summary(&connection.read("/summary?limit=1").await?),
+    };
+    let problems = health.problems.iter();
+    let lines = problems.map(|it| format!("{}; see `{program} {}`", it.message, it.command));
+    Ok(lines.collect())
+}
+
+/// Older releases only count partitions.
+fn of_summary(summary: &ClusterSummary) -> BrokerHealth {
+    let mut health = BrokerHealth::default();
+    health.offline_partitions = summary.offline_partitions;
+    health.under_min_isr_partitions = summary.under_min_isr_partitions;
+    health.under_replicated_partitions = summary.under_replicated_partitions;
+    health.with_problems()
 }
 
 impl fmt::Display for Unhealthy {

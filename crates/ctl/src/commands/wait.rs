@@ -41,10 +41,10 @@ enum Condition {
 }
 
 /// The result of one check.
-enum Outcome {
+pub(super) enum Outcome {
     Met,
-    /// The node is the only voter, so waiting cannot make its restart safe.
-    OnlyVoter,
+    /// Waiting cannot help, so the command succeeds with this message.
+    Waived(String),
     Pending(String),
 }
 
@@ -57,35 +57,42 @@ impl Command {
         };
         suppress_notice();
         options.timeout = options.timeout.min(REQUEST_SECONDS_MAX);
-        let started = Instant::now();
-        let mut reported: Option<(String, Instant)> = None;
-        let message = loop {
-            let reason = match Box::pin(check(access, options, condition, node)).await {
-                Ok(Outcome::Met) => break format!("node {node} is {goal}"),
-                Ok(Outcome::OnlyVoter) => {
-                    break format!(
-                        "node {node} is the only voter, so the quorum is unavailable while it \
-                         restarts"
-                    );
-                }
-                Ok(Outcome::Pending(reason)) => reason,
-                Err(error) => reason_to_retry(error)?,
-            };
-            let waited = started.elapsed().as_secs();
-            if self.max_wait.is_some_and(|limit| waited >= limit) {
-                bail!("node {node} is not {goal} after {waited} s: {reason}");
-            }
-            let is_due = reported
-                .as_ref()
-                .is_none_or(|(last, at)| *last != reason && at.elapsed() >= REPORT_INTERVAL);
-            if is_due {
-                print_stderr(&format!("Waiting until node {node} is {goal}: {reason}"));
-                reported = Some((reason, Instant::now()));
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-        };
+        let check = async || Box::pin(check(access, options, condition, node)).await;
+        let subject = format!("node {node}");
+        let message = until(&subject, goal, self.max_wait, check).await?;
         let result = json!({"nodeId": node, "message": message});
         options.output.one(&result, node, || line(&message))
+    }
+}
+
+/// Repeats `check` until `subject` has reached `goal`, and returns the message to print.
+pub(super) async fn until(
+    subject: &str,
+    goal: &str,
+    max_wait: Option<u64>,
+    mut check: impl AsyncFnMut() -> anyhow::Result<Outcome>,
+) -> anyhow::Result<String> {
+    let started = Instant::now();
+    let mut reported: Option<(String, Instant)> = None;
+    loop {
+        let reason = match check().await {
+            Ok(Outcome::Met) => return Ok(format!("{subject} is {goal}")),
+            Ok(Outcome::Waived(message)) => return Ok(message),
+            Ok(Outcome::Pending(reason)) => reason,
+            Err(error) => reason_to_retry(error)?,
+        };
+        let waited = started.elapsed().as_secs();
+        if max_wait.is_some_and(|limit| waited >= limit) {
+            bail!("{subject} is not {goal} after {waited} s: {reason}");
+        }
+        let is_due = reported
+            .as_ref()
+            .is_none_or(|(last, at)| *last != reason && at.elapsed() >= REPORT_INTERVAL);
+        if is_due {
+            print_stderr(&format!("Waiting until {subject} is {goal}: {reason}"));
+            reported = Some((reason, Instant::now()));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -102,7 +109,9 @@ async fn check(
     let is_only_voter = probe.majority == 1 && connection.first.outgoing_voters.is_none();
     Ok(match condition {
         Condition::SafeToRestart if probe.safe => Outcome::Met,
-        Condition::SafeToRestart if is_only_voter => Outcome::OnlyVoter,
+        Condition::SafeToRestart if is_only_voter => Outcome::Waived(format!(
+            "node {node} is the only voter, so the quorum is unavailable while it restarts"
+        )),
         Condition::SafeToRestart => Outcome::Pending(probe.reason.unwrap_or_default()),
         Condition::CaughtUp => caught_up(&connection, access, node, probe.commit_index).await,
     })

@@ -344,7 +344,7 @@ impl<'a> Api<'a> {
 }
 
 /// Turns a 404 response into `None`.
-pub(super) fn found<T>(outcome: Result<T, impl Into<anyhow::Error>>) -> anyhow::Result<Option<T>> {
+pub(crate) fn found<T>(outcome: Result<T, impl Into<anyhow::Error>>) -> anyhow::Result<Option<T>> {
     let is_missing = |error: &anyhow::Error| matches!(error.downcast_ref(), Some(ClientError::Refused(problem)) if problem.status == 404);
     match outcome.map_err(Into::into) {
         Err(error) if is_missing(&error) => Ok(None),

@@ -1,7 +1,9 @@
 //! Lists the problems in a quorum's status. The operator repeats a cause in every condition and
 //! member that it affects, but the list states it once.
 
-use dmq_crd::condition::{PAUSED, READY, RECONCILING, STALLED, UP_TO_DATE};
+use dmq_crd::condition::{
+    BROKERS_ONLINE, PARTITIONS_AVAILABLE, PAUSED, READY, RECONCILING, STALLED, UP_TO_DATE,
+};
 use dmq_crd::status::Phase;
 use dmq_crd::{DmqMetadataClusterStatus as Status, Reason};
 
@@ -11,8 +13,8 @@ pub(super) fn problems(status: &Status) -> Vec<String> {
     conditions.retain(|condition| match &*condition.type_ {
         _ if condition.reason == Reason::Hibernated.as_str() => false,
         STALLED | PAUSED => condition.status == "True",
-        // These duplicate the other conditions or the current operation.
-        READY | RECONCILING => false,
+        // These duplicate the other conditions, the current operation or the brokers' verdict.
+        READY | RECONCILING | BROKERS_ONLINE | PARTITIONS_AVAILABLE => false,
         // A rolling update that is not running is waiting for approval or for its maintenance
         // window.
         UP_TO_DATE => condition.status == "False" && status.operation.is_none(),

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 
 use super::forward::Forwarder;
 use super::problems::{is_hibernated, problems, unstated};
+use crate::commands::check::broker_problems;
 use crate::commands::quorum::disk_cell;
 use crate::output::{key_values, line, or_dash, print_stderr};
 use crate::table::Table;
@@ -24,10 +25,14 @@ type Views = BTreeMap<String, QuorumResponse>;
 pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
     let (cluster, format) = (forwarder.cluster, forwarder.options.output);
     let status = cluster.status.clone().unwrap_or_default();
-    let (views, events) = tokio::join!(views(forwarder), events(forwarder));
+    let (views, events, brokers) = tokio::join!(
+        views(forwarder),
+        events(forwarder),
+        Box::pin(brokers(forwarder, &status))
+    );
     let now = Timestamp::now();
     format.one(
-        &json!({"status": status, "nodes": views, "events": events}),
+        &json!({"status": status, "nodes": views, "events": events, "brokerProblems": brokers}),
         cluster.instance(),
         || {
             let name = format!("{}/{}", cluster.in_namespace(), cluster.instance());
@@ -39,6 +44,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             format.table(&members(&status, &views))?;
             line("")?;
             let mut problems = problems(&status);
+            problems.extend(brokers.iter().cloned());
             problems.extend(outdated(&status, cluster.metadata.generation, &views));
             line(if problems.is_empty() {
                 "Nothing needs attention."
@@ -70,6 +76,21 @@ async fn views(forwarder: &Forwarder<'_>) -> Views {
             Some((pod, view))
         });
     responses.collect()
+}
+
+/// Asks the controller, because the conditions about brokers are terse and up to 30 s old. Without
+/// a controller, other conditions already need attention.
+async fn brokers(forwarder: &Forwarder<'_>, status: &Status) -> Vec<String> {
+    if status.leader.is_none() {
+        return Vec::new();
+    }
+    let ask = async {
+        let (connection, _forward) = forwarder.to_controller(false).await?;
+        broker_problems(&connection, "kubectl dmq").await
+    };
+    let unknown =
+        |_| vec!["The brokers' health is unknown, because no controller responded.".to_owned()];
+    ask.await.unwrap_or_else(unknown)
 }
 
 async fn events(forwarder: &Forwarder<'_>) -> Vec<Value> {

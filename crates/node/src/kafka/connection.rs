@@ -21,6 +21,7 @@ use tokio_rustls::TlsAcceptor;
 use super::admission::{Admitted, Received};
 use super::frames::{self, TRANSFER_TIMEOUT};
 use super::login::{Authentication, Login, principal_of};
+use super::probes::Presence;
 use super::server::wait_for_stop;
 use super::service::Service;
 
@@ -50,6 +51,7 @@ struct Connection<'a> {
     session: Session<'a>,
     login: Login<'a>,
     login_deadline: Instant,
+    presence: Presence<'a>,
     activity: &'a Arc<Activity>,
     stop: watch::Receiver<bool>,
 }
@@ -90,6 +92,7 @@ impl Port {
                 address: address.to_canonical(),
             },
             login_deadline: Instant::now() + LOGIN_TIMEOUT,
+            presence: Presence::new(&self.service.kafka),
             activity,
             stop,
         };
@@ -188,12 +191,15 @@ impl Connection<'_> {
         let step = self.session.step(&request, &self.login);
         let (response, closing) = match step.map_err(io::Error::other)? {
             Step::Serve => tokio::select! {
-                response = self.service.respond(request, client, &workers) => {
+                biased;
+                response = self.service.respond(request, client, &workers, &self.presence) => {
                     (response.map_err(io::Error::other)?, None)
                 }
                 // A fetch may wait for seconds and changes nothing, so it does not delay a
                 // shutdown.
                 () = wait_for_stop(&mut self.stop), if is_fetch => return Ok(false),
+                // Nor may it hide that its broker has crashed.
+                () = closed(&mut self.stream), if is_fetch => return Ok(false),
             },
             Step::Respond(response) => (response, None),
             Step::Close { response, reason } => {

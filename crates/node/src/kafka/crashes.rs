@@ -20,7 +20,11 @@ const RETRY: Duration = Duration::from_millis(500);
 const RECONNECT_TIME: Duration = Duration::from_millis(300);
 /// The time that brokers get to find a new controller.
 const DISCOVERY_TIME: Duration = Duration::from_millis(1_500);
+/// A connection that was idle for this long while another was in use may be half-open.
+const IDLE_MAX: Duration = Duration::from_secs(5);
 const IN_FLIGHT_MAX: usize = 32;
+
+pub(super) type ConnectionId = u64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Probe {
@@ -40,8 +44,8 @@ pub(super) enum Outcome {
 #[derive(Debug, Default)]
 pub(super) struct Detector {
     targets: BTreeMap<BrokerId, Target>,
-    /// The number of open connections on which each broker has fetched or sent a heartbeat.
-    connections: BTreeMap<BrokerId, usize>,
+    /// When each broker last fetched or sent a heartbeat on each of its open connections.
+    connections: BTreeMap<BrokerId, BTreeMap<ConnectionId, Instant>>,
     leading_since: Option<Instant>,
     in_flight: usize,
 }
@@ -66,28 +70,35 @@ impl Target {
         (now.duration_since(at) < TRUSTED_FOR).then_some(address)
     }
 
-    fn is_due(&self, is_missing: bool, now: Instant) -> bool {
-        let backoff = match self.failures {
-            _ if is_missing && self.trusted(now).is_some() => RETRY,
-            0 => INTERVAL,
-            failures => INTERVAL.min(RETRY * (1 << (failures - 1).min(8))),
+    fn is_due(&self, missing_since: Option<Instant>, now: Instant) -> bool {
+        let missing_since = missing_since.filter(|_| self.trusted(now).is_some());
+        let backoff = match (missing_since, self.failures) {
+            // Brokers that crashed together must be probed together.
+            (Some(since), _) if self.probed_at < Some(since) => Duration::ZERO,
+            (Some(_), _) => RETRY,
+            (None, 0) => INTERVAL,
+            (None, failures) => INTERVAL.min(RETRY * (1 << (failures - 1).min(8))),
         };
         !self.is_in_flight && self.probed_at.is_none_or(|at| now >= at + backoff)
     }
 }
 
 impl Detector {
-    pub(super) fn connect(&mut self, broker: BrokerId) {
-        *self.connections.entry(broker).or_default() += 1;
+    pub(super) fn record_request(&mut self, broker: BrokerId, id: ConnectionId, now: Instant) {
+        self.connections.entry(broker).or_default().insert(id, now);
     }
 
-    pub(super) fn disconnect(&mut self, broker: BrokerId, now: Instant) {
-        match self.connections.remove(&broker) {
-            Some(open) if open > 1 => drop(self.connections.insert(broker, open - 1)),
-            _ => {
-                if let Some(target) = self.targets.get_mut(&broker) {
-                    target.disconnected_at = Some(now);
-                }
+    pub(super) fn disconnect(&mut self, broker: BrokerId, id: ConnectionId, now: Instant) {
+        let Some(open) = self.connections.get_mut(&broker) else {
+            return;
+        };
+        if let Some(used) = open.remove(&id) {
+            open.retain(|_, other| *other + IDLE_MAX > used);
+        }
+        if open.is_empty() {
+            self.connections.remove(&broker);
+            if let Some(target) = self.targets.get_mut(&broker) {
+                target.disconnected_at = Some(now);
             }
         }
     }
@@ -110,6 +121,11 @@ impl Detector {
         self.targets.insert(session.broker_id, target);
     }
 
+    pub(super) fn has_reached(&self, session: BrokerSession) -> bool {
+        let target = self.targets.get(&session.broker_id);
+        target.is_some_and(|it| it.session == session && it.accepted.is_some())
+    }
+
     pub(super) fn locations(&self) -> impl Iterator<Item = (BrokerSession, IpAddr)> {
         self.targets.values().map(|it| (it.session, it.ip))
     }
@@ -125,15 +141,22 @@ impl Detector {
         self.leading_since = is_leader.then(|| self.leading_since.unwrap_or(now));
         self.targets.retain(|_, it| !ports(it.session).is_empty());
         let targets = self.targets.values();
-        let targets = targets.map(|it| (it, self.is_missing(it, now)));
-        let mut due: Vec<_> = targets.filter(|(it, missing)| it.is_due(*missing, now)).collect();
-        due.sort_by_key(|(it, is_missing)| (!is_missing, it.probed_at));
+        let targets = targets.map(|it| (it, self.missing_since(it, now)));
+        let mut due: Vec<_> = targets
+            .filter(|(it, missing)| it.is_due(*missing, now))
+            .collect();
+        due.sort_by_key(|(it, missing)| (missing.is_none(), it.probed_at));
         due.truncate(IN_FLIGHT_MAX - self.in_flight);
-        let probe = |(target, _): (&Target, bool)| {
+        let probe = |(target, _): (&Target, _)| {
             // Tries the broker's listeners in turn, until one accepts.
             let port = ports(target.session).into_iter().cycle();
-            let next = port.map(|port| SocketAddr::new(target.ip, port)).nth(target.failures as usize % 1_024);
-            let recent = target.accepted.filter(|_| target.failures == 0).map(|it| it.0);
+            let next = port
+                .map(|port| SocketAddr::new(target.ip, port))
+                .nth(target.failures as usize % 1_024);
+            let recent = target
+                .accepted
+                .filter(|_| target.failures == 0)
+                .map(|it| it.0);
             Some(Probe {
                 session: target.session,
                 address: target.trusted(now).or(recent).or(next)?,
@@ -156,7 +179,9 @@ impl Detector {
         self.in_flight -= 1;
         let has_crashed = outcome == Outcome::Refused && self.is_conclusive(probe, now);
         let target = self.targets.get_mut(&probe.session.broker_id);
-        let Some(target) = target.filter(|it| (it.session, it.ip) == (probe.session, probe.address.ip())) else {
+        let Some(target) =
+            target.filter(|it| (it.session, it.ip) == (probe.session, probe.address.ip()))
+        else {
             return false;
         };
         target.is_in_flight = false;
@@ -172,24 +197,22 @@ impl Detector {
     fn is_conclusive(&self, probe: Probe, now: Instant) -> bool {
         // Behind NAT, the process at this address may be another broker.
         let mut targets = self.targets.values();
-        let is_shared = targets.any(|it| {
-            it.session != probe.session && it.trusted(now) == Some(probe.address)
-        });
+        let is_shared =
+            targets.any(|it| it.session != probe.session && it.trusted(now) == Some(probe.address));
         let target = self.targets.get(&probe.session.broker_id);
         !is_shared
             && target.is_some_and(|it| {
                 it.session == probe.session
                     && it.trusted(now) == Some(probe.address)
-                    && self.is_missing(it, probe.started)
+                    && self.missing_since(it, probe.started).is_some()
             })
     }
 
-    /// Whether the broker would have a connection to this controller if it were running.
-    fn is_missing(&self, target: &Target, now: Instant) -> bool {
-        let has_passed = |since: Instant, time| now >= since + time;
-        !self.connections.contains_key(&target.session.broker_id)
-            && (self.leading_since).is_some_and(|at| has_passed(at, DISCOVERY_TIME))
-            && (target.disconnected_at).is_none_or(|at| has_passed(at, RECONNECT_TIME))
+    /// Returns since when the broker would have had a connection to this controller if it were running.
+    fn missing_since(&self, target: &Target, now: Instant) -> Option<Instant> {
+        let discovered = Some(self.leading_since? + DISCOVERY_TIME);
+        let since = discovered.max(target.disconnected_at.map(|at| at + RECONNECT_TIME))?;
+        (now >= since && !self.connections.contains_key(&target.session.broker_id)).then_some(since)
     }
 }
 

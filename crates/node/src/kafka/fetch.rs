@@ -13,6 +13,7 @@ use tokio::sync::Mutex;
 use tokio::task::spawn_blocking;
 
 use super::positions::{FetchState, LastFetch};
+use super::probes::Presence;
 use super::service::Service;
 use super::{Kafka, quorum};
 
@@ -109,10 +110,11 @@ impl Service {
         request: &FetchRequest,
         responder: Responder,
         client: &Client,
+        presence: &Presence<'_>,
     ) -> Encoded {
         let (mut watcher, started) = (self.watch(), tokio::time::Instant::now());
         let plan = loop {
-            let plan = self.plan_fetch(request, responder, client);
+            let plan = self.plan_fetch(request, responder, client, presence);
             match plan.wait() {
                 Some(wait) if watcher.changed_before(started + wait).await => {}
                 _ => break plan,
@@ -154,6 +156,7 @@ impl Service {
         request: &FetchRequest,
         responder: Responder,
         client: &Client,
+        presence: &Presence<'_>,
     ) -> fetch::Plan {
         let (status, version) = (self.handle.status(), responder.version());
         let applied = self.kafka.applied();
@@ -171,6 +174,7 @@ impl Service {
         let Some((broker, directory)) = broker.zip(directory) else {
             return plan;
         };
+        presence.identify(BrokerId(broker));
         let (mut positions, now) = (self.kafka.positions(), Instant::now());
         if !positions.enter(quorum.term, now) {
             return plan;

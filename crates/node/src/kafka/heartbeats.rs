@@ -5,11 +5,13 @@ use std::time::Instant;
 use dmq_kafka::auth::Client;
 use dmq_kafka::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use dmq_kafka::{Failure, Responder, heartbeat};
+use dmq_metadata::BrokerSession;
 use dmq_metadata::liveness::Heartbeat;
 use dmq_replica::{HeartbeatOutcome, RequestError};
 use dmq_runtime::handle::HandleError;
 
 use super::calls;
+use super::probes::Presence;
 use super::service::Service;
 
 impl Service {
@@ -18,12 +20,14 @@ impl Service {
         request: &BrokerHeartbeatRequest,
         responder: Responder,
         client: &Client,
+        presence: &Presence<'_>,
     ) -> Result<BrokerHeartbeatResponse, Failure> {
         self.active_term().await?;
         responder.authorize(&self.access(&self.kafka.view(), client))?;
         let offset = request.current_metadata_offset;
         let read = self.kafka.applied().log.index_at(offset);
         let (command, heartbeat) = heartbeat::plan(request, &self.kafka.view().image, read)?;
+        presence.identify(heartbeat.broker_id);
         if let Some(command) = command {
             // The session must not expire while the command waits for the log.
             self.renew(heartbeat.renewal()).await?;
@@ -36,6 +40,11 @@ impl Service {
             }
         }
         let outcome = self.renew(heartbeat).await?;
+        if self.kafka.fences_crashed_brokers && !outcome.fenced && !outcome.should_shut_down {
+            let (broker_id, epoch) = (outcome.broker, outcome.epoch);
+            let session = BrokerSession { broker_id, epoch };
+            self.kafka.detector().locate(session, client.address);
+        }
         Ok(BrokerHeartbeatResponse::default()
             .with_is_caught_up(outcome.caught_up)
             .with_is_fenced(outcome.fenced)

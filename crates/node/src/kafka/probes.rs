@@ -2,18 +2,19 @@
 
 use std::io::ErrorKind;
 use std::net::IpAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use dmq_metadata::{BrokerEpoch, BrokerId, BrokerSession, Image};
 use dmq_replica::DriverInput;
-use dmq_runtime::health::{BrokerAddress, Health};
+use dmq_runtime::health::BrokerAddress;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::Kafka;
-use super::crashes::{Outcome, Probe};
+use super::crashes::{ConnectionId, Outcome, Probe};
 use super::service::Service;
 
 /// Half of the time in which the driver gathers crashes.
@@ -23,33 +24,42 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Counts a connection as a broker's, from its first authorised request until it is dropped.
 pub(super) struct Presence<'a> {
     kafka: &'a Kafka,
+    id: ConnectionId,
     broker: OnceLock<BrokerId>,
 }
 
 impl<'a> Presence<'a> {
     pub(super) fn new(kafka: &'a Kafka) -> Self {
-        let broker = OnceLock::new();
-        Self { kafka, broker }
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        let (id, broker) = (NEXT_ID.fetch_add(1, Ordering::Relaxed), OnceLock::new());
+        Self { kafka, id, broker }
     }
 
     pub(super) fn identify(&self, broker: BrokerId) {
-        if self.broker.set(broker).is_ok() {
-            self.kafka.detector().connect(broker);
-        }
+        let broker = *self.broker.get_or_init(|| broker);
+        self.kafka
+            .detector()
+            .record_request(broker, self.id, Instant::now());
     }
 }
 
 impl Drop for Presence<'_> {
     fn drop(&mut self) {
         if let Some(broker) = self.broker.get() {
-            self.kafka.detector().disconnect(*broker, Instant::now());
+            self.kafka
+                .detector()
+                .disconnect(*broker, self.id, Instant::now());
         }
     }
 }
 
 /// Runs forever.
-pub(super) async fn run(service: Service, health: Arc<Health>) {
-    let (kafka, mut probes) = (&service.kafka, JoinSet::new());
+pub(super) async fn run(service: Service) {
+    let (kafka, health, mut probes) = (
+        &service.kafka,
+        &service.kafka.health,
+        JoinSet::<(Probe, _)>::new(),
+    );
     let (mut ticks, mut reported) = (interval(TICK), health.broker_addresses.subscribe());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -57,6 +67,11 @@ pub(super) async fn run(service: Service, health: Arc<Health>) {
             Some(Ok((probe, outcome))) = probes.join_next() => {
                 // The lock keeps the report ahead of any heartbeat on a new connection.
                 let mut detector = kafka.detector();
+                if outcome == Outcome::Accepted && !detector.has_reached(probe.session) {
+                    let (broker, epoch) = (probe.session.broker_id.0, probe.session.epoch.0);
+                    let address = probe.address;
+                    tracing::info!(broker, epoch, %address, "watching a Kafka broker for crashes");
+                }
                 if detector.finish_probe(probe, outcome, Instant::now()) {
                     kafka.driver.push_always(DriverInput::BrokerCrashed(probe.session));
                 }
@@ -85,7 +100,8 @@ fn shared_addresses(kafka: &Kafka) -> Vec<BrokerAddress> {
     };
     let detector = kafka.detector();
     let all = detector.locations().map(address);
-    all.filter(|it| kafka.is_on_loopback || !it.ip.is_loopback()).collect()
+    all.filter(|it| kafka.is_on_loopback || !it.ip.is_loopback())
+        .collect()
 }
 
 fn adopt(kafka: &Kafka, addresses: &[BrokerAddress]) {

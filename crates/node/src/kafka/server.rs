@@ -18,7 +18,7 @@ use super::connection::Port;
 use super::lanes::Lanes;
 use super::login::Authentication;
 use super::service::Service;
-use super::{Kafka, holds};
+use super::{Kafka, holds, probes};
 
 /// A broker opens about six connections.
 const CONNECTIONS_MAX: usize = 8_192;
@@ -58,8 +58,12 @@ pub(crate) async fn serve(
         kafka,
         lanes,
     };
-    let upkeep = tokio::spawn(upkeep(service.clone()));
-    let holds = tokio::spawn(holds::store(service.clone()));
+    let mut tasks = JoinSet::new();
+    tasks.spawn(upkeep(service.clone()));
+    tasks.spawn(holds::store(service.clone()));
+    if service.kafka.fences_crashed_brokers {
+        tasks.spawn(probes::run(service.clone()));
+    }
     let port = Arc::new(Port::new(service, authentication));
     let limit = connections_max().min(budget / CONNECTION_BYTES);
     let mut slots = Slots::new(limit);
@@ -83,8 +87,7 @@ pub(crate) async fn serve(
         while connections.try_join_next().is_some() {}
     }
     drop(listener);
-    upkeep.abort();
-    holds.abort();
+    tasks.abort_all();
     let drained = async { while connections.join_next().await.is_some() {} };
     if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
         tracing::warn!(

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::lanes::{Lanes, Workers};
+use super::probes::Presence;
 use super::{Kafka, quorum};
 
 /// How long a request waits for a new leader to apply its first entry.
@@ -42,16 +43,17 @@ impl Service {
         request: Request,
         client: &Client,
         workers: &Workers,
+        presence: &Presence<'_>,
     ) -> Encoded {
         let responder = request.responder;
         match request.body {
-            Body::Fetch(request) => self.fetch(&request, responder, client).await,
+            Body::Fetch(request) => self.fetch(&request, responder, client, presence).await,
             Body::FetchSnapshot(request) => {
                 let response = self.fetch_snapshot(&request, responder, client).await;
                 snapshot::encode(responder, &response)
             }
             Body::Heartbeat(request) => {
-                let response = self.heartbeat(&request, responder, client).await;
+                let response = self.heartbeat(&request, responder, client, presence).await;
                 responder.encode(&response.unwrap_or_else(|failure| heartbeat::refusal(&failure)))
             }
             Body::Call(call) => self.call(call, responder, client, workers).await,

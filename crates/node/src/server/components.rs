@@ -105,13 +105,15 @@ impl Components {
             metrics: Arc::clone(&running.metrics),
             exits,
         };
+        let health = Arc::<Health>::default();
         let mut components = Self {
             handle: Handle::new(running.clone(), status),
-            health: Arc::default(),
             kafka: config.kafka.as_ref().map(|config| {
                 let metrics = running.metrics.kafka.clone();
-                Arc::new(Kafka::new(&member.view, config, metrics, driver.clone()))
+                let (driver, health) = (driver.clone(), Arc::clone(&health));
+                Arc::new(Kafka::new(&member.view, config, metrics, driver, health))
             }),
+            health,
             metrics: Arc::clone(&running.metrics),
             own: Arc::clone(&outputs.own),
             tls,

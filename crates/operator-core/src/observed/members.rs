@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::features::FeaturesResponse;
 use dmq_api::rest::quorum::{
@@ -39,6 +40,8 @@ pub struct Leader {
     pub quorum: QuorumResponse,
     /// The leader's response to `GET /features`, if it responded.
     pub features: Option<FeaturesResponse>,
+    /// The leader's response to `GET /broker-health`, if it responded.
+    pub brokers: Option<BrokerHealth>,
     /// The leader's response to `GET /quorum/probe/pre-restart` for each voter, by node ID.
     pub pre_restart: BTreeMap<u32, PreRestartResponse>,
 }

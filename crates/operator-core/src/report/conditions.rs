@@ -6,6 +6,7 @@ use dmq_crd::{Reason, condition};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
+use super::brokers;
 use super::certificates;
 use super::condition_rules::{self, Verdict};
 use super::inputs::Inputs;
@@ -31,10 +32,14 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
         condition_rules::needs_human(inputs),
         reconciling,
     ];
+    let leader = inputs.observed.leader.as_ref();
+    let health = leader.and_then(|leader| leader.brokers.as_ref());
+    let brokers = brokers::verdicts(health, last(inputs, condition::BROKERS_ONLINE).is_some());
     let now = seconds(inputs.observed.now);
     verdicts
         .into_iter()
         .flatten()
+        .chain(brokers.into_iter().flatten())
         .map(|verdict| with_times(inputs, verdict, &now))
         .chain(backups(inputs))
         .collect()

@@ -193,6 +193,7 @@ fn leader(quorum: QuorumResponse) -> Leader {
         term: quorum.term,
         quorum,
         features: None,
+        brokers: None,
         pre_restart: BTreeMap::new(),
     }
 }
@@ -236,7 +237,10 @@ async fn second_round(
     }));
     let responses = members.contains_key(&leader.ordinal());
     let features = OptionFuture::from(responses.then(|| client.features(leader_url)));
-    let (caught_up, stoppable, features) = tokio::join!(caught_up, stoppable, features);
+    let brokers = OptionFuture::from(responses.then(|| client.broker_health(leader_url)));
+    let (caught_up, stoppable, features, brokers) =
+        tokio::join!(caught_up, stoppable, features, brokers);
+    leader.brokers = brokers.and_then(Result::ok);
     leader.features = features.and_then(Result::ok);
     for (ordinal, response) in caught_up {
         if let Some(member) = members.get_mut(&ordinal) {

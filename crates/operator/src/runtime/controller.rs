@@ -22,9 +22,9 @@ use kube::{Api, Resource, ResourceExt};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use super::monitoring;
 use super::node_changes::NodeChanges;
 use super::reconcile::{IDLE, on_error, reconcile};
+use super::{broker_gates, monitoring};
 use crate::context::{Context, quiescent};
 use crate::key::Key;
 use crate::observe::instance;
@@ -99,6 +99,11 @@ impl ScopedController {
             self.namespace.as_deref(),
             stop.clone(),
         );
+        let gates = broker_gates::run(
+            Arc::clone(&context),
+            self.namespace.as_deref(),
+            stop.clone(),
+        );
         let (store, stopped) = (self.store(), stop.clone());
         let checks = async {
             tokio::select! { () = check_quorums_at_rest(&context, &store) => {} () = stopped => {} }
@@ -111,7 +116,7 @@ impl ScopedController {
                 handle(&context, result.err());
                 ready(())
             });
-        tokio::join!(quorums, monitoring, checks);
+        tokio::join!(quorums, monitoring, gates, checks);
     }
 }
 

@@ -108,6 +108,9 @@ async fn reconcile_once(
     let had_failed = quorums.with(key, |quorum| {
         quorum.k8s_nodes = observation.state.k8s_nodes.keys().cloned().collect();
         quorum.is_colocated = has_colocated_pods(&observation.state);
+        let leader = observation.state.leader.as_ref();
+        let url = leader.and_then(|leader| observation.urls.get(&leader.ordinal()));
+        quorum.controller = url.map(|url| (Arc::clone(&observation.member_client), url.clone()));
         quorum.failure.add_to(&mut plan.report, deadline)
     });
     let (next, outcome) = execute(context, key, &observation, &plan).await?;

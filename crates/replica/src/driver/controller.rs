@@ -1,11 +1,16 @@
 //! Controller-only work: fencing and unfencing brokers, and setting the initial feature level.
 
-use dmq_metadata::{Command, Envelope, LogTime, Principal, RequestId, WallTime};
+use std::time::Duration;
+
+use dmq_metadata::{BrokerSession, Command, Envelope, LogTime, Principal, RequestId, WallTime};
 use dmq_raft::Term;
 
 use super::Driver;
 use super::sessions::Sessions;
-use crate::RequestError;
+use crate::{FenceReasons, RequestError, ticks};
+
+/// How long fencing waits after a crash, so that brokers that crash together are fenced together.
+const CRASH_WINDOW: Duration = Duration::from_millis(100);
 
 /// This member's responsibilities in the current term.
 #[derive(Debug)]
@@ -76,6 +81,24 @@ impl Driver {
         {
             let expired = active.sessions.tick(self.image.brokers(), is_frozen);
             self.out.counters.sessions_timed_out += expired;
+        }
+    }
+
+    /// Ends the broker's session, unless leadership is frozen. Brokers that were stopped during a
+    /// hold must time out together after it.
+    pub(super) fn broker_crashed(&mut self, session: BrokerSession) {
+        if !self.is_leadership_frozen()
+            && let ControllerState::Active(active) = &mut self.controller
+        {
+            let window = ticks(self.settings.tick, CRASH_WINDOW);
+            active.sessions.crash(session, window);
+        }
+    }
+
+    pub(super) fn fence_reasons(&self) -> FenceReasons {
+        match &self.controller {
+            ControllerState::Active(active) => active.sessions.reasons(),
+            ControllerState::Follower => FenceReasons::default(),
         }
     }
 

@@ -135,13 +135,9 @@ impl Driver {
             }));
         }
         let is_stray = is_stray && broker.is_some_and(|broker| broker.kafka.is_some());
-        let heartbeat = Heartbeat {
-            want_fence: heartbeat.want_fence || is_stray,
-            ..*heartbeat
-        };
         let session = active
             .sessions
-            .heartbeat(&heartbeat, &self.image, is_frozen)?;
+            .heartbeat(heartbeat, &self.image, is_frozen, is_stray)?;
         Ok(session.map(|session| HeartbeatOutcome {
             broker: heartbeat.broker_id,
             epoch: session.epoch,

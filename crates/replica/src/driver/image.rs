@@ -149,9 +149,13 @@ impl Driver {
         image.pipeline.applied(last.index);
         image.readiness.applied(last.index);
         if let Some(brokers) = brokers {
-            image.brokers = brokers;
+            let before = std::mem::replace(&mut image.brokers, brokers);
             if let ControllerState::Active(active) = &mut self.controller {
-                active.sessions.observe(&image.brokers);
+                for (session, reason) in active.sessions.observe(&before, &image.brokers) {
+                    self.out.counters.fenced[reason as usize] += 1;
+                    self.out.turn.fenced.push((session, reason));
+                    self.out.turn.status = true;
+                }
             }
         }
         if last.term == self.core.term()

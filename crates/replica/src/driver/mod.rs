@@ -229,6 +229,7 @@ impl Driver {
             DriverInput::Drained => self.requests.is_drained = true,
             DriverInput::HeartbeatsDelayed(delayed) => self.requests.heartbeats.delayed = delayed,
             DriverInput::HeldBrokers(held) => self.set_held_brokers(held),
+            DriverInput::BrokerCrashed(session) => self.broker_crashed(session),
             DriverInput::Alarm(kind, detail) => self.out.alarm(kind, detail),
             DriverInput::Log(output) => self.log_output(output),
             DriverInput::Applied(batch) => self.applied(batch),

@@ -2,15 +2,16 @@
 //! unfence brokers are written to the log.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use dmq_metadata::liveness::{self, HeartbeatReply};
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, BrokerSession, Brokers, Command, FeatureLevel, RegisterBroker,
+    Broker, BrokerEpoch, BrokerId, BrokerSession, Brokers, Command, FeatureLevel, RegisterBroker,
 };
 use dmq_raft::LogIndex;
 
 use super::image::ImageState;
-use crate::{Heartbeat, RequestError};
+use crate::{FenceReason, FenceReasons, Heartbeat, RequestError};
 
 /// The lowest feature level at which one command can fence or unfence many brokers.
 const BATCHING_SINCE: FeatureLevel = FeatureLevel(2);
@@ -35,6 +36,9 @@ pub(super) struct Sessions {
     in_flight: BTreeSet<BrokerId>,
     /// The sessions that were overdue at the last tick.
     silent: BTreeSet<BrokerSession>,
+    /// No session is overdue before this tick, because further crashes may be reported.
+    gathering_until: u64,
+    reasons: FenceReasons,
 }
 
 impl Sessions {
@@ -47,12 +51,39 @@ impl Sessions {
             proposed: LogIndex(0),
             in_flight: BTreeSet::new(),
             silent: BTreeSet::new(),
+            gathering_until: 0,
+            reasons: FenceReasons::default(),
         }
     }
 
-    /// Updates the sessions after a broker has changed. `brokers` holds all brokers.
-    pub(super) fn observe(&mut self, brokers: &Brokers) {
-        self.alive.observe(self.clock, brokers);
+    /// Updates the sessions after a broker has changed, given all brokers before and after. Returns
+    /// those that this controller has thereby fenced.
+    pub(super) fn observe(
+        &mut self,
+        before: &Brokers,
+        after: &Brokers,
+    ) -> Vec<(BrokerSession, FenceReason)> {
+        self.alive.observe(self.clock, after);
+        let is_fenced = |brokers, session: &_| registered(brokers, session).map(|it| it.fenced);
+        let reasons = Arc::make_mut(&mut self.reasons);
+        reasons.retain(|session, _| is_fenced(after, session).is_some());
+        let fenced = reasons.iter().filter(|(session, _)| {
+            (is_fenced(before, session), is_fenced(after, session)) == (Some(false), Some(true))
+        });
+        fenced
+            .map(|(session, reason)| (*session, *reason))
+            .collect()
+    }
+
+    pub(super) fn reasons(&self) -> FenceReasons {
+        Arc::clone(&self.reasons)
+    }
+
+    /// Ends a session. Its broker is fenced once no crash has been reported for `window` ticks.
+    pub(super) fn crash(&mut self, session: BrokerSession, window: u64) {
+        if self.alive.crash(session) {
+            self.gathering_until = self.clock + window;
+        }
     }
 
     /// Returns for how many ticks brokers have been able to reach this controller.
@@ -62,18 +93,26 @@ impl Sessions {
 
     /// Renews the broker's session. Returns `None` while a command for the broker is due or in
     /// flight; the caller passes the heartbeat again after [`Self::settle`]. While leadership is
-    /// frozen, no command becomes due.
+    /// frozen, no command becomes due. A stray is fenced as if it had asked to be.
     pub(super) fn heartbeat(
         &mut self,
         heartbeat: &Heartbeat,
         image: &ImageState,
         is_frozen: bool,
+        is_stray: bool,
     ) -> Result<Option<HeartbeatReply>, RequestError> {
+        let reason = match (heartbeat.want_shut_down, is_stray) {
+            (true, _) => FenceReason::ControlledShutdown,
+            (false, true) => FenceReason::Held,
+            (false, false) => FenceReason::Requested,
+        };
         let (broker, brokers) = (heartbeat.broker_id, image.brokers());
         // Below this level, a broker that asks to shut down is fenced immediately.
         let is_controlled = image.feature_level() >= FeatureLevel::CONTROLLER_WORK;
         let heartbeat = Heartbeat {
-            want_fence: heartbeat.want_fence || (heartbeat.want_shut_down && !is_controlled),
+            want_fence: heartbeat.want_fence
+                || is_stray
+                || (heartbeat.want_shut_down && !is_controlled),
             want_shut_down: heartbeat.want_shut_down && is_controlled,
             ..*heartbeat
         };
@@ -86,6 +125,9 @@ impl Sessions {
         let Some(command) = reply.propose.take().filter(|_| !is_frozen) else {
             return Ok(Some(reply));
         };
+        if let Command::FenceBroker(session) = command {
+            Arc::make_mut(&mut self.reasons).insert(session, reason);
+        }
         self.due.insert(broker, command);
         Ok(None)
     }
@@ -110,20 +152,33 @@ impl Sessions {
         register.live_from_epoch = Some(blocking.unwrap_or(unapplied));
     }
 
-    /// Advances the session clock and schedules fencing for expired sessions. Returns the number of
-    /// newly expired sessions. None expires while leadership is frozen.
+    /// Advances the session clock and schedules fencing for the sessions that have ended. Returns
+    /// the number that have newly timed out. None ends while leadership is frozen.
     pub(super) fn tick(&mut self, brokers: &Brokers, is_frozen: bool) -> u64 {
         self.clock += 1;
         if is_frozen {
             self.alive.extend(self.clock, brokers);
             self.due.clear();
         }
+        if self.clock < self.gathering_until {
+            return 0;
+        }
+        self.alive.dismiss_total_crash(self.clock, brokers);
         let silent = BTreeSet::from_iter(self.alive.overdue(self.clock, brokers));
         let command = |session: &BrokerSession| (session.broker_id, Command::FenceBroker(*session));
         self.due.extend(silent.iter().map(command));
-        let new = silent.difference(&self.silent).count();
+        let mut timed_out = 0;
+        for session in silent.difference(&self.silent) {
+            let reason = if self.alive.has_crashed(session.broker_id) {
+                FenceReason::Crashed
+            } else {
+                timed_out += 1;
+                FenceReason::SessionTimeout
+            };
+            Arc::make_mut(&mut self.reasons).insert(*session, reason);
+        }
         self.silent = silent;
-        new as u64
+        timed_out
     }
 
     /// Returns the commands to propose now. Returns nothing until the earlier ones are applied;
@@ -160,12 +215,14 @@ impl Sessions {
     }
 }
 
+fn registered<'a>(brokers: &'a Brokers, session: &BrokerSession) -> Option<&'a Arc<Broker>> {
+    let broker = brokers.get(&session.broker_id);
+    broker.filter(|broker| broker.epoch == session.epoch)
+}
+
 /// Whether the command would change the broker.
 fn is_needed(command: &Command, brokers: &Brokers) -> bool {
-    let registered = |session: &BrokerSession| {
-        let broker = brokers.get(&session.broker_id);
-        broker.filter(|broker| broker.epoch == session.epoch)
-    };
+    let registered = |session| registered(brokers, session);
     match command {
         Command::FenceBroker(session) => registered(session).is_some_and(|broker| !broker.fenced),
         Command::UnfenceBroker(session) => {

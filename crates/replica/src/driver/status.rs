@@ -48,6 +48,7 @@ impl Driver {
                 Vec::new()
             },
             is_leadership_frozen: self.is_leadership_frozen(),
+            fence_reasons: self.fence_reasons(),
             waiting: self.waiting(),
             counters: self.out.counters,
         }

@@ -12,17 +12,19 @@
 use std::ops::RangeInclusive;
 
 use dmq_log::DataDirError;
-use dmq_metadata::{FeatureLevel, LogIndex};
+use dmq_metadata::{BrokerSession, FeatureLevel, LogIndex};
 use dmq_raft::{Entry, EntryId, MemberId, Message};
 
 mod alarm;
 mod components;
+mod fencing;
 mod projection;
 mod split_brain;
 mod view;
 
 pub use alarm::*;
 pub use components::*;
+pub use fencing::*;
 pub use projection::*;
 pub use split_brain::*;
 pub use view::*;
@@ -96,6 +98,8 @@ pub enum DriverInput {
     HeartbeatsDelayed(bool),
     /// The processes that the Kafka listener holds, in order of ID. Replaces the previous report.
     HeldBrokers(Vec<HeldBroker>),
+    /// The Kafka listener has evidence that this broker's process has exited.
+    BrokerCrashed(BrokerSession),
     /// Raises an alarm from the runtime with these details, or clears it.
     Alarm(AlarmKind, Option<String>),
     Log(LogOutput),
@@ -159,6 +163,8 @@ pub struct DriverOutput {
     pub superseded: Option<String>,
     /// Alarms that were raised or cleared.
     pub alarms: Vec<Alarm>,
+    /// The brokers whose fencing by this controller has been applied.
+    pub fenced: Vec<(BrokerSession, FenceReason)>,
     /// Set if the role, term, leader, membership or shutdown state changed.
     pub event: Option<QuorumEvent>,
     /// Whether to publish [`crate::Driver::status`]. Callers may read it as soon as they get their

@@ -48,9 +48,18 @@ fn brokers_that_crash_together_are_fenced_early_in_one_entry() {
 }
 
 #[test]
+fn crash_of_every_broker_waits_for_the_timeout() {
+    let mut runtime = serving();
+    (1..=3).for_each(|broker| crash(&mut runtime, broker));
+    assert_eq!(fenced_soon(&mut runtime), [false; 3]);
+    call(&mut runtime, heartbeat(1));
+    assert_eq!(fenced_soon(&mut runtime), [false; 3]);
+}
+
+#[test]
 fn crashed_broker_registers_again_at_once() {
     let instance = |number: u8| {
-        let Command::RegisterBroker(mut register) = register(4) else {
+        let Command::RegisterBroker(mut register) = register(4, "host") else {
             unreachable!()
         };
         let id = format!("00000000-0000-0000-0000-00000000000{number}");

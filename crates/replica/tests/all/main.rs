@@ -7,6 +7,7 @@ mod backup;
 mod bootstrap;
 mod budget;
 mod controller;
+mod crashes;
 mod disk;
 mod heartbeats;
 mod hold;

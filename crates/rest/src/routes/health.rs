@@ -84,13 +84,10 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     let states = app.health.partition_states(Arc::clone(&view)).await;
     app.metrics.observe_status(&status, view.image.counts());
     app.metrics.observe_state(&status, &view.image, states);
-    let (unclean, timed_out) = (
-        view.image.unclean_elections(),
-        status.counters.sessions_timed_out,
-    );
+    let unclean = view.image.unclean_elections();
     app.metrics
         .controller
-        .observe(unclean, timed_out, app.streams.readers());
+        .observe(unclean, &status.counters, app.streams.readers());
     app.metrics
         .raft
         .unknown_voters

@@ -2,7 +2,7 @@
 
 use axum::extract::State;
 use axum::response::Response;
-use dmq_api::rest::health::{HealthEvents, QuorumHealth};
+use dmq_api::rest::health::{ExplainedEvents, QuorumHealth};
 use utoipa_axum::routes;
 
 use crate::error::ApiError;
@@ -28,7 +28,7 @@ async fn get_quorum_health(State(app): State<App>) -> Result<Response, ApiError>
 /// Lists the changes to members and brokers that this node has noticed since it started.
 #[utoipa::path(
     get, path = "/quorum/health/events", tag = "quorum", operation_id = "listHealthEvents",
-    responses((status = 200, description = "The last 1,024 events", body = HealthEvents))
+    responses((status = 200, description = "The last 1,024 events", body = ExplainedEvents))
 )]
 async fn list_health_events(State(app): State<App>) -> Result<Response, ApiError> {
     respond::json(&app.health.events())

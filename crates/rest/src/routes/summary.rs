@@ -105,14 +105,20 @@ pub(super) async fn scan<T: Serialize>(
     view: Arc<View>,
     body: impl FnOnce(&Image) -> T + Send + 'static,
 ) -> Result<Response, ApiError> {
+    on_scan_thread(move || respond::viewed(&view, &body(&view.image))).await?
+}
+
+pub(super) async fn on_scan_thread<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ApiError> {
     let permit = SCAN_PERMIT.acquire().await;
     let task = tokio::task::spawn_blocking(move || {
         // Hold the permit until the scan finishes, even if the client disconnects.
         let _permit = permit;
-        respond::viewed(&view, &body(&view.image))
+        work()
     });
     task.await
-        .map_err(|error| ApiError::new(Code::Internal, error.to_string()))?
+        .map_err(|error| ApiError::new(Code::Internal, error.to_string()))
 }
 
 fn summary(

@@ -5,9 +5,9 @@ use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
     AUTH_FILE, ID_MAX, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST,
-    KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS, KAFKA_INITIAL_REPLICATION_FACTOR,
-    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
-    KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS, KAFKA_FENCE_CRASHED_BROKERS,
+    KAFKA_INITIAL_REPLICATION_FACTOR, KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE,
+    KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -26,6 +26,7 @@ pub struct KafkaConfig {
     pub broker_thread_pools: Vec<(String, u64)>,
     /// Number of recent records kept in memory for brokers that lag.
     pub kept_records: usize,
+    pub fences_crashed_brokers: bool,
     /// `None` for plaintext.
     pub tls: Option<TlsConfig>,
     /// The mechanisms that clients without a certificate must use. Empty if SASL is disabled.
@@ -85,6 +86,7 @@ pub(super) fn read(
             .map(narrow),
         broker_thread_pools: broker_thread_pools(values)?,
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
+        fences_crashed_brokers: values.flag(KAFKA_FENCE_CRASHED_BROKERS)?,
         tls,
         sasl_mechanisms: sasl_mechanisms(values)?,
         policy: Policy {

@@ -2,10 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use dmq_api::rest::health::{HealthEvent, HealthEventKind as Kind, HealthEvents, QuorumHealth};
+use dmq_api::rest::health::{
+    ExplainedEvent, ExplainedEvents, HealthEvent, HealthEventKind as Kind, QuorumHealth,
+};
 use dmq_settings::quorum::MemberState;
 
-/// Number of events retained, which covers a rolling restart of 300 brokers. They take 24 KiB.
+use super::report::Fencing;
+
+/// Number of events retained, which covers a rolling restart of 300 brokers. They take 48 KiB.
 const HISTORY_MAX: usize = 1_024;
 
 /// The epoch of each registered broker, and whether it is fenced.
@@ -14,7 +18,7 @@ type Sessions = BTreeMap<u32, (u64, bool)>;
 /// The recent events, and the observations that the next ones are compared with.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
-    events: VecDeque<HealthEvent>,
+    events: VecDeque<ExplainedEvent>,
     /// The members that were down in the last verdict.
     down: BTreeSet<u32>,
     /// The members whose last event is `MemberLost`.
@@ -68,23 +72,41 @@ impl Recorder {
         self.brokers = Some(after);
     }
 
-    pub(super) fn history(&self) -> HealthEvents {
-        HealthEvents {
-            events: self.events.iter().copied().collect(),
+    /// Adds the reason to the last fencing of each broker that is still fenced in that epoch.
+    pub(super) fn explain(&mut self, reasons: &[Fencing]) {
+        let brokers = self.brokers.as_ref();
+        let is_current =
+            |it: &&Fencing| brokers.and_then(|all| all.get(&it.broker)) == Some(&(it.epoch, true));
+        let current = reasons.iter().filter(is_current);
+        let mut reasons: BTreeMap<u32, &String> =
+            current.map(|it| (it.broker, &it.reason)).collect();
+        for explained in self.events.iter_mut().rev() {
+            if explained.event.kind == Kind::BrokerFenced
+                && let Some(reason) = reasons.remove(&explained.event.id)
+            {
+                explained.reason = Some(reason.clone());
+            }
         }
     }
 
+    pub(super) fn history(&self) -> ExplainedEvents {
+        let mut history = ExplainedEvents::default();
+        history.events = self.events.iter().cloned().collect();
+        history
+    }
+
     fn record(&mut self, kind: Kind, id: u32, timestamp: i64) {
-        let sequence = self.events.back().map_or(0, |last| last.sequence) + 1;
+        let sequence = self.events.back().map_or(0, |last| last.event.sequence) + 1;
         if self.events.len() == HISTORY_MAX {
             self.events.pop_front();
         }
-        self.events.push_back(HealthEvent {
+        let event = HealthEvent {
             sequence,
             timestamp,
             kind,
             id,
-        });
+        };
+        self.events.push_back(event.into());
     }
 }
 
@@ -95,7 +117,11 @@ mod tests {
     use crate::health::assessment::tests::controller;
 
     fn recorded(recorder: &Recorder) -> Vec<(Kind, u32)> {
-        recorder.events.iter().map(|it| (it.kind, it.id)).collect()
+        recorder
+            .events
+            .iter()
+            .map(|it| (it.event.kind, it.event.id))
+            .collect()
     }
 
     #[test]
@@ -155,12 +181,34 @@ mod tests {
     }
 
     #[test]
+    fn reason_is_added_only_to_the_fencing_that_is_in_effect() {
+        let mut recorder = Recorder::default();
+        let fencing = |epoch, reason: &str| Fencing {
+            broker: 1,
+            epoch,
+            reason: reason.to_owned(),
+        };
+        for (is_fenced, told) in [
+            (false, fencing(5, "early")),
+            (true, fencing(5, "first")),
+            (false, fencing(5, "pending")),
+            (true, fencing(4, "stale")),
+        ] {
+            recorder.observe_brokers([(1, (5, is_fenced))].into(), 0);
+            recorder.explain(&[told]);
+        }
+        let events = recorder.history().events;
+        let reasons: Vec<_> = events.iter().map(|it| it.reason.as_deref()).collect();
+        assert_eq!(reasons, [Some("first"), None, None]);
+    }
+
+    #[test]
     fn history_keeps_the_latest_events() {
         let mut recorder = Recorder::default();
         for _ in 0..=HISTORY_MAX {
             recorder.record(Kind::BrokerFenced, 1, 0);
         }
         let events = recorder.history().events;
-        assert_eq!((events.len(), events[0].sequence), (HISTORY_MAX, 2));
+        assert_eq!((events.len(), events[0].event.sequence), (HISTORY_MAX, 2));
     }
 }

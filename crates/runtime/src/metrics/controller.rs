@@ -3,7 +3,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use dmq_replica::{Counters, FenceReason};
+use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
+use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
@@ -11,10 +14,16 @@ use super::counter;
 
 type Number = Gauge<u64, AtomicU64>;
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ReasonLabel {
+    reason: &'static str,
+}
+
 #[derive(Debug)]
 pub struct ControllerMetrics {
     unclean_elections: Counter,
     timed_out_sessions: Counter,
+    fencings: Family<ReasonLabel, Counter>,
     change_readers: Number,
     applied_at: Number,
     snapshot_at: Number,
@@ -23,7 +32,11 @@ pub struct ControllerMetrics {
 
 impl ControllerMetrics {
     pub(super) fn new(registry: &mut Registry) -> Self {
+        let fencings = Family::default();
+        let help = "Brokers that this node fenced as the controller, by reason";
+        registry.register("broker_fencings", help, fencings.clone());
         Self {
+            fencings,
             unclean_elections: counter(
                 registry,
                 "unclean_leader_elections",
@@ -58,13 +71,18 @@ impl ControllerMetrics {
     }
 
     /// Copies counts that other components maintain.
-    pub fn observe(&self, unclean_elections: u64, timed_out_sessions: u64, change_readers: usize) {
+    pub fn observe(&self, unclean_elections: u64, counters: &Counters, change_readers: usize) {
         self.unclean_elections
             .inner()
             .store(unclean_elections, Ordering::Relaxed);
         self.timed_out_sessions
             .inner()
-            .store(timed_out_sessions, Ordering::Relaxed);
+            .store(counters.sessions_timed_out, Ordering::Relaxed);
+        for (reason, count) in FenceReason::ALL.into_iter().zip(counters.fenced) {
+            let reason = reason.name();
+            let counter = self.fencings.get_or_create(&ReasonLabel { reason });
+            counter.inner().store(count, Ordering::Relaxed);
+        }
         self.change_readers.set(change_readers as u64);
     }
 

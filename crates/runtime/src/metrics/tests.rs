@@ -41,6 +41,7 @@ fn manual_lists_every_metric() {
         lag: Some(0),
     };
     metrics.kafka.observe(&image, 0, &[broker]);
+    metrics.controller.observe(0, &status.counters, 0);
     page::check("node", &metrics.registry);
 }
 

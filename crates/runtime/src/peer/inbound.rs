@@ -4,7 +4,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use dmq_api::peer::{self as proto, membership_server::Membership, raft_server::Raft};
-use dmq_api::rest::health::QuorumHealth;
 use dmq_log::FileDisk;
 use dmq_raft::{LogIndex, MemberId, NodeId};
 use dmq_replica::{Claim, DriverInput};
@@ -23,6 +22,7 @@ use super::socket::RemoteEnd;
 use super::split_brain;
 use super::{AddressBook, ConvertError, PeerInfo};
 use crate::call::{PEER_QUEUE_MAX, call};
+use crate::health::ControllerReport;
 use crate::queue::Sender;
 
 /// Dependencies of the peer service.
@@ -48,7 +48,8 @@ pub struct Inbound {
     pub heard: Box<dyn Fn(NodeId) + Send + Sync>,
     /// Records a member's details, and returns the verdict on the quorum if this node is the
     /// controller.
-    pub verdict: Box<dyn Fn(MemberId, proto::MemberDetails) -> Option<QuorumHealth> + Send + Sync>,
+    pub verdict:
+        Box<dyn Fn(MemberId, proto::MemberDetails) -> Option<ControllerReport> + Send + Sync>,
 }
 
 /// Implements both peer gRPC services. Clones share the same state.

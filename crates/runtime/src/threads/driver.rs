@@ -155,6 +155,7 @@ impl DriverThread {
             ports.outputs.mark_superseded(reason);
         }
         output.alarms.into_iter().for_each(outputs::log_alarm);
+        output.fenced.into_iter().for_each(outputs::log_fencing);
         if let Some(event) = &output.event {
             ports.outputs.event(event);
         }

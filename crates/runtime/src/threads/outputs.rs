@@ -4,10 +4,11 @@
 use std::sync::Arc;
 
 use dmq_log::{DataDir, FileDisk, SnapshotStore};
-use dmq_metadata::LogIndex;
+use dmq_metadata::{BrokerSession, LogIndex};
 use dmq_raft::{MemberId, Message, Role};
 use dmq_replica::{
-    Alarm, DriverInput, ExitReason, PeerMessage, PinDigest, PinError, QuorumEvent, Status,
+    Alarm, DriverInput, ExitReason, FenceReason, PeerMessage, PinDigest, PinError, QuorumEvent,
+    Status,
 };
 use tokio::sync::{mpsc, watch};
 
@@ -145,5 +146,17 @@ pub(crate) fn log_alarm(alarm: Alarm) {
         tracing::error!(alarm = name, detail, "alarm raised");
     } else {
         tracing::info!(alarm = name, "alarm cleared");
+    }
+}
+
+pub(crate) fn log_fencing((session, why): (BrokerSession, FenceReason)) {
+    let (broker, epoch, reason) = (session.broker_id.0, session.epoch.0, why.name());
+    if matches!(
+        why,
+        FenceReason::ControlledShutdown | FenceReason::Requested
+    ) {
+        tracing::info!(broker, epoch, reason, "fenced a broker");
+    } else {
+        tracing::warn!(broker, epoch, reason, "fenced a broker");
     }
 }

@@ -79,6 +79,7 @@ impl World {
         self.check_deadlines()?;
         self.check_kafka()?;
         self.report_held_brokers();
+        self.report_crashed_brokers();
         self.requests.member_flags = (0..self.nodes.len())
             .map(|node| self.is_member(node))
             .collect();

@@ -29,6 +29,7 @@ mod bit_rot;
 mod checks;
 mod client;
 mod corruption;
+mod crashes;
 mod disk_faults;
 mod faults;
 mod history;

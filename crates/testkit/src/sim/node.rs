@@ -17,6 +17,7 @@ use dmq_replica::{
 };
 use dmq_store::{MemoryDatabase, MemoryStore, Owner};
 
+use super::crashes::CrashChecker;
 use super::hold::HoldChecker;
 use super::kafka;
 use super::params::{MS, Pace, Params};
@@ -101,6 +102,7 @@ pub(super) struct Process {
     /// The Kafka log, if the run enables Kafka.
     pub(super) kafka: Option<FakeListener>,
     pub(super) hold: HoldChecker,
+    pub(super) crashes: CrashChecker,
     /// The components that already have a wake-up scheduled.
     pub(super) woken: BTreeSet<Part>,
 }
@@ -233,6 +235,7 @@ impl SimNode {
             snapshots: member.snapshots,
             kafka: kafka::listener(params, &member.view),
             hold: HoldChecker::default(),
+            crashes: CrashChecker::default(),
             view: member.view,
             woken: BTreeSet::new(),
         });

@@ -199,6 +199,7 @@ counters! {
     batches: "Batches written by a projector.",
     rebuilds: "Database rebuilds from an image.",
     rejected_for_hold: "Commands rejected because a Kafka broker was held.",
+    fenced_early: "Brokers that were fenced because they were reported as crashed.",
     kafka_records: "Records fetched by Kafka brokers.",
     kafka_snapshots: "Snapshots installed by Kafka brokers.",
 }

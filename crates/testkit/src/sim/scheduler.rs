@@ -95,9 +95,12 @@ impl World {
         };
         let inputs: Vec<_> = process.driver_inbox.drain(..count).collect();
         process.hold.before_turn(&process.driver, &inputs);
+        process.crashes.before_turn(&inputs);
         let output = process.driver.turn(&mut inputs.into_iter());
         process.hold.check_turn(&process.driver, &output)?;
+        let fenced_early = process.crashes.check_turn(&output)?;
         let pacing = process.driver.pacing();
+        self.faults.fenced_early += fenced_early;
         self.faults.observe_pacing(pacing);
         if count < waiting {
             self.wake(node, Part::Driver);

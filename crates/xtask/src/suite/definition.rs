@@ -21,7 +21,7 @@ pub(super) enum Need {
     LatestReleaseImages,
     /// The object stores and the proxy for backup tests.
     S3,
-    /// A JDK, the oldest and the newest Apache Kafka, and `kcat`.
+    /// A JDK, the oldest and the newest Apache Kafka, `kcat`, and tools that disturb connections.
     Kafka,
     /// Adds an image of the newest Apache Kafka to the clusters.
     KafkaImage,

@@ -150,7 +150,9 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
         }
         Need::Kafka => {
             let homes = dmq_testenv::kafka::distributions()?;
-            homes.map(|(name, home)| path(name, home)).concat()
+            let tools = [("ss", "iproute2"), ("nft", "nftables"), ("socat", "socat")];
+            let homes = homes.map(|(name, home)| path(name, home)).concat();
+            [homes, install(&tools)?].concat()
         }
         Need::Chaos => chaos::prerequisites(profile)?,
         Need::Curl => install(&[("curl", "curl")])?,

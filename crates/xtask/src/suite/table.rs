@@ -205,6 +205,7 @@ pub(super) const SUITES: [Suite; 25] = [
             arguments: &[
                 "mixed_cluster",
                 "drain_and_rebalance",
+                "fenced_at_once",
                 "usual_floods",
                 "stray_process",
                 "port_metrics",

@@ -32,7 +32,7 @@ impl Node {
             is_leader: true,
             probes: Vec::new(),
         };
-        node.detector.connect(BROKER);
+        node.detector.record_request(BROKER, 0, node.now);
         node.detector.locate(session(1, 7), IP);
         assert_eq!(node.run(12_000, port), []);
         node
@@ -56,15 +56,16 @@ impl Node {
     }
 
     fn disconnect(&mut self) {
-        self.detector.disconnect(BROKER, self.now);
+        self.detector.disconnect(BROKER, 0, self.now);
     }
 }
 
 #[test]
 fn crash_is_reported_once_after_the_last_connection_has_closed() {
     let mut node = Node::serving(|_| Accepted);
-    node.detector.connect(BROKER);
-    node.disconnect();
+    node.detector.record_request(BROKER, 0, node.now);
+    node.detector.record_request(BROKER, 1, node.now);
+    node.detector.disconnect(BROKER, 1, node.now);
     assert_eq!(node.run(1_000, |_| Refused), []);
     node.disconnect();
     assert_eq!(node.run(30_000, |_| Refused), [(1, 300)]);
@@ -103,7 +104,7 @@ fn new_firewall_is_harmless_while_the_broker_reconnects_and_is_soon_distrusted()
     for _ in 0..15 {
         node.disconnect();
         assert_eq!(node.run(250, |_| Refused), []);
-        node.detector.connect(BROKER);
+        node.detector.record_request(BROKER, 0, node.now);
         assert_eq!(node.run(750, |_| Refused), []);
     }
     node.disconnect();
@@ -134,7 +135,7 @@ fn trust_does_not_pass_to_another_epoch_or_address() {
 #[test]
 fn address_that_two_brokers_share_is_no_evidence() {
     let mut node = Node::serving(|_| Accepted);
-    node.detector.connect(BrokerId(2));
+    node.detector.record_request(BrokerId(2), 1, node.now);
     node.detector.locate(session(2, 9), IP);
     node.run(1_000, |_| Accepted);
     node.disconnect();
@@ -152,4 +153,22 @@ fn probes_are_rate_limited() {
     (0..1_000).for_each(|id| detector.locate(session(id, 1), IP));
     let mut start = || detector.start_probes(true, |_| vec![9_092], now).len();
     assert_eq!([start(), start()], [IN_FLIGHT_MAX, 0]);
+}
+
+#[test]
+fn half_open_connection_hides_no_crash() {
+    let mut node = Node::serving(|_| Accepted);
+    node.detector.record_request(BROKER, 1, node.now);
+    node.detector.disconnect(BROKER, 1, node.now);
+    assert_eq!(node.run(1_000, |_| Refused), [(1, 300)]);
+}
+
+#[test]
+fn periodic_probe_delays_no_verdict() {
+    for millis in (7_500..8_500).step_by(50) {
+        let mut node = Node::serving(|_| Accepted);
+        node.run(millis, |_| Accepted);
+        node.disconnect();
+        assert_eq!(node.run(1_000, |_| Refused), [(1, 300)], "{millis}");
+    }
 }

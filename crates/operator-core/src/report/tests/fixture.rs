@@ -328,6 +328,7 @@ fn leader(id: u32, term: u64) -> Leader {
             ..view(id, term)
         },
         features: None,
+        brokers: None,
         pre_restart: std::collections::BTreeMap::new(),
     }
 }

@@ -18,7 +18,7 @@ import { topicView, topicsView } from "./views/topics.js";
 /** @import { Read } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
-/** @import { Status, Summary } from "./types.js" */
+/** @import { BrokerHealth, Status, Summary } from "./types.js" */
 /**
  * @typedef {(route: Route, read: Read, status: Status, summary: Summary | null) =>
  *   Promise<Child[]>} View
@@ -44,11 +44,10 @@ const VIEWS = new Map(
 /** @type {Status | undefined} */
 let status;
 /**
- * The counts behind both the banner and the tiles. Undefined until they are loaded, and null if the
- * node has no metadata to serve.
- * @type {Summary | null | undefined}
+ * Undefined until it is loaded, and null if the node has no metadata to serve.
+ * @type {BrokerHealth | null | undefined}
  */
-let summary;
+let brokers;
 /** Why `status` is out of date, or empty if it is current. */
 let statusFailure = "";
 /** Why the view is out of date, or empty if it is current. */
@@ -64,7 +63,7 @@ function showBanner() {
     const context = "Showing the last known state. The overview links to the other nodes.";
     showVerdict({ tone: "bad", headline: statusFailure, context: status ? context : "" });
   } else if (status) {
-    showVerdict(verdictOf(status, summary, viewFailure ? [viewFailure] : []));
+    showVerdict(verdictOf(status, brokers, viewFailure ? [viewFailure] : []));
   }
 }
 
@@ -85,7 +84,7 @@ async function refreshStatus() {
     fill("node", `Cluster ${quorum.clusterId}, served by node ${quorum.nodeId}`);
     if (!isSigningIn()) admit();
     if (isNews) {
-      summary = undefined;
+      brokers = undefined;
       wakeView();
     }
   } catch (error) {
@@ -108,7 +107,7 @@ async function refreshView() {
     const view = VIEWS.get(viewOf(route)) ?? overview;
     const read = metadataReader(status.quorum);
     const counts = await readSummary(read);
-    summary = counts;
+    brokers = counts && (await read("broker-health"));
     const content = await view(route, read, status, counts);
     if (hash !== hashOf(currentRoute())) return;
     fill("view", ...content);

@@ -40,6 +40,8 @@
 
 /** @typedef {{quorum: Quorum, health: Health}} Status */
 
+/** @typedef {{problems: {message: string, isCritical: boolean}[]}} BrokerHealth */
+
 /**
  * @typedef {object} Counts
  * @property {number} offlinePartitions
@@ -106,6 +108,9 @@
  * @property {boolean} stopping
  */
 
-/** @typedef {{sequence: number, timestamp: number, kind: string, id: number}} HealthEvent */
+/**
+ * @typedef {{sequence: number, timestamp: number, kind: string, id: number, reason?: string}}
+ *   HealthEvent
+ */
 
 export {};

@@ -1,13 +1,13 @@
-// The banner at the top of every view, which shows the controller's verdict on the quorum and the
-// partitions that need attention.
+// The banner at the top of every view, which shows the verdicts on the quorum and on the brokers.
 
 import { byId, element, fill } from "./dom.js";
 import { capitalised, counted } from "./format.js";
-import { PARTITION_STATES } from "./states.js";
 
-/** @import { Health, Status, Summary } from "./types.js" */
+/** @import { BrokerHealth, Health, Status } from "./types.js" */
 /** @import { Tone } from "./widgets.js" */
 /** @typedef {{tone: Tone, headline: string, problems?: string[], context?: string}} Verdict */
+
+const UNKNOWN_BROKERS = { message: "this node cannot report on partitions", isCritical: false };
 
 /** @param {Verdict} verdict */
 export function showVerdict({ tone, headline, problems = [], context = "" }) {
@@ -23,11 +23,11 @@ export function showVerdict({ tone, headline, problems = [], context = "" }) {
 
 /**
  * @param {Status} status
- * @param {Summary | null | undefined} summary Undefined while it is loading.
+ * @param {BrokerHealth | null | undefined} brokers Undefined while it is loading.
  * @param {string[]} failures What the UI itself failed to load.
  * @returns {Verdict}
  */
-export function verdictOf({ quorum, health }, summary, failures) {
+export function verdictOf({ quorum, health }, brokers, failures) {
   if (quorum.state === "UNINITIALIZED") {
     return { tone: "warn", headline: "This node is not part of a quorum yet." };
   }
@@ -44,33 +44,18 @@ export function verdictOf({ quorum, health }, summary, failures) {
     return { tone: "bad", headline: "The quorum's health is unknown.", problems, context };
   }
   const term = quorum.leaderId === health.controllerId ? ` in term ${quorum.term}` : "";
-  const partitions = partitionProblems(summary);
-  problems.push(...partitions.map(({ text }) => text));
-  const isBad = partitions.some(({ tone }) => tone === "bad");
+  const found = brokers === null ? [UNKNOWN_BROKERS] : (brokers?.problems ?? []);
+  problems.push(...found.map(({ message }) => message));
+  const isBad = found.some(({ isCritical }) => isCritical);
   const isWell = health.status === "HEALTHY" && !problems.length;
   return {
-    tone: isBad ? "bad" : !isWell ? "warn" : summary ? "good" : "",
+    tone: isBad ? "bad" : !isWell ? "warn" : brokers ? "good" : "",
     headline: tolerance(health),
     problems,
     context:
       `Node ${health.controllerId} is the controller${term}. ` +
       `The quorum has ${counted(health.voters, "voter")} at feature level ${health.featureLevel}.`,
   };
-}
-
-/**
- * As in `dmqctl check`, a partition that is only being reassigned is not a problem.
- * @param {Summary | null | undefined} summary
- * @returns {{tone: Tone, text: string}[]}
- */
-function partitionProblems(summary) {
-  if (summary === undefined) return [];
-  if (summary === null) return [{ tone: "warn", text: "this node cannot report on partitions" }];
-  const found = PARTITION_STATES.filter(({ count, tone }) => summary[count] && tone !== "info");
-  return found.map(({ count, label, tone }) => {
-    const verb = summary[count] === 1 ? "is" : "are";
-    return { tone, text: `${counted(summary[count], "partition")} ${verb} ${label}` };
-  });
 }
 
 /** @param {Health} health */

@@ -297,6 +297,7 @@ impl World {
             term: self.term,
             quorum: self.quorum(leader),
             features: Some(self.features(leader)),
+            brokers: None,
             pre_restart: voting
                 .iter()
                 .map(|ordinal| (id(*ordinal), self.verdict(*ordinal, leader)))

@@ -19,6 +19,15 @@ const HEALTH_EVENTS = {
   BROKER_UNREGISTERED: ["", "Broker", "was unregistered"],
 };
 
+/** @type {Record<string, string>} */
+const FENCE_REASONS = {
+  CRASHED: "it crashed",
+  SESSION_TIMEOUT: "its session timed out",
+  CONTROLLED_SHUTDOWN: "it shut down",
+  REQUESTED: "it asked to be",
+  HELD: "its metadata is from another history",
+};
+
 export async function eventsCard() {
   /** @type {[{events: RoleEvent[]}, {events: HealthEvent[]}]} */
   const [roles, health] = await Promise.all([get("quorum/events"), get("quorum/health/events")]);
@@ -36,9 +45,11 @@ export async function eventsCard() {
  * @param {HealthEvent} event
  * @returns {Line}
  */
-function healthLine({ sequence, timestamp, kind, id }) {
+function healthLine({ sequence, timestamp, kind, id, reason }) {
   const [tone, subject, predicate] = HEALTH_EVENTS[kind] ?? ["", "ID", kind];
-  return { key: `health ${sequence}`, timestamp, tone, text: `${subject} ${id} ${predicate}` };
+  const why = reason ? `: ${FENCE_REASONS[reason] ?? reason}` : "";
+  const text = `${subject} ${id} ${predicate}${why}`;
+  return { key: `health ${sequence}`, timestamp, tone, text };
 }
 
 /**

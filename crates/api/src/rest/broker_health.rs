@@ -1,0 +1,167 @@
+//! The verdict on the brokers and their partitions, and the probes for restarting a broker.
+
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+/// The most partitions that a probe names.
+pub const NAMED_PARTITIONS_MAX: usize = 100;
+/// The most brokers that a problem names.
+const NAMED_BROKERS_MAX: usize = 10;
+
+/// Response to `GET /broker-health`. A broker without replicas causes no problem.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BrokerHealth {
+    /// Number of registered brokers.
+    pub brokers: u64,
+    /// Number of registered brokers that are not fenced.
+    pub online_brokers: u64,
+    /// The fenced brokers that have replicas.
+    pub fenced_brokers: Vec<u32>,
+    /// The brokers that have replicas, but are not registered.
+    pub unregistered_brokers: Vec<u32>,
+    /// Number of reassignments that wait for one of those brokers.
+    pub stuck_reassignments: u64,
+    /// Number of partitions that have no leader.
+    pub offline_partitions: u64,
+    /// Number of partitions that are offline or whose ISR is below its minimum size.
+    pub under_min_isr_partitions: u64,
+    /// Number of under-replicated partitions.
+    pub under_replicated_partitions: u64,
+    /// What is wrong, with causes before their effects. Empty only if all is well.
+    pub problems: Vec<BrokerProblem>,
+}
+
+/// Something that is wrong with the brokers or their partitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BrokerProblem {
+    /// What is wrong.
+    pub message: String,
+    /// The arguments of the `dmqctl` command that shows the details.
+    pub command: String,
+    /// Whether clients are affected.
+    pub is_critical: bool,
+}
+
+impl BrokerHealth {
+    /// Derives `problems` from the other fields.
+    #[must_use]
+    pub fn with_problems(mut self) -> Self {
+        let causes = [
+            (&self.fenced_brokers, "fenced"),
+            (
+                &self.unregistered_brokers,
+                "assigned replicas but not registered",
+            ),
+        ];
+        let causes = causes.into_iter().filter(|(ids, _)| !ids.is_empty());
+        let causes = causes.map(|(ids, state)| BrokerProblem {
+            message: format!("{} {state}", subject(ids)),
+            command: "brokers list".to_owned(),
+            is_critical: false,
+        });
+        let partitions = [
+            (self.offline_partitions, "offline", true),
+            (self.under_min_isr_partitions, "under-min-isr", true),
+            (self.under_replicated_partitions, "under-replicated", false),
+        ];
+        let partitions = partitions.into_iter().filter(|(count, ..)| *count > 0);
+        let partitions = partitions.map(|(count, state, is_critical)| BrokerProblem {
+            message: format!("{state} partitions: {count}"),
+            command: format!("partitions list --{state}"),
+            is_critical,
+        });
+        let stuck = (self.stuck_reassignments > 0).then(|| BrokerProblem {
+            message: format!(
+                "reassignments that wait for a broker that is down: {}",
+                self.stuck_reassignments
+            ),
+            command: "reassignments list".to_owned(),
+            is_critical: false,
+        });
+        self.problems = causes.chain(partitions).chain(stuck).collect();
+        self
+    }
+}
+
+/// Returns the start of a sentence, such as "brokers 1, 2 are".
+fn subject(ids: &[u32]) -> String {
+    let named: Vec<String> = ids
+        .iter()
+        .take(NAMED_BROKERS_MAX)
+        .map(u32::to_string)
+        .collect();
+    let (named, others) = (named.join(", "), ids.len() - named.len());
+    match (ids.len(), others) {
+        (1, _) => format!("broker {named} is"),
+        (_, 0) => format!("brokers {named} are"),
+        _ => format!("brokers {named} and {others} more are"),
+    }
+}
+
+/// Query parameters of `GET /brokers/{id}/probe/pre-restart`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct BrokerPreRestartQuery {
+    /// Wait up to this many milliseconds for the probe to pass. Range: 0 to 60000. Default: 0.
+    pub wait_ms: Option<u64>,
+    /// Ignore the partitions that have too few replicas to stay available during any restart.
+    pub accept_downtime: Option<bool>,
+}
+
+/// Query parameters of `GET /brokers/{id}/probe/post-restart`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, IntoParams)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+#[non_exhaustive]
+pub struct BrokerPostRestartQuery {
+    /// Wait up to this many milliseconds for the probe to pass. Range: 0 to 60000. Default: 0.
+    pub wait_ms: Option<u64>,
+}
+
+/// Response to `GET /brokers/{id}/probe/pre-restart`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BrokerPreRestart {
+    /// Broker ID.
+    pub broker_id: u32,
+    /// Whether the broker can stop without a partition going offline or below its minimum ISR.
+    pub safe: bool,
+    /// Why it cannot. Null if it can.
+    pub reason: Option<String>,
+    /// Whether waiting cannot help, because some partitions have too few replicas.
+    pub needs_downtime: bool,
+    /// Number of partitions in the way. If `needsDowntime` is set, only those that cause it.
+    pub blocking_partitions: u64,
+    /// The first 100 of them, such as `orders-3`.
+    pub partitions: Vec<String>,
+}
+
+/// Response to `GET /brokers/{id}/probe/post-restart`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BrokerPostRestart {
+    /// Broker ID.
+    pub broker_id: u32,
+    /// Whether the broker is online and in all its ISRs, apart from replicas that are being added.
+    pub caught_up: bool,
+    /// Why it is not. Null if it is.
+    pub reason: Option<String>,
+    /// Whether the broker is registered, and neither fenced nor shutting down.
+    pub is_online: bool,
+    /// When its current instance registered, in Unix milliseconds.
+    pub registered_at: Option<i64>,
+    /// Number of its partitions that are offline or whose ISR lacks it.
+    pub blocking_partitions: u64,
+    /// The first 100 of them, such as `orders-3`.
+    pub partitions: Vec<String>,
+    /// The leaders of those partitions, from which the broker has to catch up.
+    pub leaders: Vec<u32>,
+}

@@ -1,0 +1,59 @@
+//! The verdict on the brokers, which `dmqctl`, the web UI and the operator all show.
+
+use std::collections::BTreeSet;
+
+use axum::extract::State;
+use axum::response::Response;
+use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::query::ReadQuery;
+use dmq_metadata::{BrokerId, Image};
+use dmq_runtime::handle::Handle;
+use utoipa_axum::routes;
+
+use super::summary::scan;
+use crate::error::ApiError;
+use crate::extract::{Params, freshness};
+use crate::openapi::{ReadErrors, ValidationFailed};
+use crate::state::Routes;
+
+pub(crate) fn routes() -> Vec<Routes> {
+    vec![routes!(get_broker_health)]
+}
+
+/// Reports what is wrong with the brokers and their partitions, with causes before effects.
+#[utoipa::path(
+    get, path = "/broker-health", tag = "brokers", operation_id = "getBrokerHealth",
+    params(ReadQuery),
+    responses((status = 200, description = "The verdict, even if it is bad", body = BrokerHealth), ValidationFailed, ReadErrors)
+)]
+async fn get_broker_health(
+    State(handle): State<Handle>,
+    Params(query): Params<ReadQuery>,
+) -> Result<Response, ApiError> {
+    scan(handle.read(freshness(&query)?).await?, assess).await
+}
+
+fn assess(image: &Image) -> BrokerHealth {
+    let mut health = BrokerHealth::default();
+    health.brokers = image.brokers().count() as u64;
+    health.online_brokers = image.brokers().filter(|it| !it.fenced).count() as u64;
+    let mut down = BTreeSet::new();
+    for id in image.brokers_with_replicas() {
+        match image.broker(id) {
+            Some(broker) if !broker.fenced => continue,
+            Some(_) => health.fenced_brokers.push(id.0),
+            None => health.unregistered_brokers.push(id.0),
+        }
+        down.insert(id);
+    }
+    let is_down = |id: &BrokerId| down.contains(id);
+    let stuck = image
+        .moving_partitions()
+        .filter(|it| it.target().iter().any(is_down));
+    health.stuck_reassignments = stuck.count() as u64;
+    let counts = image.count_states(image.partitions());
+    health.offline_partitions = counts.offline.into();
+    health.under_min_isr_partitions = counts.under_min_isr.into();
+    health.under_replicated_partitions = counts.under_replicated.into();
+    health.with_problems()
+}

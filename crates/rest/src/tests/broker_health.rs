@@ -1,0 +1,126 @@
+//! Tests the verdict on the brokers, and the probes for restarting one.
+
+use serde_json::{Value, json};
+
+use super::fake::TestServer;
+
+async fn send(server: &TestServer, method: &str, path: &str, body: Value) {
+    let response = server.json(method, path, &body.to_string()).await;
+    assert_eq!(response.status, 200, "{}", response.json());
+}
+
+/// Creates four brokers, and `orders` on the first three with a minimum ISR of 2.
+async fn cluster() -> TestServer {
+    let server = TestServer::new();
+    for id in 1..=4 {
+        server.member.broker(id);
+    }
+    let configs = json!({"min.insync.replicas": "2"});
+    let topic =
+        json!({"topicName": "orders", "assignments": [[1, 2, 3], [2, 3, 1]], "configs": configs});
+    send(&server, "POST", "/topics", topic).await;
+    server
+}
+
+async fn reassign(server: &TestServer, replicas: Value) {
+    let partition = json!({"topicName": "orders", "partitionId": 0, "replicas": replicas});
+    let body = json!({"partitions": [partition]});
+    send(server, "PUT", "/reassignments", body).await;
+}
+
+async fn messages(server: &TestServer) -> Vec<String> {
+    let health = server.get("/broker-health").await.json();
+    let problems = health["problems"].as_array().unwrap().iter();
+    problems
+        .map(|it| it["message"].as_str().unwrap().to_owned())
+        .collect()
+}
+
+#[tokio::test]
+async fn verdict_names_causes_before_effects() {
+    let server = cluster().await;
+    server.member.fence(4);
+    assert_eq!(messages(&server).await, [""; 0]);
+    server.member.fence(2);
+    server.member.fence(3);
+    let expected = [
+        "brokers 2, 3 are fenced",
+        "under-min-isr partitions: 2",
+        "under-replicated partitions: 2",
+    ];
+    assert_eq!(messages(&server).await, expected);
+}
+
+#[tokio::test]
+async fn move_to_a_dead_broker_is_a_problem() {
+    let server = cluster().await;
+    reassign(&server, json!([1, 2, 4])).await;
+    assert_eq!(messages(&server).await, [""; 0]);
+    // A replica that is being added does not make its broker look as if it had restarted.
+    let probe = server.get("/brokers/4/probe/post-restart").await.json();
+    assert_eq!(probe["caughtUp"], true);
+    server.member.fence(4);
+    let expected = [
+        "broker 4 is fenced",
+        "reassignments that wait for a broker that is down: 1",
+    ];
+    assert_eq!(messages(&server).await, expected);
+}
+
+#[tokio::test]
+async fn second_broker_may_not_stop_until_the_first_is_back() {
+    let server = cluster().await;
+    let probe = async |path: &str| server.get(&format!("/brokers/{path}")).await.json();
+    assert_eq!(probe("1/probe/pre-restart").await["safe"], true);
+    server.member.fence(3);
+    let expected = json!({
+        "brokerId": 1, "safe": false, "needsDowntime": false,
+        "reason": "partitions orders-0, orders-1 have no other in-sync replica to spare",
+        "blockingPartitions": 2, "partitions": ["orders-0", "orders-1"],
+    });
+    assert_eq!(
+        probe("1/probe/pre-restart?acceptDowntime=true").await,
+        expected
+    );
+    assert_eq!(probe("3/probe/pre-restart").await["safe"], true);
+    let fenced = probe("3/probe/post-restart?waitMs=1").await;
+    assert_eq!(fenced["reason"], "it is fenced");
+    assert_eq!(fenced["leaders"], json!([1, 2]));
+}
+
+#[tokio::test]
+async fn probe_waits_until_it_passes() {
+    let server = cluster().await;
+    let waiting = server.get("/brokers/5/probe/post-restart?waitMs=60000");
+    let start = async {
+        let early = server.get("/brokers/5/probe/post-restart").await.json();
+        assert_eq!(early["reason"], "it is not registered");
+        server.member.broker(5);
+    };
+    assert_eq!(tokio::join!(waiting, start).0.json()["caughtUp"], true);
+}
+
+#[tokio::test]
+async fn partition_without_a_spare_replica_needs_downtime() {
+    let server = cluster().await;
+    let single = json!({"topicName": "single", "assignments": [[1]]});
+    send(&server, "POST", "/topics", single).await;
+    let probe = server
+        .get("/brokers/1/probe/pre-restart?waitMs=60000")
+        .await
+        .json();
+    assert_eq!(
+        (&probe["safe"], &probe["needsDowntime"]),
+        (&json!(false), &json!(true))
+    );
+    assert_eq!(probe["partitions"], json!(["single-0"]));
+    let accepted = server
+        .get("/brokers/1/probe/pre-restart?acceptDowntime=true")
+        .await;
+    assert_eq!(accepted.json()["safe"], true);
+    assert_eq!(server.get("/brokers/9/probe/pre-restart").await.status, 404);
+    let too_long = server
+        .get("/brokers/1/probe/pre-restart?waitMs=60001")
+        .await;
+    assert_eq!(too_long.status, 422);
+}

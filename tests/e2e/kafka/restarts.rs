@@ -1,0 +1,96 @@
+//! Crashes and restarts the example's brokers under load.
+
+use anyhow::ensure;
+use dmq_harness::kube::{Namespace, Operator, Quorum, evict, get, kubectl, until};
+use serde_json::Value;
+
+use super::pods::{Cluster, print_logs};
+
+/// Makes the broker the kernel's first choice, and then exhausts the container's memory.
+const EXHAUST_MEMORY: &str = "echo 1000 > /proc/1/oom_score_adj; x=x; while :; do x=$x$x; done";
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
+fn crashed_and_evicted_brokers_are_ready_only_once_they_are_in_sync() -> anyhow::Result<()> {
+    let _operator = Operator::install()?;
+    let namespace = Namespace::new("e2e-restarts")?;
+    let run = || {
+        let mut cluster = Cluster::start(namespace.name())?;
+        out_of_memory(&mut cluster)?;
+        evictions(&mut cluster)?;
+        cluster.accept_restarts()?;
+        cluster.verify()?;
+        cluster.finish()
+    };
+    run().inspect_err(|_| print_logs(namespace.name()))?;
+    namespace.passed();
+    Ok(())
+}
+
+fn pod(quorum: &Quorum, name: &str) -> anyhow::Result<Value> {
+    get(&["pod", name, "-n", quorum.namespace()])
+}
+
+fn out_of_memory(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.announce("exhausting the memory of kafka-1");
+    let (quorum, ns) = (&cluster.quorum, cluster.quorum.namespace());
+    let (leader, _) = quorum.leader()?;
+    let is_logged = |text: &str| {
+        Ok(kubectl(&["logs", &leader, "-n", ns])?
+            .contains(text)
+            .then_some(()))
+    };
+    until("the controller watches broker 1", || {
+        is_logged("for crashes broker=1")
+    })?;
+    let before = pod(quorum, "kafka-1")?["status"]["containerStatuses"][0]["containerID"].clone();
+    let ended = kubectl(&[
+        "exec",
+        "kafka-1",
+        "-n",
+        ns,
+        "--",
+        "sh",
+        "-c",
+        EXHAUST_MEMORY,
+    ]);
+    ensure!(ended.is_err(), "{ended:?}");
+    until("broker 1 is fenced early", || is_logged("CRASHED"))?;
+    let status = until("kafka-1 is Ready again", || {
+        let status = pod(quorum, "kafka-1")?["status"].clone();
+        let is_ready = Quorum::condition(&status, "Ready").is_some_and(|it| it.0 == "True");
+        let is_new = status["containerStatuses"][0]["containerID"] != before;
+        Ok((is_ready && is_new).then_some(status))
+    })?;
+    let reason = &status["containerStatuses"][0]["lastState"]["terminated"]["reason"];
+    ensure!(reason == "OOMKilled", "{status:#}");
+    let probe = quorum.read("meta-controller", "/brokers/1/probe/post-restart")?;
+    ensure!(probe["caughtUp"] == true, "{probe}");
+    Ok(())
+}
+
+/// Evicts a second broker as soon as the PDB allows it, as two node drains in a row do.
+fn evictions(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.announce("evicting two brokers");
+    let (quorum, ns) = (&cluster.quorum, cluster.quorum.namespace());
+    for name in ["kafka-1", "kafka-2"] {
+        until("the PDB allows an eviction", || Ok(evict(ns, name).ok()))?;
+    }
+    let probe = quorum.read("meta-controller", "/brokers/1/probe/post-restart")?;
+    ensure!(probe["caughtUp"] == true, "{probe}");
+    let named = until("the plugin names the fenced broker", || {
+        let printed = cluster
+            .shell
+            .out(&format!("kubectl dmq status meta -n {ns}"))?;
+        Ok(printed.contains("broker 2 is fenced").then_some(printed))
+    })?;
+    println!("{named}");
+    for online in ["2/3", "3/3"] {
+        let row = until(&format!("kubectl get shows {online}"), || {
+            let printed = kubectl(&["get", "dmqmc", "-n", ns])?;
+            Ok((printed.contains(online) && printed.contains("0 partitions")).then_some(printed))
+        })?;
+        println!("{row}");
+    }
+    Ok(())
+}
