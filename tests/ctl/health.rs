@@ -128,6 +128,7 @@ async fn summary_filters_check_and_metrics_agree_on_partition_states() -> anyhow
         assert!(metrics.lines().any(|line| line == sample), "{sample}");
     }
     let reasons = [
+        "broker 103 is fenced;",
         "offline partitions: 1;",
         "under-min-isr partitions: 2;",
         "under-replicated partitions: 3;",

@@ -38,11 +38,12 @@ const GUIDES: [&str; 11] = [
 
 /// These guides and the ones for Kubernetes are not part of the sequence. Those for Kafka need
 /// Java, so the `kafka` suite covers their settings instead.
-const OTHER_GUIDES: [&str; 6] = [
+const OTHER_GUIDES: [&str; 7] = [
     "kafka-brokers",
     "migrate-kafka",
     "monitor",
     "rebuild-kafka",
+    "restart-brokers",
     "secure-kafka",
     "troubleshoot",
 ];

@@ -176,7 +176,8 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [get, list, watch, create, patch, delete]
-  # Mark the pod of an unresponsive member as not Ready, which takes it out of the Services.
+  # Mark the pod of an unresponsive member as not Ready, which takes it out of the Services, and
+  # set the readiness gate of Kafka brokers' pods.
   - apiGroups: [""]
     resources: [pods/status]
     verbs: [patch]

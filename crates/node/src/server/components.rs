@@ -268,7 +268,9 @@ impl Components {
             snapshots: Arc::new(SnapshotReceiver::new(Arc::clone(&self.snapshots))),
             heard: Box::new(move |node| links.wake(node)),
             verdict: Box::new(move |from, details| {
-                health.serve_poll(&polled.status(), &tls, from, details)
+                health
+                    .serve_poll(&polled.status(), &tls, from, details)?
+                    .to_json()
             }),
         })
     }

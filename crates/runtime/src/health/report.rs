@@ -17,6 +17,12 @@ pub struct ControllerReport {
     pub(super) broker_addresses: Vec<BrokerAddress>,
 }
 
+impl ControllerReport {
+    pub fn to_json(&self) -> Option<String> {
+        serde_json::to_string(self).ok()
+    }
+}
+
 /// Why the controller last decided to fence a broker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Fencing {

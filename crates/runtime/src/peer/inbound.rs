@@ -22,7 +22,6 @@ use super::socket::RemoteEnd;
 use super::split_brain;
 use super::{AddressBook, ConvertError, PeerInfo};
 use crate::call::{PEER_QUEUE_MAX, call};
-use crate::health::ControllerReport;
 use crate::queue::Sender;
 
 /// Dependencies of the peer service.
@@ -46,10 +45,8 @@ pub struct Inbound {
     pub snapshots: Arc<SnapshotReceiver<FileDisk>>,
     /// Called when a peer makes a call, so that the link to it can reconnect immediately.
     pub heard: Box<dyn Fn(NodeId) + Send + Sync>,
-    /// Records a member's details, and returns the verdict on the quorum if this node is the
-    /// controller.
-    pub verdict:
-        Box<dyn Fn(MemberId, proto::MemberDetails) -> Option<ControllerReport> + Send + Sync>,
+    /// Records a member's details, and returns the report as JSON if this node is the controller.
+    pub verdict: Box<dyn Fn(MemberId, proto::MemberDetails) -> Option<String> + Send + Sync>,
 }
 
 /// Implements both peer gRPC services. Clones share the same state.
@@ -179,8 +176,6 @@ impl Membership for RaftService {
         let details = details.ok_or_else(|| malformed(ConvertError::Missing("details")))?;
         let verdict = (self.0.verdict)(info.member, details)
             .ok_or_else(|| Status::unavailable("this node is not the controller"))?;
-        let verdict =
-            serde_json::to_string(&verdict).map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(proto::HealthReply { verdict }))
     }
 

@@ -23,7 +23,7 @@ impl CrashChecker {
     }
 
     /// Returns the number of brokers that were fenced because they had crashed.
-    pub(super) fn check_turn(&self, output: &DriverOutput) -> Result<u64, Violation> {
+    pub(super) fn check(&self, output: &DriverOutput) -> Result<u64, Violation> {
         let fenced = output.fenced.iter();
         let mut crashed = fenced.filter(|(_, reason)| *reason == FenceReason::Crashed);
         crashed.try_fold(0, |count, (session, _)| {

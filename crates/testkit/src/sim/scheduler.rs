@@ -86,9 +86,7 @@ impl World {
     }
 
     fn drive(&mut self, node: usize) -> Result<(), Violation> {
-        let waiting = self
-            .process(node)
-            .map_or(0, |process| process.driver_inbox.len());
+        let waiting = self.process(node).map_or(0, |it| it.driver_inbox.len());
         let count = self.batch_size(node, waiting).max(1).min(waiting);
         let Some(process) = self.process(node) else {
             return Ok(());
@@ -98,9 +96,8 @@ impl World {
         process.crashes.before_turn(&inputs);
         let output = process.driver.turn(&mut inputs.into_iter());
         process.hold.check_turn(&process.driver, &output)?;
-        let fenced_early = process.crashes.check_turn(&output)?;
-        let pacing = process.driver.pacing();
-        self.faults.fenced_early += fenced_early;
+        let (pacing, early) = (process.driver.pacing(), process.crashes.check(&output)?);
+        self.faults.fenced_early += early;
         self.faults.observe_pacing(pacing);
         if count < waiting {
             self.wake(node, Part::Driver);

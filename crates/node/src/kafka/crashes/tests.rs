@@ -1,3 +1,5 @@
+//! Tests the crash detector on a simulated clock.
+
 use std::net::Ipv4Addr;
 
 use dmq_metadata::BrokerEpoch;
