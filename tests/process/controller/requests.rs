@@ -68,6 +68,11 @@ impl Request {
         if waits.contains(&true) && parameters.any(|one| one["name"] == "timeoutMs") {
             request.query.insert("timeoutMs".to_owned(), "1".to_owned());
         }
+        // Nor may the condition of a probe ever be met.
+        let is_long = |wait: &&mut String| wait.parse().is_ok_and(|ms: u16| ms <= 60_000);
+        if let Some(wait) = request.query.get_mut("waitMs").filter(is_long) {
+            "1".clone_into(wait);
+        }
         from.is_faulty = is_faulty;
         request.body = body.map(|schema| from.value("", schema).to_string());
         if let Some(body) = &mut request.body

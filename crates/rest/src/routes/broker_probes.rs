@@ -19,7 +19,7 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use utoipa_axum::routes;
 
-use super::brokers::BrokerPath;
+use super::brokers::{BrokerPath, check_broker_id};
 use super::summary::on_scan_thread;
 use crate::error::ApiError;
 use crate::extract::{Params, Path, read_request};
@@ -71,6 +71,7 @@ async fn probe_post_restart(
     Path(BrokerPath { id }): Path<BrokerPath>,
     Params(query): Params<BrokerPostRestartQuery>,
 ) -> Result<Response, ApiError> {
+    check_broker_id(&handle.view().image, BrokerId(id))?;
     let probe = move |image: &Image| Ok(post_restart(image, BrokerId(id)));
     wait(&handle, query.wait_ms, probe, |it| it.caught_up).await
 }

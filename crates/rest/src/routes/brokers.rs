@@ -82,7 +82,7 @@ pub(crate) async fn register_broker(
 
 /// Rejects ids above `i32::MAX` unless they are already registered. Earlier releases accepted such
 /// ids, and those brokers must still be able to re-register.
-fn check_broker_id(image: &Image, id: BrokerId) -> Result<(), ApiError> {
+pub(super) fn check_broker_id(image: &Image, id: BrokerId) -> Result<(), ApiError> {
     if i32::try_from(id.0).is_ok() || image.broker(id).is_some() {
         return Ok(());
     }
