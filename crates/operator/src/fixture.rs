@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use http::{Request, Response};
 use http_body_util::BodyExt as _;
@@ -18,6 +19,13 @@ use crate::member_client::MemberClient;
 use crate::observe::{Observation, OwnedResources};
 use crate::observed::{CreateOnce, Observed, StatefulSet};
 use crate::settings::{Egress, Settings};
+
+/// Returns a client whose timeouts a busy machine does not reach.
+pub(crate) fn patient_client() -> MemberClient {
+    let mut client = MemberClient::new().unwrap();
+    (client.request_timeout, client.grace) = (Duration::from_mins(5), Duration::from_mins(5));
+    client
+}
 
 /// A recorded request.
 #[derive(Clone, Debug)]
@@ -85,7 +93,7 @@ impl Api {
         Context::new(
             kube::Client::new(service, "n"),
             Arc::new(settings()),
-            Arc::new(MemberClient::new().unwrap()),
+            Arc::new(patient_client()),
             Arc::new(Metrics::default()),
             "operator-0",
             "dmq-system/dmq-operator".to_owned(),
@@ -195,7 +203,7 @@ pub(crate) fn observation(ready: [bool; 3]) -> Observation {
         token: None,
         secrets: crate::observe::Secrets::default(),
         access: crate::access::Access::default(),
-        member_client: Arc::new(MemberClient::new().unwrap()),
+        member_client: Arc::new(patient_client()),
         urls: BTreeMap::new(),
     }
 }

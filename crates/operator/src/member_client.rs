@@ -21,10 +21,12 @@ use crate::observed::Voter;
 use crate::plan::MemberChange;
 
 /// Timeout for a read request, including connecting.
-pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The status must show a lost member within five seconds. Detection takes an event stream timeout
 /// followed by a request timeout.
 const _: () = assert!(SILENCE_MAX.as_secs() + REQUEST_TIMEOUT.as_secs() < 5);
+/// Kept short so that a new leader appears in the status quickly.
+const GRACE: Duration = Duration::from_millis(500);
 /// Timeout for opening an event stream.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout for a membership change, which a majority must commit.
@@ -36,6 +38,9 @@ const RAISE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct MemberClient {
     http: Client,
+    pub(crate) request_timeout: Duration,
+    /// How long to wait for the other nodes once a leader is confirmed.
+    pub(crate) grace: Duration,
 }
 
 /// A failed request to a node.
@@ -68,7 +73,11 @@ impl MemberClient {
     fn open(access: &Access) -> Result<Self, ClientError> {
         // Every request specifies its own URL, so this one is never used.
         let http = access.client("http://localhost")?;
-        Ok(Self { http })
+        Ok(Self {
+            http,
+            request_timeout: REQUEST_TIMEOUT,
+            grace: GRACE,
+        })
     }
 
     /// Returns the node's local view of the quorum.
@@ -140,7 +149,7 @@ impl MemberClient {
         url: &str,
         path: &str,
     ) -> Result<T, RequestError> {
-        match timeout(REQUEST_TIMEOUT, self.http.ask(url, path)).await {
+        match timeout(self.request_timeout, self.http.ask(url, path)).await {
             Ok(response) => Ok(response?.body),
             Err(_) => Err(RequestError::Timeout),
         }

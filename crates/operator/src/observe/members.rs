@@ -2,7 +2,6 @@
 //! unresponsive node adds little delay to a reconcile.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::QuorumResponse;
@@ -12,12 +11,9 @@ use futures::future::{OptionFuture, join_all};
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 
-use crate::member_client::{MemberClient, REQUEST_TIMEOUT};
+use crate::member_client::MemberClient;
 use crate::observed::{Leader, Member};
 
-/// How long to wait for the other nodes once a leader is confirmed. Kept short so that a new leader
-/// appears in the status quickly.
-const GRACE: Duration = Duration::from_millis(500);
 /// Number of followers to query for the leader when the operator cannot reach it directly.
 const FOLLOWERS: usize = 2;
 
@@ -77,7 +73,7 @@ async fn first_round(
     let mut pending: FuturesUnordered<_> =
         targets.iter().map(|target| state(client, target)).collect();
     let mut confirming = FuturesUnordered::new();
-    let mut deadline = Instant::now() + 2 * REQUEST_TIMEOUT;
+    let mut deadline = Instant::now() + 2 * client.request_timeout;
     while !(pending.is_empty() && confirming.is_empty()) {
         tokio::select! {
             Some((target, member)) = pending.next(), if !pending.is_empty() => {
@@ -93,7 +89,7 @@ async fn first_round(
             }
             Some(confirmed) = confirming.next(), if !confirming.is_empty() => {
                 let Some(quorum) = confirmed else { continue };
-                deadline = deadline.min(Instant::now() + GRACE);
+                deadline = deadline.min(Instant::now() + client.grace);
                 responses.leader = Some(later(responses.leader.take(), leader(quorum)));
             }
             () = sleep_until(deadline) => break,

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use uuid::Uuid;
 
 use super::*;
+use crate::fixture::patient_client;
 
 /// The behaviour of a fake node.
 #[derive(Clone, Debug)]
@@ -150,7 +151,7 @@ async fn query_targets(targets: &[Target], may_restart: bool) -> Responses {
         cluster_id: Some("c"),
         may_restart,
     };
-    query_all(&MemberClient::new().unwrap(), targets, options).await
+    query_all(&patient_client(), targets, options).await
 }
 
 #[tokio::test]
@@ -260,17 +261,18 @@ async fn restart_checks_run_for_every_voter_and_responding_member() {
 #[tokio::test]
 async fn unresponsive_node_does_not_block_other_responses() {
     let silent = FakeNode {
-        slow: Duration::from_secs(30),
+        slow: Duration::from_hours(1),
         ..FakeNode::follower(3)
     };
-    let responses = query(
-        vec![FakeNode::leader(1, 7, true), FakeNode::follower(2), silent],
-        false,
-    )
-    .await;
-    assert_eq!(
-        responses.members.keys().copied().collect::<Vec<_>>(),
-        [0, 1]
-    );
+    let fakes = [FakeNode::leader(1, 7, true), silent];
+    let targets = join_all(fakes.map(start)).await;
+    let mut client = patient_client();
+    client.grace = Duration::ZERO;
+    let responses = tokio::select! {
+        biased;
+        responses = first_round(&client, &targets, Some("c")) => responses,
+        () = tokio::time::sleep(client.request_timeout / 2) => panic!("it waited for the node"),
+    };
+    assert_eq!(responses.members.keys().copied().collect::<Vec<_>>(), [0]);
     assert_eq!(responses.leader.unwrap().id, 1);
 }

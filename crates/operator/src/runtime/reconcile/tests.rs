@@ -313,19 +313,9 @@ async fn first_reconcile_after_failover_reports_the_live_state() {
             _ => (201, sent.body.clone()),
         },
     );
-    // A request to a fake can time out on a busy machine. With a new context, each attempt is a
-    // first reconcile.
-    let mut attempts_left = 50;
-    let first = loop {
-        let (context, _triggers) = api.context();
-        let _ = reconcile(guarded(stored.clone()), Arc::new(context)).await;
-        let first = writes(&api).remove(0);
-        let has_responded = |at: usize| first.body["status"]["members"][at]["healthy"] == true;
-        attempts_left -= 1;
-        if (has_responded(1) && has_responded(2)) || attempts_left == 0 {
-            break first;
-        }
-    };
+    let (context, _triggers) = api.context();
+    let _ = reconcile(guarded(stored), Arc::new(context)).await;
+    let first = writes(&api).remove(0);
     let status = &first.body["status"];
     assert!(first.path.ends_with("/status"), "{first:?}");
     assert_eq!(status["leader"]["podName"], "meta-1", "{status:#}");
