@@ -209,7 +209,7 @@ async fn live_broker_is_never_fenced_early() -> anyhow::Result<()> {
             watched(cluster, id).await?;
         }
         survive_resets(cluster, "all connections are reset").await?;
-        survive_firewall_in_both_directions(cluster, port).await?;
+        survive_firewall_in_both_directions(cluster).await?;
         forwarding.kill()?;
         survive_resets(cluster, "a forwarded port is closed").await?;
         let _forwarding = Process::start(&mut forwarder, log)?;
@@ -243,15 +243,11 @@ async fn live_broker_is_never_fenced_early() -> anyhow::Result<()> {
     cluster(QuorumOptions::default()).await?.test(steps).await
 }
 
-/// Every broker looks as if it had crashed. `forwarded` is the advertised port of broker 1.
-async fn survive_firewall_in_both_directions(
-    cluster: &mut Cluster,
-    forwarded: u16,
-) -> anyhow::Result<()> {
+/// Only the way in which its connections ended shows that broker 0 has not crashed.
+async fn survive_firewall_in_both_directions(cluster: &mut Cluster) -> anyhow::Result<()> {
     let controller = cluster.quorum.controller().await?;
     let listener = cluster.quorum.kafka_port(controller)?;
-    let (first, last) = (cluster.brokers[0].port, cluster.brokers[2].port);
-    let ports = format!("tcp dport {{ {listener}, {first}, {forwarded}, {last} }}");
+    let ports = format!("tcp dport {{ {listener}, {} }}", cluster.brokers[0].port);
     filter(
         "both",
         &format!("{ports} tcp flags syn / syn,ack reject with tcp reset"),

@@ -96,8 +96,10 @@ impl Port {
             activity,
             stop,
         };
-        while connection.serve_request().await? {}
-        Ok(())
+        let served = connection.serve_requests().await;
+        served.inspect_err(|error| {
+            connection.presence.has_hung_up = error.kind() == io::ErrorKind::UnexpectedEof;
+        })
     }
 
     /// Detects the protocol from the first byte. No valid length starts like TLS or HTTP. Returns
@@ -135,6 +137,11 @@ impl Port {
 }
 
 impl Connection<'_> {
+    async fn serve_requests(&mut self) -> io::Result<()> {
+        while self.serve_request().await? {}
+        Ok(())
+    }
+
     /// Returns whether the connection stays open.
     async fn serve_request(&mut self) -> io::Result<bool> {
         let (service, stream) = (self.service, &mut self.stream);
@@ -165,7 +172,7 @@ impl Connection<'_> {
             biased;
             admitted = service.admit(received, &client) => admitted?,
             // Under overload, the queue would otherwise fill with requests that have timed out.
-            () = closed(&mut self.stream) => return Ok(false),
+            error = closed(&mut self.stream) => return Err(error),
             () = wait_for_stop(&mut self.stop) => return Ok(false),
         };
         self.respond(admitted, &client, started, deadline).await
@@ -199,7 +206,7 @@ impl Connection<'_> {
                 // shutdown.
                 () = wait_for_stop(&mut self.stop), if is_fetch => return Ok(false),
                 // Nor may it hide that its broker has crashed.
-                () = closed(&mut self.stream), if is_fetch => return Ok(false),
+                error = closed(&mut self.stream), if is_fetch => return Err(error),
             },
             Step::Respond(response) => (response, None),
             Step::Close { response, reason } => {
@@ -229,8 +236,10 @@ impl Connection<'_> {
 }
 
 /// Resolves if the client closes the connection before it sends anything else.
-async fn closed(stream: &mut BufReader<Box<dyn Stream>>) {
-    if stream.fill_buf().await.is_ok_and(|bytes| !bytes.is_empty()) {
-        std::future::pending::<()>().await;
+async fn closed(stream: &mut BufReader<Box<dyn Stream>>) -> io::Error {
+    match stream.fill_buf().await {
+        Ok([]) => io::ErrorKind::UnexpectedEof.into(),
+        Ok(_) => std::future::pending().await,
+        Err(error) => error,
     }
 }

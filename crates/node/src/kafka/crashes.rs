@@ -2,7 +2,8 @@
 //!
 //! A refusal alone proves little, because a firewall or a forwarded port can cause one too. It counts
 //! only if the same address has recently accepted a probe of this node for the same broker epoch, and
-//! the broker has had time to connect, but has not.
+//! the broker has had time to connect, but has not. Its connections must not all have been reset: the
+//! kernel closes those of a dead process with a FIN, which a firewall never sends.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -22,6 +23,8 @@ const RECONNECT_TIME: Duration = Duration::from_millis(300);
 const DISCOVERY_TIME: Duration = Duration::from_millis(1_500);
 /// A connection that was idle for this long while another was in use may be half-open.
 const IDLE_MAX: Duration = Duration::from_secs(5);
+/// Connections that end within this time of each other have the same cause.
+const TOGETHER: Duration = Duration::from_secs(1);
 const IN_FLIGHT_MAX: usize = 32;
 
 pub(super) type ConnectionId = u64;
@@ -62,6 +65,8 @@ struct Target {
     probed_at: Option<Instant>,
     is_in_flight: bool,
     disconnected_at: Option<Instant>,
+    /// When it last closed a connection with a FIN.
+    hung_up_at: Option<Instant>,
 }
 
 impl Target {
@@ -88,7 +93,16 @@ impl Detector {
         self.connections.entry(broker).or_default().insert(id, now);
     }
 
-    pub(super) fn disconnect(&mut self, broker: BrokerId, id: ConnectionId, now: Instant) {
+    pub(super) fn disconnect(
+        &mut self,
+        broker: BrokerId,
+        id: ConnectionId,
+        has_hung_up: bool,
+        now: Instant,
+    ) {
+        if has_hung_up && let Some(target) = self.targets.get_mut(&broker) {
+            target.hung_up_at = Some(now);
+        }
         let Some(open) = self.connections.get_mut(&broker) else {
             return;
         };
@@ -117,6 +131,7 @@ impl Detector {
             probed_at: None,
             is_in_flight: false,
             disconnected_at: None,
+            hung_up_at: None,
         };
         self.targets.insert(session.broker_id, target);
     }
@@ -210,6 +225,11 @@ impl Detector {
 
     /// Returns since when the broker would have had a connection to this controller if it were running.
     fn missing_since(&self, target: &Target, now: Instant) -> Option<Instant> {
+        let was_reset = target.disconnected_at > self.leading_since
+            && target.disconnected_at > target.hung_up_at.map(|at| at + TOGETHER);
+        if was_reset {
+            return None;
+        }
         let discovered = Some(self.leading_since? + DISCOVERY_TIME);
         let since = discovered.max(target.disconnected_at.map(|at| at + RECONNECT_TIME))?;
         (now >= since && !self.connections.contains_key(&target.session.broker_id)).then_some(since)

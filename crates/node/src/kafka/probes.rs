@@ -26,13 +26,19 @@ pub(super) struct Presence<'a> {
     kafka: &'a Kafka,
     id: ConnectionId,
     broker: OnceLock<BrokerId>,
+    /// Whether the other end has closed the connection with a FIN.
+    pub(super) has_hung_up: bool,
 }
 
 impl<'a> Presence<'a> {
     pub(super) fn new(kafka: &'a Kafka) -> Self {
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
-        let (id, broker) = (NEXT_ID.fetch_add(1, Ordering::Relaxed), OnceLock::new());
-        Self { kafka, id, broker }
+        Self {
+            kafka,
+            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
+            broker: OnceLock::new(),
+            has_hung_up: false,
+        }
     }
 
     pub(super) fn identify(&self, broker: BrokerId) {
@@ -48,7 +54,7 @@ impl Drop for Presence<'_> {
         if let Some(broker) = self.broker.get() {
             self.kafka
                 .detector()
-                .disconnect(*broker, self.id, Instant::now());
+                .disconnect(*broker, self.id, self.has_hung_up, Instant::now());
         }
     }
 }

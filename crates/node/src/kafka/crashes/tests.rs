@@ -58,7 +58,7 @@ impl Node {
     }
 
     fn disconnect(&mut self) {
-        self.detector.disconnect(BROKER, 0, self.now);
+        self.detector.disconnect(BROKER, 0, true, self.now);
     }
 }
 
@@ -67,7 +67,7 @@ fn crash_is_reported_once_after_the_last_connection_has_closed() {
     let mut node = Node::serving(|_| Accepted);
     node.detector.record_request(BROKER, 0, node.now);
     node.detector.record_request(BROKER, 1, node.now);
-    node.detector.disconnect(BROKER, 1, node.now);
+    node.detector.disconnect(BROKER, 1, true, node.now);
     assert_eq!(node.run(1_000, |_| Refused), []);
     node.disconnect();
     assert_eq!(node.run(30_000, |_| Refused), [(1, 300)]);
@@ -111,6 +111,19 @@ fn new_firewall_is_harmless_while_the_broker_reconnects_and_is_soon_distrusted()
     }
     node.disconnect();
     assert_eq!(node.run(30_000, |_| Refused), []);
+}
+
+#[test]
+fn broker_whose_connections_were_all_reset_is_not_reported() {
+    for (millis_since_fin, crashes) in [(0, 1), (2_000, 0)] {
+        let mut node = Node::serving(|_| Accepted);
+        node.detector.record_request(BROKER, 0, node.now);
+        node.detector.record_request(BROKER, 1, node.now);
+        node.detector.disconnect(BROKER, 1, true, node.now);
+        node.run(millis_since_fin, |_| Accepted);
+        node.detector.disconnect(BROKER, 0, false, node.now);
+        assert_eq!(node.run(30_000, |_| Refused).len(), crashes);
+    }
 }
 
 #[test]
@@ -161,7 +174,7 @@ fn probes_are_rate_limited() {
 fn half_open_connection_hides_no_crash() {
     let mut node = Node::serving(|_| Accepted);
     node.detector.record_request(BROKER, 1, node.now);
-    node.detector.disconnect(BROKER, 1, node.now);
+    node.detector.disconnect(BROKER, 1, true, node.now);
     assert_eq!(node.run(1_000, |_| Refused), [(1, 300)]);
 }
 
