@@ -89,11 +89,12 @@ impl User<'_> {
                 }
                 let screen = self.shell.on_terminal(100, &line)?;
                 let parts = [
-                    &*format!("Controller:  meta-{next} in term"),
+                    &*format!("Controller:   meta-{next} in term"),
                     "3 of 3 healthy",
                     "LeaderChanged",
                     concat!(env!("CARGO_PKG_VERSION"), "    0 "),
-                    "Nothing needs attention.",
+                    // The load generator's brokers have stopped.
+                    "fenced; see `kubectl dmq brokers list`",
                 ];
                 Ok((parts.iter().all(|part| screen.contains(part))
                     && screen.matches('%').count() == 3)

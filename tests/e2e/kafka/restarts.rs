@@ -6,8 +6,10 @@ use serde_json::Value;
 
 use super::pods::{Cluster, print_logs};
 
-/// Makes the broker the kernel's first choice, and then exhausts the container's memory.
-const EXHAUST_MEMORY: &str = "echo 1000 > /proc/1/oom_score_adj; x=x; while :; do x=$x$x; done";
+/// Exhausts the container's memory with processes that are smaller than the broker, because the
+/// kernel kills the largest.
+const EXHAUST_MEMORY: &str = "echo 1000 > /proc/1/oom_score_adj; while [ $((i += 1)) -le 200 ]; do \
+    (x=$(printf %20000000s .); sleep 60; exit) & sleep 0.1; done; wait";
 
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
@@ -18,6 +20,11 @@ fn crashed_and_evicted_brokers_are_ready_only_once_they_are_in_sync() -> anyhow:
         let mut cluster = Cluster::start(namespace.name())?;
         out_of_memory(&mut cluster)?;
         evictions(&mut cluster)?;
+        cluster.accept_restarts()?;
+        cluster.verify()?;
+        cluster.announce("a cold start");
+        let ns = namespace.name();
+        kubectl(&["delete", "pod", "kafka-0", "kafka-1", "kafka-2", "-n", ns])?;
         cluster.accept_restarts()?;
         cluster.verify()?;
         cluster.finish()
@@ -41,7 +48,7 @@ fn out_of_memory(cluster: &mut Cluster) -> anyhow::Result<()> {
             .then_some(()))
     };
     until("the controller watches broker 1", || {
-        is_logged("for crashes broker=1")
+        is_logged(r#"for crashes","broker":1"#)
     })?;
     let before = pod(quorum, "kafka-1")?["status"]["containerStatuses"][0]["containerID"].clone();
     let ended = kubectl(&[
@@ -78,19 +85,27 @@ fn evictions(cluster: &mut Cluster) -> anyhow::Result<()> {
     }
     let probe = quorum.read("meta-controller", "/brokers/1/probe/post-restart")?;
     ensure!(probe["caughtUp"] == true, "{probe}");
-    let named = until("the plugin names the fenced broker", || {
-        let printed = cluster
-            .shell
-            .out(&format!("kubectl dmq status meta -n {ns}"))?;
-        Ok(printed.contains("broker 2 is fenced").then_some(printed))
-    })?;
-    println!("{named}");
-    for online in ["2/3", "3/3"] {
-        let row = until(&format!("kubectl get shows {online}"), || {
-            let printed = kubectl(&["get", "dmqmc", "-n", ns])?;
-            Ok((printed.contains(online) && printed.contains("0 partitions")).then_some(printed))
+    // The client's probe topics have one replica, so they are offline while their broker is.
+    for (replicas, plugin, columns) in [
+        (
+            "--replicas=2",
+            "broker 2 is fenced",
+            ["2/3", " 1 partition"],
+        ),
+        (
+            "--replicas=3",
+            "Nothing needs attention.",
+            ["3/3", " 0 partitions"],
+        ),
+    ] {
+        kubectl(&["scale", "statefulset/kafka", "-n", ns, replicas])?;
+        let printed = until(&format!("the plugin says: {plugin}"), || {
+            let command = format!("kubectl dmq status meta -n {ns}");
+            let printed = cluster.shell.out(&command)? + &kubectl(&["get", "dmqmc", "-n", ns])?;
+            let has_columns = columns.iter().all(|text| printed.contains(text));
+            Ok((has_columns && printed.contains(plugin)).then_some(printed))
         })?;
-        println!("{row}");
+        println!("{printed}");
     }
     Ok(())
 }
