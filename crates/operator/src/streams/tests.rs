@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use super::*;
 
 /// Generous enough for a loaded machine. Only a failing test reaches it.
-const TIMEOUT: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 struct Node {
     url: String,

@@ -43,7 +43,7 @@ pub(super) const SUITES: [Suite; 25] = [
     },
     Suite {
         name: "operator",
-        about: "operator unit tests and randomised tests of its decisions",
+        about: "unit tests and randomised tests of the operator's decisions",
         quick: true,
         long: Form::whole(60),
         is_randomised: true,
@@ -338,7 +338,8 @@ pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
         Some(suite) => suite.name,
         None if TOOL_PACKAGES.contains(&package) => TOOLS,
         None if package == "dmq-store" && target != "dmq_store" => "store",
-        None if ["dmq_operator", "dmq_operator_core"].contains(&target) => "operator",
+        // The operator's own tests use sockets, so they run before Kubernetes starves their lane.
+        None if target == "dmq_operator_core" => "operator",
         None => "unit",
     }
 }
@@ -390,7 +391,7 @@ mod tests {
         assert_eq!(suite_of("dmq-harness", "dmq_harness"), "tools");
         assert_eq!(suite_of("dmq-store", "conformance"), "store");
         assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
-        assert_eq!(suite_of("dmq-operator", "dmq_operator"), "operator");
+        assert_eq!(suite_of("dmq-operator", "dmq_operator"), "unit");
         assert_eq!(
             suite_of("dmq-operator-core", "dmq_operator_core"),
             "operator"
