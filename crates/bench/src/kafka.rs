@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use dmq_harness::chaos::namespaces;
 use dmq_harness::kafka::{CLUSTER_ID, Distribution};
-use dmq_xtask::bench::KafkaOptions;
+use dmq_xtask::bench::{KafkaOptions, KafkaRow};
 
 use self::hosts::Hosts;
 use self::report::{Measurement, Metric, Report};
@@ -42,13 +42,17 @@ const SIMULATED: [Metric; 5] = [
     Metric::Start,
 ];
 
-pub(crate) async fn run(options: KafkaOptions) -> anyhow::Result<()> {
+pub(crate) async fn run(mut options: KafkaOptions) -> anyhow::Result<()> {
     let kafka = Distribution::new(dmq_testenv::kafka::install(dmq_testenv::kafka::NEWEST)?);
     let Some(run_dir) = namespaces::inside() else {
         apt::provide(&[("ip", "iproute2"), ("nft", "nftables"), ("socat", "socat")])?;
         ensure!(namespaces::run_inside()?.success(), "the benchmark failed");
         return Ok(());
     };
+    if options.delay_ms > 0 && options.rows.contains(&KafkaRow::Rolling) {
+        say("skipping `rolling`, because the delay is added too slowly for its backlog");
+        options.rows.retain(|row| *row != KafkaRow::Rolling);
+    }
     let hosts = Hosts::new(&run_dir, options.delay_ms.into())?;
     let directory = disk::directory(options.dir.as_deref())?;
     let mut report = Report::new(&options);
