@@ -50,8 +50,10 @@ pub(crate) async fn run(mut options: KafkaOptions) -> anyhow::Result<()> {
         return Ok(());
     };
     if options.delay_ms > 0 && options.rows.contains(&KafkaRow::Rolling) {
-        say("skipping `rolling`, because the delay is added too slowly for its backlog");
+        let skipped = "skipping `rolling`, which times out with --delay-ms";
         options.rows.retain(|row| *row != KafkaRow::Rolling);
+        ensure!(!options.rows.is_empty(), skipped);
+        say(skipped);
     }
     let hosts = Hosts::new(&run_dir, options.delay_ms.into())?;
     let directory = disk::directory(options.dir.as_deref())?;

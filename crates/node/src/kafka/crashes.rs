@@ -3,7 +3,7 @@
 //! A refusal alone proves little, because a firewall or a forwarded port can cause one too. It counts
 //! only if the same address has recently accepted a probe of this node for the same broker epoch, and
 //! the broker has had time to connect, but has not. Its connections must not all have been reset: the
-//! kernel closes those of a dead process with a FIN, which a firewall never sends.
+//! kernel closes the idle ones of a dead process with a FIN, which a firewall never sends.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};

@@ -114,16 +114,32 @@ fn new_firewall_is_harmless_while_the_broker_reconnects_and_is_soon_distrusted()
 }
 
 #[test]
-fn broker_whose_connections_were_all_reset_is_not_reported() {
-    for (millis_since_fin, crashes) in [(0, 1), (2_000, 0)] {
+fn disconnection_is_evidence_only_with_a_recent_fin() {
+    let (fin, reset) = (true, false);
+    for (first, millis, last, crashes) in [
+        (reset, 0, reset, 0),
+        (fin, 2_000, reset, 0),
+        (fin, 0, reset, 1),
+        (reset, 0, fin, 1),
+    ] {
         let mut node = Node::serving(|_| Accepted);
         node.detector.record_request(BROKER, 0, node.now);
         node.detector.record_request(BROKER, 1, node.now);
-        node.detector.disconnect(BROKER, 1, true, node.now);
-        node.run(millis_since_fin, |_| Accepted);
-        node.detector.disconnect(BROKER, 0, false, node.now);
+        node.detector.disconnect(BROKER, 1, first, node.now);
+        node.run(millis, |_| Accepted);
+        node.detector.disconnect(BROKER, 0, last, node.now);
         assert_eq!(node.run(30_000, |_| Refused).len(), crashes);
     }
+}
+
+#[test]
+fn earlier_reset_hides_no_crash() {
+    let mut node = Node::serving(|_| Accepted);
+    node.detector.disconnect(BROKER, 0, false, node.now);
+    node.detector.record_request(BROKER, 0, node.now);
+    node.run(2_000, |_| Accepted);
+    node.disconnect();
+    assert_eq!(node.run(1_000, |_| Refused), [(1, 300)]);
 }
 
 #[test]
