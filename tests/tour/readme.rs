@@ -39,13 +39,18 @@ impl Ports {
         })
     }
 
+    /// Replaces whole numbers only, because an allocated port such as 19094 contains a default one.
     fn apply(&self, text: &str) -> String {
-        let mut text = text.to_owned();
-        for node in 0..3 {
-            text = text.replace(&(8080 + node).to_string(), &(self.rest + node).to_string());
-            text = text.replace(&(9093 + node).to_string(), &(self.grpc + node).to_string());
-        }
-        text
+        let runs = text
+            .as_bytes()
+            .chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit());
+        runs.map(String::from_utf8_lossy)
+            .map(|run| match run.parse::<u16>() {
+                Ok(port @ 8080..=8082) => (self.rest + (port - 8080)).to_string(),
+                Ok(port @ 9093..=9095) => (self.grpc + (port - 9093)).to_string(),
+                _ => run.into_owned(),
+            })
+            .collect()
     }
 
     /// Returns environment variables that put `dmqctl` on the `PATH` and point it at the first
@@ -56,6 +61,13 @@ impl Ports {
         let url = self.apply("localhost:8080");
         Ok([("PATH".to_owned(), path), ("DMQ_URL".to_owned(), url)].into())
     }
+}
+
+#[test]
+fn allocated_port_is_not_replaced_again() {
+    let (rest, grpc) = (18_081, 19_094);
+    let replaced = Ports { rest, grpc }.apply("a:8080,8081 9093");
+    assert_eq!(replaced, "a:18081,18082 19094");
 }
 
 /// Runs one line in a shell and returns its stdout. Every command in the line must succeed.
@@ -278,7 +290,8 @@ async fn three_servers_sharing_a_config_file_form_a_quorum() -> anyhow::Result<(
     }
     assert_eq!(nodes.len(), 3);
     let rest = (0..3).map(|node| ports.rest + node).collect();
-    agreed(rest).await?;
+    let logs = || nodes.iter().map(Process::output).collect::<String>();
+    agreed(rest).await.with_context(logs)?;
     let block = blocks_marked("tour:verify")?.concat();
     let out = run_block(&block, &mut ports.environment()?)?.concat();
     assert!(out.contains("1,2,3") && out.contains(" at http"), "{out}");
