@@ -268,11 +268,9 @@ async fn unresponsive_node_does_not_block_other_responses() {
     let targets = join_all(fakes.map(start)).await;
     let mut client = patient_client();
     client.grace = Duration::ZERO;
-    let responses = tokio::select! {
-        biased;
-        responses = first_round(&client, &targets, Some("c")) => responses,
-        () = tokio::time::sleep(client.request_timeout / 2) => panic!("it waited for the node"),
-    };
+    let round = first_round(&client, &targets, Some("c"));
+    let responses = tokio::time::timeout(client.request_timeout / 2, round).await;
+    let responses = responses.expect("it waited for the silent node");
     assert_eq!(responses.members.keys().copied().collect::<Vec<_>>(), [0]);
     assert_eq!(responses.leader.unwrap().id, 1);
 }
