@@ -331,9 +331,7 @@ async fn create_acls(cluster: &mut Cluster, factor: usize) -> anyhow::Result<()>
         assert_eq!(responded.is_ok(), is_valid, "{responded:?}");
     }
     let log = cluster.quorum.node(1)?.log();
-    // One closed connection is logged per address and minute, and a large flood causes evictions.
-    let is_rate_limited = factor > 1 && log.contains("rejected a connection to the Kafka listener");
-    ensure!(is_rate_limited || log.contains("MiB of memory, but the limit is"));
+    ensure!(log.contains("MiB of memory, but the limit is"));
     let rejected = Connection::open(cluster.port)
         .await?
         .send(&acls(100_000, 6), 3)

@@ -91,6 +91,11 @@ impl Header {
         })
     }
 
+    /// Returns the request's name in Kafka's protocol, such as `CreateTopics`.
+    pub fn name(self) -> &'static str {
+        api::find(self.key).map_or("Unknown", |api| api.name.trim_end_matches("Request"))
+    }
+
     /// Whether brokers need this type of request to keep serving.
     pub fn is_urgent(self) -> bool {
         api::find(self.key).is_some_and(|api| api.is_urgent)

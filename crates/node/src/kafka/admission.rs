@@ -19,6 +19,7 @@ pub(super) enum Received<'a> {
     /// It needs no budget, because it is urgent and trivial, or already rejected.
     Ready(Request),
     Queued {
+        header: Header,
         footprint: Footprint,
         lane: &'a Lane,
         /// `None` for a small frame.
@@ -45,9 +46,8 @@ impl Service {
         let length = match dmq_kafka::request_length(head.prefix) {
             Ok(length) => length,
             Err(fault) => {
-                let reason = fault.to_string();
+                self.report(client, head.header.name(), &fault.to_string());
                 let request = head.header.reject(fault).map_err(io::Error::other)?;
-                self.report(client, &request, &reason);
                 head.discard(stream).await?;
                 return Ok(Received::Ready(request));
             }
@@ -67,6 +67,7 @@ impl Service {
             return Ok(Received::Ready(request));
         }
         Ok(Received::Queued {
+            header: head.header,
             footprint,
             lane,
             frame,
@@ -79,7 +80,7 @@ impl Service {
         received: Received<'a>,
         client: &Client,
     ) -> io::Result<Admitted<'a>> {
-        let (footprint, lane, frame) = match received {
+        let (header, footprint, lane, frame) = match received {
             Received::Ready(request) => {
                 return Ok(Admitted {
                     request,
@@ -88,20 +89,22 @@ impl Service {
                 });
             }
             Received::Queued {
+                header,
                 footprint,
                 lane,
                 frame,
-            } => (footprint, lane, frame),
+            } => (header, footprint, lane, frame),
         };
         let bytes = footprint.memory(&self.kafka.view().image);
         let memory = Some(lane.reserve(bytes).await);
         drop(frame);
         let rejection = footprint.rejection();
-        let decoded = lane.workers.run(move || footprint.decode()).await;
-        let request = decoded.flatten().map_err(io::Error::other)?;
+        let decoded = lane.workers.run(move || footprint.decode()).await.flatten();
         if let Some(reason) = rejection {
-            self.report(client, &request, &reason);
+            let name = decoded.as_ref().map(|request| request.responder.name());
+            self.report(client, name.unwrap_or(header.name()), &reason);
         }
+        let request = decoded.map_err(io::Error::other)?;
         Ok(Admitted {
             request,
             workers: lane.workers.clone(),
@@ -125,9 +128,9 @@ impl Service {
         }
     }
 
-    /// Logs a rejection, because the response to an envelope has no room for the reason.
-    fn report(&self, client: &Client, request: &Request, reason: &str) {
-        let request = request.responder.name();
+    /// Logs a rejection, because the client may get no reason: the response to an envelope has no
+    /// room for it, and a request that cannot be decoded has no response.
+    fn report(&self, client: &Client, request: &str, reason: &str) {
         let notice = Notice::Rejected { request, reason };
         self.kafka.denials.record(client, notice);
     }
