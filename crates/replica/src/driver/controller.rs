@@ -73,13 +73,14 @@ impl Driver {
     /// Expires broker sessions, unless the image is far behind and may be missing new
     /// registrations, or heartbeats may have arrived that the driver has not seen.
     pub(super) fn tick_sessions(&mut self) {
-        let is_frozen = self.is_leadership_frozen();
+        self.watch_missing_brokers();
+        let is_paused = self.is_leadership_frozen() || self.awaits_first_broker();
         if let ControllerState::Active(active) = &mut self.controller
             && active.is_confirmed
             && !self.image.backlog.is_long(self.now)
             && !self.requests.heartbeats.delayed
         {
-            let expired = active.sessions.tick(self.image.brokers(), is_frozen);
+            let expired = active.sessions.tick(self.image.brokers(), is_paused);
             self.out.counters.sessions_timed_out += expired;
         }
     }

@@ -4,12 +4,19 @@
 //!
 //! The listener reports the processes that it holds, and the image has those that any controller has
 //! stored. All that follows from either is decided here, for every front end.
+//!
+//! A quorum that no broker has reached yet is more likely to be misconfigured than to have lost every
+//! broker, so its sessions are paused too.
 
 use dmq_metadata::{BrokerId, Command};
 
 use super::Driver;
 use super::controller::ControllerState;
-use crate::{HeldBroker, RequestError, StoredHolds};
+use crate::{AlarmKind, HeldBroker, RequestError, StoredHolds};
+
+const BROKERS_MISSING: &str = "no broker has reached this controller, so it fences none while the \
+    import, restore or recovery is unconfirmed, and no partition can fail over; start the brokers, \
+    or check the Kafka listener's name, address, certificates, credentials and super users";
 
 impl HeldBroker {
     /// The hold protects replicas, so a process without any must not stop the cluster.
@@ -54,6 +61,27 @@ impl Driver {
         self.is_any_broker_held()
             || (self.image.holds.has_lost_offsets
                 && active.sessions.age() < self.settings.discovery_ticks)
+    }
+
+    /// Whether the import, restore or recovery is unconfirmed, and no broker has reached this
+    /// controller. Fencing would then help no partition, and the brokers would see all of them
+    /// offline as soon as they got through. A fetch does not count, because it succeeds even with
+    /// the wrong listener name.
+    pub(super) fn awaits_first_broker(&self) -> bool {
+        let ControllerState::Active(active) = &self.controller else {
+            return false;
+        };
+        self.image.holds.has_lost_offsets && !active.sessions.was_reached()
+    }
+
+    /// Raises an alarm while brokers count as unfenced only because none has arrived. A new
+    /// controller is frozen for as long as they need to find it, and a hold has its own alarm.
+    pub(super) fn watch_missing_brokers(&mut self) {
+        let is_raised = self.awaits_first_broker()
+            && !self.is_leadership_frozen()
+            && self.image.brokers().values().any(|broker| !broker.fenced);
+        let detail = is_raised.then(|| BROKERS_MISSING.to_owned());
+        self.out.alarm(AlarmKind::KafkaBrokersMissing, detail);
     }
 
     /// Whether a process without replicas is held under this ID. It must not be given any.

@@ -295,7 +295,7 @@ impl Driver {
             pending.envelope.log_time = log_time;
             pending.envelope.state_budget = state_budget;
             if let Command::RegisterBroker(register) = &mut pending.envelope.command
-                && let ControllerState::Active(active) = &self.controller
+                && let ControllerState::Active(active) = &mut self.controller
             {
                 active.sessions.stamp(register, &self.image);
             }

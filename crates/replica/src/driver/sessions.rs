@@ -38,6 +38,8 @@ pub(super) struct Sessions {
     silent: BTreeSet<BrokerSession>,
     /// No session is overdue before this tick, because further crashes may be reported.
     gathering_until: u64,
+    /// Whether any broker has sent a heartbeat or tried to register.
+    was_reached: bool,
     reasons: FenceReasons,
 }
 
@@ -52,6 +54,7 @@ impl Sessions {
             in_flight: BTreeSet::new(),
             silent: BTreeSet::new(),
             gathering_until: 0,
+            was_reached: false,
             reasons: FenceReasons::default(),
         }
     }
@@ -91,6 +94,10 @@ impl Sessions {
         self.clock
     }
 
+    pub(super) fn was_reached(&self) -> bool {
+        self.was_reached
+    }
+
     /// Renews the broker's session. Returns `None` while a command for the broker is due or in
     /// flight; the caller passes the heartbeat again after [`Self::settle`]. While leadership is
     /// frozen, no command becomes due. A stray is fenced as if it had asked to be.
@@ -118,6 +125,7 @@ impl Sessions {
         };
         let reply = self.alive.heartbeat(self.clock, brokers, &heartbeat);
         let mut reply = reply.map_err(RequestError::Rejected)?;
+        self.was_reached = true;
         self.due.remove(&broker);
         if self.in_flight.contains(&broker) {
             return Ok(None);
@@ -143,7 +151,9 @@ impl Sessions {
 
     /// Stamps a registration with the sessions that it must not replace. These include any session
     /// that is not in the image yet, so the second of two racing registrations is rejected.
-    pub(super) fn stamp(&self, register: &mut RegisterBroker, image: &ImageState) {
+    pub(super) fn stamp(&mut self, register: &mut RegisterBroker, image: &ImageState) {
+        // A restarted broker cannot send a heartbeat until its old session has expired.
+        self.was_reached = true;
         let blocking = self.alive.blocking_epoch(self.clock, &image.runs, register);
         // An imported epoch may be above every index, and its successor then takes the next one.
         let current = image.brokers().get(&register.broker_id);
@@ -153,10 +163,10 @@ impl Sessions {
     }
 
     /// Advances the session clock and schedules fencing for the sessions that have ended. Returns
-    /// the number that have newly timed out. None ends while leadership is frozen.
-    pub(super) fn tick(&mut self, brokers: &Brokers, is_frozen: bool) -> u64 {
+    /// the number that have newly timed out. None ends while they are paused.
+    pub(super) fn tick(&mut self, brokers: &Brokers, is_paused: bool) -> u64 {
         self.clock += 1;
-        if is_frozen {
+        if is_paused {
             self.alive.extend(self.clock, brokers);
             self.due.clear();
         }

@@ -46,6 +46,8 @@ pub enum AlarmKind {
     KafkaBrokerConfigs,
     /// Kafka brokers have seen metadata that the quorum no longer has.
     KafkaBrokersHeld,
+    /// No broker has reached the controller after an import, restore or recovery.
+    KafkaBrokersMissing,
     /// This node cannot serve Kafka brokers as configured.
     KafkaListener,
 }
@@ -71,6 +73,7 @@ impl AlarmKind {
             Self::KafkaAuthorizerOff => "KAFKA_AUTHORIZER_OFF",
             Self::KafkaBrokerConfigs => "KAFKA_BROKER_CONFIGS",
             Self::KafkaBrokersHeld => "KAFKA_BROKERS_HELD",
+            Self::KafkaBrokersMissing => "KAFKA_BROKERS_MISSING",
             Self::KafkaListener => "KAFKA_LISTENER",
         }
     }

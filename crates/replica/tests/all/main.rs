@@ -9,6 +9,7 @@ mod budget;
 mod controller;
 mod crashes;
 mod disk;
+mod first_broker;
 mod heartbeats;
 mod hold;
 mod lifecycle;

@@ -3,7 +3,7 @@
 
 use dmq_metadata::kafka::import::{Builder, Origin, Session};
 use dmq_metadata::{
-    BrokerEpoch, BrokerIncarnation, Command, FeatureLevel, Fingerprint, Idempotency,
+    BrokerEpoch, BrokerId, BrokerIncarnation, Command, FeatureLevel, Fingerprint, Idempotency,
     IdempotencyKey, MIN_INSYNC_REPLICAS, RegisterBroker, RejectionCode, Scope, WallTime,
 };
 use dmq_raft::{LogIndex, Role};
@@ -15,6 +15,7 @@ use crate::runtime::{self, PendingResponse, Runtime, envelope, heartbeat};
 use crate::service::two_of_three;
 
 const BROKER: u32 = 1;
+const IMPORTED_EPOCH: BrokerEpoch = BrokerEpoch(1 << 41);
 
 fn incarnation(run: u32) -> BrokerIncarnation {
     BrokerIncarnation(format!("{run:032x}").parse().unwrap())
@@ -49,7 +50,7 @@ fn is_accepted(pending: &PendingResponse<CommittedWrite>) -> bool {
 }
 
 #[track_caller]
-fn registers(runtime: &mut Runtime, node: usize, run: u32) -> bool {
+pub(crate) fn registers(runtime: &mut Runtime, node: usize, run: u32) -> bool {
     is_accepted(&runtime.submit(node, input(registration(run, None))))
 }
 
@@ -141,8 +142,8 @@ fn replaced_broker_instance_is_rejected_right_after_a_controller_restart() {
     assert!(registers(&mut runtime, 0, 3));
 }
 
-#[test]
-fn imported_broker_is_replaced_once_although_its_epoch_is_above_the_index() {
+/// Starts a quorum from an import with brokers 1 and 2, whose epochs are above every index.
+pub(crate) fn imported(is_fenced: bool) -> Runtime {
     let origin = Origin {
         cluster_id: "dmq".parse().unwrap(),
         end_offset: 100,
@@ -151,28 +152,39 @@ fn imported_broker_is_replaced_once_although_its_epoch_is_above_the_index() {
         time: WallTime(0),
     };
     let session = Session {
-        epoch: BrokerEpoch(1 << 41),
-        is_fenced: true,
+        epoch: IMPORTED_EPOCH,
+        is_fenced,
         is_shutting_down: false,
     };
     let Command::RegisterBroker(first) = registration(1, None).envelope.command else {
         unreachable!()
     };
+    let second = RegisterBroker {
+        broker_id: BrokerId(2),
+        ..first.clone()
+    };
     let mut builder = Builder::new(&origin, 9_000).unwrap();
     let minimum = [(MIN_INSYNC_REPLICAS.to_owned(), "1".to_owned())];
     builder.set_configs(Scope::Broker(None), &minimum).unwrap();
-    builder.add_broker(first, session).unwrap();
+    for broker in [first, second] {
+        builder.add_broker(broker, session).unwrap();
+    }
     let ((image, term), mut file) = (builder.finish().unwrap(), Vec::new());
     Backup::write_imported(&image, term, &mut file).unwrap();
     let mut runtime = restored(&file);
     initialize(&mut runtime);
-    let is_leader = |node: &usize| runtime.status(*node).role == Role::Leader;
-    let leader = (0..3).find(is_leader).unwrap();
+    runtime
+}
+
+#[test]
+fn imported_broker_is_replaced_once_although_its_epoch_is_above_the_index() {
+    let mut runtime = imported(true);
+    let leader = runtime.leader().unwrap();
     runtime.until("brokers have had time to fetch", |runtime| {
         !runtime.status(leader).is_leadership_frozen
     });
     assert!(registers(&mut runtime, leader, 2));
-    assert_eq!(row(&runtime, leader, BROKER).epoch.0, session.epoch.0 + 1);
+    assert_eq!(row(&runtime, leader, BROKER).epoch.0, IMPORTED_EPOCH.0 + 1);
     assert!(!registers(&mut runtime, leader, 1));
 }
 

@@ -135,6 +135,7 @@ impl World {
             | AlarmKind::KafkaAuthorizerOff
             | AlarmKind::KafkaBrokerConfigs
             | AlarmKind::KafkaBrokersHeld
+            | AlarmKind::KafkaBrokersMissing
             | AlarmKind::KafkaListener
             | AlarmKind::CertificateExpiring => !alarm.raised,
         };
