@@ -15,6 +15,7 @@ mod forwarded;
 mod limits;
 mod migration;
 mod moves;
+mod principals;
 mod rebuild;
 mod restore;
 mod secure;

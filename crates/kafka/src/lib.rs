@@ -19,6 +19,7 @@ mod length_check;
 pub mod log;
 pub mod migrate;
 mod plan;
+pub mod principal_mapper;
 mod ratio;
 mod response;
 pub mod sasl;

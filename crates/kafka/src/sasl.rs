@@ -54,6 +54,8 @@ pub struct Session<'a> {
     mechanisms: &'a [Mechanism],
     /// `None` while the connection is not authenticated.
     principal: Option<String>,
+    /// Why the client's certificate gave it no principal.
+    unmapped: Option<String>,
     state: State,
 }
 
@@ -109,6 +111,18 @@ impl<'a> Session<'a> {
         Self {
             mechanisms,
             principal: certificate.or_else(anonymous),
+            unmapped: None,
+            state: State::New,
+        }
+    }
+
+    /// For a client whose certificate the mapping rules reject. It is never anonymous, but may use
+    /// SASL, because Kafka does not apply the rules to such a client.
+    pub fn unmapped(mechanisms: &'a [Mechanism], reason: String) -> Self {
+        Self {
+            mechanisms,
+            principal: None,
+            unmapped: Some(reason),
             state: State::New,
         }
     }
@@ -137,11 +151,14 @@ impl<'a> Session<'a> {
             if self.is_authenticated() {
                 return Ok(Step::Serve);
             }
-            let reason = format!(
-                "the client sent {} without authenticating; it needs a client certificate, or \
-                 SASL_SSL or SASL_PLAINTEXT as the security protocol of the controller listener",
-                responder.name()
-            );
+            let reason = self.unmapped.take().unwrap_or_else(|| {
+                format!(
+                    "the client sent {} without authenticating; it needs a client certificate, or \
+                     SASL_SSL or SASL_PLAINTEXT as the security protocol of the controller \
+                     listener",
+                    responder.name()
+                )
+            });
             let response = None;
             return Ok(Step::Close { response, reason });
         };

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use dmq_replica::{DriverInput, ExitReason};
 use dmq_rest::{Forwarding, Java, Rest};
-use dmq_runtime::accounts::Accounts;
+use dmq_runtime::accounts::{Accounts, PlainUsers};
 use dmq_runtime::config::{Config, Sources};
 use dmq_runtime::controller::{broker_configs, min_isr};
 use dmq_runtime::exit::{Exit, Failure};
@@ -32,7 +32,7 @@ use tokio::sync::watch;
 
 use components::Components;
 use ports::Ports;
-use servers::Servers;
+use servers::{Servers, Users};
 use shutdown::Signals;
 
 /// Fallback for a stuck driver, which normally bounds the shutdown sequence (transfer, linger, flush)
@@ -67,6 +67,8 @@ pub async fn serve(
     preflight::check(&config, options.bootstrap)?;
     let accounts = Accounts::load(config.accounts_file.as_deref())
         .map_err(|error| Failure::new(Exit::Usage, error))?;
+    let plain_users = PlainUsers::load(config.plain_users_file())
+        .map_err(|error| Failure::new(Exit::Usage, error))?;
     let java = config.java.clone().map(Java::load).transpose();
     let java = java.map_err(|error| Failure::new(Exit::Usage, error))?;
     open_ports::warn(&config);
@@ -95,8 +97,11 @@ pub async fn serve(
     let mut components = Components::start(&config, recovered)?;
     let servers = Servers::start(
         &config,
-        accounts,
-        java,
+        Users {
+            accounts,
+            plain: plain_users,
+            java,
+        },
         ports,
         &components,
         &clients,

@@ -1,5 +1,6 @@
 //! Loads and reloads the accounts in `auth.file`, which all front ends share.
 
+mod plain_users;
 mod rate_limit;
 
 use std::path::{Path, PathBuf};
@@ -11,6 +12,7 @@ use dmq_api::rest::security::fingerprint;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
+pub use self::plain_users::PlainUsers;
 pub use self::rate_limit::{RateLimit, TokenAttempt};
 use crate::config::{Reloads, file_watcher};
 

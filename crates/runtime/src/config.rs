@@ -188,6 +188,11 @@ impl Config {
         self.kafka.as_ref()?.tls.as_ref()
     }
 
+    /// Returns the file with the Kafka listener's PLAIN users, if it is in use.
+    pub fn plain_users_file(&self) -> Option<&Path> {
+        self.kafka.as_ref()?.plain_users_file.as_deref()
+    }
+
     /// Returns this node's data directory.
     pub fn node_dir(&self) -> PathBuf {
         node_dir(&self.raft.log_dir, self.node_id)

@@ -196,10 +196,17 @@ settings! {
         "Allow every principal to use a resource that has no ACLs; turns the authorizer on";
     KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF = "kafka.acknowledge-authorizer-off", OneOf(&["true", "false"]), "false",
         "Accept that every Kafka client may send any admin request while the authorizer is off; \
-         prevents the KAFKA_AUTHORIZER_OFF alarm";
+         prevents the KAFKA_AUTHORIZER_OFF alarm, and allows SASL without kafka.super-users";
     KAFKA_SASL_MECHANISMS = "kafka.sasl-mechanisms", List(','), "",
         "Comma-separated list of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512; if set, clients without \
-         a certificate must use one of them; requires kafka.super-users";
+         a certificate must use one of them; requires kafka.super-users or \
+         kafka.acknowledge-authorizer-off";
+    KAFKA_SASL_PLAIN_USERS_FILE = "kafka.sasl-plain-users-file", Text, "",
+        "YAML file that maps user names to passwords, for SASL PLAIN on kafka.port only; reloaded \
+         on change";
+    KAFKA_SSL_PRINCIPAL_MAPPING_RULES = "kafka.ssl-principal-mapping-rules", Text, "DEFAULT",
+        "Rules that turn the subject of a client certificate into a user name, in the syntax of \
+         Kafka's ssl.principal.mapping.rules";
     COMPAT_DMQ_JAVA = "compat.dmq-java", OneOf(&["true", "false"]), "false",
         "Serve unmodified DMQ Java brokers and clients";
     COMPAT_SERVICES_FILE = "compat.services-file", Text, "",

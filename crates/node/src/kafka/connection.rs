@@ -85,7 +85,7 @@ impl Port {
         let mut connection = Connection {
             service: &self.service,
             stream: BufReader::with_capacity(READ_BUFFER_BYTES, stream),
-            session: Session::new(&self.authentication.mechanisms, certificate),
+            session: self.authentication.session(certificate.as_deref()),
             login: Login {
                 authentication: &self.authentication,
                 kafka: &self.service.kafka,

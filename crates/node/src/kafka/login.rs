@@ -4,9 +4,10 @@ use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use dmq_kafka::sasl::{Environment, Mechanism};
+use dmq_kafka::principal_mapper::PrincipalMapper;
+use dmq_kafka::sasl::{Environment, Mechanism, Session};
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism};
-use dmq_runtime::accounts::{Accounts, RateLimit};
+use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
 use dmq_runtime::net::tls::PortTls;
 use rustls::pki_types::CertificateDer;
 
@@ -15,8 +16,10 @@ use super::Kafka;
 /// How the listener authenticates its clients.
 pub(crate) struct Authentication {
     pub(crate) tls: Option<Arc<PortTls>>,
+    pub(crate) principal_mapper: PrincipalMapper,
     pub(crate) mechanisms: Vec<Mechanism>,
     pub(crate) accounts: Accounts,
+    pub(crate) plain_users: PlainUsers,
     pub(crate) rate_limit: RateLimit,
 }
 
@@ -27,10 +30,32 @@ pub(super) struct Login<'a> {
     pub(super) address: IpAddr,
 }
 
+impl Authentication {
+    /// Starts a connection's session. `certificate` is its principal before the mapping rules.
+    pub(super) fn session(&self, certificate: Option<&str>) -> Session<'_> {
+        let Some(principal) = certificate else {
+            return Session::new(&self.mechanisms, None);
+        };
+        let subject = principal.strip_prefix("User:").unwrap_or(principal);
+        match self.principal_mapper.map(subject) {
+            Ok(name) => Session::new(&self.mechanisms, Some(format!("User:{name}"))),
+            Err(cause) => {
+                let subject = subject.replace(char::is_control, "?");
+                let reason = format!(
+                    "`kafka.ssl-principal-mapping-rules` gives the certificate `{subject}` no \
+                     user name: {cause}"
+                );
+                Session::unmapped(&self.mechanisms, reason)
+            }
+        }
+    }
+}
+
 impl Environment for Login<'_> {
     fn has_password(&self, user: &str, password: &str) -> bool {
         let account = self.authentication.accounts.find(password.as_bytes());
-        account.is_some_and(|account| account.principal.to_string() == user)
+        let is_account = account.is_some_and(|account| account.principal.to_string() == user);
+        self.authentication.plain_users.has_password(user, password) || is_account
     }
 
     fn scram_credential(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {

@@ -7,9 +7,9 @@ pub(super) fn warn(config: &Config) {
     if config
         .kafka
         .as_ref()
-        .is_some_and(KafkaConfig::exposes_tokens)
+        .is_some_and(KafkaConfig::exposes_passwords)
     {
-        tracing::warn!(%address, "the Kafka port accepts SASL PLAIN without TLS, so tokens can be intercepted; set \
+        tracing::warn!(%address, "the Kafka port accepts SASL PLAIN without TLS, so passwords can be intercepted; set \
              `tls.kafka.mode` to `required`");
     }
     if !config.listens_beyond_loopback() {

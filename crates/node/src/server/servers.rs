@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use dmq_rest::{Java, Rest, Surface};
-use dmq_runtime::accounts::{Accounts, RateLimit};
-use dmq_runtime::config::Config;
+use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
+use dmq_runtime::config::{Config, KafkaConfig};
 use dmq_runtime::net::listener::Listener;
 use dmq_runtime::peer::PeerTls;
 use tokio::runtime;
@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::components::Components;
 use super::ports::Ports;
-use crate::kafka::Kafka;
+use crate::kafka::{Authentication, Kafka};
 
 /// How long the servers wait for in-flight requests on shutdown.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(4);
@@ -25,12 +25,18 @@ pub(super) struct Servers {
     tasks: Vec<tokio::task::JoinHandle<()>>,
 }
 
+/// The clients that the servers know. Their files are loaded before the node opens its data.
+pub(super) struct Users {
+    pub(super) accounts: Accounts,
+    pub(super) plain: PlainUsers,
+    pub(super) java: Option<Java>,
+}
+
 impl Servers {
     /// Starts the servers. REST runs on the client runtime so that it cannot delay peer messages.
     pub(super) fn start(
         config: &Config,
-        accounts: Accounts,
-        java: Option<Java>,
+        users: Users,
         ports: Ports<Listener>,
         components: &Components,
         clients: &runtime::Handle,
@@ -40,9 +46,9 @@ impl Servers {
         let rate_limit = RateLimit::new(config.wrong_tokens_per_second);
         let settings = dmq_rest::Settings {
             admin_token_file: config.admin_token_file.clone(),
-            accounts: accounts.clone(),
+            accounts: users.accounts.clone(),
             reloads: components.reloads.clone(),
-            java,
+            java: users.java,
             rate_limit: rate_limit.clone(),
             kafka: components.kafka.as_ref().map(describe_listener),
             tls: components.tls.clone(),
@@ -94,12 +100,8 @@ impl Servers {
             &config.kafka,
             brokers,
         ) {
-            let authentication = crate::kafka::Authentication {
-                tls: components.tls.kafka.clone(),
-                mechanisms: kafka.sasl_mechanisms.clone(),
-                accounts,
-                rate_limit,
-            };
+            let authentication =
+                authentication(kafka, components, users.accounts, users.plain, rate_limit);
             let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
             let serving =
                 crate::kafka::serve(listener, handle, state, authentication, budget, stopped);
@@ -112,6 +114,25 @@ impl Servers {
         self.stop.send_replace(true);
         let all = futures::future::join_all(self.tasks);
         drop(tokio::time::timeout(DRAIN_TIMEOUT, all).await);
+    }
+}
+
+/// Also starts to watch the file of the PLAIN users.
+fn authentication(
+    config: &KafkaConfig,
+    components: &Components,
+    accounts: Accounts,
+    plain_users: PlainUsers,
+    rate_limit: RateLimit,
+) -> Authentication {
+    tokio::spawn(plain_users.clone().follow(components.reloads.clone()));
+    Authentication {
+        tls: components.tls.kafka.clone(),
+        principal_mapper: config.principal_mapper.clone(),
+        mechanisms: config.sasl_mechanisms.clone(),
+        accounts,
+        plain_users,
+        rate_limit,
     }
 }
 

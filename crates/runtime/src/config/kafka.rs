@@ -1,13 +1,17 @@
 //! Validation of the `kafka.*` keys.
 
+use std::path::PathBuf;
+
 use dmq_kafka::auth::Policy;
+use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
     AUTH_FILE, ID_MAX, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST,
     KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS, KAFKA_FENCE_CRASHED_BROKERS,
     KAFKA_INITIAL_REPLICATION_FACTOR, KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE,
-    KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SASL_PLAIN_USERS_FILE,
+    KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -31,6 +35,9 @@ pub struct KafkaConfig {
     pub tls: Option<TlsConfig>,
     /// The mechanisms that clients without a certificate must use. Empty if SASL is disabled.
     pub sasl_mechanisms: Vec<Mechanism>,
+    /// The users that PLAIN accepts besides the accounts. `None` unless PLAIN is enabled.
+    pub plain_users_file: Option<PathBuf>,
+    pub principal_mapper: PrincipalMapper,
     pub policy: Policy,
 }
 
@@ -50,8 +57,8 @@ impl KafkaConfig {
             || tls.is_some_and(|tls| tls.is_required && tls.files.authorities.is_some())
     }
 
-    /// Whether a client can send an account's token over a plaintext connection.
-    pub fn exposes_tokens(&self) -> bool {
+    /// Whether a client can send a password or an account's token over a plaintext connection.
+    pub fn exposes_passwords(&self) -> bool {
         let requires_tls = self.tls.as_ref().is_some_and(|tls| tls.is_required);
         self.sasl_mechanisms.contains(&Mechanism::Plain) && !requires_tls
     }
@@ -74,6 +81,9 @@ pub(super) fn read(
             }),
         };
     };
+    let sasl_mechanisms = sasl_mechanisms(values)?;
+    let has_plain = sasl_mechanisms.contains(&Mechanism::Plain);
+    let plain_users_file = values.path(KAFKA_SASL_PLAIN_USERS_FILE)?;
     let config = KafkaConfig {
         endpoint: KafkaEndpoint {
             listener: listener_name(values)?,
@@ -88,26 +98,32 @@ pub(super) fn read(
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
         fences_crashed_brokers: values.flag(KAFKA_FENCE_CRASHED_BROKERS)?,
         tls,
-        sasl_mechanisms: sasl_mechanisms(values)?,
+        sasl_mechanisms,
+        plain_users_file: plain_users_file.filter(|_| has_plain),
+        principal_mapper: principal_mapper(values)?,
         policy: Policy {
             super_users: super_users(values)?,
             allow_if_no_acl: values.flag(KAFKA_ALLOW_IF_NO_ACL)?,
             may_be_off: values.flag(KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF)?,
         },
     };
-    if !config.sasl_mechanisms.is_empty() && config.policy.super_users.is_empty() {
+    let policy = &config.policy;
+    if !config.sasl_mechanisms.is_empty() && policy.super_users.is_empty() && !policy.may_be_off {
         return Err(ConfigError::Missing {
             key: KAFKA_SUPER_USERS.path,
             rule: "the brokers' principals, because `kafka.sasl-mechanisms` is set and every user \
-                   that can log in would otherwise have full access",
+                   that can log in would otherwise have full access; to accept that, as on a \
+                   cluster without an authorizer, set `kafka.acknowledge-authorizer-off: true` \
+                   instead",
         });
     }
     if values.path(AUTH_FILE)?.is_some() {
         require_authentication(values, &config)?;
-    } else if config.sasl_mechanisms.contains(&Mechanism::Plain) {
+    } else if has_plain && config.plain_users_file.is_none() {
         return Err(ConfigError::Missing {
-            key: AUTH_FILE.path,
-            rule: "the path of an accounts file, because `kafka.sasl-mechanisms` includes PLAIN",
+            key: KAFKA_SASL_PLAIN_USERS_FILE.path,
+            rule: "the path of a file with users and passwords, or accounts in `auth.file`, \
+                   because `kafka.sasl-mechanisms` includes PLAIN",
         });
     }
     Ok(Some(config))
@@ -126,6 +142,17 @@ fn sasl_mechanisms(values: &Values<'_>) -> Result<Vec<Mechanism>, ConfigError> {
         }
     }
     Ok(mechanisms)
+}
+
+fn principal_mapper(values: &Values<'_>) -> Result<PrincipalMapper, ConfigError> {
+    let key = KAFKA_SSL_PRINCIPAL_MAPPING_RULES;
+    let Some(rules) = values.text(key)? else {
+        return Ok(PrincipalMapper::default());
+    };
+    rules.parse().map_err(|cause| {
+        let rule = format!("valid and supported mapping rules ({cause})");
+        values.invalid(key, &rules, rule)
+    })
 }
 
 fn super_users(values: &Values<'_>) -> Result<Vec<String>, ConfigError> {
@@ -216,181 +243,4 @@ fn id_base(values: &Values<'_>, nodes: &[NodeAddress]) -> Result<u32, ConfigErro
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::config::{Config, Sources, ignored_variables, load};
-
-    const PORT: (&str, &str) = ("kafka.port", "9193");
-
-    fn sources(environment: &[(&str, &str)], flags: &[(&str, &str)]) -> Sources {
-        let fixed = [
-            ("dmq.kraft.node-id", "2"),
-            (
-                "dmq.kraft.cluster.nodes",
-                "[{id: 2, host: meta-2, port: 9093}]",
-            ),
-        ];
-        let owned = |pair: &(&str, &str)| (pair.0.to_owned(), pair.1.to_owned());
-        Sources {
-            file: None,
-            environment: environment.iter().map(owned).collect(),
-            flags: fixed.iter().chain(flags).map(owned).collect(),
-        }
-    }
-
-    fn config(flags: &[(&str, &str)]) -> Config {
-        load(&sources(&[], flags)).unwrap()
-    }
-
-    #[track_caller]
-    fn assert_rejected(flags: &[(&str, &str)], parts: &[&str]) {
-        let text = load(&sources(&[], flags)).unwrap_err().to_string();
-        for part in parts {
-            assert!(text.contains(part), "expected `{part}` in: {text}");
-        }
-    }
-
-    #[test]
-    fn listener_is_disabled_without_a_port() {
-        assert_eq!(config(&[]).kafka, None);
-        let ignored = config(&[("kafka.listener-name", "QUORUM")]);
-        assert_eq!(ignored.kafka, None);
-        let warning = ignored.warnings.concat();
-        assert!(
-            warning.contains("ignoring `kafka.listener-name`: `kafka.port` is not set"),
-            "{warning}"
-        );
-    }
-
-    #[test]
-    fn listener_defaults_to_the_host_in_the_address_book() {
-        let kafka = config(&[PORT]).kafka.unwrap();
-        let endpoint = &kafka.endpoint;
-        assert_eq!(endpoint.listener.as_str(), "CONTROLLER");
-        assert_eq!((endpoint.host.as_str(), endpoint.port), ("meta-2", 9193));
-        assert_eq!((kafka.id_base, kafka.tls), (9000, None));
-    }
-
-    #[test]
-    fn listener_settings_are_normalised() {
-        let flags = [
-            PORT,
-            ("kafka.listener-name", "quorum"),
-            ("kafka.advertised-host", "[fd00::2]"),
-            ("kafka.node-id-base", "0"),
-            ("kafka.kept-records", "10"),
-            ("kafka.broker-thread-pools", " Num.IO.Threads = 32 ,"),
-        ];
-        let kafka = config(&flags).kafka.unwrap();
-        assert_eq!(
-            kafka.broker_thread_pools,
-            [("num.io.threads".to_owned(), 32)]
-        );
-        assert_eq!(kafka.endpoint.listener.as_str(), "QUORUM");
-        assert_eq!(kafka.endpoint.host.as_str(), "fd00::2");
-        assert_eq!((kafka.id_base, kafka.kept_records), (0, 10));
-    }
-
-    #[test]
-    fn invalid_listener_settings_are_rejected() {
-        for (key, value) in [
-            ("kafka.listener-name", "A B"),
-            ("kafka.advertised-host", "meta-2:9193"),
-            ("kafka.advertised-host", "0.0.0.0"),
-            ("kafka.node-id-base", "2147483646"),
-            ("kafka.kept-records", "0"),
-            ("kafka.initial-replication-factor", "0"),
-            ("kafka.broker-thread-pools", "num.io.threads"),
-        ] {
-            assert_rejected(&[PORT, (key, value)], &[key, value]);
-        }
-        for taken in ["8080", "9093", "8079", "8091"] {
-            let flags = [
-                ("management.port", "8079"),
-                ("server.controller-port", "8091"),
-                ("kafka.port", taken),
-            ];
-            assert_rejected(&flags, &["`kafka.port`", taken]);
-        }
-    }
-
-    #[test]
-    fn variables_of_kafka_itself_are_neither_read_nor_reported() {
-        let foreign = [
-            ("KAFKA_PORT", "9092"),
-            ("KAFKA_HOME", "/opt/kafka"),
-            ("KAFKA_NODE_ID", "1"),
-            ("KAFKA_NODE_ID_BASE", "x"),
-            ("KAFKA_LISTENER_NAME", "a b"),
-            ("KAFKA_ADVERTISED_HOST", ""),
-            ("TLS_KAFKA_MODE", "on"),
-            ("DMQ_KAFKA_PORT", "tcp://10.0.0.1:9092"),
-        ];
-        let foreign = sources(&foreign, &[]);
-        let loaded = load(&foreign).unwrap();
-        assert_eq!((loaded.kafka, loaded.warnings.len()), (None, 0));
-        assert_eq!(ignored_variables(&foreign), []);
-        let own = load(&sources(&[("DMQ_KAFKA_PORT", "9193")], &[])).unwrap();
-        assert_eq!(own.kafka.unwrap().endpoint.port, 9193);
-    }
-
-    #[test]
-    fn security_lists_ignore_spaces_and_empty_items() {
-        let flags = [
-            PORT,
-            ("kafka.super-users", " User:CN=a,O=b c ;; Group:x:y;"),
-            ("kafka.allow-everyone-if-no-acl-found", "True"),
-            ("kafka.sasl-mechanisms", "scram-sha-512 , SCRAM-SHA-512,"),
-        ];
-        let kafka = config(&flags).kafka.unwrap();
-        assert_eq!(kafka.policy.super_users, ["User:CN=a,O=b c", "Group:x:y"]);
-        assert!(kafka.policy.allow_if_no_acl && !kafka.exposes_tokens());
-        let names = kafka.sasl_mechanisms.iter().map(|it| it.as_str());
-        assert_eq!(names.collect::<Vec<_>>(), ["SCRAM-SHA-512"]);
-    }
-
-    #[test]
-    fn super_user_that_could_never_match_is_rejected() {
-        for (user, rule) in [
-            ("alice", "Type:name"),
-            ("User:", "Type:name"),
-            (":alice", "Type:name"),
-            ("User: alice", "Type:name"),
-            ("CN=a:b", "Type:name"),
-            ("user:alice", "case-sensitive"),
-            ("User:a, User:b", "semicolons"),
-        ] {
-            let list = format!("User:valid;{user}");
-            let flags = [PORT, ("kafka.super-users", list.as_str())];
-            assert_rejected(&flags, &[&format!("`{user}`"), rule]);
-        }
-    }
-
-    #[test]
-    fn sasl_requires_super_users_and_plain_requires_accounts() {
-        let unknown = [PORT, ("kafka.sasl-mechanisms", "PLAIN,GSSAPI")];
-        assert_rejected(&unknown, &["`GSSAPI`", "SCRAM-SHA-256"]);
-        let mut flags = vec![PORT, ("kafka.sasl-mechanisms", "PLAIN")];
-        assert_rejected(&flags, &["`kafka.super-users` is not set"]);
-        flags.push(("kafka.super-users", "User:broker"));
-        assert_rejected(&flags, &["`auth.file` is not set", "PLAIN"]);
-        flags.push(("auth.file", "/accounts"));
-        let kafka = config(&flags).kafka.unwrap();
-        assert!(kafka.authenticates_clients() && kafka.exposes_tokens());
-    }
-
-    #[test]
-    fn node_with_accounts_requires_client_certificates_on_the_listener() {
-        let mut flags = vec![PORT, ("auth.file", "/accounts")];
-        let reason = "client certificates";
-        assert_rejected(&flags, &["`tls.kafka.mode`", "`disabled`", reason]);
-        flags.push(("tls.kafka.certificate-file", "/a.pem"));
-        flags.push(("tls.kafka.key-file", "/a.key"));
-        flags.push(("tls.kafka.mode", "required"));
-        assert_rejected(&flags, &["`tls.kafka.ca-file` is not set", reason]);
-        flags.push(("tls.kafka.ca-file", "/ca.pem"));
-        assert!(config(&flags).kafka.unwrap().authenticates_clients());
-        assert_rejected(&flags[1..], &["`kafka.port` is not set"]);
-        flags.push(("tls.kafka.mode", "permissive"));
-        assert_rejected(&flags, &["`tls.kafka.mode`", "`permissive`", reason]);
-    }
-}
+mod tests;

@@ -4,12 +4,13 @@
 use dmq_settings::Setting;
 use dmq_settings::table::{
     ADMIN_TOKEN_FILE, AUTH_FILE, CLUSTER_ID, COMPAT_DMQ_JAVA, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
-    KAFKA_SUPER_USERS, SETTINGS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE,
-    TLS_MANAGEMENT_MODE, TLS_PEERS_MODE, TLS_SERVER_CA_FILE, TLS_SERVER_MODE,
-    WRONG_TOKENS_PER_SECOND,
+    KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS, SETTINGS,
+    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE, TLS_MANAGEMENT_MODE, TLS_PEERS_MODE,
+    TLS_SERVER_CA_FILE, TLS_SERVER_MODE, WRONG_TOKENS_PER_SECOND,
 };
 
 use super::sources::Table;
+use super::values::display;
 
 /// Settings that enable the rest of their section, each with the value that enables it.
 const SWITCHES: [(Setting, &str); 6] = [
@@ -64,7 +65,9 @@ pub(super) fn of(table: &Table, empty: &[String]) -> Vec<String> {
     let off = SWITCHES
         .iter()
         .filter_map(|(switch, on)| without_switch(table, switch, on));
-    empty.chain(off).chain(without_tokens(table)).collect()
+    let unused = [without_tokens, without_plain, without_client_certificates];
+    let unused = unused.iter().filter_map(|check| check(table));
+    empty.chain(off).chain(unused).collect()
 }
 
 /// Warns about a key or section that is empty in the file, unless a variable or flag sets it.
@@ -98,15 +101,42 @@ fn without_switch(table: &Table, switch: &Setting, on: &str) -> Option<String> {
 
 fn without_tokens(table: &Table) -> Option<String> {
     let is_set = |setting: &Setting| table.contains_key(setting.path);
-    let checks_tokens = [AUTH_FILE, ADMIN_TOKEN_FILE, COMPAT_DMQ_JAVA]
-        .iter()
-        .any(is_set);
+    let checks_tokens = [
+        AUTH_FILE,
+        ADMIN_TOKEN_FILE,
+        COMPAT_DMQ_JAVA,
+        KAFKA_SASL_MECHANISMS,
+    ]
+    .iter()
+    .any(is_set);
     (is_set(&WRONG_TOKENS_PER_SECOND) && !checks_tokens).then(|| {
         format!(
             "ignoring `{WRONG_TOKENS_PER_SECOND}`: the node checks no tokens; set `{AUTH_FILE}` or \
              `{ADMIN_TOKEN_FILE}`"
         )
     })
+}
+
+fn without_plain(table: &Table) -> Option<String> {
+    let mechanisms = table.get(KAFKA_SASL_MECHANISMS.path);
+    let has_plain =
+        mechanisms.is_some_and(|it| display(&it.value).to_uppercase().contains("PLAIN"));
+    let key = KAFKA_SASL_PLAIN_USERS_FILE;
+    (is_set_on_listener(table, key) && !has_plain)
+        .then(|| format!("ignoring `{key}`: `{KAFKA_SASL_MECHANISMS}` does not include PLAIN"))
+}
+
+fn without_client_certificates(table: &Table) -> Option<String> {
+    let (key, ca_file) = (KAFKA_SSL_PRINCIPAL_MAPPING_RULES, TLS_KAFKA_CA_FILE);
+    (is_set_on_listener(table, key) && !table.contains_key(ca_file.path)).then(|| {
+        let effect = effect(&ca_file);
+        format!("ignoring `{key}`: `{ca_file}` is not set, so {effect}")
+    })
+}
+
+/// Without the listener, another warning covers all its keys.
+fn is_set_on_listener(table: &Table, setting: Setting) -> bool {
+    table.contains_key(KAFKA_PORT.path) && table.contains_key(setting.path)
 }
 
 fn effect(setting: &Setting) -> String {
