@@ -27,7 +27,7 @@ jobs:
         uses: ./.github/actions/cache
       - uses: ./.github/actions/micromamba
       - name: Lint and run unprivileged suites
-        run: bash .ci/run --without chaos --without image --without kube --without e2e
+        run: bash .ci/run --without conformance --without chaos --without image --without kube --without e2e
       - name: Save the cache
         if: github.ref == 'refs/heads/main' && steps.cache.outputs.hit != 'true'
         uses: ./.github/actions/cache
@@ -57,3 +57,6 @@ jobs:
       # the runner's toolchain.
       - name: Run chaos tests (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --short chaos
+      # Ubuntu does not let other users create namespaces.
+      - name: Run Kafka's own tests (root)
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --short conformance

@@ -21,7 +21,7 @@ jobs:
       - uses: ./.github/actions/cache
       - uses: ./.github/actions/micromamba
       - name: Run suites that need neither root nor Kubernetes
-        run: cargo xtask test --all --without chaos --without image --without kube --without e2e
+        run: cargo xtask test --all --without conformance --without chaos --without image --without kube --without e2e
   root:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -33,6 +33,16 @@ jobs:
       - uses: ./.github/actions/cache
       - name: Run image and chaos tests (root)
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test chaos image
+  conformance:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/cache
+      - name: Run Kafka's own tests (root)
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test conformance
   kind:
     runs-on: ubuntu-24.04
     timeout-minutes: 180

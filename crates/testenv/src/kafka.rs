@@ -1,4 +1,4 @@
-//! Installs and caches Apache Kafka, and a librdkafka client.
+//! Installs and caches Apache Kafka, its own tests, and a librdkafka client.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -15,6 +15,7 @@ pub const OLDEST: &str = "4.0.2";
 pub const NEWEST: &str = "4.4.0";
 
 const SCRIPT: &str = include_str!("kafka.sh");
+const TESTS_SCRIPT: &str = include_str!("kafka_tests.sh");
 
 /// Installs everything that the `kafka` suite needs, and returns the environment variable and the
 /// directory of each Kafka version.
@@ -43,4 +44,19 @@ pub fn install(version: &str) -> anyhow::Result<PathBuf> {
     home.with_context(|| {
         format!("failed to install Kafka {version}, which requires Java 17 or later and Maven")
     })
+}
+
+/// Returns a directory with the integration tests that the newest version has published, and the
+/// jars that they need. Installs a JDK if there is none.
+pub fn integration_tests() -> anyhow::Result<PathBuf> {
+    apt::provide(&[("javac", "default-jdk-headless")])?;
+    let dir = workspace::cache()?.join("kafka-tests").join(NEWEST);
+    let home = install_once(&dir, |home| {
+        apt::provide(&[("mvn", "maven")])?;
+        std::fs::write(home.join("install.sh"), TESTS_SCRIPT)?;
+        let mut command = Command::new("bash");
+        command.args(["install.sh", NEWEST]).current_dir(home);
+        process::step(&format!("installing the tests of Kafka {NEWEST}"), command)
+    });
+    home.context("failed to install Kafka's tests, which requires Maven")
 }

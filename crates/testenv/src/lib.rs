@@ -13,7 +13,7 @@
 //!   clean up even after a crash. If Docker is available, `kind` can run an equivalent cluster.
 //! - [`release`] builds the binaries of earlier releases, and [`s3`] installs the object stores for
 //!   backup tests.
-//! - [`kafka`] installs Apache Kafka from Maven Central, for the tests with real brokers.
+//! - [`kafka`] installs Apache Kafka and its own integration tests from Maven Central.
 //! - [`tools`] installs the linters, and a registry for release tests.
 //! - [`apt`], [`process`] and [`workspace`] are helpers shared with `cargo xtask`.
 #![allow(

@@ -23,6 +23,10 @@ pub(super) enum Need {
     S3,
     /// A JDK, the oldest and the newest Apache Kafka, `kcat`, and tools that disturb connections.
     Kafka,
+    /// A JDK, Kafka's own integration tests, and the tools that give them namespaces.
+    KafkaTests,
+    /// Runs all of Kafka's tests, instead of the short list.
+    AllKafkaTests,
     /// Adds an image of the newest Apache Kafka to the clusters.
     KafkaImage,
     /// Network namespaces and fault injection tools.

@@ -17,6 +17,9 @@ pub(super) type Environment = Vec<(&'static str, OsString)>;
 /// Selects the crash points to test. A value set by the user takes precedence.
 const CRASH_POINTS: &str = "DMQ_CRASH_POINTS";
 
+/// Selects the tests of the `conformance` suite. A value set by the user takes precedence.
+const KAFKA_TESTS: &str = "DMQ_CONFORMANCE_TESTS";
+
 /// The default number of local clusters, which is enough to keep two cores busy.
 const LOCAL_CLUSTERS: u8 = 2;
 
@@ -154,6 +157,12 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
             let homes = homes.map(|(name, home)| path(name, home)).concat();
             [homes, install(&tools)?].concat()
         }
+        Need::KafkaTests => {
+            let tools = [("ip", "iproute2"), ("unshare", "util-linux")];
+            let home = dmq_testenv::kafka::integration_tests()?;
+            [path("DMQ_TEST_KAFKA_TESTS", home), install(&tools)?].concat()
+        }
+        Need::AllKafkaTests => all_unless_set(KAFKA_TESTS),
         Need::Chaos => chaos::prerequisites(profile)?,
         Need::Curl => install(&[("curl", "curl")])?,
         Need::Jq => install(&[("jq", "jq")])?,
@@ -174,13 +183,15 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
                 ("DMQ_XTASK_BIN", process::own_executable().into()),
             ]
         }
-        Need::AllCrashPoints => {
-            let points = std::env::var_os(CRASH_POINTS).unwrap_or_else(|| "all".into());
-            vec![(CRASH_POINTS, points)]
-        }
+        Need::AllCrashPoints => all_unless_set(CRASH_POINTS),
         // Variables are set per cluster, and the other two only affect the images.
         Need::Kubernetes | Need::ReleaseBuild | Need::KafkaImage => Environment::new(),
     })
+}
+
+fn all_unless_set(variable: &'static str) -> Environment {
+    let value = std::env::var_os(variable).unwrap_or_else(|| "all".into());
+    vec![(variable, value)]
 }
 
 /// Includes the PID, because tests from two checkouts may run at the same time.

@@ -26,7 +26,7 @@ const PLAIN: Suite = Suite {
 };
 
 /// Within each lane, suites start in this order.
-pub(super) const SUITES: [Suite; 25] = [
+pub(super) const SUITES: [Suite; 26] = [
     Suite {
         name: "unit",
         about: "per-crate unit tests, scenario scripts and log crash tests",
@@ -219,6 +219,18 @@ pub(super) const SUITES: [Suite; 25] = [
         ..PLAIN
     },
     Suite {
+        name: "conformance",
+        about: "Apache Kafka's own integration tests, with real nodes as the controllers",
+        needs: &[Need::Server, Need::Memory, Need::KafkaTests],
+        long: Form {
+            needs: &[Need::AllKafkaTests],
+            ..Form::whole(2400)
+        },
+        short: Some(Form::whole(120)),
+        shows_output: true,
+        ..PLAIN
+    },
+    Suite {
         name: "ui",
         about: "the web UI in a real browser, compared with the REST API",
         needs: &[Need::Server, Need::Memory, Need::Browser, Need::Openssl],
@@ -389,6 +401,7 @@ mod tests {
         assert_eq!(suite_of("dmq-log", "crash"), "unit");
         assert_eq!(suite_of("dmq-tests", "crash"), "crash");
         assert_eq!(suite_of("dmq-harness", "dmq_harness"), "tools");
+        assert_eq!(suite_of("dmq-tests", "conformance"), "conformance");
         assert_eq!(suite_of("dmq-store", "conformance"), "store");
         assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
         assert_eq!(suite_of("dmq-operator", "dmq_operator"), "unit");
