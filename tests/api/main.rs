@@ -5,3 +5,4 @@ mod bad_input;
 mod kafka_export;
 mod offline_commands;
 mod operator_configuration;
+mod topic_deletion;

@@ -175,12 +175,13 @@ impl fmt::Display for Code {
 }
 
 impl From<RejectionCode> for Code {
-    /// Maps rejections to the code of the same name, with one exception. The state machine's
+    /// Maps rejections to the code of the same name, with two exceptions. The state machine's
     /// `NOT_CONTROLLER` means that the caller's epochs are ahead, which would be hidden if it were
-    /// reported as the usual 503.
+    /// reported as the usual 503. `TOPIC_DELETION_DISABLED` is newer than the released codes.
     fn from(code: RejectionCode) -> Self {
         match code {
             RejectionCode::NotController => Self::NewerStateKnown,
+            RejectionCode::TopicDeletionDisabled => Self::Conflict,
             other => Self::from_name(other.as_str()).unwrap_or(Self::InvalidRequest),
         }
     }
@@ -194,7 +195,10 @@ mod tests {
     fn every_rejection_maps_to_the_code_of_the_same_name() {
         for &rejection in RejectionCode::ALL {
             let code = Code::from(rejection);
-            if rejection != RejectionCode::NotController {
+            if !matches!(
+                rejection,
+                RejectionCode::NotController | RejectionCode::TopicDeletionDisabled
+            ) {
                 assert_eq!(code.as_str(), rejection.as_str());
             }
             assert!(

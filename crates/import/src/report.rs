@@ -1,4 +1,4 @@
-//! The summary of an imported or rebuilt state. It never includes a config value or a credential.
+//! The summary of an imported or rebuilt state. It never includes a sensitive value.
 
 use dmq_kafka::migrate::import::ImportedCluster;
 use dmq_metadata::{MIN_INSYNC_REPLICAS, Scope};
@@ -61,6 +61,10 @@ pub fn contents(imported: &ImportedCluster) -> String {
         let warning = "warning: controller_mutation_rate quotas are kept, but not enforced";
         lines.push(warning.to_owned());
     }
+    let adjusted = imported.adjusted_configs.iter();
+    lines.extend(adjusted.map(|config| {
+        format!("  set on brokers/default, because a topic or group needs it: {config}")
+    }));
     let left_behind = imported.left_behind.iter();
     lines.extend(left_behind.map(|(what, count)| format!("  left behind: {what}: {count}")));
     lines.join("\n")

@@ -79,6 +79,7 @@ fn error_of(code: RejectionCode) -> ResponseError {
         Ours::FeatureUpdateFailed => Kafka::FeatureUpdateFailed,
         Ours::TooManyRequests => Kafka::ThrottlingQuotaExceeded,
         Ours::NoReassignmentInProgress => Kafka::NoReassignmentInProgress,
+        Ours::TopicDeletionDisabled => Kafka::TopicDeletionDisabled,
     }
 }
 

@@ -70,6 +70,7 @@ pub fn apply(
     image.set_log_time(log_time);
     let mut rows = Vec::new();
     let topics_before = image.serves_kafka().then(|| image.topic_rows().clone());
+    let was_tiered = image.has_tiered_storage();
     let (outcome, duplicate_of) = if image.feature_level() == FeatureLevel::ZERO {
         (execute(image, envelope, &mut rows), None)
     } else {
@@ -78,8 +79,11 @@ pub fn apply(
     };
     let kafka = topics_before.and_then(|topics| {
         let is_noop = matches!(outcome, Ok(Reply::Noop(_))) && duplicate_of.is_none();
-        let start = image.kafka_offset();
-        Span::of(start, envelope.wall_clock, topics, &rows, is_noop).map(Box::new)
+        let (start, tiered) = (
+            image.kafka_offset(),
+            (was_tiered, image.has_tiered_storage()),
+        );
+        Span::of(start, envelope.wall_clock, topics, tiered, &rows, is_noop).map(Box::new)
     });
     if let Some(span) = &kafka {
         image.set_kafka_offset(span.offsets.end);

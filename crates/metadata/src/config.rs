@@ -1,24 +1,33 @@
 //! The configs of topics, brokers and other resources: their names, valid values and defaults.
 
 pub(crate) mod conflicts;
+pub(crate) mod controller;
+pub(crate) mod group_ranges;
 mod kafka_rules;
 mod kind;
 mod lookup;
+mod rules;
 mod syntax;
 mod table;
+#[cfg(test)]
+mod tests;
+mod topic;
 
 pub use self::kind::ConfigKind;
 pub(crate) use self::lookup::NamedConfig;
+pub(crate) use self::rules::{LEVEL_7, Rules};
+pub(crate) use self::table::{
+    ADDITIONAL, DELETE_TOPIC, INTERNAL_SEGMENT_BYTES, NUM_PARTITIONS, REMOTE_STORAGE,
+    TIERED_STORAGE, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
+};
 use self::table::{
-    BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, CLUSTER_CONFIGS, GROUP_CONFIGS, KAFKA_TOPIC_CONFIGS,
-    OF_LEVEL_1, USER_CONFIGS,
+    BROKER_CONFIGS, CLIENT_METRICS_CONFIGS, CLUSTER_CONFIGS, GROUP_CONFIGS, KAFKA_CLUSTER_CONFIGS,
+    KAFKA_TOPIC_CONFIGS, LEVEL_7_CLUSTER_CONFIGS, USER_CONFIGS,
 };
 pub use self::table::{DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS};
-pub(crate) use self::table::{NUM_PARTITIONS, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION};
-use crate::ids::FeatureLevel;
+pub use self::topic::TopicConfigs;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
-use crate::wire::{DecodeError, Wire, malformed, message};
 
 /// The definition of a config.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,14 +47,6 @@ pub struct ConfigSpec {
 /// stored in idempotency records.
 const NAME_LENGTH_MAX: usize = 255;
 
-/// A topic's config overrides. All names are known and all values are valid.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TopicConfigs(
-    /// Sorted by name. A map would allocate 450 bytes for its first entry, which is more than the
-    /// rest of the topic.
-    Vec<(&'static str, String)>,
-);
-
 impl ConfigSpec {
     /// Looks up a topic config by name. Alternative spellings are accepted, such as `retentionMs`
     /// for `retention.ms`.
@@ -58,6 +59,16 @@ impl ConfigSpec {
                 .copied()
                 .find(|spec| spec.is_named(name)),
         }
+    }
+
+    /// Returns every controller config. They are set on `brokers/default`, and no broker gets them.
+    pub fn controller_configs() -> impl Iterator<Item = Self> {
+        let tables = [
+            CLUSTER_CONFIGS,
+            KAFKA_CLUSTER_CONFIGS,
+            LEVEL_7_CLUSTER_CONFIGS,
+        ];
+        tables.into_iter().flatten().copied()
     }
 
     /// Returns the configs that a scope has in every cluster.
@@ -90,7 +101,7 @@ impl ConfigSpec {
         NamedConfig::find(scope, name).map(|config| config.spec)
     }
 
-    /// Whether `name` is a config of this kind of resource. `None` selects topics.
+    /// Whether `name` is a built-in config of this kind of resource. `None` selects topics.
     pub fn is_known(scope: Option<&Scope>, name: &str) -> bool {
         match scope {
             None => Self::of_topic(name).is_some(),
@@ -100,7 +111,8 @@ impl ConfigSpec {
 
     /// Whether only the controller uses the config `name` of `scope`, so that no broker gets it.
     pub fn is_controller_only(scope: &Scope, name: &str) -> bool {
-        NamedConfig::in_scope(scope, name).is_some_and(|config| config.is_controller_only())
+        matches!(scope, Scope::Broker(_))
+            && Self::controller_configs().any(|spec| spec.is_named(name))
     }
 
     /// Whether the value must be redacted.
@@ -118,9 +130,20 @@ impl ConfigSpec {
         canonical.ok_or_else(|| self.invalid_value(field, value, &self.kind.rule()))
     }
 
+    /// Returns the form in which a transaction compares a value, so that the order of a list and
+    /// the spelling of a number do not matter.
+    ///
+    /// # Errors
+    /// Returns `INVALID_CONFIG` if no cluster accepts the value.
+    pub fn comparable(&self, field: &str, value: &str) -> Result<String, Rejection> {
+        self.canonical(field, value)
+            .or_else(|_| Rules::WIDEST.adjusted(*self).canonical(field, value))
+    }
+
     /// Builds the rejection of a value. `valid` describes the values that would be accepted.
     fn invalid_value(&self, field: &str, value: &str, valid: &str) -> Rejection {
-        let rule = format!("{} must be {valid}", self.name);
+        let advice = group_ranges::advice(self.name).unwrap_or_default();
+        let rule = format!("{} must be {valid}{advice}", self.name);
         let value = if self.is_sensitive() {
             "(hidden)"
         } else {
@@ -141,6 +164,12 @@ impl ConfigSpec {
 
 /// Whether the value of the broker config `name` must be redacted.
 pub(crate) fn is_sensitive(name: &str) -> bool {
+    is_unhashed(name) && controller::of_level_7(name).is_none()
+}
+
+/// Whether the state hash excludes the value of the broker config `name`. It must do so for the
+/// controller configs of level 7, because level 6 can store their names as sensitive configs.
+pub(crate) fn is_unhashed(name: &str) -> bool {
     NamedConfig::in_scope(&Scope::Broker(None), name)
         .is_none_or(|config| config.spec.is_sensitive())
 }
@@ -155,135 +184,9 @@ pub(crate) fn may_be_sensitive(name: &str) -> bool {
         && is_sensitive(name)
 }
 
-impl TopicConfigs {
-    /// Parses and validates topic configs. If a name appears twice, the last value wins.
-    ///
-    /// # Errors
-    /// Returns `INVALID_CONFIG` for the first unknown name or invalid value.
-    pub fn parse<'a>(
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> Result<Self, Rejection> {
-        Self::parse_by(pairs, ConfigSpec::canonical)
-    }
-
-    /// Like [`Self::parse`], for a cluster that serves Kafka. It accepts the same values, but a
-    /// rejection states Kafka's rule.
-    ///
-    /// # Errors
-    /// Returns `INVALID_CONFIG` for the first unknown name or invalid value.
-    pub fn parse_with_kafka<'a>(
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
-    ) -> Result<Self, Rejection> {
-        Self::parse_by(pairs, ConfigSpec::canonical_with_kafka)
-    }
-
-    fn parse_by<'a>(
-        pairs: impl IntoIterator<Item = (&'a str, &'a str)>,
-        canonical: impl Fn(&ConfigSpec, &str, &str) -> Result<String, Rejection>,
-    ) -> Result<Self, Rejection> {
-        let mut configs = Self::default();
-        for (name, value) in pairs {
-            let spec = ConfigSpec::find(None, name)?;
-            configs.put(spec.name, Some(canonical(&spec, name, value)?));
-        }
-        Ok(configs)
-    }
-
-    /// Iterates over the overrides in name order.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&'static str, &str)> {
-        self.0.iter().map(|(name, value)| (*name, value.as_str()))
-    }
-
-    /// Returns the topic's override, if any. Use [`crate::Image::topic_setting`] for the effective
-    /// value.
-    pub fn own(&self, name: &str) -> Option<&str> {
-        let setting = self.iter().find(|(known, _)| *known == name);
-        setting.map(|(_, value)| value)
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// Checks that `min.insync.replicas` does not exceed `replicas`, since every write with
-    /// `acks=all` would then fail.
-    ///
-    /// # Errors
-    /// Returns `INVALID_CONFIG` if it does.
-    pub fn check_min_insync(&self, replicas: usize) -> Result<(), Rejection> {
-        let wanted = self
-            .own(MIN_INSYNC_REPLICAS)
-            .and_then(|value| value.parse().ok());
-        let Some(wanted) = wanted.filter(|wanted: &usize| *wanted > replicas) else {
-            return Ok(());
-        };
-        let rule = format!("must not exceed the topic's replication factor ({replicas})");
-        Err(Rejection::new(
-            RejectionCode::InvalidConfig,
-            MIN_INSYNC_REPLICAS,
-            wanted,
-            &rule,
-        ))
-    }
-
-    /// Checks that all of these configs exist in a cluster that does not serve Kafka.
-    ///
-    /// # Errors
-    /// Returns `INVALID_CONFIG` for the first that does not.
-    pub fn check_without_kafka(&self) -> Result<(), Rejection> {
-        self.iter()
-            .try_for_each(|(name, _)| NamedConfig::find(None, name)?.check_without_kafka(None))
-    }
-
-    /// Checks that Kafka brokers accept all of these values.
-    pub(crate) fn check_for_kafka(&self) -> Result<(), Rejection> {
-        self.iter().try_for_each(|(name, value)| {
-            NamedConfig::find(None, name)?.check_for_kafka(None, value)
-        })
-    }
-
-    /// Sets an already validated value, or removes the override if `value` is `None`.
-    pub(crate) fn put(&mut self, name: &'static str, value: Option<String>) {
-        self.0.retain(|(known, _)| *known != name);
-        if let Some(value) = value {
-            let position = self.0.partition_point(|(known, _)| *known < name);
-            self.0.reserve_exact(1);
-            self.0.insert(position, (name, value));
-        }
-    }
-
-    /// Returns the lowest feature level that supports all of these configs.
-    pub(crate) fn since(&self) -> FeatureLevel {
-        if self.0.iter().all(|(name, _)| OF_LEVEL_1.contains(name)) {
-            FeatureLevel::ZERO
-        } else if self.check_without_kafka().is_ok() {
-            FeatureLevel::CONTROLLER_WORK
-        } else {
-            FeatureLevel::DATA_PROTECTION
-        }
-    }
-}
-
-impl Wire for TopicConfigs {
-    type Message = Vec<message::Config>;
-
-    fn to_message(&self) -> Self::Message {
-        let config = |(name, value): (&str, &str)| message::Config {
-            name: name.to_owned(),
-            value: value.to_owned(),
-        };
-        self.iter().map(config).collect()
-    }
-
-    fn from_message(message: Self::Message) -> Result<Self, DecodeError> {
-        let pairs = message.iter().map(|config| (&*config.name, &*config.value));
-        Self::parse(pairs).map_err(|rejection| malformed("topic configs", rejection.message))
-    }
-}
-
 /// Builds the rejection for an unknown config. The full list is too long for a message, so it
-/// suggests configs that share a word with `name`.
-fn unknown(name: &str, known: impl Iterator<Item = ConfigSpec>) -> Rejection {
+/// suggests configs that share a word with `name`. `advice` is inserted before them.
+fn unknown(name: &str, advice: &str, known: impl Iterator<Item = ConfigSpec>) -> Rejection {
     let words: Vec<&str> = name
         .split(['.', '_', '-'])
         .filter(|word| word.len() > 3)
@@ -296,9 +199,9 @@ fn unknown(name: &str, known: impl Iterator<Item = ConfigSpec>) -> Rejection {
         .take(8)
         .collect();
     let rule = match similar.as_slice() {
-        [] => "unknown config; see docs/reference/topic-configs.md".to_owned(),
+        [] => format!("unknown config{advice}; see docs/reference/topic-configs.md"),
         names => format!(
-            "unknown config; similar configs include {}",
+            "unknown config{advice}; similar configs include {}",
             names.join(", ")
         ),
     };

@@ -46,7 +46,7 @@ pub(crate) fn with_hashed_bytes<T>(row: Row<'_>, consume: impl FnOnce(&[u8]) -> 
         }
         Row::Property(row) => {
             let message = message::Property {
-                value: row.visible_value().unwrap_or_default().to_owned(),
+                value: row.hashed_value().to_owned(),
                 ..row.to_message()
             };
             with_message(6, &message, consume)

@@ -24,7 +24,7 @@ pub(crate) mod voters;
 pub use self::acls::{
     Acl, AclOperation, CLUSTER_RESOURCE, PatternType, Permission, ResourceType, acl_id,
 };
-pub use self::configs::{config_problems, property_value, topic_configs};
+pub use self::configs::{config_problems, property_value, property_value_at, topic_configs};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};
 pub use self::holds::{HOLDS_MAX, Hold, HoldCause};
 pub use self::property_codec::NAME_LENGTH_MAX;

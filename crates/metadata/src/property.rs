@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use crate::config::is_sensitive;
+use crate::config::{is_sensitive, is_unhashed};
 use crate::scope::{PropertyKey, Scope};
 use crate::wire::wire_struct;
 
@@ -32,6 +32,15 @@ impl Property {
             _ => false,
         };
         (!is_hidden).then_some(&self.value)
+    }
+
+    /// Returns the value, or nothing if the state hash excludes it.
+    pub(crate) fn hashed_value(&self) -> &str {
+        match self.scope {
+            Scope::Broker(_) if is_unhashed(&self.name) => "",
+            Scope::Broker(_) => &self.value,
+            _ => self.visible_value().unwrap_or_default(),
+        }
     }
 }
 

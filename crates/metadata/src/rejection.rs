@@ -103,6 +103,8 @@ codes! {
     TooManyRequests = "TOO_MANY_REQUESTS",
     /// The partition has no reassignment to cancel.
     NoReassignmentInProgress = "NO_REASSIGNMENT_IN_PROGRESS",
+    /// `delete.topic.enable` is false.
+    TopicDeletionDisabled = "TOPIC_DELETION_DISABLED",
 }
 
 impl Rejection {

@@ -83,10 +83,17 @@ pub(super) fn choice(histories: &[History]) -> String {
 /// Says where the state that brokers are never sent has come from.
 pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
     let defaults = Scope::Broker(None);
-    let configs = image.describe(&defaults).into_iter();
-    let configs = configs.filter(|it| ConfigSpec::is_controller_only(&defaults, it.name));
-    let setting = |name| image.setting(&defaults, name).unwrap_or_default();
-    let configs = list(configs.map(|it| format!("{}={}", it.name, setting(it.name))));
+    let configs = ConfigSpec::controller_configs();
+    let configs = configs.filter_map(|spec| Some((spec, image.setting(&defaults, spec.name)?)));
+    let (mut ranges, configs): (Vec<_>, Vec<_>) =
+        configs.partition(|(spec, _)| spec.name.starts_with("group."));
+    ranges.retain(|(spec, value)| spec.default != *value);
+    let [configs, ranges] = [configs, ranges].map(|all| {
+        list(
+            all.iter()
+                .map(|(spec, value)| format!("{}={value}", spec.name)),
+        )
+    });
     let users = image.properties();
     let users = users.filter(|row| matches!(row.scope, Scope::User(_)));
     let cordons = image.cordoned_brokers();
@@ -98,6 +105,10 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
                 .to_owned(),
         },
         format!("  controller configs: {configs}"),
+        format!(
+            "  ranges of group configs that differ from Kafka's defaults: {}",
+            if ranges.is_empty() { "none" } else { &ranges }
+        ),
         format!(
             "  cordoned brokers: {}",
             if cordons.is_empty() {

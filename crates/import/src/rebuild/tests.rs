@@ -236,6 +236,47 @@ fn copies_from_before_the_backups_incarnation_are_used_only_on_request() {
 }
 
 #[test]
+fn controller_configs_fit_the_topics_and_groups_with_or_without_a_backup() {
+    let minimum = "group.consumer.min.session.timeout.ms";
+    let mut quorum = Quorum::new(9_000);
+    quorum.set("brokers/default", "delete.topic.enable", "false");
+    quorum.set("brokers/default", "additional.topic.config.names", "old");
+    quorum.set("brokers/default", minimum, "6000");
+    let backup = quorum.image.clone();
+    quorum.set(
+        "brokers/default",
+        "remote.log.storage.system.enable",
+        "true",
+    );
+    quorum.set("brokers/default", "additional.topic.config.names", "new");
+    quorum.set("orders", "remote.storage.enable", "true");
+    quorum.set("orders", "new", "1");
+    quorum.set("groups/g", "consumer.session.timeout.ms", "7000");
+    let copies = Copies::of_all(&quorum);
+    for (backup, deletion, names, timeout) in [
+        (None, true, "new", 7000),
+        (Some(&backup), false, "old,new", 6000),
+    ] {
+        let sources = Rebuild {
+            backup,
+            ..copies.sources()
+        };
+        let Rebuilt { cluster, report } = sources.run().unwrap();
+        assert!(cluster.image.has_tiered_storage());
+        let topic = cluster.image.topics().next().unwrap();
+        assert_eq!(topic.configs.own("new"), Some("1"));
+        for expected in [
+            format!("delete.topic.enable={deletion}"),
+            format!("additional.topic.config.names={names}"),
+            format!("{minimum}={timeout}"),
+            "needs it: remote.log.storage.system.enable=true".to_owned(),
+        ] {
+            assert!(report.contains(&expected), "no {expected} in {report}");
+        }
+    }
+}
+
+#[test]
 fn backup_supplies_only_what_brokers_are_never_sent() {
     let mut quorum = Quorum::new(100);
     quorum.set("brokers/default", "num.partitions", "6");

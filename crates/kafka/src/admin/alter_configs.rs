@@ -172,14 +172,14 @@ fn operation(
     // MirrorMaker deletes every config that has its default in the source cluster, including those
     // that only older versions have.
     edits.retain(|edit| {
-        edit.action != ConfigAction::Delete || ConfigSpec::is_known(resource.scope(), &edit.name)
+        edit.action != ConfigAction::Delete || image.knows_config(resource.scope(), &edit.name)
     });
     check_broker_exists(image, &resource)?;
     let alter = AlterConfigs { resource, edits };
     if route == Route::Direct {
         alter.check_without_broker()?;
     }
-    alter.check_with_kafka()?;
+    alter.check_for(image)?;
     Ok(Operation::AlterConfigs(alter))
 }
 
@@ -210,9 +210,7 @@ fn replaced_names(image: &Image, resource: &ConfigResource) -> Vec<StrBytes> {
         ConfigResource::Topic(topic) => {
             let topic = image.topic(topic).into_iter();
             let configs = topic.flat_map(|topic| topic.configs.iter());
-            configs
-                .map(|(name, _)| StrBytes::from_static_str(name))
-                .collect()
+            configs.map(|(name, _)| super::text(name)).collect()
         }
         ConfigResource::Scope(scope) => {
             let own = image.configs_in(scope);

@@ -114,7 +114,7 @@ fn unless_exists(image: &Image, topic: &CreatableTopic, failure: Failure) -> Fai
 
 fn operation(context: &Context<'_>, topic: &CreatableTopic) -> Result<Operation, Failure> {
     let name = TopicName::parse(&topic.name)?;
-    let configs = configs(topic)?;
+    let configs = configs(context.image, topic)?;
     let layout = if topic.assignments.is_empty() {
         automatic(context.image, topic)?
     } else {
@@ -128,7 +128,7 @@ fn operation(context: &Context<'_>, topic: &CreatableTopic) -> Result<Operation,
     }))
 }
 
-fn configs(topic: &CreatableTopic) -> Result<TopicConfigs, Failure> {
+fn configs(image: &Image, topic: &CreatableTopic) -> Result<TopicConfigs, Failure> {
     let mut pairs = Vec::new();
     for config in &topic.configs {
         let Some(value) = &config.value else {
@@ -138,7 +138,7 @@ fn configs(topic: &CreatableTopic) -> Result<TopicConfigs, Failure> {
         pairs.push((config.name.as_str(), without_exponent(&config.name, value)));
     }
     let pairs = pairs.iter().map(|(name, value)| (*name, value.as_ref()));
-    Ok(TopicConfigs::parse_with_kafka(pairs)?)
+    Ok(TopicConfigs::parse_for(image, pairs)?)
 }
 
 fn automatic(image: &Image, topic: &CreatableTopic) -> Result<TopicLayout, Failure> {

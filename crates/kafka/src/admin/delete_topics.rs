@@ -18,9 +18,12 @@ use crate::plan::Plan;
 /// A topic as the request identifies it. The ID is nil if it is not given.
 type Target = (Option<TopicName>, Uuid);
 
+/// The first version that has the error `TOPIC_DELETION_DISABLED`.
+const REPORTS_DISABLED: i16 = 3;
+
 pub(crate) fn delete_topics(
     request: DeleteTopicsRequest,
-    _version: i16,
+    version: i16,
     context: &Context<'_>,
 ) -> Plan<DeleteTopicsResponse> {
     let names = request.topic_names.into_iter();
@@ -33,8 +36,13 @@ pub(crate) fn delete_topics(
         let allows = |operation| access.allows(operation, ResourceType::Topic, name);
         may_delete_any || (allows(AclOperation::Describe) && allows(AclOperation::Delete))
     };
-    merge_aliases(image, &mut targets, may_link);
-    let item = |(mut target, mut admitted): (Target, Result<(), Failure>)| {
+    // As in KRaft, this comes before every other error.
+    let enabled = DeleteTopic::check_enabled(image).map_err(Failure::from);
+    if enabled.is_ok() {
+        merge_aliases(image, &mut targets, may_link);
+    }
+    let item = |(mut target, unique): (Target, Result<(), Failure>)| {
+        let mut admitted = enabled.clone().and(unique);
         if admitted.is_ok() && !may_delete_any {
             admitted = authorize(image, access, &mut target);
         }
@@ -43,8 +51,9 @@ pub(crate) fn delete_topics(
         (target, operation)
     };
     let items = distinct(targets, Clone::clone).into_iter().map(item);
-    batch::plan(image, items.collect(), |_, outcomes| {
-        DeleteTopicsResponse::default().with_responses(outcomes.into_iter().map(result).collect())
+    batch::plan(image, items.collect(), move |_, outcomes| {
+        let results = outcomes.into_iter().map(|item| result(version, item));
+        DeleteTopicsResponse::default().with_responses(results.collect())
     })
 }
 
@@ -104,7 +113,13 @@ fn reference((name, id): &Target) -> Result<TopicRef, Failure> {
     }
 }
 
-fn result((target, outcome): (Target, Outcome)) -> DeletableTopicResult {
+fn result(version: i16, (target, mut outcome): (Target, Outcome)) -> DeletableTopicResult {
+    if let Err(failure) = &mut outcome
+        && failure.error == ResponseError::TopicDeletionDisabled
+        && version < REPORTS_DISABLED
+    {
+        failure.error = ResponseError::InvalidRequest;
+    }
     let (code, message) = status(&outcome);
     let (name, id) = match outcome {
         Ok(Reply::TopicDeleted(deleted)) => {

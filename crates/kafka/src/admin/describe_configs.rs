@@ -115,7 +115,7 @@ fn describe(
 
 /// Describes every config of a topic, with the values that brokers receive.
 pub(super) fn of_topic(image: &Image, topic: &Topic) -> Vec<DescribeConfigsResourceResult> {
-    let own = kafka::topic_configs(topic);
+    let own = kafka::topic_configs(image, topic);
     let inherited: Vec<(&str, String)> = image
         .configs_in(&Scope::Broker(None))
         .filter_map(|row| Some((row.name.as_str(), kafka::property_value(row)?)))

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use dmq_ids::{LogIndex, Term};
 use dmq_metadata::kafka::{BATCH_RECORDS, Span, has_records};
-use dmq_metadata::{Change, Changes};
+use dmq_metadata::{Change, Changes, FeatureLevel};
 
 use super::batch::Writer;
 use super::records;
@@ -16,6 +16,7 @@ use crate::epoch;
 pub(crate) struct Entry {
     index: LogIndex,
     epoch: i32,
+    level: FeatureLevel,
     span: Span,
     /// Only those that have records, because the buffer's bound does not count the others.
     rows: Vec<Change>,
@@ -30,6 +31,7 @@ impl Entry {
         Some(Self {
             index,
             epoch: epoch::batch(term),
+            level: changes.feature_level,
             span,
             rows: rows.cloned().collect(),
             batches: OnceLock::new(),
@@ -68,7 +70,7 @@ impl Entry {
     }
 
     fn encode(&self) -> Option<Vec<Bytes>> {
-        let records = records::of_entry(&self.rows, &self.span.topics)?;
+        let records = records::of_entry(self.level, &self.rows, &self.span.topics)?;
         if records.len() != self.record_count() {
             return None;
         }

@@ -9,7 +9,8 @@ use std::borrow::Cow;
 use bytes::BufMut;
 use dmq_metadata::kafka::{self, BATCH_RECORDS, KafkaValue, TopicEdit, Voter};
 use dmq_metadata::{
-    Broker, BrokerId, Change, Image, LeaderRecovery, Partition, Property, Scope, Topic, TopicId,
+    Broker, BrokerId, Change, FeatureLevel, Image, LeaderRecovery, Partition, Property, Scope,
+    Topic, TopicId,
 };
 use uuid::Uuid;
 
@@ -58,12 +59,16 @@ pub(crate) enum Record<'a> {
 
 /// Returns the records of an entry, given its rows that [have any](kafka::has_records). No row is
 /// ever skipped: if one cannot be translated, the result is `None`.
-pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Option<Vec<Record<'a>>> {
+pub(super) fn of_entry<'a>(
+    level: FeatureLevel,
+    rows: &'a [Change],
+    topics: &'a [TopicEdit],
+) -> Option<Vec<Record<'a>>> {
     let mut records = Vec::with_capacity(rows.len() + 2);
     let mut edits = topics.iter();
     for row in rows {
         let Change::PutTopic(topic) = row else {
-            records.push(of_row(row)?);
+            records.push(of_row(level, row)?);
             continue;
         };
         let edit = edits.next()?;
@@ -82,13 +87,13 @@ pub(super) fn of_entry<'a>(rows: &'a [Change], topics: &'a [TopicEdit]) -> Optio
     Some(records)
 }
 
-fn of_row(row: &Change) -> Option<Record<'_>> {
+fn of_row(level: FeatureLevel, row: &Change) -> Option<Record<'_>> {
     match row {
         Change::DeleteTopic(id) => Some(Record::RemoveTopic(*id)),
         Change::PutPartition(partition) => Some(Record::Partition(partition)),
         Change::PutBroker(broker) => Some(Record::RegisterBroker(broker)),
         Change::DeleteBroker(id) => Some(Record::UnregisterBroker(*id)),
-        Change::PutProperty(row) => of_property(row),
+        Change::PutProperty(row) => of_property(level, row),
         Change::DeleteProperty(key) if key.scope == Scope::KafkaFeatures => {
             Some(Record::FeatureLevel(&key.name, 0))
         }
@@ -98,9 +103,9 @@ fn of_row(row: &Change) -> Option<Record<'_>> {
     }
 }
 
-fn of_property(row: &Property) -> Option<Record<'_>> {
+fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
     let Some(value) = KafkaValue::parse(row).ok()? else {
-        return config(&row.scope, &row.name, kafka::property_value(row));
+        return config(&row.scope, &row.name, kafka::property_value_at(level, row));
     };
     Some(match value {
         KafkaValue::Acl(acl) => Security::Acl(kafka::acl_id(&row.name), acl).into(),
@@ -130,7 +135,7 @@ pub(crate) fn of_image(image: &Image, mut emit: impl FnMut(&Record<'_>)) {
     }
     for topic in image.topics() {
         emit(&Record::Topic(topic));
-        for (name, value) in kafka::topic_configs(topic) {
+        for (name, value) in kafka::topic_configs(image, topic) {
             emit(&topic_config(topic, name, Some(value.into())));
         }
         for partition in image.partitions_of(topic.id) {
@@ -138,7 +143,7 @@ pub(crate) fn of_image(image: &Image, mut emit: impl FnMut(&Record<'_>)) {
         }
     }
     for property in image.properties() {
-        let value = kafka::property_value(property);
+        let value = kafka::property_value_at(image.feature_level(), property);
         if value.is_some()
             && let Some(record) = config(&property.scope, &property.name, value)
         {

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use prost::Message as _;
 
 use super::body::Body;
-use super::decision::{Context, Decision, count, repeated};
+use super::decision::{Context, Decision, count};
 use crate::changes::Change;
 use crate::config::{
-    ConfigSpec, MIN_INSYNC_REPLICAS, NamedConfig, UNCLEAN_LEADER_ELECTION, conflicts, invalid_name,
-    may_be_sensitive,
+    LEVEL_7, MIN_INSYNC_REPLICAS, NamedConfig, Rules, UNCLEAN_LEADER_ELECTION, conflicts,
+    controller, group_ranges, invalid_name, may_be_sensitive,
 };
 use crate::dedup::Fingerprint;
 use crate::election::successor;
@@ -80,7 +80,9 @@ impl Body for AlterConfigs {
         let needs_kafka = |edit: &ConfigEdit| {
             NamedConfig::find(scope, &edit.name).is_ok_and(|found| found.needs_kafka)
         };
-        if is_common_scope && !self.edits.iter().any(needs_kafka) {
+        if self.check_by(Rules::LEVEL_6).is_err() && self.check_by(Rules::WIDEST).is_ok() {
+            LEVEL_7
+        } else if is_common_scope && !self.edits.iter().any(needs_kafka) {
             FeatureLevel::ZERO
         } else {
             FeatureLevel::DATA_PROTECTION
@@ -88,20 +90,9 @@ impl Body for AlterConfigs {
     }
 
     fn check(&self) -> Result<(), Rejection> {
-        let names = self
-            .edits
-            .iter()
-            .map(|edit| Ok(edit.check(self.resource.scope())?.name));
-        let names: Vec<&str> = names.collect::<Result<_, Rejection>>()?;
-        repeated(names).map_or(Ok(()), |name| {
-            let rule = "the config appears more than once in the request";
-            Err(Rejection::new(
-                RejectionCode::InvalidConfig,
-                "configs",
-                name,
-                rule,
-            ))
-        })
+        // Level 6 accepts any value for the names of the later controller configs.
+        self.check_by(Rules::LEVEL_6)
+            .or_else(|_| self.check_by(Rules::WIDEST))
     }
 
     #[cfg(test)]
@@ -142,26 +133,16 @@ impl AlterConfigs {
     /// Returns a fingerprint that excludes sensitive values. Fingerprints are stored in the
     /// database, where a reader could otherwise use them to guess a password.
     pub fn fingerprint(&self) -> Fingerprint {
+        let is_broker = matches!(self.resource.scope(), Some(Scope::Broker(_)));
         let mut redacted = self.clone();
         for edit in redacted
             .edits
             .iter_mut()
-            .filter(|edit| may_be_sensitive(&edit.name))
+            .filter(|edit| is_broker && may_be_sensitive(&edit.name))
         {
             edit.value.clear();
         }
         Fingerprint::of(&[b"ALTER_CONFIGS", &redacted.to_message().encode_to_vec()])
-    }
-
-    /// Checks that all edited configs exist in a cluster that does not serve Kafka.
-    ///
-    /// # Errors
-    /// Returns `INVALID_CONFIG` for the first that does not.
-    pub fn check_without_kafka(&self) -> Result<(), Rejection> {
-        let scope = self.resource.scope();
-        self.edits
-            .iter()
-            .try_for_each(|edit| NamedConfig::find(scope, &edit.name)?.check_without_kafka(scope))
     }
 
     /// Checks a request that no Kafka broker has validated. Deletions are always allowed, so that a
@@ -186,8 +167,9 @@ impl AlterConfigs {
 
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         if !context.image.serves_kafka() {
-            self.check_without_kafka()?;
+            self.check_without_kafka(context.image)?;
         }
+        self.check_by(Rules::of(context.image))?;
         let (changed, mut changes) = match &self.resource {
             ConfigResource::Topic(topic) => self.of_topic(context, context.topic(topic)?)?,
             ConfigResource::Scope(scope) => self.of_scope(context.image, scope)?,
@@ -249,18 +231,19 @@ impl AlterConfigs {
         &self,
         context: &Context<'_>,
         old: &Topic,
-    ) -> Result<(Vec<&'static str>, Vec<Change>), Rejection> {
-        let serves_kafka = context.image.serves_kafka();
+    ) -> Result<(Vec<&str>, Vec<Change>), Rejection> {
+        let (rules, serves_kafka) = (Rules::of(context.image), context.image.serves_kafka());
         let (mut changed, mut topic) = (Vec::new(), old.clone());
         for edit in &self.edits {
-            let spec = ConfigSpec::find(None, &edit.name)?;
-            let value = edit.result(spec, context.image.topic_setting(old, spec.name))?;
+            let config = rules.find(None, &edit.name)?;
+            let NamedConfig { name, spec, .. } = config;
+            let value = edit.result(spec, context.image.topic_setting(old, name))?;
             if let Some(value) = value.as_deref().filter(|_| serves_kafka) {
-                spec.check_for_kafka(spec.name, value)?;
+                rules.check_for_kafka(config, None, value)?;
             }
-            if value.as_deref() != old.configs.own(spec.name) {
-                changed.push(spec.name);
-                topic.configs.put(spec.name, value);
+            if value.as_deref() != old.configs.own(name) {
+                changed.push(name);
+                topic.configs.put(name, value);
             }
         }
         // Kafka brokers use the lower of this config and the replica count.
@@ -271,6 +254,7 @@ impl AlterConfigs {
         if context.image.feature_level() >= FeatureLevel::DATA_PROTECTION {
             conflicts::check_topic(&changed, |name| context.image.topic_setting(&topic, name))?;
         }
+        conflicts::check_tiered(context.image, Some(old), &topic, &changed)?;
         let row = (!changed.is_empty()).then(|| Change::PutTopic(Arc::new(topic)));
         Ok((changed, Vec::from_iter(row)))
     }
@@ -282,7 +266,7 @@ impl AlterConfigs {
     ) -> Result<(Vec<&str>, Vec<Change>), Rejection> {
         let (mut changed, mut changes) = (Vec::new(), Vec::new());
         for edit in &self.edits {
-            let config = NamedConfig::find(Some(scope), &edit.name)?;
+            let config = Rules::of(image).find(Some(scope), &edit.name)?;
             let NamedConfig { name, spec, .. } = config;
             let effective = image.layers(scope, name, spec).next();
             let value = edit.result(spec, effective.map(|(_, value)| value))?;
@@ -316,6 +300,12 @@ impl AlterConfigs {
             conflicts::check_broker(&changed, |name| after.setting(scope, name))?;
             if image.serves_kafka() {
                 check_kafka_scope(&after, scope)?;
+            }
+            match scope {
+                _ if image.feature_level() < LEVEL_7 => {}
+                Scope::Broker(None) => controller::check(image, &after, &changed)?,
+                Scope::Group(_) => group_ranges::check_group(&after, scope, &changed)?,
+                _ => {}
             }
         }
         Ok((changed, changes))

@@ -81,10 +81,9 @@ impl Body for CreateTopic {
 impl CreateTopic {
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         if context.image.serves_kafka() {
-            self.check_for_kafka()?;
-        } else {
-            self.configs.check_without_kafka()?;
+            self.check_name_for_kafka()?;
         }
+        let configs = self.configs.validated(context.image)?;
         self.check_unique(context.image)?;
         let replicas = lay_out(context, &self.layout)?;
         let topic = Topic {
@@ -94,11 +93,12 @@ impl CreateTopic {
             replication_factor: count(replicas.first().map_or(0, Vec::len)),
             created_at: context.wall_clock,
             created_index: context.index,
-            configs: self.configs.clone(),
+            configs,
         };
         if context.image.feature_level() >= FeatureLevel::DATA_PROTECTION {
-            let given: Vec<&str> = self.configs.iter().map(|(name, _)| name).collect();
+            let given: Vec<&str> = topic.configs.iter().map(|(name, _)| name).collect();
             conflicts::check_topic(&given, |name| context.image.topic_setting(&topic, name))?;
+            conflicts::check_tiered(context.image, None, &topic, &given)?;
         }
         let reply = Reply::TopicCreated(TopicCreated {
             topic_id: topic.id,
@@ -115,13 +115,13 @@ impl CreateTopic {
         Ok(Decision::new(reply, changes))
     }
 
-    fn check_for_kafka(&self) -> Result<(), Rejection> {
+    fn check_name_for_kafka(&self) -> Result<(), Rejection> {
         if self.name.as_str() == METADATA_TOPIC {
             let rule = "Kafka reserves this name for its metadata log";
             let code = RejectionCode::InvalidRequest;
             return Err(Rejection::new(code, "topicName", &self.name, rule));
         }
-        self.configs.check_for_kafka()
+        Ok(())
     }
 
     /// Checks that no other topic has the same ID or name, or a name that would collide in metric

@@ -3,7 +3,9 @@
 use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
-use crate::rejection::Rejection;
+use crate::config::DELETE_TOPIC;
+use crate::image::Image;
+use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::{Reply, TopicDeleted};
 use crate::topic::TopicRef;
 use crate::wire::{DecodeError, Wire, message};
@@ -17,8 +19,23 @@ pub struct DeleteTopic {
 impl Body for DeleteTopic {}
 
 impl DeleteTopic {
+    /// Checks that the cluster allows topics to be deleted.
+    ///
+    /// # Errors
+    /// Returns `TOPIC_DELETION_DISABLED` if it does not.
+    pub fn check_enabled(image: &Image) -> Result<(), Rejection> {
+        if image.controller_config(DELETE_TOPIC) != Some("false") {
+            return Ok(());
+        }
+        let rule = "topic deletion is disabled; to allow it, set this config to true on \
+                    brokers/default";
+        let code = RejectionCode::TopicDeletionDisabled;
+        Err(Rejection::new(code, DELETE_TOPIC, false, rule))
+    }
+
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let topic = context.topic(&self.topic)?;
+        Self::check_enabled(context.image)?;
         let reply = Reply::TopicDeleted(TopicDeleted {
             topic_id: topic.id,
             name: topic.name.clone(),

@@ -2,6 +2,7 @@
 
 use super::body::Body;
 use super::decision::{Context, Decision};
+use crate::config::{LEVEL_7, controller};
 use crate::ids::FeatureLevel;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
@@ -39,6 +40,9 @@ pub(super) fn decide(context: &Context<'_>, level: FeatureLevel) -> Result<Decis
         return Err(Rejection::new(code, "featureLevel", level, &rule));
     }
     let mut decision = Decision::new(Reply::FeatureLevelSet(level), Vec::new());
+    if current < LEVEL_7 && level >= LEVEL_7 {
+        decision.changes = controller::delete_namesakes(context.image);
+    }
     decision.feature_level = (level > current).then_some(level);
     Ok(decision)
 }

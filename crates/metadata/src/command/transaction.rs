@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use super::body::Body;
 use super::decision::{Context, Decision};
 use super::operation::{OPERATIONS_MAX, Operation, Sequence, check_all};
+use crate::config::ConfigSpec;
 use crate::ids::{BrokerId, FeatureLevel, PartitionId};
 use crate::image::Image;
 use crate::partition::Partition;
@@ -187,7 +188,9 @@ impl Subject {
                 .to_string(),
             Self::PartitionCount(topic) => image.topic(topic)?.partition_count.to_string(),
             Self::Setting(topic, name) => {
-                image.topic_setting(image.topic(topic)?, name)?.to_owned()
+                let value = image.topic_setting(image.topic(topic)?, name)?;
+                let comparable = ConfigSpec::of_topic(name)?.comparable(name, value);
+                comparable.unwrap_or_else(|_| value.to_owned())
             }
             Self::Leader(topic, number) => {
                 let leader = partition(topic, number)?.leader;

@@ -2,18 +2,23 @@
 
 use std::collections::BTreeSet;
 
+use super::REMOTE_STORAGE;
 use crate::image::Image;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
+use crate::topic::Topic;
 
 const MIN_LAG: &str = "min.compaction.lag.ms";
 const MAX_LAG: &str = "max.compaction.lag.ms";
-const REMOTE_STORAGE: &str = "remote.storage.enable";
+const COPY_DISABLE: &str = "remote.log.copy.disable";
+const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
 const CLEANUP_POLICY: &str = "cleanup.policy";
 const RETENTIONS: [(&str, &str); 2] = [
     ("local.retention.bytes", "retention.bytes"),
     ("local.retention.ms", "retention.ms"),
 ];
+/// In the same order as [`RETENTIONS`].
+const COPY_LAGS: [&str; 2] = ["remote.copy.lag.bytes", "remote.copy.lag.ms"];
 const BROKER_LAGS: (&str, &str) = (
     "log.cleaner.min.compaction.lag.ms",
     "log.cleaner.max.compaction.lag.ms",
@@ -24,6 +29,8 @@ const BROKER_RETENTIONS: [(&str, &str); 2] = [
 ];
 /// The retention value that means "no limit".
 const UNLIMITED: i64 = -1;
+/// The local retention that means "the same as the total retention".
+const AS_TOTAL: i64 = -2;
 
 /// A violated rule and the configs involved.
 struct Conflict {
@@ -47,6 +54,37 @@ pub(crate) fn check_topic<'a>(
             conflict.rule.insert_str(0, "with remote storage, ");
             conflict
         }));
+    }
+    reject_new(&conflicts, changed, &effective)
+}
+
+/// Checks the further rules of a cluster that has tiered storage. `old` is `None` for a new topic.
+pub(crate) fn check_tiered(
+    image: &Image,
+    old: Option<&Topic>,
+    new: &Topic,
+    changed: &[&str],
+) -> Result<(), Rejection> {
+    let is_tiered = |topic: &Topic| topic.configs.own(REMOTE_STORAGE) == Some("true");
+    if !(is_tiered(new) || old.is_some_and(is_tiered)) || !image.has_tiered_storage() {
+        return Ok(());
+    }
+    let effective = |name: &str| image.topic_setting(new, name);
+    let mut conflicts = Vec::new();
+    if is_tiered(new) {
+        for (lag, (local, total)) in COPY_LAGS.into_iter().zip(RETENTIONS) {
+            conflicts.extend(copy_lag(lag, local, total, &effective));
+            conflicts.extend(disabled_copy(local, total, &effective));
+        }
+    } else if effective(DELETE_ON_DISABLE) != Some("true") {
+        conflicts.push(Conflict {
+            names: vec![REMOTE_STORAGE],
+            rule: format!(
+                "disabling tiered storage deletes the topic's remote data, so it requires \
+                 {DELETE_ON_DISABLE}=true; to keep that data readable, set {COPY_DISABLE}=true \
+                 instead"
+            ),
+        });
     }
     reject_new(&conflicts, changed, &effective)
 }
@@ -133,10 +171,45 @@ fn local_retention<'a>(
         number(effective(local_name))?,
         number(effective(total_name))?,
     );
-    (total != UNLIMITED && (local == UNLIMITED || local > total)).then(|| Conflict {
+    (total > UNLIMITED && (local == UNLIMITED || local > total)).then(|| Conflict {
         names: vec![local_name, total_name],
         rule: format!(
             "{local_name} ({local}) must not be unlimited or exceed {total_name} ({total})"
+        ),
+    })
+}
+
+fn copy_lag<'a>(
+    lag_name: &'static str,
+    local_name: &'static str,
+    total_name: &'static str,
+    effective: &impl Fn(&str) -> Option<&'a str>,
+) -> Option<Conflict> {
+    let lag = number(effective(lag_name))?;
+    let local = number(effective(local_name)).filter(|local| *local != AS_TOTAL);
+    let local = local.or_else(|| number(effective(total_name)))?;
+    (local >= 0 && lag > local).then(|| Conflict {
+        names: vec![lag_name, local_name, total_name, REMOTE_STORAGE],
+        rule: format!("{lag_name} ({lag}) must not exceed the effective {local_name} ({local})"),
+    })
+}
+
+/// Brokers then ignore the local retention, so a lower one would not keep their disks from filling.
+fn disabled_copy<'a>(
+    local_name: &'static str,
+    total_name: &'static str,
+    effective: &impl Fn(&str) -> Option<&'a str>,
+) -> Option<Conflict> {
+    let (local, total) = (
+        number(effective(local_name))?,
+        number(effective(total_name))?,
+    );
+    let is_disabled = effective(COPY_DISABLE) == Some("true");
+    (is_disabled && local != AS_TOTAL && local != total).then(|| Conflict {
+        names: vec![COPY_DISABLE, local_name, total_name, REMOTE_STORAGE],
+        rule: format!(
+            "with {COPY_DISABLE}=true, {local_name} ({local}) must be {AS_TOTAL} or equal \
+             {total_name} ({total})"
         ),
     })
 }

@@ -3,7 +3,7 @@
 
 use super::ConfigKind::{Integer, Replicas, Word};
 use super::lookup::{NamedConfig, without_listener};
-use super::table::THREADS_MAX;
+use super::table::{DELETE_TOPIC, THREADS_MAX};
 use super::{ConfigSpec, invalid_name, syntax};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
@@ -20,12 +20,11 @@ const LISTENER_LIMITS: [&str; 3] = [
 
 /// Common configs that a broker reads only from its file. It ignores the others too, but a complete
 /// list would block those that later versions make dynamic.
-const READ_ONLY: [&str; 12] = [
+const READ_ONLY: [&str; 11] = [
     "advertised.listeners",
     "auto.create.topics.enable",
     "broker.id",
     "broker.rack",
-    "delete.topic.enable",
     "log.dir",
     "log.dirs",
     "log.retention.hours",
@@ -78,9 +77,6 @@ impl ConfigSpec {
     ) -> Result<String, Rejection> {
         self.kind.canonical(value).ok_or_else(|| {
             let valid = match self.name {
-                "remote.storage.enable" => {
-                    "false, because tiered storage is not supported".to_owned()
-                }
                 "compression.gzip.level" => "from 1 to 9, or -1 for the default".to_owned(),
                 "log.retention.ms" => "an integer of at least 1, or -1 for no limit".to_owned(),
                 _ => self.for_kafka().kind.rule(),
@@ -93,7 +89,6 @@ impl ConfigSpec {
     pub(crate) fn check_for_kafka(&self, field: &str, value: &str) -> Result<(), Rejection> {
         self.for_kafka().canonical(field, value)?;
         let rule = match (self.name, value) {
-            ("remote.storage.enable", "true") => "tiered storage is not supported",
             ("compression.gzip.level", "0") => "must be from 1 to 9, or -1 for the default",
             ("log.retention.ms", "0") => "must be at least 1, or -1 for no limit",
             ("share.auto.offset.reset", _) if !syntax::is_offset_reset(value) => {
@@ -120,7 +115,9 @@ impl NamedConfig<'_> {
         scope: Option<&Scope>,
         value: &str,
     ) -> Result<(), Rejection> {
-        if let Some(Scope::Broker(broker)) = scope {
+        if let Some(Scope::Broker(broker)) = scope
+            && !self.is_controller_only()
+        {
             check_broker_name(self.name, broker.is_none())?;
         }
         self.spec.check_for_kafka(self.name, value)
@@ -144,6 +141,9 @@ impl NamedConfig<'_> {
 fn check_broker_name(name: &str, is_default: bool) -> Result<(), Rejection> {
     let rule = if READ_ONLY.contains(&name) {
         "brokers cannot change this config dynamically; set it in their configuration files"
+    } else if name == DELETE_TOPIC {
+        "only the controller uses this config; set it on brokers/default, which requires feature \
+         level 7"
     } else if name == "cordoned.log.dirs" {
         "cordoning log directories is not supported"
     } else if is_key_store(name) {

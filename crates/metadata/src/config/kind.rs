@@ -14,12 +14,19 @@ pub enum ConfigKind {
     Integer(i64, i64),
     /// A decimal number between 0 and 1.
     Ratio,
+    /// Like [`Self::Ratio`], but stored as written.
+    Decimal,
     /// `true` or `false`.
     Boolean,
     /// One of the given keywords.
     Word(&'static [&'static str]),
     /// A non-empty, comma-separated list of the given keywords.
     Words(&'static [&'static str]),
+    /// Like [`Self::Words`], but stored in the given order.
+    OrderedWords {
+        words: &'static [&'static str],
+        may_be_empty: bool,
+    },
     /// A comma-separated list of strings.
     List,
     /// `*`, or a comma-separated list of `partition:broker` pairs.
@@ -36,10 +43,10 @@ impl ConfigKind {
         match self {
             Self::Integer(_, max) if max <= i32::MAX.into() => "INT",
             Self::Integer(..) => "LONG",
-            Self::Ratio => "DOUBLE",
+            Self::Ratio | Self::Decimal => "DOUBLE",
             Self::Boolean => "BOOLEAN",
             Self::Word(_) | Self::Text => "STRING",
-            Self::Words(_) | Self::List | Self::Replicas => "LIST",
+            Self::Words(_) | Self::OrderedWords { .. } | Self::List | Self::Replicas => "LIST",
             Self::Password => "PASSWORD",
         }
     }
@@ -49,10 +56,12 @@ impl ConfigKind {
         let up_to = format!("at most {VALUE_LENGTH_MAX} bytes");
         match self {
             Self::Integer(min, max) => format!("an integer from {min} to {max}"),
-            Self::Ratio => "a number from 0 to 1, such as 0.5".to_owned(),
+            Self::Ratio | Self::Decimal => "a number from 0 to 1, such as 0.5".to_owned(),
             Self::Boolean => "true or false".to_owned(),
             Self::Word(words) => format!("one of {}", words.join(", ")),
-            Self::Words(words) => format!("one or more of {}", words.join(", ")),
+            Self::Words(words) | Self::OrderedWords { words, .. } => {
+                format!("one or more of {}", words.join(", "))
+            }
             Self::List => format!("a comma-separated list of {up_to}"),
             Self::Replicas => format!("* or a list of partition:broker pairs ({up_to})"),
             Self::Text => format!("a single line of {up_to}"),
@@ -62,7 +71,10 @@ impl ConfigKind {
 
     /// Whether the type supports the append and subtract operations.
     pub(crate) fn is_list(self) -> bool {
-        matches!(self, Self::Words(_) | Self::List | Self::Replicas)
+        matches!(
+            self,
+            Self::Words(_) | Self::OrderedWords { .. } | Self::List | Self::Replicas
+        )
     }
 
     /// Returns the canonical form of a value, or `None` if it is invalid.
@@ -77,10 +89,22 @@ impl ConfigKind {
                 let number = value.parse::<i64>().ok()?;
                 (min..=max).contains(&number).then(|| number.to_string())
             }
-            Self::Ratio => ratio(value),
+            Self::Ratio => ratio(value, RATIO_DIGITS_MAX),
+            Self::Decimal => ratio(value, VALUE_LENGTH_MAX).map(|_| value.to_owned()),
             Self::Boolean => word(&["true", "false"], value).map(str::to_owned),
             Self::Word(words) => word(words, value).map(str::to_owned),
-            Self::Words(known) => words(known, value),
+            Self::Words(known) => {
+                let mut given = keywords(known, value)?;
+                given.sort_unstable();
+                (!given.is_empty()).then(|| given.join(","))
+            }
+            Self::OrderedWords {
+                words,
+                may_be_empty,
+            } => {
+                let given = keywords(words, value)?;
+                (may_be_empty || !given.is_empty()).then(|| given.join(","))
+            }
             Self::List => is_line.then(|| items(value).join(",")),
             Self::Replicas => replicas(&items(value)),
             Self::Text => is_line.then(|| value.to_owned()),
@@ -117,10 +141,12 @@ fn word(known: &[&'static str], value: &str) -> Option<&'static str> {
         .find(|word| word.eq_ignore_ascii_case(value))
 }
 
-fn words(known: &[&'static str], value: &str) -> Option<String> {
+/// Splits a list of keywords, dropping duplicates.
+fn keywords(known: &[&'static str], value: &str) -> Option<Vec<&'static str>> {
     let given = items(value).into_iter().map(|item| word(known, item));
-    let sorted: BTreeSet<&str> = given.collect::<Option<_>>()?;
-    (!sorted.is_empty()).then(|| Vec::from_iter(sorted).join(","))
+    let (mut given, mut seen) = (given.collect::<Option<Vec<_>>>()?, BTreeSet::new());
+    given.retain(|word| seen.insert(*word));
+    Some(given)
 }
 
 fn replicas(items: &[&str]) -> Option<String> {
@@ -133,7 +159,7 @@ fn replicas(items: &[&str]) -> Option<String> {
 }
 
 /// Normalises a ratio as text, because the state machine must not use floating point.
-fn ratio(value: &str) -> Option<String> {
+fn ratio(value: &str, digits_max: usize) -> Option<String> {
     let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
     let digits = [whole, fraction].concat();
     if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
@@ -145,7 +171,7 @@ fn ratio(value: &str) -> Option<String> {
     ) {
         ("", "") => Some("0".to_owned()),
         ("1", "") => Some("1".to_owned()),
-        ("", fraction) if fraction.len() <= RATIO_DIGITS_MAX => Some(format!("0.{fraction}")),
+        ("", fraction) if fraction.len() <= digits_max => Some(format!("0.{fraction}")),
         _ => None,
     }
 }

@@ -3,7 +3,7 @@
 
 use super::table::{
     CLIENT_METRICS_CONFIGS, CLUSTER_CONFIGS, GROUP_CONFIGS, KAFKA_BROKER_CONFIGS,
-    KAFKA_CLUSTER_CONFIGS, KAFKA_TOPIC_CONFIGS, OPEN_ENDED,
+    KAFKA_CLUSTER_CONFIGS, KAFKA_TOPIC_CONFIGS, LEVEL_7_CLUSTER_CONFIGS, OPEN_ENDED,
 };
 use super::{
     ConfigSpec, MIN_INSYNC_REPLICAS, NAME_LENGTH_MAX, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
@@ -15,7 +15,7 @@ use crate::scope::Scope;
 /// A config and the name under which it is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NamedConfig<'a> {
-    /// Differs from `spec.name` for an open-ended broker config.
+    /// Differs from `spec.name` for an open-ended broker config or an additional name.
     pub(crate) name: &'a str,
     pub(crate) spec: ConfigSpec,
     /// Whether the config exists only in clusters that serve Kafka.
@@ -23,18 +23,19 @@ pub(crate) struct NamedConfig<'a> {
 }
 
 impl<'a> NamedConfig<'a> {
-    /// Looks up a config in `scope`, or a topic config if `scope` is `None`.
+    /// Looks up a config of level 6 in `scope`, or a topic config if `scope` is `None`. For those
+    /// of a particular cluster, use [`super::Rules::find`].
     pub(crate) fn find(scope: Option<&Scope>, name: &'a str) -> Result<Self, Rejection> {
         let Some(scope) = scope else {
-            let spec = ConfigSpec::of_topic(name).ok_or_else(|| unknown_in(None, name))?;
+            let spec = ConfigSpec::of_topic(name).ok_or_else(|| unknown_in(None, name, ""))?;
             return Ok(Self::listed(spec, KAFKA_TOPIC_CONFIGS.contains(&spec)));
         };
-        let config = Self::in_scope(scope, name).ok_or_else(|| unknown_in(Some(scope), name))?;
+        let config =
+            Self::in_scope(scope, name).ok_or_else(|| unknown_in(Some(scope), name, ""))?;
         let is_cluster_wide = config.is_controller_only()
             || [MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION].contains(&config.name);
         if matches!(scope, Scope::Broker(Some(_))) && is_cluster_wide {
-            let rule = "this config is cluster-wide; set it on brokers/default";
-            return Err(invalid_name(name, rule));
+            return Err(cluster_wide(name));
         }
         Ok(config)
     }
@@ -47,7 +48,7 @@ impl<'a> NamedConfig<'a> {
         listed.or_else(|| Self::open_ended(scope, name))
     }
 
-    fn listed(spec: ConfigSpec, needs_kafka: bool) -> Self {
+    pub(super) fn listed(spec: ConfigSpec, needs_kafka: bool) -> Self {
         Self {
             name: spec.name,
             spec,
@@ -57,9 +58,7 @@ impl<'a> NamedConfig<'a> {
 
     /// A config with a listener prefix has the type of the config that it overrides.
     fn open_ended(scope: &Scope, name: &'a str) -> Option<Self> {
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-        let is_valid = (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed);
-        if !is_valid || !matches!(scope, Scope::Broker(_)) {
+        if !is_well_formed(name) || !matches!(scope, Scope::Broker(_)) {
             return None;
         }
         let overridden = without_listener(name).and_then(|base| {
@@ -77,7 +76,7 @@ impl<'a> NamedConfig<'a> {
     /// Whether only the controller uses the config.
     pub(crate) fn is_controller_only(&self) -> bool {
         let mut all = CLUSTER_CONFIGS.iter().chain(KAFKA_CLUSTER_CONFIGS);
-        all.any(|spec| spec.name == self.name)
+        all.any(|spec| spec.name == self.name) || LEVEL_7_CLUSTER_CONFIGS.contains(&self.spec)
     }
 
     /// Checks that the config exists in a cluster that does not serve Kafka.
@@ -85,7 +84,7 @@ impl<'a> NamedConfig<'a> {
         if !self.needs_kafka {
             Ok(())
         } else if self.spec == OPEN_ENDED {
-            Err(unknown_in(scope, self.name))
+            Err(unknown_in(scope, self.name, ""))
         } else {
             let rule = "this config requires a cluster that serves Kafka";
             Err(invalid_name(self.name, rule))
@@ -117,12 +116,25 @@ pub(super) fn without_listener(name: &str) -> Option<&str> {
     Some(base)
 }
 
-fn unknown_in(scope: Option<&Scope>, name: &str) -> Rejection {
+/// Whether a config that is not in the tables may have this name.
+pub(super) fn is_well_formed(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    (1..=NAME_LENGTH_MAX).contains(&name.len()) && name.bytes().all(is_allowed)
+}
+
+pub(super) fn cluster_wide(name: &str) -> Rejection {
+    invalid_name(
+        name,
+        "this config is cluster-wide; set it on brokers/default",
+    )
+}
+
+pub(super) fn unknown_in(scope: Option<&Scope>, name: &str, advice: &str) -> Rejection {
     match scope {
-        None => unknown(name, TOPIC_CONFIGS.iter().copied()),
+        None => unknown(name, advice, TOPIC_CONFIGS.iter().copied()),
         Some(Scope::Group(_) | Scope::ClientMetrics(_)) => {
-            unknown(name, ConfigSpec::added_by_kafka(scope))
+            unknown(name, advice, ConfigSpec::added_by_kafka(scope))
         }
-        Some(scope) => unknown(name, ConfigSpec::of_scope(scope)),
+        Some(scope) => unknown(name, advice, ConfigSpec::of_scope(scope)),
     }
 }

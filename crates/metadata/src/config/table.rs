@@ -7,6 +7,7 @@ use super::ConfigSpec;
 /// The config for the number of in-sync replicas that a write with `acks=all` requires.
 pub const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
+pub(crate) const REMOTE_STORAGE: &str = "remote.storage.enable";
 
 /// The topic configs supported at feature level 1.
 pub(super) const OF_LEVEL_1: [&str; 8] = [
@@ -64,7 +65,7 @@ pub(crate) const TOPIC_CONFIGS: &[ConfigSpec] = table! {
     "min.compaction.lag.ms", Integer(0, LONG), "0", "log.cleaner.min.compaction.lag.ms";
     MIN_INSYNC_REPLICAS, Integer(1, INT), "1", "min.insync.replicas";
     "preallocate", Boolean, "false", "log.preallocate";
-    "remote.storage.enable", Boolean, "false";
+    REMOTE_STORAGE, Boolean, "false";
     "retention.bytes", Integer(-1, LONG), "-1", "log.retention.bytes";
     "retention.ms", Integer(-1, LONG), "604800000", "log.retention.ms";
     "segment.bytes", Integer(14, INT), "1073741824", "log.segment.bytes";
@@ -164,8 +165,8 @@ pub(super) const KAFKA_CLUSTER_CONFIGS: &[ConfigSpec] = table! {
     NUM_PARTITIONS, Integer(1, 10_000), "1";
 };
 
-/// The ranges are those of Kafka's own controller with default settings. They keep every session
-/// timeout above its heartbeat interval.
+/// The ranges are those of Kafka's own controller with default settings. From level 7, controller
+/// configs replace them.
 pub(super) const GROUP_CONFIGS: &[ConfigSpec] = table! {
     "consumer.assignment.interval.ms", Integer(0, 15_000), "1000";
     "consumer.assignor.offload.enable", Boolean, "true";
@@ -200,4 +201,67 @@ pub(super) const CLIENT_METRICS_CONFIGS: &[ConfigSpec] = table! {
     "interval.ms", Integer(100, 3_600_000), "300000";
     "match", List, "";
     "metrics", List, "";
+};
+
+// The remaining configs require level 7.
+
+pub(crate) const DELETE_TOPIC: &str = "delete.topic.enable";
+pub(crate) const TIERED_STORAGE: &str = "remote.log.storage.system.enable";
+pub(super) const TOPIC_NAMES: &str = "additional.topic.config.names";
+pub(super) const GROUP_NAMES: &str = "additional.group.config.names";
+
+/// Controller configs. All but the first require Kafka. Below level 7, their names are open-ended
+/// broker configs.
+pub(super) const LEVEL_7_CLUSTER_CONFIGS: &[ConfigSpec] = table! {
+    DELETE_TOPIC, Boolean, "true";
+    TIERED_STORAGE, Boolean, "false";
+    TOPIC_NAMES, List, "";
+    GROUP_NAMES, List, "";
+    "group.consumer.heartbeat.interval.ms", Integer(1, INT), "5000";
+    "group.consumer.min.heartbeat.interval.ms", Integer(1, INT), "5000";
+    "group.consumer.max.heartbeat.interval.ms", Integer(1, INT), "15000";
+    "group.consumer.session.timeout.ms", Integer(1, INT), "45000";
+    "group.consumer.min.session.timeout.ms", Integer(1, INT), "45000";
+    "group.consumer.max.session.timeout.ms", Integer(1, INT), "60000";
+    "group.consumer.min.assignment.interval.ms", Integer(0, INT), "0";
+    "group.consumer.max.assignment.interval.ms", Integer(0, INT), "15000";
+    "group.share.heartbeat.interval.ms", Integer(1, INT), "5000";
+    "group.share.min.heartbeat.interval.ms", Integer(1, INT), "5000";
+    "group.share.max.heartbeat.interval.ms", Integer(1, INT), "15000";
+    "group.share.session.timeout.ms", Integer(1, INT), "45000";
+    "group.share.min.session.timeout.ms", Integer(1, INT), "45000";
+    "group.share.max.session.timeout.ms", Integer(1, INT), "60000";
+    "group.share.min.assignment.interval.ms", Integer(0, INT), "0";
+    "group.share.max.assignment.interval.ms", Integer(0, INT), "15000";
+    "group.share.min.delivery.count.limit", Integer(2, 5), "2";
+    "group.share.max.delivery.count.limit", Integer(5, 25), "10";
+    "group.share.min.partition.max.record.locks", Integer(100, 2_000), "100";
+    "group.share.max.partition.max.record.locks", Integer(2_000, 10_000), "4000";
+    "group.share.min.record.lock.duration.ms", Integer(1_000, 30_000), "15000";
+    "group.share.max.record.lock.duration.ms", Integer(30_000, 3_600_000), "60000";
+    "group.streams.heartbeat.interval.ms", Integer(1, INT), "5000";
+    "group.streams.min.heartbeat.interval.ms", Integer(1, INT), "5000";
+    "group.streams.max.heartbeat.interval.ms", Integer(1, INT), "15000";
+    "group.streams.session.timeout.ms", Integer(1, INT), "45000";
+    "group.streams.min.session.timeout.ms", Integer(1, INT), "45000";
+    "group.streams.max.session.timeout.ms", Integer(1, INT), "60000";
+    "group.streams.min.assignment.interval.ms", Integer(0, INT), "0";
+    "group.streams.max.assignment.interval.ms", Integer(0, INT), "15000";
+    "group.streams.max.standby.replicas", Integer(0, INT), "2";
+    "group.streams.max.warmup.replicas", Integer(0, INT), "20";
+    "group.streams.min.task.offset.interval.ms", Integer(1, INT), "15000";
+};
+
+/// Replaces `segment.bytes` without its minimum. Kafka's tests use it, and 4.0 brokers ignore it.
+pub(crate) const INTERNAL_SEGMENT_BYTES: ConfigSpec = ConfigSpec {
+    name: "internal.segment.bytes",
+    broker_name: "",
+    kind: Integer(1, INT),
+    default: "",
+};
+
+/// A topic or group config whose name an administrator has allowed.
+pub(crate) const ADDITIONAL: ConfigSpec = ConfigSpec {
+    kind: Text,
+    ..OPEN_ENDED
 };

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use super::Image;
 use crate::config::{
-    ConfigSpec, DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, NUM_PARTITIONS, NamedConfig,
-    TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
+    ADDITIONAL, ConfigSpec, DEFAULT_REPLICATION_FACTOR, INTERNAL_SEGMENT_BYTES,
+    MIN_INSYNC_REPLICAS, NUM_PARTITIONS, NamedConfig, Rules, TIERED_STORAGE, TOPIC_CONFIGS,
+    UNCLEAN_LEADER_ELECTION, controller,
 };
 use crate::controller::{ControllerRegistration, FIELDS};
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
@@ -29,7 +30,8 @@ pub enum ConfigSource {
 /// A config and its values, with sensitive values redacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedConfig<'a> {
-    /// The name to show. It differs from `spec.name` for an open-ended broker config.
+    /// The name to show. It differs from `spec.name` for an open-ended broker config or an
+    /// additional name.
     pub name: &'a str,
     pub spec: ConfigSpec,
     /// The value from each source, in order of precedence. Sensitive values are `None`.
@@ -128,7 +130,7 @@ impl Image {
         {
             return None;
         }
-        let first = self.topic_layers(topic, spec).next();
+        let first = self.topic_layers(topic, spec.name, spec).next();
         first.map(|(_, value)| value)
     }
 
@@ -140,13 +142,55 @@ impl Image {
         (!spec.is_sensitive()).then_some(value)
     }
 
-    /// Describes every config of a topic, sorted by name.
+    /// Whether `name` is a config of this kind of resource in this cluster. `None` selects topics.
+    pub fn knows_config(&self, scope: Option<&Scope>, name: &str) -> bool {
+        ConfigSpec::is_known(scope, name) || Rules::of(self).find(scope, name).is_ok()
+    }
+
+    /// Whether topics may use tiered storage.
+    pub fn has_tiered_storage(&self) -> bool {
+        self.controller_config(TIERED_STORAGE) == Some("true")
+    }
+
+    /// Returns the effective value of a controller config of level 7, if the cluster has it.
+    pub(crate) fn controller_config(&self, name: &str) -> Option<&str> {
+        let spec = controller::specs(self).iter().find(|it| it.name == name)?;
+        Some(
+            self.property(&Scope::Broker(None), name)
+                .unwrap_or(spec.default),
+        )
+    }
+
+    /// Iterates over the items of a controller config that is a list.
+    pub(crate) fn controller_list<'a>(
+        &'a self,
+        name: &str,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let list = self.controller_config(name).unwrap_or_default();
+        list.split_terminator(',')
+    }
+
+    /// Iterates over the names that an administrator has allowed for a resource, and that are not
+    /// built in. `None` selects topics.
+    pub(crate) fn additional_names<'a>(
+        &'a self,
+        scope: Option<&Scope>,
+    ) -> impl Iterator<Item = &'a str> {
+        let names = self.controller_list(controller::list_of(scope).unwrap_or_default());
+        names.filter(move |name| !ConfigSpec::is_known(scope, name))
+    }
+
+    /// Describes every config of a topic, sorted by name. An internal one is included if it is set.
     pub fn describe_topic<'a>(&'a self, topic: &'a Topic) -> Vec<DescribedConfig<'a>> {
         let specs = self.with_kafka(TOPIC_CONFIGS.iter().copied(), None);
-        let describe =
-            |spec: ConfigSpec| described(spec.name, spec, self.topic_layers(topic, spec));
-        let mut all: Vec<_> = specs.map(describe).collect();
+        let internal =
+            Some(INTERNAL_SEGMENT_BYTES).filter(|it| topic.configs.own(it.name).is_some());
+        let listed = specs.chain(internal).map(|spec| (spec.name, spec));
+        let additional = self.additional_names(None).map(|name| (name, ADDITIONAL));
+        let describe = |(name, spec)| described(name, spec, self.topic_layers(topic, name, spec));
+        let mut all: Vec<_> = listed.chain(additional).map(describe).collect();
         all.sort_by_key(|config| config.name);
+        all.dedup_by_key(|config| config.name);
         all
     }
 
@@ -155,6 +199,10 @@ impl Image {
     pub fn describe(&self, scope: &Scope) -> Vec<DescribedConfig<'_>> {
         let listed = self.specs(scope).map(|spec| (spec.name, spec));
         let mut specs: BTreeMap<&str, ConfigSpec> = listed.collect();
+        specs.extend(
+            self.additional_names(Some(scope))
+                .map(|name| (name, ADDITIONAL)),
+        );
         if matches!(scope, Scope::Broker(_)) {
             let defaults = self.configs_in(&Scope::Broker(None));
             for row in self.configs_in(scope).chain(defaults) {
@@ -186,7 +234,9 @@ impl Image {
 
     /// Returns the definitions of the configs that `scope` has in this cluster.
     fn specs(&self, scope: &Scope) -> impl Iterator<Item = ConfigSpec> + use<> {
-        self.with_kafka(ConfigSpec::of_scope(scope), Some(scope))
+        let of_level_7 = matches!(scope, Scope::Broker(_)).then(|| controller::specs(self));
+        let older = self.with_kafka(ConfigSpec::of_scope(scope), Some(scope));
+        older.chain(of_level_7.into_iter().flatten().copied())
     }
 
     /// Adds Kafka's configs, ranges and defaults to `common` if the cluster serves Kafka.
@@ -219,10 +269,11 @@ impl Image {
     fn topic_layers<'a>(
         &'a self,
         topic: &'a Topic,
+        name: &str,
         spec: ConfigSpec,
-    ) -> impl Iterator<Item = Layer<'a>> {
+    ) -> impl Iterator<Item = Layer<'a>> + use<'a> {
         let defaults = self.property(&Scope::Broker(None), spec.broker_name);
-        layers(topic.configs.own(spec.name), defaults, spec)
+        layers(topic.configs.own(name), defaults, spec)
     }
 
     pub(crate) fn layers<'a>(

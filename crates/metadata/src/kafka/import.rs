@@ -3,24 +3,27 @@
 //! Rows get the validation of the commands that would have created them. A rejected row is left
 //! out, so the image stays valid and the caller can collect every problem.
 
+mod configs;
 mod rebuild;
 #[cfg(test)]
 mod tests;
 mod topics;
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
+pub use self::configs::{check_config, is_static_in_kraft};
 use super::features::{self, FEATURES, INITIAL_LEVELS, KRAFT_VERSION};
 use super::{Acl, Quota, ScramCredential, Voter, voters};
 use crate::changes::Change;
-use crate::config::{MIN_INSYNC_REPLICAS, NamedConfig, invalid_name};
+use crate::config::{MIN_INSYNC_REPLICAS, invalid_name};
 use crate::ids::{
     BrokerEpoch, DirectoryId, FeatureLevel, LogIndex, NodeId, RequestId, Term, WallTime,
 };
 use crate::rejection::{Rejection, RejectionCode};
 use crate::{
-    AlterConfigs, Broker, ClusterId, Command, ConfigAction, ConfigEdit, ConfigResource, Envelope,
-    Image, Outcome, PRODUCER_ID_BLOCK, Principal, Property, RegisterBroker, Reply, Scope,
+    Broker, ClusterId, Command, Envelope, Image, Outcome, PRODUCER_ID_BLOCK, Principal, Property,
+    RegisterBroker, Reply, Scope,
 };
 
 /// A restore starts the next generation, and Kafka's leader epochs have room for 511.
@@ -62,6 +65,8 @@ pub struct Builder {
     is_rebuild: bool,
     /// Added to the epochs of every partition.
     epoch_gap: u32,
+    /// The controller configs that were changed so that a topic or group could be added.
+    adjusted: BTreeSet<&'static str>,
 }
 
 impl Origin {
@@ -89,7 +94,7 @@ impl Builder {
         }
         let mut image = Image::new(origin.cluster_id.clone());
         let index = LogIndex((generation << 32) + 1);
-        image.set_feature_level(FeatureLevel::DATA_PROTECTION);
+        image.set_feature_level(FeatureLevel::STORED_HOLDS);
         image.set_index(index);
         image.set_kafka_offset(origin.end_offset);
         let base = Change::put(Scope::Kafka, voters::ID_BASE, id_base.to_string());
@@ -108,6 +113,7 @@ impl Builder {
             time: origin.time,
             is_rebuild: false,
             epoch_gap: 0,
+            adjusted: BTreeSet::new(),
         })
     }
 
@@ -128,24 +134,6 @@ impl Builder {
         };
         let (code, value) = (RejectionCode::UnsupportedVersion, format!("{name}={level}"));
         Err(Rejection::new(code, "feature", value, &rule))
-    }
-
-    /// Sets all configs of a resource other than a topic. `brokers/default` must come first.
-    pub fn set_configs(
-        &mut self,
-        scope: Scope,
-        configs: &[(String, String)],
-    ) -> Result<(), Rejection> {
-        let edit = |(name, value): &(String, String)| ConfigEdit {
-            name: name.clone(),
-            action: ConfigAction::Set,
-            value: value.clone(),
-        };
-        let command = Command::AlterConfigs(AlterConfigs {
-            resource: ConfigResource::Scope(scope),
-            edits: configs.iter().map(edit).collect(),
-        });
-        self.run(command).map(drop)
     }
 
     /// Adds a broker with its current session, so that it does not have to register again.
@@ -212,9 +200,10 @@ impl Builder {
     }
 
     /// Returns the feature level of the finished image. A broker that registered over REST could
-    /// not register again at a level that it does not support.
+    /// not register again at a level that it does not support, and only a config of level 7
+    /// proves that it supports that one.
     fn level(&self) -> FeatureLevel {
-        if self.image.brokers().all(|broker| broker.kafka.is_some()) {
+        if self.image.brokers().all(|broker| broker.kafka.is_some()) || self.has_level_7_configs() {
             FeatureLevel::STORED_HOLDS
         } else {
             FeatureLevel::DATA_PROTECTION
@@ -243,19 +232,6 @@ impl Builder {
             Err(error) => Err(invalid("index", index, &error.to_string())),
         }
     }
-}
-
-/// Checks one config of a resource against Kafka's rules. `None` selects topics.
-///
-/// # Errors
-/// Returns `INVALID_CONFIG`, without the value if that is sensitive.
-pub fn check_config(scope: Option<&Scope>, name: &str, value: &str) -> Result<(), Rejection> {
-    let config = NamedConfig::find(scope, name)?;
-    if config.name != name {
-        let rule = format!("Kafka ignores it, but here it would set {}", config.name);
-        return Err(invalid_name(name, &rule));
-    }
-    config.check_for_kafka(scope, &config.spec.canonical(name, value)?)
 }
 
 /// Returns the voter that the image lists until the first leader replaces it. It has the highest

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use super::configs::topic_configs;
+use super::configs::sent_configs;
 use super::voters::VOTERS;
 use crate::changes::Change;
 use crate::ids::{TopicId, WallTime};
@@ -36,16 +36,18 @@ pub struct TopicEdit {
     /// Whether the row creates the topic.
     pub is_new: bool,
     /// The configs that brokers see change, sorted by name. `None` removes a config.
-    pub configs: Vec<(&'static str, Option<String>)>,
+    pub configs: Vec<(String, Option<String>)>,
 }
 
 impl Span {
     /// Returns the span of an entry whose first record is at `start`, or `None` if it has no
-    /// records. `topics` holds the topics from before the entry.
+    /// records. `topics` holds the topics from before the entry, and `tiered` whether the cluster
+    /// has tiered storage before and after it.
     pub(crate) fn of(
         start: u64,
         timestamp: WallTime,
         mut topics: OrdMap<TopicId, Arc<Topic>>,
+        tiered: (bool, bool),
         rows: &[Change],
         is_noop: bool,
     ) -> Option<Self> {
@@ -54,7 +56,7 @@ impl Span {
             records += match row {
                 Change::PutTopic(new) => {
                     let old = topics.insert(new.id, Arc::clone(new));
-                    let edit = TopicEdit::between(old.as_deref(), new);
+                    let edit = TopicEdit::between(old.as_deref(), new, tiered);
                     let count = usize::from(edit.is_new) + edit.configs.len();
                     edits.push(edit);
                     count
@@ -78,17 +80,17 @@ impl Span {
 }
 
 impl TopicEdit {
-    fn between(old: Option<&Topic>, new: &Topic) -> Self {
-        let before = old.map(topic_configs).unwrap_or_default();
-        let after = topic_configs(new);
+    fn between(old: Option<&Topic>, new: &Topic, tiered: (bool, bool)) -> Self {
+        let before = old.map(|old| sent_configs(old, tiered.0));
+        let (before, after) = (before.unwrap_or_default(), sent_configs(new, tiered.1));
         let removed = before
             .iter()
             .filter(|(name, _)| after.iter().all(|(kept, _)| kept != name))
-            .map(|(name, _)| (*name, None));
+            .map(|(name, _)| ((*name).to_owned(), None));
         let set = after
             .iter()
             .filter(|config| !before.contains(config))
-            .map(|(name, value)| (*name, Some(value.clone())));
+            .map(|(name, value)| ((*name).to_owned(), Some(value.clone())));
         let mut configs: Vec<_> = removed.chain(set).collect();
         configs.sort();
         Self {

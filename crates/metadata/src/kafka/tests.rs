@@ -117,8 +117,10 @@ fn reloaded(image: &Image) -> Result<Image, snapshot::SnapshotError> {
     result.and_then(|()| reader.finish())
 }
 
-fn edit(is_new: bool, configs: &[(&'static str, Option<&str>)]) -> TopicEdit {
-    let configs = configs.iter().map(|it| (it.0, it.1.map(str::to_owned)));
+fn edit(is_new: bool, configs: &[(&str, Option<&str>)]) -> TopicEdit {
+    let configs = configs
+        .iter()
+        .map(|it| (it.0.to_owned(), it.1.map(str::to_owned)));
     TopicEdit {
         is_new,
         configs: configs.collect(),

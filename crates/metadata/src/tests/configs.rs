@@ -49,8 +49,8 @@ fn topic_config_overrides_broker_default_which_overrides_built_in() {
 fn append_and_subtract_start_from_the_effective_value() {
     let mut cluster = orders();
     for (action, value, changed, result) in [
-        (Append, "compact", 1, "compact,delete"),
-        (Append, "compact", 0, "compact,delete"),
+        (Append, "compact", 1, "delete,compact"),
+        (Append, "compact", 0, "delete,compact"),
         (Subtract, "delete", 1, "compact"),
     ] {
         let command = Command::AlterConfigs(configure("orders", action, "cleanup.policy", value));

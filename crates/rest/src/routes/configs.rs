@@ -9,7 +9,8 @@ use dmq_api::rest::configs::{
 use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
 use dmq_api::status::Code;
 use dmq_metadata::{
-    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, DescribedConfig, Reply, Scope,
+    AlterConfigs, Command, ConfigAction, ConfigEdit, ConfigResource, DescribedConfig, Image,
+    Rejection, Reply, Scope,
 };
 use dmq_runtime::handle::Handle;
 use serde::Deserialize;
@@ -151,12 +152,7 @@ async fn alter(
     mut write: Alter,
 ) -> Result<Response, ApiError> {
     let edits = to_alter(resource, &write.body);
-    if app.handle.view().image.serves_kafka() {
-        edits.check_without_broker()?;
-        edits.check_with_kafka()?;
-    } else {
-        edits.check_without_kafka()?;
-    }
+    check(&edits, &app.handle.view().image)?;
     let fingerprint = edits.fingerprint();
     let command = Command::AlterConfigs(edits);
     if let Some(idempotency) = &mut write.idempotency {
@@ -167,6 +163,13 @@ async fn alter(
         _ => None,
     };
     submit_or_dry_run(app, &write, command, show).await
+}
+
+fn check(edits: &AlterConfigs, image: &Image) -> Result<(), Rejection> {
+    if image.serves_kafka() {
+        edits.check_without_broker()?;
+    }
+    edits.check_for(image)
 }
 
 /// Converts a request body into an `AlterConfigs` command.

@@ -72,11 +72,7 @@ pub(super) fn any(body: &OperationBody, image: &Image) -> Item {
         Item::new(&alter.topic_name, || {
             let resource = ConfigResource::Topic(topic_ref(&alter.topic_name)?);
             let edits = to_alter(resource, &alter.configs);
-            if image.serves_kafka() {
-                edits.check_with_kafka()?;
-            } else {
-                edits.check_without_kafka()?;
-            }
+            edits.check_for(image)?;
             Ok(Operation::AlterConfigs(edits))
         })
     });

@@ -144,7 +144,6 @@ pub(crate) fn to_create(body: &CreateTopicRequest, image: &Image) -> Result<Crea
     };
     // Kafka brokers use the lower of `min.insync.replicas` and the replica count.
     if !image.serves_kafka() {
-        create.configs.check_without_kafka()?;
         check_min_insync(&create)?;
     }
     Ok(create)
@@ -209,11 +208,7 @@ fn configs(body: &CreateTopicRequest, image: &Image) -> Result<TopicConfigs, Api
         .map(|(name, value)| (name.as_str(), value.to_string()))
         .collect();
     let pairs = texts.iter().map(|(name, value)| (*name, value.as_str()));
-    Ok(if image.serves_kafka() {
-        TopicConfigs::parse_with_kafka(pairs)?
-    } else {
-        TopicConfigs::parse(pairs)?
-    })
+    Ok(TopicConfigs::parse_for(image, pairs)?)
 }
 
 /// Lists topics in name order, one page at a time.

@@ -153,7 +153,7 @@ fn to_comparison(body: &ComparisonBody) -> Result<Comparison, ApiError> {
     let subject = to_subject(body)?;
     let given = body.value.to_string();
     let value = if let Subject::Setting(_, name) = &subject {
-        ConfigSpec::find(None, name)?.canonical("value", &given)?
+        ConfigSpec::find(None, name)?.comparable("value", &given)?
     } else {
         let number = given.trim().parse::<i128>();
         number

@@ -19,7 +19,6 @@ use crate::{Checkpoint, Owner, Position, RowChanges, StoredConfiguration};
 pub(super) fn topic(row: &impl SqlRow) -> Result<Topic, SqlError> {
     let configs: String = row.value("configs")?;
     let pairs: Vec<(String, String)> = json("configs", &configs)?;
-    let pairs = pairs.iter().map(|(name, value)| (&**name, &**value));
     Ok(Topic {
         id: TopicId(key(row, "topic_id")?),
         name: parsed(row, "name", TopicName::parse)?,
@@ -27,8 +26,7 @@ pub(super) fn topic(row: &impl SqlRow) -> Result<Topic, SqlError> {
         replication_factor: number(row, "replication_factor")?,
         created_at: WallTime(row.value("created_at_ms")?),
         created_index: LogIndex(unsigned(row, "created_index")?),
-        configs: TopicConfigs::parse(pairs)
-            .map_err(|error| SqlError::invalid("configs", &configs, error))?,
+        configs: TopicConfigs::from_stored(pairs),
     })
 }
 

@@ -48,7 +48,12 @@ const EDITS: &[Edit] = &[
     ("valid", TOPIC, ANY, DELETE, "no.such.config", ""),
     ("valid", TOPIC, ANY, SET, "compression.type", "zstd"),
     ("valid", TOPIC, ANY, SET, "compression.lz4.level", "12"),
+    ("valid", TOPIC, ANY, SET, "retention.bytes", "-2"),
+    ("valid", TOPIC, ANY, SET, "min.cleanable.dirty.ratio", "0.50"),
+    ("valid", TOPIC, ANY, SET, "internal.segment.bytes", "100"),
+    ("valid", TOPIC, ANY, SET, "cleanup.policy", "delete,compact"),
     ("valid", TOPIC, ANY, APPEND, "cleanup.policy", "compact"),
+    ("valid", TOPIC, ANY, SUBTRACT, "cleanup.policy", "delete"),
     ("valid", TOPIC, ANY, APPEND, "leader.replication.throttled.replicas", "0:1,1:2"),
     ("valid", TOPIC, ANY, SUBTRACT, "leader.replication.throttled.replicas", "0:1"),
     ("valid", TOPIC, ANY, SET, "unclean.leader.election.enable", "true"),
@@ -71,6 +76,7 @@ const EDITS: &[Edit] = &[
     ("invalid", TOPIC, ANY, APPEND, "retention.ms", "1"),
     ("invalid", BROKER, "", DELETE, MIN_ISR, ""),
     ("invalid", GROUP, "g", SET, "consumer.session.timeout.ms", "1"),
+    ("invalid", GROUP, "g", SET, "errors.deadletterqueue.topic.name", "__a"),
     ("invalid resource", TOPIC, topics::UNKNOWN, SET, "retention.ms", "1"),
     ("invalid resource", TOPIC, "", SET, "retention.ms", "1"),
     ("invalid resource", TOPIC, "a b", SET, "retention.ms", "1"),
@@ -83,7 +89,6 @@ const EDITS: &[Edit] = &[
 /// Edits on which the controllers may disagree. They are only validated.
 #[rustfmt::skip]
 const DISPUTED_EDITS: &[Edit] = &[
-    ("empty cleanup policy", TOPIC, ANY, SET, "cleanup.policy", ""),
     ("alternative spelling", TOPIC, ANY, SET, "retentionMs", "1"),
     ("alternative spelling", TOPIC, ANY, SET, "compression.type", "GZIP"),
     ("unsafe broker config", BROKER, "", SET, "max.connections", "many"),

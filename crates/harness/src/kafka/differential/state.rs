@@ -141,9 +141,8 @@ impl State {
             facts.insert(Subject::Broker(*id), fields);
         }
         for ((kind, resource, name), value) in &self.configs {
-            let items: BTreeSet<&str> = value.split(',').collect();
             let subject = Subject::Config(*kind, resource.clone(), name.clone());
-            facts.insert(subject, vec![field("value", &items)]);
+            facts.insert(subject, vec![field("value", value)]);
         }
         for (name, topic) in &self.topics {
             for (index, partition) in &topic.partitions {

@@ -148,3 +148,39 @@ fn describe_configs_hides_sensitive_values_in_synonyms_too() {
         Some(Error::InvalidRequest)
     );
 }
+
+#[test]
+fn disabled_deletion_fails_every_topic_with_the_error_of_the_version() {
+    let mut cluster = Cluster::new();
+    cluster.create(vec![counted("a", 1, 1)]);
+    let config = "delete.topic.enable";
+    assert_eq!(cluster.set(BROKER, "", config, Some("false")), None);
+    let request = DeleteTopicsRequest::default().with_topic_names(vec![name("a"), name("b")]);
+    for (version, expected) in [
+        (2, Error::InvalidRequest),
+        (3, Error::TopicDeletionDisabled),
+    ] {
+        let response = cluster.send(admin::delete_topics, request.clone(), version);
+        let errors = response.responses.iter().map(|it| error(it.error_code));
+        assert_eq!(errors.collect::<Vec<_>>(), [Some(expected); 2]);
+    }
+    assert_eq!(cluster.set(BROKER, "", config, None), None);
+    let response = cluster.send(admin::delete_topics, request, 3);
+    assert_eq!(response.responses[0].error_code, 0);
+}
+
+#[test]
+fn additional_config_is_created_described_and_deleted() {
+    let mut cluster = Cluster::new();
+    let topics = || vec![configured("a", "future.ms", Some("5"))];
+    assert_eq!(cluster.create(topics()), [Some(Error::InvalidConfig)]);
+    let list = "additional.topic.config.names";
+    assert_eq!(cluster.set(BROKER, "", list, Some("future.ms")), None);
+    assert_eq!(cluster.create(topics()), [None]);
+    assert_eq!(
+        described(&cluster.describe(TOPIC, "a"), "future.ms"),
+        (Some("5"), 1)
+    );
+    assert_eq!(cluster.set(TOPIC, "a", "future.ms", None), None);
+    assert!(find_topic(&cluster.image, "a").unwrap().configs.is_empty());
+}

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
 use dmq_metadata::kafka::METADATA_VERSION;
-use dmq_metadata::kafka::import::{Builder, Origin, Session, check_config};
+use dmq_metadata::kafka::import::{Builder, Origin, Session, check_config, is_static_in_kraft};
 use dmq_metadata::{
     BrokerEpoch, BrokerId, ClusterId, Image, MIN_INSYNC_REPLICAS, Rejection, ResourceName, Scope,
     Term, WallTime,
@@ -49,6 +49,8 @@ pub struct ImportedCluster {
     pub next_producer_id: u64,
     /// What was deliberately left behind, because it has no effect, with the number of each.
     pub left_behind: BTreeMap<String, usize>,
+    /// The controller configs that were set because a topic or group needs them, as `name=value`.
+    pub adjusted_configs: Vec<String>,
 }
 
 struct Conversion {
@@ -76,7 +78,11 @@ impl Replay {
         abandoned: &BTreeSet<u64>,
         backup: Option<&Image>,
     ) -> Result<ImportedCluster, Problems> {
-        let mut conversion = self.convert(options, Builder::for_rebuild)?;
+        let mut conversion = self.convert(options, |origin, id_base| {
+            let mut builder = Builder::for_rebuild(origin, id_base)?;
+            backup.map_or(Ok(()), |backup| builder.inherit_controller_configs(backup))?;
+            Ok(builder)
+        })?;
         let builder = &mut conversion.builder;
         let result = backup.map_or(Ok(()), |backup| builder.inherit(backup));
         let result = result.and_then(|()| builder.hold_missing(included));
@@ -88,7 +94,7 @@ impl Replay {
     fn convert(
         self,
         options: &Options,
-        start: fn(&Origin, u32) -> Result<Builder, Rejection>,
+        start: impl FnOnce(&Origin, u32) -> Result<Builder, Rejection>,
     ) -> Result<Conversion, Problems> {
         let position = self.position();
         let (state, mut problems) = (self.state, self.problems);
@@ -114,6 +120,7 @@ impl Replay {
         };
         let open = self.transaction.map_or(0, |records| records.len());
         conversion.leave("records of an open metadata transaction", open);
+        conversion.drop_static_configs();
         conversion.features();
         conversion.default_minimum(options.min_insync_replicas);
         conversion.rewrite_ratios();
@@ -128,12 +135,14 @@ impl Replay {
 impl Conversion {
     fn finish(mut self) -> Result<ImportedCluster, Problems> {
         self.leave("controller registrations", self.state.controllers.len());
+        let adjusted_configs = self.builder.adjusted_configs();
         match self.builder.finish() {
             Ok((image, term)) if self.problems.is_empty() => Ok(ImportedCluster {
                 image,
                 term,
                 next_producer_id: self.state.next_producer_id,
                 left_behind: self.left_behind,
+                adjusted_configs,
             }),
             Err(rejection) if self.problems.is_empty() => {
                 self.problems.add(Fix::Config, &rejection.message);
@@ -157,6 +166,18 @@ impl Conversion {
         let text = format!("{subject}: {}", rejection.message);
         self.problems.add(fix, &text);
         false
+    }
+
+    fn drop_static_configs(&mut self) {
+        let mut dropped = Vec::new();
+        for ((kind, _), configs) in &mut self.state.configs {
+            if *kind == BROKER {
+                dropped.extend(configs.extract_if(.., |(name, _)| is_static_in_kraft(name)));
+            }
+        }
+        for (name, _) in dropped {
+            self.leave(&format!("dynamic values of {name}, which Kafka ignores"), 1);
+        }
     }
 
     fn features(&mut self) {

@@ -283,6 +283,45 @@ fn records_without_effect_are_named_and_left_behind() {
 }
 
 #[test]
+fn import_sets_the_controller_configs_that_topics_and_groups_need() {
+    let of_topic = [
+        ("cleanup.policy", ""),
+        ("future.ms", "5"),
+        // This exceeds the built-in retention, but may not have exceeded that of KRaft's file.
+        ("local.retention.ms", "999999999"),
+        ("remote.storage.enable", "true"),
+        ("retention.bytes", "-2"),
+    ];
+    let mut records = vec![
+        config(4, "", "log.cleanup.policy", "delete,compact"),
+        config(4, "", "delete.topic.enable", "false"),
+        config(32, "g", "consumer.session.timeout.ms", "3000"),
+        config(32, "g", "future.group.ms", "x"),
+        config(32, "h", "consumer.session.timeout.ms", "4000"),
+        config(32, "h", "streams.num.standby.replicas", "3"),
+    ];
+    records.extend(of_topic.map(|(name, value)| config(2, "t", name, value)));
+    let imported = import(&records).unwrap();
+    assert_eq!(
+        imported.adjusted_configs,
+        [
+            "additional.group.config.names=future.group.ms",
+            "additional.topic.config.names=future.ms",
+            "group.consumer.min.session.timeout.ms=3000",
+            "group.streams.max.standby.replicas=3",
+            "remote.log.storage.system.enable=true",
+        ]
+    );
+    let image = &imported.image;
+    let sent = dmq_metadata::kafka::topic_configs(image, image.topics().next().unwrap());
+    assert_eq!(sent, of_topic.map(|(name, value)| (name, value.to_owned())));
+    let setting = |name| image.setting(&dmq_metadata::Scope::Broker(None), name);
+    assert_eq!(setting("log.cleanup.policy"), Some("delete,compact"));
+    assert_eq!(setting("delete.topic.enable"), Some("true"));
+    assert!(format!("{:?}", imported.left_behind).contains("delete.topic.enable"));
+}
+
+#[test]
 fn import_lists_every_problem_at_once_within_a_bound() {
     let token = |id| {
         let fields: [&[u8]; 5] = [&text("User:a"), &text(""), &[1], &[0; 24], &text(id)];
@@ -295,13 +334,13 @@ fn import_lists_every_problem_at_once_within_a_bound() {
         record(21, 0, &[&[1]], &[]),
         feature("future.version", 1),
         change_broker(1, &[(3, &[&[2][..], &[1; 16]].concat())]),
-        config(2, "t", "remote.storage.enable", "true"),
+        config(2, "t", "segment.bytes", "14"),
         config(4, "", "ssl.keystore.password", "secret"),
         record(99, 0, &[], &[]),
         record(3, 3, &[], &[]),
         change(&[(40, &[1])]),
     ];
-    records.extend((0..500).map(|id| config(32, &format!("g{id}\x1b"), "x", "1")));
+    records.extend((0..500).map(|id| config(32, &format!("g{id}\x1b"), "x y", "1")));
     let problems = replay(&records).unwrap().finish(&options(None));
     let text = problems.unwrap_err().to_string();
     for expected in [

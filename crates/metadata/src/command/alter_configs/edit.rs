@@ -3,30 +3,56 @@
 use std::fmt;
 
 use super::{AlterConfigs, ConfigAction, ConfigEdit};
-use crate::config::{ConfigKind, ConfigSpec, NamedConfig, may_be_sensitive};
+use crate::command::decision::repeated;
+use crate::config::{ConfigKind, ConfigSpec, NamedConfig, Rules, invalid_name, may_be_sensitive};
+use crate::image::Image;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
 
 impl AlterConfigs {
-    /// Checks the values for a cluster that serves Kafka. It rejects nothing that
-    /// [`crate::Command::check`] accepts, but states Kafka's rule, so call it first.
+    /// Checks the names and values against the rules of this cluster. Call it before
+    /// [`crate::Command::check`], which accepts whatever some cluster does.
     ///
     /// # Errors
     /// Returns `INVALID_CONFIG` for the first unknown name or invalid value.
-    pub fn check_with_kafka(&self) -> Result<(), Rejection> {
+    pub fn check_for(&self, image: &Image) -> Result<(), Rejection> {
+        let rules = Rules::of(image);
         for edit in &self.edits {
-            let spec = ConfigSpec::find(self.resource.scope(), &edit.name)?;
-            if edit.action == ConfigAction::Set {
-                spec.canonical_with_kafka(&edit.name, &edit.value)?;
+            if edit.action != ConfigAction::Delete {
+                rules.parse(self.resource.scope(), &edit.name, &edit.value)?;
             }
         }
-        Ok(())
+        if !image.serves_kafka() {
+            self.check_without_kafka(image)?;
+        }
+        self.check_by(rules)
+    }
+
+    /// Checks that all edited configs exist in a cluster that does not serve Kafka.
+    pub(super) fn check_without_kafka(&self, image: &Image) -> Result<(), Rejection> {
+        let (rules, scope) = (Rules::of(image), self.resource.scope());
+        self.edits
+            .iter()
+            .try_for_each(|edit| rules.find(scope, &edit.name)?.check_without_kafka(scope))
+    }
+
+    pub(super) fn check_by(&self, rules: Rules<'_>) -> Result<(), Rejection> {
+        let scope = self.resource.scope();
+        let names = self
+            .edits
+            .iter()
+            .map(|edit| Ok(edit.check(rules, scope)?.name));
+        let names: Vec<&str> = names.collect::<Result<_, Rejection>>()?;
+        repeated(names).map_or(Ok(()), |name| {
+            let rule = "the config appears more than once in the request";
+            Err(invalid_name(name, rule))
+        })
     }
 }
 
 impl ConfigEdit {
-    pub(super) fn check(&self, scope: Option<&Scope>) -> Result<NamedConfig<'_>, Rejection> {
-        let config = NamedConfig::find(scope, &self.name)?;
+    fn check(&self, rules: Rules<'_>, scope: Option<&Scope>) -> Result<NamedConfig<'_>, Rejection> {
+        let config = rules.find(scope, &self.name)?;
         let spec = config.spec;
         match self.action {
             ConfigAction::Delete => Ok(config),

@@ -111,7 +111,7 @@ fn earlier_values_are_translated_or_withheld_and_reported() {
     cluster.expect(enable());
     let expected = [("compression.type", "producer"), ("retention.ms", "5")];
     assert_eq!(
-        topic_configs(&cluster.topic("orders")),
+        topic_configs(&cluster.image, &cluster.topic("orders")),
         expected.map(|(name, value)| (name, value.to_owned()))
     );
     assert_eq!(
@@ -228,7 +228,10 @@ fn internal_topics_are_accepted_but_the_metadata_topic_is_not() {
     ] {
         let (name, count) = (create.name.clone(), create.configs.iter().len());
         cluster.expect(Command::CreateTopic(create));
-        assert_eq!(topic_configs(&cluster.topic(name.as_str())).len(), count);
+        assert_eq!(
+            topic_configs(&cluster.image, &cluster.topic(name.as_str())).len(),
+            count
+        );
     }
     let reserved = create("__cluster_metadata", 1, 1);
     cluster.expect_rejection(reserved, InvalidRequest, "topicName");
@@ -392,7 +395,7 @@ fn brokers_receive_only_values_that_kafka_rules_accept() {
             assert!(step < enabled_at || after <= before, "seed {seed}");
         }
         let mut fresh = serving();
-        for (name, value) in topic_configs(&cluster.topic("orders")) {
+        for (name, value) in topic_configs(&cluster.image, &cluster.topic("orders")) {
             fresh.expect(set("orders", name, &value));
         }
         for row in cluster.image.broker_configs() {
@@ -405,22 +408,23 @@ fn brokers_receive_only_values_that_kafka_rules_accept() {
 
 #[test]
 fn rejection_offers_only_values_that_kafka_accepts() {
+    let image = serving().image;
     let codecs = "one of producer, gzip, snappy, lz4, zstd, uncompressed";
     for (owner, name, value, valid) in [
         ("orders", "compression.type", "brotli", codecs),
         ("orders", "segment.bytes", "1", "an integer from 1048576 to"),
         ("orders", "compression.gzip.level", "10", "from 1 to 9"),
-        ("orders", "remote.storage.enable", "yes", "false"),
+        ("orders", "remote.storage.enable", "yes", "true or false"),
         ("brokers/default", "compression.type", "brotli", codecs),
         (
             "brokers/1",
             "log.retention.ms",
-            "-2",
+            "soon",
             "an integer of at least 1",
         ),
     ] {
         let alter = configure(owner, Set, name, value);
-        let rejection = alter.check_with_kafka().unwrap_err();
+        let rejection = alter.check_for(&image).unwrap_err();
         let expected = format!("{name} is '{value}': {name} must be {valid}");
         assert!(rejection.message.starts_with(&expected), "{rejection}");
         let common = Command::AlterConfigs(alter).check().unwrap_err();
@@ -430,16 +434,13 @@ fn rejection_offers_only_values_that_kafka_accepts() {
         );
         if owner == "orders" {
             assert_eq!(
-                TopicConfigs::parse_with_kafka([(name, value)]),
+                TopicConfigs::parse_for(&image, [(name, value)]),
                 Err(rejection)
             );
         }
     }
     // Only `apply` rejects these, so that each operation of a batch still has its own outcome.
     for (owner, name, value) in BREAKING {
-        assert_eq!(
-            configure(owner, Set, name, value).check_with_kafka(),
-            Ok(())
-        );
+        assert_eq!(configure(owner, Set, name, value).check_for(&image), Ok(()));
     }
 }

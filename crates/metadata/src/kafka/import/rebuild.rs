@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Builder, Origin};
-use crate::kafka::{Hold, HoldCause, holds, lost_offsets, property_value, topic_configs};
+use crate::config::REMOTE_STORAGE;
+use crate::kafka::{Hold, HoldCause, holds, lost_offsets, property_value_at, topic_configs};
 use crate::{
     Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, PARTITION_EPOCH_GAP, Partition,
     Property, Rejection, Scope, Topic,
@@ -28,11 +29,13 @@ impl Builder {
     /// Takes from a backup what brokers are never sent. Call it after all rows have been added.
     pub fn inherit(&mut self, backup: &Image) -> Result<(), Rejection> {
         let image = &self.image;
-        let properties = backup.properties().filter(|row| is_inherited(image, row));
+        let properties = backup
+            .properties()
+            .filter(|row| is_inherited(image, backup, row));
         let groups = backup.groups();
         let groups = groups.filter(|group| image.broker(group.leader).is_some());
         let brokers = backup.brokers().filter_map(|old| broker(image, old));
-        let topics = backup.topics().filter_map(|old| topic(image, old));
+        let topics = backup.topics().filter_map(|old| topic(image, backup, old));
         let moves = backup.moving_partitions();
         let moves = moves.filter_map(|old| reassignment(image, old));
         let changes: Vec<Change> = (properties.cloned().map(Change::PutProperty))
@@ -78,10 +81,11 @@ impl Builder {
     }
 }
 
-fn is_inherited(image: &Image, row: &Property) -> bool {
+fn is_inherited(image: &Image, backup: &Image, row: &Property) -> bool {
     match &row.scope {
         Scope::Broker(_) => {
-            property_value(row).is_none() && image.property(&row.scope, &row.name).is_none()
+            property_value_at(backup.feature_level(), row).is_none()
+                && image.property(&row.scope, &row.name).is_none()
         }
         Scope::User(_) => true,
         Scope::Cordons => (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some()),
@@ -116,15 +120,18 @@ fn broker(image: &Image, old: &Broker) -> Option<Broker> {
     Some(row)
 }
 
-fn topic(image: &Image, old: &Topic) -> Option<Topic> {
+fn topic(image: &Image, backup: &Image, old: &Topic) -> Option<Topic> {
     let mut row = Topic {
         created_at: old.created_at,
         created_index: old.created_index,
         ..Topic::clone(image.topic_by_id(old.id)?)
     };
-    let sent = topic_configs(old);
+    let sent = topic_configs(backup, old);
     for (name, value) in old.configs.iter() {
-        if sent.iter().all(|(known, _)| *known != name) && row.configs.own(name).is_none() {
+        // With tiered storage, this value would no longer be withheld.
+        let is_withheld = sent.iter().all(|(known, _)| *known != name)
+            && !(name == REMOTE_STORAGE && image.has_tiered_storage());
+        if is_withheld && row.configs.own(name).is_none() {
             row.configs.put(name, Some(value.to_owned()));
         }
     }

@@ -220,7 +220,7 @@ fn import_rejects_what_the_cluster_cannot_serve() {
 
     check_config(None, "retention.ms", "5").unwrap();
     check_config(None, "retentionMs", "5").unwrap_err();
-    check_config(None, "remote.storage.enable", "true").unwrap_err();
+    check_config(None, "segment.bytes", "14").unwrap_err();
     let own = Scope::Broker(Some(BrokerId(1)));
     check_config(Some(&own), MIN_INSYNC_REPLICAS, "2").unwrap_err();
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Builder, invalid};
-use crate::config::conflicts;
+use crate::config::{REMOTE_STORAGE, conflicts};
 use crate::kafka::METADATA_TOPIC;
 use crate::{
     BrokerId, Change, Directories, Image, PARTITION_EPOCH_GAP, Partition, Rejection, Topic,
@@ -29,8 +29,10 @@ impl Builder {
         let Some(factor) = partitions.peek().map(|first| first.target().len()) else {
             return Err(invalid("partitions", 0, "a topic needs at least one"));
         };
-        let pairs = configs.iter();
-        let pairs = pairs.map(|(name, value)| (name.as_str(), value.as_str()));
+        let mut pairs = Vec::new();
+        for (name, value) in configs {
+            pairs.push((name.clone(), self.admit(None, name, value)?));
+        }
         let topic = Topic {
             id,
             name: TopicName::parse(name)?,
@@ -38,12 +40,15 @@ impl Builder {
             replication_factor: u32::try_from(factor).unwrap_or(u32::MAX),
             created_at: self.time,
             created_index: self.index,
-            configs: TopicConfigs::parse(pairs)?,
+            configs: TopicConfigs::from_stored(pairs),
         };
         check_topic(&self.image, &topic)?;
         if !self.is_rebuild {
             let given: Vec<&str> = topic.configs.iter().map(|(name, _)| name).collect();
-            conflicts::check_topic(&given, |name| self.image.topic_setting(&topic, name))?;
+            // KRaft has checked a tiered topic against the defaults in its file, which are unknown.
+            conflicts::check_topic(&given, |name| {
+                (self.image.topic_setting(&topic, name)).filter(|_| name != REMOTE_STORAGE)
+            })?;
         }
         self.image.update(&[Change::PutTopic(Arc::new(topic))])?;
         for (number, mut row) in (0..).zip(partitions) {
@@ -81,7 +86,7 @@ fn check_topic(image: &Image, topic: &Topic) -> Result<(), Rejection> {
         );
         return Err(invalid("topicName", name, &rule));
     }
-    topic.configs.check_for_kafka()
+    Ok(())
 }
 
 /// Returns the first invariant of [`Partition`] that the row breaks.
