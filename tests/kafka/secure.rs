@@ -97,7 +97,8 @@ pub(crate) async fn reject_clients_without_certificate(
 pub(crate) async fn share_groups(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.step("raising features under a running broker, and share groups");
     let target = over_tls(cluster, CERTIFICATE)?;
-    let features = "--feature metadata.version=29 --feature share.version=1";
+    let features =
+        "--feature metadata.version=29 --feature share.version=1 --feature streams.version=1";
     let upgrade = format!("FeatureCommand {target} upgrade {features}");
     cluster.run(&["tool", &upgrade]).await?;
     let status = cluster.quorum.kafka_status().await?;
