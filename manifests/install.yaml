@@ -1033,7 +1033,7 @@ spec:
                 minLength: 1
                 type: string
               clusterId:
-                description: "ID of the DMQ cluster, which brokers store: 1 to 64 letters, digits, underscores or hyphens. By default it is derived from this resource's UID. Immutable."
+                description: "ID of the DMQ cluster, which brokers store: 1 to 64 letters, digits, underscores or hyphens. It may end in `==`. By default it is derived from this resource's UID. Immutable."
                 maxLength: 64
                 minLength: 1
                 type: string
@@ -1287,7 +1287,7 @@ spec:
                     description: Added to the node IDs 1 to 7 to form the IDs that Kafka sees, which no broker may use. Immutable.
                     format: int32
                     maximum: 2147483639
-                    minimum: 0
+                    minimum: -1
                     type: integer
                   port:
                     default: 9094
@@ -3024,9 +3024,9 @@ spec:
               reason: FieldValueInvalid
               rule: self.replicas in [1, 3, 5, 7]
             - fieldPath: .clusterId
-              messageExpression: "\"clusterId is '\" + self.clusterId + \"', but must be 1 to 64 letters, digits, underscores or hyphens\""
+              messageExpression: "\"clusterId is '\" + self.clusterId + \"', but must be 1 to 64 letters, digits, underscores or hyphens, and may end in ==\""
               reason: FieldValueInvalid
-              rule: "!has(self.clusterId) || self.clusterId.matches('^[A-Za-z0-9_-]+$')"
+              rule: "!has(self.clusterId) || self.clusterId.matches('^[A-Za-z0-9_-]+={0,2}$')"
             - message: clusterId cannot be changed, added or removed, because it is stored on brokers and volumes
               reason: FieldValueForbidden
               rule: has(self.clusterId) == has(oldSelf.clusterId) && (!has(self.clusterId) || self.clusterId == oldSelf.clusterId)

@@ -134,7 +134,9 @@ async fn export_rejects_bad_sources_and_controllers() -> anyhow::Result<()> {
 
     // The directory has a snapshot from the backup, and the newer topic in its log.
     let line = format!("{node} --listener-name=kraft --output=log");
-    expect(&quorum, &line, 0, "listeners=KRAFT://b:9093")?;
+    expect(&quorum, &line, 0, "warning: without --node-config")?;
+    let file = fs::read_to_string(quorum.dir().join("log/controller-2/controller.properties"))?;
+    assert!(file.contains("listeners=KRAFT://b:9093\n"), "{file}");
     assert!(has_topic(&quorum, "log", "orders")? && has_topic(&quorum, "log", "payments")?);
     let line = format!("{EXPORT} --backup-is-latest --output=file backup");
     expect(&quorum, &line, 0, "topics: 1,")

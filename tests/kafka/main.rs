@@ -16,6 +16,7 @@ mod limits;
 mod migration;
 mod moves;
 mod principals;
+mod properties;
 mod rebuild;
 mod restore;
 mod secure;

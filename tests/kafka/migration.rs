@@ -175,7 +175,7 @@ impl<'a> Trip<'a> {
         self.cluster.quorum.registered().await
     }
 
-    /// Starts controllers with the settings that the report prints.
+    /// Starts controllers with the properties that the export writes.
     async fn export(&mut self) -> anyhow::Result<()> {
         self.cluster.step("stopping the nodes, and exporting");
         let mut sources = Vec::new();
@@ -186,13 +186,14 @@ impl<'a> Trip<'a> {
         self.cluster.run(&["load-progress"]).await?;
         let voters = voters(self.cluster, self.case.id_bases[2])?;
         let export = format!("kafka export --controllers={} --output=out", list(&voters));
-        let report = self.command(&export, &sources)?;
+        self.command(&export, &sources)?;
 
-        let lines = report.lines();
-        let lines = lines.skip_while(|line| !line.ends_with("of every controller:"));
-        let lines = lines.skip(1).map_while(|line| line.trim().split_once('='));
-        let settings: Vec<_> = lines.chain([SUPER_USERS, SESSION_TIMEOUT]).collect();
         let output = self.cluster.quorum.dir().join("out");
+        let file = format!("controller-{}/controller.properties", voters[0].0);
+        let text = fs::read_to_string(output.join(file))?;
+        let lines = text.lines().filter_map(|line| line.split_once('='));
+        let lines = lines.filter(|(key, _)| !["node.id", "listeners", "log.dirs"].contains(key));
+        let settings: Vec<_> = lines.chain([SUPER_USERS, SESSION_TIMEOUT]).collect();
         self.kraft = Controllers::new(&self.case.distribution, &output, &voters, &settings)?;
         self.kraft.start().await
     }

@@ -1,6 +1,8 @@
 //! Runs `kafka import` on hand-made directories. The `kafka` suite imports those of real
 //! controllers.
 
+mod properties;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -93,7 +95,9 @@ fn import_writes_a_private_backup_that_restores_without_a_last_incarnation() -> 
         "delete this file",
     ];
     let printed = expect(dir, &import, 0, &parts)?;
-    ensure!(!printed.contains("warning"), "{printed}");
+    let warnings: Vec<&str> = printed.split("warning: ").skip(1).collect();
+    ensure!(warnings.len() == 1, "{printed}");
+    ensure!(warnings[0].starts_with("without --properties"), "{printed}");
     ensure!(fs::metadata(dir.join("b"))?.permissions().mode() & 0o777 == 0o600);
     ensure!(fs::read_dir(dir)?.count() == 3 && fs::read(&segment)? == before);
     expect(dir, &import, 2, &["already exists"])?;

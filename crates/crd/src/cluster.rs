@@ -81,7 +81,7 @@ pub struct DmqMetadataClusterSpec {
     #[schemars(range(min = 1, max = 7))]
     pub replicas: i32,
     /// ID of the DMQ cluster, which brokers store: 1 to 64 letters, digits, underscores or hyphens.
-    /// By default it is derived from this resource's UID. Immutable.
+    /// It may end in `==`. By default it is derived from this resource's UID. Immutable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 64))]
     pub cluster_id: Option<String>,
@@ -193,8 +193,8 @@ fn rules(schema: &mut Schema) {
     rule(
         schema,
         "clusterId",
-        "!has(self.clusterId) || self.clusterId.matches('^[A-Za-z0-9_-]+$')",
-        Violation::Must("be 1 to 64 letters, digits, underscores or hyphens"),
+        "!has(self.clusterId) || self.clusterId.matches('^[A-Za-z0-9_-]+={0,2}$')",
+        Violation::Must("be 1 to 64 letters, digits, underscores or hyphens, and may end in =="),
     );
     immutable_optional(
         schema,

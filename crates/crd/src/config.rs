@@ -61,8 +61,8 @@ fn values(schema: &mut Schema) {
                 format!("{value}.matches('^{SIZE}(, ?{SIZE})*$')"),
                 key.rule(),
             ),
-            // `bounded_map` already limits the string length.
-            Kind::Text | Kind::List(_) | Kind::Nodes => continue,
+            // `bounded_map` already limits the string length. No key here is signed.
+            Kind::Signed(..) | Kind::Text | Kind::List(_) | Kind::Nodes => continue,
         };
         let expression = format!("!('{key}' in self) || {test}");
         let message = format!("{key} must be {must}");

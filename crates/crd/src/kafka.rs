@@ -18,7 +18,7 @@ pub struct Kafka {
     pub port: u16,
     /// Added to the node IDs 1 to 7 to form the IDs that Kafka sees, which no broker may use.
     /// Immutable.
-    #[schemars(range(min = 0, max = 2_147_483_639))]
+    #[schemars(range(min = -1, max = 2_147_483_639))]
     pub node_id_base: i32,
     /// Mutual TLS, with a CA of its own. Has the same fields as `spec.tls.peers`. `authorityDays`
     /// is also the lifetime of the brokers' certificate. `mode` cannot be changed to or from

@@ -20,9 +20,9 @@
   bad: [{replicas: 2}]
   good: [{replicas: 1}, {replicas: 3}, {replicas: 5}, {replicas: 7}]
 - at: spec.clusterId
-  says: "but must be 1 to 64 letters, digits, underscores or hyphens"
-  bad: [{clusterId: "a b"}, {clusterId: "ä"}, {clusterId: a/b}]
-  good: [{clusterId: MkU3OEVBNTcwNTJENDM2Qg}, {clusterId: a_B-1}]
+  says: "but must be 1 to 64 letters, digits, underscores or hyphens, and may end in =="
+  bad: [{clusterId: "a=b"}, {clusterId: "a==="}, {clusterId: "a b"}, {clusterId: "ä"}, {clusterId: a/b}]
+  good: [{clusterId: MkU3OEVBNTcwNTJENDM2Qg}, {clusterId: a_B-1}, {clusterId: "Qg=="}]
 - at: spec
   says: "clusterId cannot be changed, added or removed, because it is stored on brokers and volumes"
   old: {clusterId: one}
@@ -401,7 +401,7 @@
   says: "kafka.port must differ from restPort, raftPort and the reserved ports 8090 to 8093"
   old: {}
   bad: [{kafka: {port: 9093}}, {kafka: {port: 8080}}, {kafka: {port: 8090}}, {kafka: {port: 8091}}]
-  good: [{kafka: {}}, {kafka: {port: 19093, nodeIdBase: 0}}]
+  good: [{kafka: {}}, {kafka: {port: 19093, nodeIdBase: 0}}, {kafka: {nodeIdBase: -1}}]
 - at: spec
   says: "kafka.tls.mode must not be Disabled while auth is required, because the listener would bypass authentication"
   bad: [{auth: {}, kafka: {tls: {mode: Disabled}}}]

@@ -5,6 +5,7 @@
 mod backup;
 mod directory;
 mod losses;
+pub mod properties;
 mod rebuild;
 mod report;
 
@@ -19,6 +20,9 @@ pub use self::directory::{Directory, META_PROPERTIES, QUORUM_STATE, same_cluster
 pub use self::losses::Losses;
 pub use self::rebuild::{Rebuild, Rebuilt};
 pub use self::report::{contents, list};
+
+/// The base of the nodes' Kafka IDs, unless a quorum is given another one.
+pub const DEFAULT_ID_BASE: i32 = 9_000;
 
 /// Says what is wrong, and what the user can do about it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -14,12 +14,10 @@ use dmq_metadata::{BrokerId, ClusterId, Image, Term};
 use indicatif::ProgressBar;
 
 use self::history::{History, LogCopy};
-use crate::{Directory, Error, Losses, contents, list, same_cluster};
+use crate::{DEFAULT_ID_BASE, Directory, Error, Losses, contents, list, same_cluster};
 
-/// The base of the nodes' Kafka IDs, unless a quorum was given another one.
-const DEFAULT_ID_BASE: u32 = 9_000;
 /// Voters with IDs up to this far above the default base are taken to use it.
-const NODE_ID_MAX: u32 = 999;
+const NODE_ID_MAX: i32 = 999;
 /// How many other copies must confirm the topic configs of the chosen one.
 const WITNESSES_MAX: usize = 2;
 
@@ -33,7 +31,7 @@ pub struct Rebuild<'a> {
     /// A broker of the history to continue. It is required if there are several.
     pub from_broker: Option<u32>,
     /// The number that the quorum added to its node IDs.
-    pub id_base: Option<u32>,
+    pub id_base: Option<i32>,
 }
 
 /// The newest state that the sources have seen.
@@ -61,7 +59,7 @@ impl Rebuild<'_> {
         let options = Options {
             cluster_id,
             epoch,
-            id_base: self.id_base(replay.voters())?,
+            id_base: self.id_base(&replay.voters())?,
             min_insync_replicas: None,
         };
         let included = chosen.brokers();
@@ -168,17 +166,17 @@ impl Rebuild<'_> {
     }
 
     /// Brokers know the nodes' Kafka IDs, but not which part of them is the base.
-    fn id_base(&self, voters: &BTreeSet<u32>) -> Result<u32, Error> {
+    fn id_base(&self, voters: &BTreeSet<u32>) -> Result<i32, Error> {
         let backup = self.backup.filter(|backup| backup.serves_kafka());
         let usual = DEFAULT_ID_BASE + 1..=DEFAULT_ID_BASE + NODE_ID_MAX;
-        let is_default = voters.iter().all(|id| usual.contains(id));
+        let is_default = voters.iter().all(|id| usual.contains(&id.cast_signed()));
         let known = self.id_base.or(backup.map(Image::kafka_id_base));
         known.or(is_default.then_some(DEFAULT_ID_BASE)).ok_or_else(|| {
             Error(format!(
                 "the nodes had the Kafka IDs {}; pass the number that was added to their node IDs \
                  as --node-id-base, which is {} if the first of them was node 1",
                 list(voters),
-                voters.first().map_or(0, |first| first.saturating_sub(1))
+                voters.first().map_or(0, |first| i64::from(*first) - 1)
             ))
         })
     }

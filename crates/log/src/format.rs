@@ -104,11 +104,12 @@ fn validate(identity: &Identity, options: &FormatOptions) -> Result<(), DataDirE
     let invalid = |key, value: String, rule| Err(DataDirError::Invalid { key, value, rule });
     let id = &identity.cluster_id;
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-';
-    if !(1..=64).contains(&id.len()) || !id.bytes().all(legal) {
+    let unpadded = id.strip_suffix("==").or(id.strip_suffix('=')).unwrap_or(id);
+    if id.len() > 64 || unpadded.is_empty() || !unpadded.bytes().all(legal) {
         return invalid(
             "cluster id",
             id.clone(),
-            "1-64 characters from [A-Za-z0-9_-]",
+            "1-64 characters from [A-Za-z0-9_-], optionally ending in = or ==",
         );
     }
     if identity.node.0 == 0 {

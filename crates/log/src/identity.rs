@@ -18,7 +18,8 @@ const MAGIC: &[u8; 8] = b"DMQIDENT";
 /// The owner of a data directory. Written once by `format` and never changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Name of the DMQ cluster: 1-64 characters from `[A-Za-z0-9_-]`.
+    /// Name of the DMQ cluster: 1-64 characters from `[A-Za-z0-9_-]`, optionally ending in `=`
+    /// or `==`.
     pub cluster_id: String,
     /// The log history that this directory belongs to.
     pub incarnation: Incarnation,

@@ -68,7 +68,8 @@ macro_rules! name {
 }
 
 name! {
-    /// The immutable ID of a DMQ cluster: 1 to 64 characters from `[A-Za-z0-9_-]`.
+    /// The immutable ID of a DMQ cluster: 1 to 64 characters from `[A-Za-z0-9_-]`. The last one or
+    /// two may be Base64 padding, which Koperator generated.
     ClusterId
 }
 name! {
@@ -124,15 +125,24 @@ impl ClusterId {
     /// Returns `INVALID_REQUEST` on field `clusterId`.
     pub fn parse(text: &str) -> Result<Self, Rejection> {
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-');
-        let fits = fits(text, CLUSTER_ID_LENGTH_MAX) && text.chars().all(allowed);
+        let padded = text.strip_suffix("==").or(text.strip_suffix('='));
+        let unpadded = padded.unwrap_or(text);
+        let fits = fits(text, CLUSTER_ID_LENGTH_MAX)
+            && !unpadded.is_empty()
+            && unpadded.chars().all(allowed);
         accept_if(
             text,
             fits,
             RejectionCode::InvalidRequest,
             "clusterId",
-            "must be 1 to 64 characters from [A-Za-z0-9_-]",
+            "must be 1 to 64 characters from [A-Za-z0-9_-], optionally ending in = or ==",
         )
         .map(Self)
+    }
+
+    /// Whether it ends in `=`, which a node below feature level 7 fails to decode.
+    pub(crate) fn is_padded(&self) -> bool {
+        self.0.ends_with('=')
     }
 }
 

@@ -192,6 +192,19 @@ macro_rules! same {
 
 same!(bool, u32, u64, i64, String);
 
+/// Encodes the base of Kafka IDs. Its released field is unsigned, so -1 is the highest value.
+impl Wire for i32 {
+    type Message = u32;
+
+    fn to_message(&self) -> u32 {
+        self.cast_unsigned()
+    }
+
+    fn from_message(message: u32) -> Result<Self, DecodeError> {
+        Ok(message.cast_signed())
+    }
+}
+
 /// Encodes a TCP port.
 impl Wire for u16 {
     type Message = u32;

@@ -132,7 +132,7 @@ impl Args for KeyFlags {
         SETTINGS.iter().fold(command, |command, key| {
             let help = format!("{} [env: {}]", key.about(), key.environment_variable());
             let value_name = match key.kind {
-                Kind::Number(..) => "NUMBER",
+                Kind::Number(..) | Kind::Signed(..) => "NUMBER",
                 Kind::Nodes => "LIST",
                 _ => "TEXT",
             };

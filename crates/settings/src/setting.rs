@@ -21,6 +21,8 @@ pub struct Setting {
 pub enum Kind {
     /// An integer in this inclusive range.
     Number(u64, u64),
+    /// An integer in this inclusive range, which includes negative numbers.
+    Signed(i64, i64),
     /// One of a fixed set of keywords.
     OneOf(&'static [&'static str]),
     /// A log filter; see [`log_filter`].
@@ -41,7 +43,7 @@ impl Kind {
         match self {
             Self::List(separator) => Some(separator),
             Self::LogFilter | Self::Sizes => Some(','),
-            Self::Number(..) | Self::OneOf(_) | Self::Text | Self::Nodes => None,
+            Self::Number(..) | Self::Signed(..) | Self::OneOf(_) | Self::Text | Self::Nodes => None,
         }
     }
 }
@@ -62,6 +64,7 @@ impl Setting {
     pub fn range(&self) -> String {
         match self.kind {
             Kind::Number(least, most) => format!("{least}-{most}"),
+            Kind::Signed(least, most) => format!("{least} to {most}"),
             _ => String::new(),
         }
     }
@@ -70,6 +73,7 @@ impl Setting {
     pub fn rule(&self) -> String {
         match self.kind {
             Kind::Number(least, most) => format!("a whole number from {least} to {most}"),
+            Kind::Signed(..) => format!("a whole number from {}", self.range()),
             Kind::OneOf(words) => words.join(" or "),
             Kind::LogFilter => log_filter::RULE.to_owned(),
             Kind::Sizes => "a list such as num.io.threads=32,num.replica.fetchers=4".to_owned(),
@@ -83,6 +87,15 @@ impl Setting {
     /// Parses a number. Returns `None` if it is invalid or out of range.
     pub fn number(&self, text: &str) -> Option<u64> {
         let Kind::Number(least, most) = self.kind else {
+            return None;
+        };
+        let number = text.trim().parse().ok();
+        number.filter(|number| (least..=most).contains(number))
+    }
+
+    /// Like [`Self::number`], for a signed setting.
+    pub fn signed(&self, text: &str) -> Option<i64> {
+        let Kind::Signed(least, most) = self.kind else {
             return None;
         };
         let number = text.trim().parse().ok();
@@ -107,6 +120,7 @@ impl Setting {
     pub fn accepts(&self, text: &str) -> bool {
         match self.kind {
             Kind::Number(..) => self.number(text).is_some(),
+            Kind::Signed(..) => self.signed(text).is_some(),
             Kind::OneOf(words) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             Kind::LogFilter => log_filter::parse(text, &log_filter::NODE_MODULES).is_some(),
             Kind::Sizes => self.sizes(text).is_some(),

@@ -1,7 +1,7 @@
 //! The table of all node settings. It drives configuration parsing and `--help`, and the
 //! configuration reference and the CRD's validation rules are generated from it.
 
-use crate::setting::Kind::{List, LogFilter, Nodes, Number, OneOf, Sizes, Text};
+use crate::setting::Kind::{List, LogFilter, Nodes, Number, OneOf, Signed, Sizes, Text};
 use crate::setting::Setting;
 
 /// Largest valid node ID.
@@ -70,8 +70,8 @@ settings! {
     NODE_ID_BASE = "dmq.kraft.node-id-base", Number(0, ID_MAX - 1), "0",
         "Offset added to the pod ordinal when deriving the node ID";
     CLUSTER_ID = "dmq.kraft.cluster.id", Text, "dmq",
-        "Cluster ID, 1-64 characters from [A-Za-z0-9_-]; assigned by --bootstrap and must match \
-         the data directory afterwards";
+        "Cluster ID, 1-64 characters from [A-Za-z0-9_-], optionally ending in = or ==; assigned \
+         by --bootstrap and must match the data directory afterwards";
     CLUSTER_NODES = "dmq.kraft.cluster.nodes", Nodes, "",
         "Peer addresses of this node and others, as [{id: 1, host: localhost, port: 9093}, ...]";
     ELECTION_TIMEOUT_MS = "dmq.kraft.raft.election-timeout-ms", Number(30, 600_000), "1000",
@@ -174,7 +174,7 @@ settings! {
          in cluster.nodes";
     KAFKA_LISTENER_NAME = "kafka.listener-name", Text, "CONTROLLER",
         "Name of the listener; must be the first of the brokers' controller.listener.names";
-    KAFKA_NODE_ID_BASE = "kafka.node-id-base", Number(0, ID_MAX - 1), "9000",
+    KAFKA_NODE_ID_BASE = "kafka.node-id-base", Signed(-1, i32::MAX as i64 - 1), "9000",
         "Offset added to node IDs in Kafka's protocol, to keep them apart from broker IDs; fixed \
          once the cluster serves Kafka";
     KAFKA_INITIAL_REPLICATION_FACTOR = "kafka.initial-replication-factor", Number(1, 32_767), "",

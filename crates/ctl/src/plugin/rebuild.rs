@@ -70,7 +70,7 @@ impl Command {
             directories: &directories,
             backup: state.as_ref(),
             from_broker: self.from_broker,
-            id_base: u32::try_from(kafka.node_id_base).ok(),
+            id_base: Some(kafka.node_id_base),
         };
         let rebuilt = rebuild.run()?;
         drop(state);

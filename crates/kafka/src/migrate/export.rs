@@ -15,7 +15,7 @@ use dmq_ids::{DirectoryId, NodeId, Term};
 use dmq_metadata::kafka::Voter;
 use dmq_metadata::{BrokerId, ClusterId, Host, Image, ListenerName, PRODUCER_ID_BLOCK};
 
-pub use self::report::{controller_settings, left_behind};
+pub use self::report::left_behind;
 use crate::epoch;
 use crate::log::batch::Writer;
 use crate::log::int64;

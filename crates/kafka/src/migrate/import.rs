@@ -21,4 +21,5 @@ pub use self::batches::{BatchId, Position, ReadError, Scan};
 pub use self::convert::{ImportedCluster, Options};
 pub use self::files::{Files, MetaProperties};
 pub use self::problems::Problems;
-pub use self::replay::Replay;
+pub use self::records::Voters;
+pub use self::replay::{Overview, Replay};

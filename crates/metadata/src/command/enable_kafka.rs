@@ -6,6 +6,7 @@ use super::decision::{Context, Decision};
 use super::kafka_voters::{check_ids, check_list};
 use crate::changes::Change;
 use crate::config::{MIN_INSYNC_REPLICAS, conflicts};
+use crate::ids::FeatureLevel;
 use crate::image::Image;
 #[cfg(test)]
 use crate::kafka::tests as fixtures;
@@ -24,13 +25,21 @@ const INITIAL_MIN_INSYNC_REPLICAS: &str = "2";
 /// A request to start serving Kafka. It has no effect on a cluster that already does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EnableKafka {
-    /// The number that is added to a node ID to get its Kafka ID.
-    pub id_base: u32,
+    /// The number that is added to a node ID to get its Kafka ID. With -1, node 1 has the ID 0.
+    pub id_base: i32,
     /// See [`super::SetKafkaVoters`].
     pub voters: Vec<Voter>,
 }
 
 impl Body for EnableKafka {
+    fn since(&self) -> FeatureLevel {
+        if self.id_base < 0 {
+            FeatureLevel::STORED_HOLDS
+        } else {
+            FeatureLevel::ZERO
+        }
+    }
+
     fn check(&self) -> Result<(), Rejection> {
         check_list(&self.voters)
     }
@@ -143,6 +152,20 @@ mod tests {
             let value = cluster.image.property(&scope, MIN_INSYNC_REPLICAS);
             assert_eq!(value, Some(expected));
         }
+    }
+
+    #[test]
+    fn base_of_minus_one_gives_node_1_the_id_0_from_level_7() {
+        let enable = |id_base| {
+            let voters = voters(&[1]);
+            Command::EnableKafka(EnableKafka { id_base, voters })
+        };
+        assert_eq!((enable(0).since().0, enable(-1).since().0), (6, 7));
+        let mut cluster = Cluster::new();
+        cluster.expect_rejection(enable(-2), InvalidRequest, "voters.nodeId");
+        cluster.expect(enable(-1));
+        assert_eq!(cluster.image.kafka_id(crate::NodeId(1)), 0);
+        assert_eq!(cluster.image.kafka_id_base(), -1);
     }
 
     #[test]

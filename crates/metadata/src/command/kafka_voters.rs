@@ -67,10 +67,14 @@ pub(super) fn check_list(voters: &[Voter]) -> Result<(), Rejection> {
 
 /// Checks that each voter has a Kafka ID that no broker uses. A broker exits if the leader has its
 /// own ID.
-pub(super) fn check_ids(image: &Image, id_base: u32, list: &[Voter]) -> Result<(), Rejection> {
+pub(super) fn check_ids(image: &Image, id_base: i32, list: &[Voter]) -> Result<(), Rejection> {
     for node in list.iter().map(|voter| voter.node) {
         let Some(id) = voters::id_of(id_base, node) else {
-            let rule = format!("with the base {id_base}, its Kafka ID exceeds {}", i32::MAX);
+            let rule = if id_base < voters::ID_BASE_MIN {
+                format!("the base {id_base} is below {}", voters::ID_BASE_MIN)
+            } else {
+                format!("with the base {id_base}, its Kafka ID exceeds {}", i32::MAX)
+            };
             return Err(invalid("voters.nodeId", node, &rule));
         };
         if image.broker(BrokerId(id.cast_unsigned())).is_some() {

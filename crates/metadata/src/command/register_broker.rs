@@ -50,6 +50,9 @@ pub struct RegisterBroker {
 
 impl Body for RegisterBroker {
     fn since(&self) -> FeatureLevel {
+        if self.cluster_id.as_ref().is_some_and(ClusterId::is_padded) {
+            return FeatureLevel::STORED_HOLDS;
+        }
         if self.kafka.is_some() {
             return FeatureLevel::DATA_PROTECTION;
         }
@@ -426,6 +429,15 @@ mod tests {
             cluster.expect(successor);
             assert_eq!(cluster.broker(1), registered);
         }
+    }
+
+    #[test]
+    fn padded_cluster_id_is_kept_from_nodes_that_cannot_decode_it() {
+        let register = RegisterBroker {
+            cluster_id: Some("dmq==".parse().unwrap()),
+            ..registration(1)
+        };
+        assert_eq!(Command::RegisterBroker(register).since().0, 7);
     }
 
     #[test]

@@ -28,7 +28,7 @@ pub(crate) struct KafkaState {
     pub(crate) quotas: Table<Quota>,
     pub(crate) credentials: Table<ScramCredential>,
     pub(crate) features: OrdMap<&'static str, i16>,
-    pub(crate) id_base: u32,
+    pub(crate) id_base: i32,
     pub(crate) voters: Arc<[(i32, Voter)]>,
     pub(crate) lost_offsets: Arc<[Range<u64>]>,
     pub(crate) holds: Arc<[Hold]>,

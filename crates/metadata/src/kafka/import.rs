@@ -83,7 +83,7 @@ impl Builder {
     ///
     /// # Errors
     /// Fails if there is no room above the origin's offset, epoch or producer IDs, or `id_base`.
-    pub fn new(origin: &Origin, id_base: u32) -> Result<Self, Rejection> {
+    pub fn new(origin: &Origin, id_base: i32) -> Result<Self, Rejection> {
         let generation = origin.generation();
         if origin.end_offset == 0 {
             return Err(invalid("offset", 0, "the metadata log is empty"));
@@ -200,10 +200,12 @@ impl Builder {
     }
 
     /// Returns the feature level of the finished image. A broker that registered over REST could
-    /// not register again at a level that it does not support, and only a config of level 7
-    /// proves that it supports that one.
+    /// not register again at a level that it does not support, and only a config or an ID of
+    /// level 7 proves that it supports that one.
     fn level(&self) -> FeatureLevel {
-        if self.image.brokers().all(|broker| broker.kafka.is_some()) || self.has_level_7_configs() {
+        let has_level_7_ids = self.image.kafka_id_base() < 0 || self.image.cluster_id().is_padded();
+        let has_only_kafka = self.image.brokers().all(|broker| broker.kafka.is_some());
+        if has_only_kafka || has_level_7_ids || self.has_level_7_configs() {
             FeatureLevel::STORED_HOLDS
         } else {
             FeatureLevel::DATA_PROTECTION
@@ -235,10 +237,10 @@ impl Builder {
 }
 
 /// Returns the voter that the image lists until the first leader replaces it. It has the highest
-/// Kafka ID, so that it is neither a broker nor a node. Brokers are therefore not served until
+/// possible ID, so that it is neither a broker nor a node. Brokers are therefore not served until
 /// then, and never see it.
-fn placeholder(id_base: u32) -> Result<Voter, Rejection> {
-    let node = i32::MAX.cast_unsigned().saturating_sub(id_base);
+fn placeholder(id_base: i32) -> Result<Voter, Rejection> {
+    let node = (i32::MAX - id_base.max(0)).cast_unsigned();
     if node == 0 {
         let rule = "it leaves no room for node IDs";
         return Err(invalid("nodeIdBase", id_base, rule));

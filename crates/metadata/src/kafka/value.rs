@@ -21,7 +21,7 @@ pub enum KafkaValue {
     /// A feature's name, and its level, which is above 0.
     Feature(&'static str, i16),
     /// The number that is added to a node ID to get its Kafka ID.
-    IdBase(u32),
+    IdBase(i32),
     /// The voters with their Kafka IDs, in ID order.
     Voters(Arc<[(i32, Voter)]>),
     LostOffsets(Arc<[Range<u64>]>),
@@ -59,7 +59,7 @@ impl KafkaValue {
             (Scope::KafkaFeatures, _) => {
                 features::parse(name, value).map(|(name, level)| Self::Feature(name, level))
             }
-            (Scope::Kafka, ID_BASE) => value.parse().ok().map(Self::IdBase),
+            (Scope::Kafka, ID_BASE) => voters::parse_base(value).map(Self::IdBase),
             (Scope::Kafka, VOTERS) => voters::parse(value).map(Self::Voters),
             (Scope::Kafka, LOST_OFFSETS) => lost_offsets::parse(value).map(Self::LostOffsets),
             (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),

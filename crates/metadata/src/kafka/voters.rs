@@ -12,6 +12,9 @@ use crate::wire::{wire_list, wire_struct};
 /// The property in [`Scope::Kafka`] that holds the number added to node IDs.
 pub(crate) const ID_BASE: &str = "node.id.base";
 
+/// Node IDs start at 1, and Kafka's at 0.
+pub(crate) const ID_BASE_MIN: i32 = -1;
+
 /// The property in [`Scope::Kafka`] that lists the voters, separated by commas. Each one has the
 /// form `KAFKA_ID NODE_ID DIRECTORY_ID LISTENER HOST PORT`.
 pub(crate) const VOTERS: &str = "voters";
@@ -30,6 +33,11 @@ pub struct Voter {
 
 wire_struct! { Voter = KafkaVoter { node, directory, listener, host, port } }
 wire_list!(Voter);
+
+/// Parses the value of [`ID_BASE`].
+pub(crate) fn parse_base(value: &str) -> Option<i32> {
+    value.parse().ok().filter(|base| *base >= ID_BASE_MIN)
+}
 
 /// Parses the value of [`VOTERS`].
 pub(crate) fn parse(value: &str) -> Option<Arc<[(i32, Voter)]>> {
@@ -50,7 +58,7 @@ fn parse_voter(text: &str) -> Option<(i32, Voter)> {
 }
 
 /// Returns the change that stores `voters`, or `None` if the image already has them.
-pub(crate) fn put(image: &Image, id_base: u32, voters: &[Voter]) -> Option<Change> {
+pub(crate) fn put(image: &Image, id_base: i32, voters: &[Voter]) -> Option<Change> {
     let mut sorted: Vec<&Voter> = voters.iter().collect();
     sorted.sort_by_key(|voter| voter.node);
     let text = |voter: &Voter| {
@@ -67,8 +75,9 @@ pub(crate) fn put(image: &Image, id_base: u32, voters: &[Voter]) -> Option<Chang
 }
 
 /// Returns a node's Kafka ID, or `None` if it does not fit in Kafka's 31 bits.
-pub(crate) fn id_of(id_base: u32, node: NodeId) -> Option<i32> {
-    i32::try_from(id_base.checked_add(node.0)?).ok()
+pub(crate) fn id_of(id_base: i32, node: NodeId) -> Option<i32> {
+    let id = id_base.checked_add_unsigned(node.0)?;
+    (id >= 0 && id_base >= ID_BASE_MIN).then_some(id)
 }
 
 impl Image {
@@ -85,7 +94,7 @@ impl Image {
     }
 
     /// Returns the number that is added to node IDs, or 0 if the cluster does not serve Kafka.
-    pub fn kafka_id_base(&self) -> u32 {
+    pub fn kafka_id_base(&self) -> i32 {
         self.kafka().id_base
     }
 

@@ -29,8 +29,10 @@ fn topic_names_follow_kafka_rules() {
 
 #[test]
 fn cluster_ids_hosts_racks_and_keys_are_validated() {
-    assert!(ClusterId::parse("dmq_1-A").is_ok());
-    for bad in ["", "a.b", &"a".repeat(65)] {
+    for good in ["dmq_1-A", "a=", "MkU3OEVBNTcwNTJENDM2Qg=="] {
+        assert!(ClusterId::parse(good).is_ok(), "{good}");
+    }
+    for bad in ["", "a.b", "==", "a===", "a=b", &"a".repeat(65)] {
         assert!(ClusterId::parse(bad).is_err(), "{bad}");
     }
     for good in [

@@ -15,7 +15,7 @@ const EXAMPLES: [&str; 20] = [
     "recover --config quorum.yaml --node-id 1 --force-cluster-id prod",
     "backup quorum.backup --url meta-1:8080 --token-file admin-token",
     "restore quorum.backup --config quorum.yaml --node-id 1",
-    "kafka import --dry-run /var/lib/kafka/metadata",
+    "kafka import --dry-run --properties controller.properties /var/lib/kafka/metadata",
     "kafka import --output kraft.backup /var/lib/kafka/metadata",
     "kafka rebuild --backup quorum.backup --output rebuilt.backup broker-0 broker-1 broker-2",
     "kafka receive /var/lib/dmq/log/rebuilt.backup",

@@ -1,9 +1,13 @@
 //! Syntax checks for names and values that the API server does not validate.
 
-/// Whether `text` is 1 to 64 letters, digits, underscores or hyphens.
+/// Whether `text` is 1 to 64 letters, digits, underscores or hyphens, optionally ending in `=` or
+/// `==`.
 pub(super) fn is_cluster_id(text: &str) -> bool {
-    (1..=64).contains(&text.len())
-        && text
+    let padded = text.strip_suffix("==").or(text.strip_suffix('='));
+    let unpadded = padded.unwrap_or(text);
+    text.len() <= 64
+        && !unpadded.is_empty()
+        && unpadded
             .bytes()
             .all(|b| b.is_ascii_alphanumeric() || b"_-".contains(&b))
 }
@@ -103,6 +107,15 @@ mod tests {
         for text in bad {
             assert!(!rule(text), "'{text}' should be rejected");
         }
+    }
+
+    #[test]
+    fn cluster_id_may_end_in_base64_padding() {
+        check(
+            is_cluster_id,
+            &["a", "a=", "MkU3OEVBNTcwNTJENDM2Qg=="],
+            &["", "==", "a===", "a=b", &"a".repeat(65)],
+        );
     }
 
     #[test]

@@ -78,7 +78,7 @@ fn names(cluster: &DmqMetadataCluster, settings: &Settings, found: &mut Violatio
         id.is_none(),
         "spec.clusterId",
         id.unwrap_or_default(),
-        "must be 1 to 64 letters, digits, underscores or hyphens",
+        "must be 1 to 64 letters, digits, underscores or hyphens, and may end in ==",
     );
 }
 

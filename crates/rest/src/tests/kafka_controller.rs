@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::fake::{TestServer, member};
 
-const BASE: Option<u32> = Some(9000);
+const BASE: Option<i32> = Some(9000);
 const CONFIRM: &str = "/kafka:confirm-recovery";
 
 /// Returns a controller that has heard of a listener on all three nodes. Node 3 has not responded
@@ -38,7 +38,7 @@ fn handle(server: &TestServer) -> Handle {
     Handle::new(server.member.clone(), server.status.subscribe())
 }
 
-fn due(server: &TestServer, id_base: Option<u32>) -> Option<Command> {
+fn due(server: &TestServer, id_base: Option<i32>) -> Option<Command> {
     let status = handle(server).status();
     kafka::due(&status, &server.member.view().image, id_base)
 }

@@ -7,11 +7,11 @@ use dmq_kafka::principal_mapper::PrincipalMapper;
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
-    AUTH_FILE, ID_MAX, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST,
-    KAFKA_ALLOW_IF_NO_ACL, KAFKA_BROKER_THREAD_POOLS, KAFKA_FENCE_CRASHED_BROKERS,
-    KAFKA_INITIAL_REPLICATION_FACTOR, KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE,
-    KAFKA_PORT, KAFKA_SASL_MECHANISMS, KAFKA_SASL_PLAIN_USERS_FILE,
-    KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    AUTH_FILE, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL,
+    KAFKA_BROKER_THREAD_POOLS, KAFKA_FENCE_CRASHED_BROKERS, KAFKA_INITIAL_REPLICATION_FACTOR,
+    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
+    KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS,
+    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -23,7 +23,7 @@ pub struct KafkaConfig {
     pub endpoint: KafkaEndpoint,
     /// Added to node IDs in Kafka's protocol. Used only if this node enables Kafka; afterwards the
     /// stored base applies.
-    pub id_base: u32,
+    pub id_base: i32,
     /// The default replication factor to store while the cluster has none.
     pub initial_replication_factor: Option<u32>,
     /// The thread pool sizes in the brokers' files, by config name. A name can repeat.
@@ -231,15 +231,15 @@ fn advertised_host(values: &Values<'_>, own: &NodeAddress) -> Result<Host, Confi
         })
 }
 
-fn id_base(values: &Values<'_>, nodes: &[NodeAddress]) -> Result<u32, ConfigError> {
-    let base = values.number(KAFKA_NODE_ID_BASE)?;
+fn id_base(values: &Values<'_>, nodes: &[NodeAddress]) -> Result<i32, ConfigError> {
+    let base = values.signed(KAFKA_NODE_ID_BASE)?;
     let highest = nodes.iter().map(|node| node.id.0).max().unwrap_or(0);
-    let most = ID_MAX - u64::from(highest);
-    if base > most {
+    let most = i32::MAX.saturating_sub_unsigned(highest);
+    let valid = i32::try_from(base).ok().filter(|base| *base <= most);
+    valid.ok_or_else(|| {
         let rule = format!("at most {most}, so that node {highest} has a valid Kafka ID");
-        return Err(values.invalid(KAFKA_NODE_ID_BASE, base, rule));
-    }
-    Ok(narrow(base))
+        values.invalid(KAFKA_NODE_ID_BASE, base, rule)
+    })
 }
 
 #[cfg(test)]

@@ -36,6 +36,13 @@ pub fn of_text(name: &str, text: &str) -> Result<Config, ConfigError> {
     finish(&table, &ignored, None)
 }
 
+/// Returns each value that the sources give, by the path of its setting, in the form that a flag
+/// has. It checks only that the keys are known, so the sources need not name a node.
+pub fn given_values(sources: &Sources) -> Result<BTreeMap<&'static str, String>, ConfigError> {
+    let given = table(sources)?.into_iter();
+    Ok(given.map(|(path, it)| (path, display(&it.value))).collect())
+}
+
 /// Merges the sources in order of precedence, checking only that their keys are known.
 pub(super) fn table(sources: &Sources) -> Result<Table, ConfigError> {
     read_sources(sources, &mut Ignored::default())

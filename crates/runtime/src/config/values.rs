@@ -20,7 +20,8 @@ use super::{ConfigError, NodeAddress, Origin};
 /// leaving.
 const NODES_MAX: usize = 32;
 /// Describes a valid cluster ID, for error messages.
-pub(super) const CLUSTER_ID_RULE: &str = "1 to 64 characters from A-Z a-z 0-9 _ -";
+pub(super) const CLUSTER_ID_RULE: &str =
+    "1 to 64 characters from A-Z a-z 0-9 _ -, optionally ending in = or ==";
 
 pub(super) struct Values<'a> {
     pub(super) table: &'a Table,
@@ -61,6 +62,13 @@ impl Values<'_> {
         Ok(self
             .optional(key)?
             .unwrap_or_else(|| key.default.parse().unwrap_or(0)))
+    }
+
+    pub(super) fn signed(&self, key: Setting) -> Result<i64, ConfigError> {
+        let given = self.table.get(key.path);
+        let text = given.map_or_else(|| key.default.to_owned(), |given| display(&given.value));
+        key.signed(&text)
+            .ok_or_else(|| self.invalid(key, &text, key.rule()))
     }
 
     pub(super) fn millis(&self, key: Setting) -> Result<Duration, ConfigError> {

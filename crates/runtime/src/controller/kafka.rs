@@ -49,7 +49,7 @@ pub async fn run(handle: Handle, config: Option<KafkaConfig>, driver: Sender<Dri
 ///
 /// # Errors
 /// Fails if the state machine rejects the command.
-pub async fn reconcile(handle: &Handle, id_base: Option<u32>) -> Result<Duration, Rejection> {
+pub async fn reconcile(handle: &Handle, id_base: Option<i32>) -> Result<Duration, Rejection> {
     let (status, view) = (handle.status(), handle.view());
     let Some(command) = due(&status, &view.image, id_base) else {
         return Ok(INTERVAL);
@@ -73,7 +73,7 @@ pub async fn reconcile(handle: &Handle, id_base: Option<u32>) -> Result<Duration
 
 /// Returns the command that enables Kafka, or that brings the stored voters in line with the
 /// members.
-pub fn due(status: &PublishedStatus, image: &Image, id_base: Option<u32>) -> Option<Command> {
+pub fn due(status: &PublishedStatus, image: &Image, id_base: Option<i32>) -> Option<Command> {
     if !status.is_caught_up_leader() || image.feature_level() < LEVEL {
         return None;
     }

@@ -25,7 +25,7 @@ pub(super) struct Quorum {
 }
 
 impl Quorum {
-    pub(super) fn new(id_base: u32) -> Self {
+    pub(super) fn new(id_base: i32) -> Self {
         let mut quorum = Self::of(Image::new("dmq".parse().unwrap()));
         quorum.run(Command::SetFeatureLevel(FeatureLevel::MAX));
         let voters = vec![Voter {

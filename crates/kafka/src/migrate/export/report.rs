@@ -1,40 +1,8 @@
 //! Describes the parts of an image that a checkpoint cannot carry.
 
-use dmq_metadata::kafka::{config_problems, property_value};
+use dmq_metadata::kafka::config_problems;
 use dmq_metadata::min_isr::{self, Lowering};
-use dmq_metadata::{Image, ListenerName, Scope};
-
-use super::Controller;
-
-const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-
-/// Returns the lines that the `controller.properties` of every controller needs.
-pub fn controller_settings(
-    image: &Image,
-    listener: &ListenerName,
-    controllers: &[Controller],
-) -> Vec<String> {
-    let addresses: Vec<String> = controllers.iter().map(Controller::address).collect();
-    let addresses = addresses.join(",");
-    let mut lines = vec![
-        "process.roles=controller".to_owned(),
-        format!("controller.listener.names={listener}"),
-        format!("controller.quorum.bootstrap.servers={addresses}"),
-    ];
-    if image.has_acls() {
-        lines.push(format!("authorizer.class.name={AUTHORIZER}"));
-    }
-    // A config that is withheld although it is valid is one that only the controller uses. KRaft
-    // reads those from its file.
-    let problems: Vec<String> = config_problems(image).collect();
-    for row in image.configs_in(&Scope::Broker(None)) {
-        let subject = format!("{}: {} ", row.scope, row.name);
-        if property_value(row).is_none() && !problems.iter().any(|it| it.starts_with(&subject)) {
-            lines.push(format!("{}={}", row.name, row.value));
-        }
-    }
-    lines
-}
+use dmq_metadata::{Image, Scope};
 
 /// Names everything that KRaft will not have, or cannot use. Sensitive values are redacted.
 pub fn left_behind(image: &Image) -> Vec<String> {

@@ -159,7 +159,7 @@ fn controller_is_parsed_as_kafka_writes_it() {
 }
 
 #[test]
-fn report_separates_controller_settings_from_what_is_left_behind() {
+fn report_names_what_is_left_behind_but_no_controller_config() {
     let mut image = without_kafka();
     set(&mut image, Scope::Broker(None), "log.segment.bytes", "14");
     set(
@@ -176,14 +176,6 @@ fn report_separates_controller_settings_from_what_is_left_behind() {
     };
     run(&mut image, Command::SetCordon(cordon));
 
-    let controllers: [Controller; 2] = ["1@a:1".parse().unwrap(), "2@[::1]:2".parse().unwrap()];
-    assert_eq!(
-        controller_settings(&image, &listener(), &controllers)[2..],
-        [
-            "controller.quorum.bootstrap.servers=a:1,[::1]:2",
-            "num.partitions=12"
-        ]
-    );
     let lines = left_behind(&image);
     let starts = [
         "brokers/default: log.segment.bytes is withheld",

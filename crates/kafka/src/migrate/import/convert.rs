@@ -12,12 +12,11 @@ use dmq_metadata::{
 
 use super::problems::{Fix, Problems, printable};
 use super::replay::Replay;
-use super::state::{State, TOPIC};
+use super::state::{BROKER, State, TOPIC};
 use super::translate::{partition, quota, registration};
 use crate::ratio::without_exponent;
 
 // Kafka's other config resource types.
-const BROKER: i8 = 4;
 const CLIENT_METRICS: i8 = 16;
 const GROUP: i8 = 32;
 
@@ -35,7 +34,7 @@ pub struct Options {
     /// The highest epoch of any election, which may have written no record.
     pub epoch: u32,
     /// The number that is added to node IDs.
-    pub id_base: u32,
+    pub id_base: i32,
     /// The cluster-wide value, for a cluster that has none.
     pub min_insync_replicas: Option<u32>,
 }
@@ -94,7 +93,7 @@ impl Replay {
     fn convert(
         self,
         options: &Options,
-        start: impl FnOnce(&Origin, u32) -> Result<Builder, Rejection>,
+        start: impl FnOnce(&Origin, i32) -> Result<Builder, Rejection>,
     ) -> Result<Conversion, Problems> {
         let position = self.position();
         let (state, mut problems) = (self.state, self.problems);
@@ -122,6 +121,7 @@ impl Replay {
         conversion.leave("records of an open metadata transaction", open);
         conversion.drop_static_configs();
         conversion.features();
+        conversion.add_defaults(self.static_configs);
         conversion.default_minimum(options.min_insync_replicas);
         conversion.rewrite_ratios();
         conversion.configs();
@@ -196,6 +196,13 @@ impl Conversion {
         }
     }
 
+    fn add_defaults(&mut self, configs: Vec<(String, String)>) {
+        let defaults = self.state.configs.entry((BROKER, String::new()));
+        let defaults = defaults.or_default();
+        defaults.retain(|(name, _)| configs.iter().all(|(given, _)| given != name));
+        defaults.extend(configs);
+    }
+
     fn default_minimum(&mut self, given: Option<u32>) {
         let defaults = self.state.configs.entry((BROKER, String::new()));
         let defaults = defaults.or_default();
@@ -253,11 +260,11 @@ impl Conversion {
         }
     }
 
-    fn brokers(&mut self, id_base: u32) {
+    fn brokers(&mut self, id_base: i32) {
         for (id, row) in take(&mut self.state.brokers) {
             let subject = format!("broker {id}");
             let mut report = |fix, what: &str| self.problems.add(fix, &format!("{subject} {what}"));
-            if id_base.checked_add(1) == Some(id.0) {
+            if i64::from(id_base) + 1 == i64::from(id.0) {
                 report(Fix::NodeIdBase, "has the Kafka ID that node 1 would get");
             }
             if row.uses_zookeeper {

@@ -82,7 +82,8 @@ impl MetaProperties {
             Some(other) => return Err(format!("unknown version `{}`", other.escape_debug())),
             None => return Err("`version` is missing".to_owned()),
         }
-        let cluster_id = ClusterId::parse(required("cluster.id")?);
+        // Java escapes the padding of an ID.
+        let cluster_id = ClusterId::parse(&required("cluster.id")?.replace("\\=", "="));
         let node_id = required("node.id")?.parse();
         Ok(Self {
             cluster_id: cluster_id.map_err(|rejection| rejection.message)?,
@@ -116,6 +117,14 @@ mod tests {
         assert_eq!((id.end_offset, id.epoch), (120, 3));
         let bases: Vec<u64> = files.segments.iter().map(|(base, _)| *base).collect();
         assert_eq!(bases, [100, 200]);
+    }
+
+    #[test]
+    fn padded_cluster_id_may_be_escaped() {
+        for id in ["Qg==", r"Qg\=\="] {
+            let meta = MetaProperties::parse(&format!("version=1\nnode.id=0\ncluster.id={id}"));
+            assert_eq!(meta.unwrap().cluster_id.as_str(), "Qg==");
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Decodes the metadata records and control records of every Kafka version up to 4.4.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use dmq_metadata::kafka::{
     Acl, AclOperation, PatternType, Permission, ResourceType, ScramCredential, ScramMechanism,
@@ -11,6 +11,11 @@ use uuid::Uuid;
 
 use super::fields::{DecodeResult, Fields};
 use super::rows::{self, BrokerChange, BrokerRow, PartitionChange, PartitionRow};
+
+/// The name, host and port of each listener.
+type Listeners = Vec<(String, String, u16)>;
+/// The listeners of each voter.
+pub type Voters = BTreeMap<u32, Listeners>;
 
 /// The entity types and names of a quota, sorted, and the name of the quota.
 pub(crate) type QuotaId = (Box<[(String, Option<String>)]>, String);
@@ -48,7 +53,7 @@ pub(crate) enum Record {
 pub(super) enum Control {
     Header,
     Footer,
-    Voters(BTreeSet<u32>),
+    Voters(Voters),
     /// A leader change or a `kraft.version`, neither of which outlives the quorum.
     Other,
     Unknown(String),
@@ -254,10 +259,11 @@ impl Control {
     }
 }
 
-/// Reads a voter, and returns its ID.
-fn voter(fields: &mut Fields<'_>) -> DecodeResult<u32> {
+/// Reads a voter, and returns its ID and listeners.
+fn voter(fields: &mut Fields<'_>) -> DecodeResult<(u32, Listeners)> {
     let (id, _directory) = (fields.natural32()?, fields.uuid()?);
-    fields.structs(|it| Ok((it.string()?, it.string()?, it.int16()?)))?; // The listeners.
+    let listeners =
+        fields.structs(|it| Ok((it.string()?, it.string()?, u16::from_be_bytes(it.fixed()?))))?;
     fields.fixed::<4>()?; // The supported range of `kraft.version`.
-    fields.no_tags().map(|()| id)
+    fields.no_tags().map(|()| (id, listeners.into_vec()))
 }

@@ -10,8 +10,8 @@ use dmq_metadata::{Image, Term};
 
 use super::batches::{Batch, Position, ReadError, Scan, read_batches};
 use super::problems::{Fix, Problems};
-use super::records::{Control, Record};
-use super::state::{State, TOPIC};
+use super::records::{Control, Record, Voters};
+use super::state::{BROKER, State, TOPIC};
 use crate::snapshot::Snapshot;
 
 /// The state of a KRaft cluster after the files that have been read.
@@ -22,13 +22,25 @@ pub struct Replay {
     /// The records of the open transaction, with their offsets.
     pub(super) transaction: Option<Vec<(u64, Record)>>,
     /// Empty for a static quorum, whose log does not list them.
-    voters: BTreeSet<u32>,
+    voters: Voters,
+    pub(super) static_configs: Vec<(String, String)>,
     /// An end offset from which on the topic configs have not changed.
     topic_configs_since: u64,
     /// The latest time in any batch.
     pub(super) timestamp: i64,
     /// The records that were skipped because they are unknown.
     pub(super) problems: Problems,
+}
+
+/// The facts in the log that decide what a controller's properties mean.
+#[derive(Clone, Debug, Default)]
+pub struct Overview {
+    /// Empty for a static quorum.
+    pub voters: Voters,
+    pub brokers: BTreeSet<u32>,
+    pub has_acls: bool,
+    /// The names of the cluster-wide dynamic configs.
+    pub defaults: BTreeSet<String>,
 }
 
 impl Replay {
@@ -74,8 +86,24 @@ impl Replay {
     }
 
     /// Returns the IDs of the voters, or none if the quorum is static.
-    pub fn voters(&self) -> &BTreeSet<u32> {
-        &self.voters
+    pub fn voters(&self) -> BTreeSet<u32> {
+        self.voters.keys().copied().collect()
+    }
+
+    pub fn overview(&self) -> Overview {
+        let defaults = self.state.configs.get(&(BROKER, String::new()));
+        let defaults = defaults.into_iter().flatten();
+        Overview {
+            voters: self.voters.clone(),
+            brokers: self.state.brokers.keys().map(|id| id.0).collect(),
+            has_acls: !self.state.acls.is_empty(),
+            defaults: defaults.map(|(name, _)| name.clone()).collect(),
+        }
+    }
+
+    /// Takes cluster-wide configs from a controller's file. They replace those in the log.
+    pub fn set_static_configs(&mut self, configs: Vec<(String, String)>) {
+        self.static_configs = configs;
     }
 
     /// Reads the checkpoint that has `id` in its name. It must be the first file.

@@ -12,6 +12,8 @@ use super::rows::{BrokerRow, PartitionRow};
 
 /// Kafka's config resource type for topics.
 pub(super) const TOPIC: i8 = 2;
+/// The same for brokers. The cluster-wide configs have an empty resource name.
+pub(super) const BROKER: i8 = 4;
 
 const NO_TOPIC: &str = "its topic does not exist";
 

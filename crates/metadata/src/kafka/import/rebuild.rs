@@ -15,7 +15,7 @@ use crate::{
 impl Builder {
     /// Like [`Self::new`], for rows that a quorum has accepted before. The origin's epoch may be in
     /// a later generation than its offset.
-    pub fn for_rebuild(origin: &Origin, id_base: u32) -> Result<Self, Rejection> {
+    pub fn for_rebuild(origin: &Origin, id_base: i32) -> Result<Self, Rejection> {
         let mut builder = Self::new(origin, id_base)?;
         let skipped = origin.generation() - (origin.end_offset >> 40);
         let gap = skipped.saturating_mul(PARTITION_EPOCH_GAP.into());

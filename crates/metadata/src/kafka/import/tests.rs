@@ -216,7 +216,8 @@ fn import_rejects_what_the_cluster_cannot_serve() {
         ..origin()
     };
     Builder::new(&exhausted, 9000).unwrap_err();
-    Builder::new(&origin(), u32::MAX).unwrap_err();
+    Builder::new(&origin(), i32::MAX).unwrap_err();
+    Builder::new(&origin(), -2).unwrap_err();
 
     check_config(None, "retention.ms", "5").unwrap();
     check_config(None, "retentionMs", "5").unwrap_err();

@@ -5,14 +5,23 @@ mod export;
 mod import;
 mod rebuild;
 
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use dmq_import::{parent_of, write_backup};
 use dmq_kafka::migrate::import::ImportedCluster;
+use dmq_log::{Disk as _, FileDisk};
 use dmq_runtime::exit::{Exit, Failure};
 
 use super::backup::print_summary;
 use crate::cli::progress;
+
+/// The limit of a properties file, and of a file of users.
+const TEXT_BYTES_MAX: u32 = 1 << 20;
+/// The mode of a file with credentials or sensitive configs.
+const PRIVATE_MODE: u32 = 0o600;
 
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KafkaCommand {
@@ -46,13 +55,23 @@ fn write(step: &'static str, output: &Path, cluster: ImportedCluster) -> Result<
     print_summary(output, &backup.map_err(Failure::failed)?)
 }
 
+/// Creates a file that must not exist yet.
+fn write_file(path: &Path, mode: u32, bytes: &[u8]) -> io::Result<()> {
+    let mut options = File::options();
+    let mut file = options.write(true).create_new(true).mode(mode).open(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    FileDisk.sync_dir(parent_of(path))
+}
+
 /// Fails before the slow part if `output` cannot be created, or would modify one of the sources.
 fn check_output(
+    flag: &str,
     output: &Path,
     sources: impl IntoIterator<Item = impl AsRef<Path>>,
 ) -> Result<(), Failure> {
     let usage = |reason: &str| {
-        let message = format!("--output={}: {reason}", output.display());
+        let message = format!("{flag}={}: {reason}", output.display());
         Failure::new(Exit::Usage, message)
     };
     if output.symlink_metadata().is_ok() {

@@ -64,7 +64,7 @@ fn listener_settings_are_normalised() {
         PORT,
         ("kafka.listener-name", "quorum"),
         ("kafka.advertised-host", "[fd00::2]"),
-        ("kafka.node-id-base", "0"),
+        ("kafka.node-id-base", "-1"),
         ("kafka.kept-records", "10"),
         ("kafka.broker-thread-pools", " Num.IO.Threads = 32 ,"),
     ];
@@ -75,7 +75,7 @@ fn listener_settings_are_normalised() {
     );
     assert_eq!(kafka.endpoint.listener.as_str(), "QUORUM");
     assert_eq!(kafka.endpoint.host.as_str(), "fd00::2");
-    assert_eq!((kafka.id_base, kafka.kept_records), (0, 10));
+    assert_eq!((kafka.id_base, kafka.kept_records), (-1, 10));
 }
 
 #[test]

@@ -2,24 +2,27 @@
 
 mod source;
 
-use std::fs::{self, DirBuilder, File, Permissions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::fs::{self, DirBuilder, Permissions};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use dmq_api::files::{path::expand, yaml};
+use dmq_import::properties::{ControllerFiles, NodeSettings};
 use dmq_kafka::migrate::PARTITION_DIRECTORY;
 use dmq_kafka::migrate::export::{self, Controller, Export, ExportError};
 use dmq_log::{Disk as _, FileDisk, random_directory_id};
 use dmq_metadata::{Image, ListenerName};
+use dmq_runtime::config::{self, Sources, file_watcher};
 use dmq_runtime::exit::{Exit, Failure};
+use dmq_settings::table::{KAFKA_PORT, KAFKA_SASL_PLAIN_USERS_FILE};
 
 use self::source::Source;
-use super::check_output;
+use super::{PRIVATE_MODE, TEXT_BYTES_MAX, check_output, write_file};
 use crate::cli::commands::print;
 use crate::cli::{path, progress};
 
-// The checkpoint contains credentials and sensitive configs.
-const FILE_MODE: u32 = 0o600;
+/// The checkpoint contains credentials and sensitive configs.
 const DIRECTORY_MODE: u32 = 0o700;
 
 #[derive(Clone, Debug, clap::Args)]
@@ -39,6 +42,10 @@ pub struct ExportArgs {
     /// Name of the controllers' listener; defaults to the name that the brokers use now
     #[arg(long, value_name = "NAME", value_parser = listener_name)]
     pub listener_name: Option<ListenerName>,
+    /// A node's configuration file, for the TLS, SASL, authorizer and session timeout in each
+    /// controller's `controller.properties`
+    #[arg(long, value_name = "FILE", value_parser = path())]
+    pub node_config: Option<PathBuf>,
     /// Directory to create, with a subdirectory `controller-<id>` for each controller
     #[arg(long, value_name = "DIR", value_parser = path())]
     pub output: PathBuf,
@@ -59,7 +66,9 @@ fn listener_name(text: &str) -> Result<ListenerName, String> {
 
 /// Validates everything first, and then creates the output directory in one step.
 pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
-    check_output(&args.output, &args.sources)?;
+    check_output("--output", &args.output, &args.sources)?;
+    let node = args.node_config.as_deref().map(node_settings);
+    let node = node.transpose()?.unwrap_or_default();
     let source = progress::during("1/2 reading snapshot and log", || Source::read(args))?;
     let image = &source.image;
     let current = image.kafka_voters().into_iter().next();
@@ -78,51 +87,85 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
         let directory = random_directory_id(&FileDisk).map_err(Failure::failed)?;
         controllers.push((controller.clone(), directory));
     }
+    let properties = ControllerFiles::new(image, &node, &listener, &args.controllers);
     let files = progress::during("2/2 writing the metadata directories", || {
         let files = Export::new(image, source.term, &listener, &controllers)
             .map_err(|error| Failure::new(Exit::Usage, error))?;
-        let written = write(&args.output, &files).map(|()| files);
+        let written = write(args, &files, &properties).map(|()| files);
         written.map_err(|error| {
             Failure::failed(format!("cannot write {}: {error}", args.output.display()))
         })
     })?;
     print_summary(args, &source, &files)?;
-    print_settings(args, image, &listener)?;
+    if args.node_config.is_none() {
+        print(
+            "warning: without --node-config, controller.properties lacks the nodes' own settings: \
+             TLS, SASL, super.users, allow.everyone.if.no.acl.found and broker.session.timeout.ms",
+        )?;
+    }
+    print_list("to do before the controllers start:", &properties.to_do)?;
     print_next_steps(image)
 }
 
-fn write(output: &Path, files: &Export) -> io::Result<()> {
+/// Reads a node's configuration file, and the users of SASL PLAIN that it names.
+fn node_settings(file: &Path) -> Result<NodeSettings, Failure> {
+    let usage = |reason: String| {
+        let message = format!("--node-config={}: {reason}", file.display());
+        Failure::new(Exit::Usage, message)
+    };
+    let values = config::given_values(&Sources {
+        file: Some(file.to_owned()),
+        ..Sources::default()
+    })?;
+    if !values.contains_key(KAFKA_PORT.path) {
+        return Err(usage(format!(
+            "it lacks `{KAFKA_PORT}`; add the `kafka.*` and `tls.kafka.*` settings that the nodes \
+             get from flags or variables"
+        )));
+    }
+    let mut node = NodeSettings {
+        values,
+        ..NodeSettings::default()
+    };
+    if let Some(path) = node.values.get(KAFKA_SASL_PLAIN_USERS_FILE.path) {
+        let users = expand(path.trim()).and_then(|path| {
+            let bytes = file_watcher::read(&path, TEXT_BYTES_MAX).map_err(|it| it.to_string())?;
+            yaml::parse_secret::<Option<_>>(&bytes, "'user': 'password'")
+        });
+        let users = users.map_err(|reason| usage(format!("cannot read {path}: {reason}")))?;
+        node.plain_users = users.unwrap_or_default();
+    }
+    Ok(node)
+}
+
+fn write(args: &ExportArgs, files: &Export, properties: &ControllerFiles) -> io::Result<()> {
+    let output = &std::path::absolute(&args.output)?;
     let parent = dmq_import::parent_of(output);
     let mut staging = tempfile::Builder::new()
         .suffix(".part")
         .permissions(Permissions::from_mode(DIRECTORY_MODE))
         .tempdir_in(parent)?;
-    for (id, identity) in &files.identities {
-        let root = staging.path().join(format!("controller-{id}"));
+    for (controller, (id, identity)) in args.controllers.iter().zip(&files.identities) {
+        let name = format!("controller-{id}");
+        let root = staging.path().join(&name);
         let partition = root.join(PARTITION_DIRECTORY);
         DirBuilder::new()
             .recursive(true)
             .mode(DIRECTORY_MODE)
             .create(&partition)?;
-        write_file(&partition, &files.checkpoint_name(), &files.checkpoint)?;
-        write_file(&root, "meta.properties", identity.as_bytes())?;
+        let checkpoint = partition.join(files.checkpoint_name());
+        write_file(&checkpoint, PRIVATE_MODE, &files.checkpoint)?;
+        let settings = properties.of(controller, &output.join(name));
+        for (name, text) in [("meta", identity), ("controller", &settings)] {
+            let file = root.join(format!("{name}.properties"));
+            write_file(&file, PRIVATE_MODE, text.as_bytes())?;
+        }
     }
     FileDisk.sync_dir(staging.path())?;
     // This fails if a file, or a directory with contents, has appeared in the meantime.
     fs::rename(staging.path(), output)?;
     staging.disable_cleanup(true);
     FileDisk.sync_dir(parent)
-}
-
-fn write_file(directory: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
-    let mut file = File::options()
-        .write(true)
-        .create_new(true)
-        .mode(FILE_MODE)
-        .open(directory.join(name))?;
-    file.write_all(bytes)?;
-    file.sync_all()?;
-    FileDisk.sync_dir(directory)
 }
 
 fn print_summary(args: &ExportArgs, source: &Source, files: &Export) -> Result<(), Failure> {
@@ -167,34 +210,12 @@ fn print_list(heading: &str, items: &[String]) -> Result<(), Failure> {
     print(format_args!("{heading}\n  - {}", items.join("\n  - ")))
 }
 
-fn print_settings(
-    args: &ExportArgs,
-    image: &Image,
-    listener: &ListenerName,
-) -> Result<(), Failure> {
-    let shared = export::controller_settings(image, listener, &args.controllers).join("\n  ");
-    print(format_args!(
-        "controller.properties of every controller:\n  {shared}"
-    ))?;
-    for controller in &args.controllers {
-        let (id, address) = (controller.id, controller.address());
-        print(format_args!(
-            "controller.properties of controller-{id}:\n  node.id={id}\n  \
-             listeners={listener}://{address}"
-        ))?;
-    }
-    print(
-        "the nodes' own settings are not exported: also configure TLS, SASL, the authorizer, \
-         super.users, allow.everyone.if.no.acl.found and broker.session.timeout.ms as they were",
-    )
-}
-
 fn print_next_steps(image: &Image) -> Result<(), Failure> {
     let voters = image.kafka_voters();
     let addresses = voters.iter().map(|it| format!("{}:{}", it.host, it.port));
     print(format_args!(
-        "next:\n  1. copy each directory to its controller, make Kafka's user its owner, and set \
-         log.dirs to it; do not run `kafka-storage.sh format`\n  2. start the controllers, with \
+        "next:\n  1. copy each directory to its controller, make Kafka's user its owner, and \
+         correct log.dirs in its controller.properties; do not run `kafka-storage.sh format`\n  2. start the controllers, with \
          the Kafka version of the newest broker\n  3. restart the brokers only if their \
          configuration lists none of the new addresses (the nodes were at {})\n  4. never start \
          the nodes from their old data again; to return, use `dmq-metadata kafka import`",

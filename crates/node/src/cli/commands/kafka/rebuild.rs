@@ -34,9 +34,9 @@ pub struct RebuildArgs {
     pub from_broker: Option<u32>,
     /// Offset that was added to node IDs in Kafka's protocol; defaults to the backup's, or to 9000
     /// if the nodes' Kafka IDs fit that
-    #[arg(long, value_name = "N")]
-    #[arg(value_parser = clap::value_parser!(u32).range(0..=2_000_000_000))]
-    pub node_id_base: Option<u32>,
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(value_parser = clap::value_parser!(i32).range(-1..=2_000_000_000))]
+    pub node_id_base: Option<i32>,
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -49,7 +49,7 @@ pub struct ReceiveArgs {
 /// Reports what the brokers have, and writes the backup.
 pub(super) fn rebuild(args: &RebuildArgs) -> Result<(), Failure> {
     if let Some(output) = &args.output {
-        check_output(output, &args.directories)?;
+        check_output("--output", output, &args.directories)?;
     }
     let line = progress::step("1/2 reading the brokers' logs");
     let backup = args.backup.as_deref().map(read_backup).transpose();

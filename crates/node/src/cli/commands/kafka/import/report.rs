@@ -1,4 +1,4 @@
-//! The text that `kafka import` prints. It never includes a config value or a credential.
+//! The text that `kafka import` prints. It never includes a sensitive value.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -48,27 +48,37 @@ pub(super) fn origin(
     lines.join("\n")
 }
 
-/// Lists what the directory cannot tell, because it is in the files of controllers and brokers.
-pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
+/// Warns about what the directory cannot tell, because it is in the controllers' files.
+pub(super) fn without_properties(image: &Image, voters: &BTreeSet<u32>) -> String {
     let mut lines = vec![
-        "the controllers' own settings are not in the directory, so copy them yourself:".to_owned(),
-        "  super.users and allow.everyone.if.no.acl.found, to the nodes' `kafka.super-users` and \
-         `kafka.allow-everyone-if-no-acl-found`"
-            .to_owned(),
-        "  the listener's name, TLS and SASL, to the nodes' other `kafka.*` keys, and \
-         broker.session.timeout.ms to `broker.session-timeout-ms`"
-            .to_owned(),
-        "  num.partitions, default.replication.factor, unclean.leader.election.enable, \
-         auto.leader.rebalance.enable and leader.imbalance.check.interval.seconds, to the configs \
-         of brokers/default"
+        "warning: without --properties, the controllers' own settings are not imported, such as \
+         num.partitions, default.replication.factor, delete.topic.enable, TLS, SASL and \
+         super.users; pass a controller's controller.properties"
             .to_owned(),
     ];
+    let matching = voters.first().map(|first| i64::from(*first) - 1);
+    let is_combined = voters
+        .iter()
+        .any(|id| image.broker(BrokerId(*id)).is_some());
+    let can_match = |matching: &i64| *matching != i64::from(image.kafka_id_base()) && !is_combined;
+    if let Some(matching) = matching.filter(can_match) {
+        lines.push(format!(
+            "  controller.quorum.voters also lists IDs ({}); if brokers use it, import with \
+             --node-id-base={matching} so that they match",
+            list(voters)
+        ));
+    }
+    lines.join("\n")
+}
+
+/// Lists what depends on the brokers' files.
+pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
     let minimum = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
-    lines.push(format!(
+    let mut lines = vec![format!(
         "set min.insync.replicas={} in every broker's file too, because a broker that rejects a \
          dynamic config falls back to its file, and a lower value can lose records",
         minimum.unwrap_or_default()
-    ));
+    )];
     if image.has_acls() {
         lines.push(
             "warning: the cluster has ACLs, so the nodes will enforce them; make sure that the \
@@ -82,15 +92,7 @@ pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
          addresses in their controller.quorum.bootstrap.servers or controller.quorum.voters"
     ));
     let is_broker = |id: &u32| image.broker(BrokerId(*id)).is_some();
-    let can_match = |matching: &u32| *matching != base && !voters.iter().any(is_broker);
-    if let Some(matching) = matching_base(voters).filter(can_match) {
-        lines.push(format!(
-            "  controller.quorum.voters also lists IDs ({}); if brokers use it, import with \
-             --node-id-base={matching} so that they match",
-            list(voters)
-        ));
-    }
-    let taken = list(NODES.filter(|node| is_broker(&(base + node))));
+    let taken = list(NODES.filter(|node| is_broker(&node.saturating_add_signed(base))));
     if !taken.is_empty() {
         lines.push(format!(
             "warning: these node IDs cannot be used, because brokers have their Kafka IDs: {taken}"
@@ -104,11 +106,6 @@ pub(super) fn reminders(image: &Image, voters: &BTreeSet<u32>) -> String {
         ));
     }
     lines.join("\n")
-}
-
-/// Returns the base that gives node 1 the ID of the first voter.
-fn matching_base(voters: &BTreeSet<u32>) -> Option<u32> {
-    voters.first()?.checked_sub(1)
 }
 
 pub(super) fn next_steps(output: &Path, cluster: &ClusterId) -> String {

@@ -1,0 +1,389 @@
+//! Tests of both directions, and of the two parsers.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use dmq_kafka::migrate::export::Controller;
+use dmq_kafka::migrate::import::Overview;
+use dmq_metadata::kafka::import::{Builder, Origin};
+use dmq_metadata::{Image, Scope, WallTime};
+use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
+
+use super::*;
+
+const BASE: &str = "process.roles=controller\nnode.id=1\ncontroller.listener.names=Quorum\n\
+                    controller.quorum.voters=0@a:9093,1@b:9093,2@c:9093\n";
+const SASL: &str = "listener.security.protocol.map=QUORUM:SASL_SSL\n";
+const TLS: &str = "listener.security.protocol.map=quorum:ssl\n";
+const AUTHORIZER: &str =
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n";
+
+#[derive(Default)]
+struct Case {
+    overview: Overview,
+    id_base: Option<i32>,
+    minimum: Option<u32>,
+    ignored: Vec<String>,
+}
+
+impl Case {
+    fn of_file(&self, text: &str) -> Translation {
+        let request = Request {
+            cluster_id: &"Qg==".parse().unwrap(),
+            overview: &self.overview,
+            id_base: self.id_base,
+            min_insync_replicas: self.minimum,
+            ignored: &self.ignored,
+            node_config: Path::new("/etc/quorum.yaml"),
+        };
+        translate(&Properties::parse(text.as_bytes()).unwrap(), &request)
+    }
+
+    fn of(&self, more: &str) -> Translation {
+        self.of_file(&format!("{BASE}{more}"))
+    }
+
+    /// Returns the report of a file that has no blocker.
+    #[track_caller]
+    fn report(&self, more: &str) -> String {
+        let translation = self.of(more);
+        assert_eq!(translation.blockers, [""; 0]);
+        translation.report()
+    }
+}
+
+#[track_caller]
+fn assert_has(text: &str, present: &[&str], absent: &[&str]) {
+    for part in present {
+        assert!(text.contains(part), "no `{part}` in:\n{text}");
+    }
+    for part in absent {
+        assert!(!text.contains(part), "`{part}` is in:\n{text}");
+    }
+}
+
+fn values(file: &[u8]) -> BTreeMap<String, String> {
+    Properties::parse(file).unwrap().into_values()
+}
+
+#[test]
+fn file_is_read_as_java_reads_it() {
+    let text = "# C:\\users \\\r\na = 1 \r\n! x\rb:one,\\\r\n   two\nc\\ d \\u0041\\=\\t.\na=2\n\
+                e=Ü\nf=last\\";
+    let expected = [
+        ("a", "2"),
+        ("b", "one,two"),
+        ("c d", "A=\t."),
+        ("e", "\u{c3}\u{9c}"),
+        ("f", "last"),
+    ];
+    let expected = expected.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    assert_eq!(values(text.as_bytes()), BTreeMap::from(expected));
+    let error = Properties::parse(b"a=1\nb=s3cret\\uXYZ").err().unwrap();
+    assert_has(&error, &["line 2"], &["s3cret"]);
+}
+
+#[test]
+fn jaas_entry_is_read_as_kafka_reads_it() {
+    let entry = r#"a.Module /* user_x="1" **/ Required username="u" user_a-b = 'p"; //'
+        "user_c@d"="\101\\\"\t" user_e=word.1; // user_y="2""#;
+    let expected = [("a-b", "p\"; //"), ("c@d", "A\\\"\t"), ("e", "word.1")];
+    let expected = expected.map(|(user, it)| (user.to_owned(), it.to_owned()));
+    assert_eq!(jaas::users(entry), Some(expected.into()));
+    for malformed in [
+        "",
+        "M required",
+        "M required a;",
+        "M required a=\"b;",
+        "M r; M r;",
+    ] {
+        assert_eq!(jaas::users(malformed), None, "{malformed}");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 64,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn users_survive_both_formats(
+        users in prop::collection::btree_map("[a-c@ \"=é]{1,4}", "[ -~\n\r\u{85}éЖ]{0,12}", 0..4),
+    ) {
+        let entry = jaas::plain_entry(&users, users.keys().next().map(String::as_str));
+        let read = values(file::line("key", &entry).as_bytes());
+        prop_assert_eq!(jaas::users(&read["key"]), Some(users));
+    }
+
+    #[test]
+    fn any_text_is_translated_or_rejected(text in "[a-cu0-9=:#\\\\ \"'/*;@,.\r\né]{0,40}") {
+        let _ = jaas::users(&text);
+        for key in ["listeners", "controller.quorum.voters", "num.partitions"] {
+            let file = format!("{BASE}{key}={text}");
+            if Properties::parse(file.as_bytes()).is_ok() {
+                let translation = Case::default().of_file(&file);
+                prop_assert!(translation.node_config().is_some() || !translation.blockers.is_empty());
+            }
+        }
+    }
+}
+
+#[test]
+fn static_voters_keep_their_ids_and_addresses() {
+    let translation = Case::default().of("broker.session.timeout.ms=18000");
+    let expected = r#"kafka.node-id-base: -1
+dmq.kraft.node-id: 2
+dmq.kraft.cluster.nodes:
+  - {id: 1, host: "a", port: 9193}
+  - {id: 2, host: "b", port: 9193}
+  - {id: 3, host: "c", port: 9193}
+kafka.port: 9093
+kafka.listener-name: "QUORUM"
+kafka.acknowledge-authorizer-off: true
+broker.session-timeout-ms: 18000
+"#;
+    let expected = format!("dmq.kraft.cluster.id: \"Qg==\"\n{expected}");
+    assert_eq!(translation.node_config(), Some(expected));
+    assert_eq!(translation.id_base, Some(-1));
+    let sparse = Case::default().report("controller.quorum.voters=50@h:2,1@h:1,7@[::1]:1");
+    let expected = [
+        "{id: 7, host: \"::1\", port: 9093}",
+        "{id: 50, host: \"h\", port: 9193}",
+        "node 50 replaces controller 50 at h:2; needs --kafka.port=2; shares its host",
+    ];
+    assert_has(&sparse, &expected, &[]);
+}
+
+#[test]
+fn ids_that_change_are_a_blocker_only_for_running_brokers_that_list_them() {
+    let mut case = Case {
+        id_base: Some(100),
+        ..Case::default()
+    };
+    assert_has(
+        &case.of("").blockers[0],
+        &["0, 1, 2 become 101, 102, 103"],
+        &[],
+    );
+    let address = vec![("QUORUM".to_owned(), "logged".to_owned(), 1)];
+    case.overview.voters.insert(1, address);
+    assert_has(
+        &case.report(""),
+        &["{id: 1, host: \"logged\""],
+        &["warning"],
+    );
+    case.overview.brokers.insert(101);
+    assert_has(&case.of("").blockers[0], &["brokers have", "101"], &[]);
+
+    let combined = Case::default().report("process.roles=broker, controller");
+    assert_has(&combined, &["base: 9000", "stay with the brokers"], &[]);
+}
+
+#[test]
+fn configs_are_carried_over_unless_that_would_change_the_brokers() {
+    let file = "num.partitions=6\ndelete.topic.enable=FALSE\nlog.retention.ms=5\n\
+                group.consumer.min.session.timeout.ms=6000\ngroup.consumer.max.size=5\n\
+                unclean.leader.election.enable=true\nmin.insync.replicas=2\n";
+    let names = |case: &Case, more: &str| {
+        let configs = case.of(&format!("{file}{more}")).configs.into_iter();
+        let mut names: Vec<String> = configs.map(|(name, _)| name).collect();
+        names.sort();
+        names.join(" ")
+    };
+    let (mut case, combined) = (Case::default(), "process.roles=broker,controller");
+    let own = "delete.topic.enable group.consumer.min.session.timeout.ms num.partitions";
+    assert_eq!(
+        names(&case, ""),
+        format!("{own} unclean.leader.election.enable")
+    );
+    assert_has(&case.report(file), &["2, is not carried over"], &[]);
+    assert_has(&names(&case, combined), &["min.insync.replicas"], &[]);
+    case.minimum = Some(3);
+    assert_has(&names(&case, combined), &[], &["min.insync.replicas"]);
+    case.minimum = None;
+    let dynamic = [
+        "min.insync.replicas",
+        "unclean.leader.election.enable",
+        "num.partitions",
+    ];
+    case.overview.defaults = dynamic.map(str::to_owned).into();
+    assert_eq!(names(&case, combined), own);
+}
+
+#[test]
+fn only_the_security_that_kafka_applies_to_the_listener_is_translated() {
+    let case = Case::default();
+    let unused = "super.users=User:a\nssl.client.auth=required\nssl.principal.mapping.rules=DEFAULT\n\
+                  sasl.enabled.mechanisms=GSSAPI\nssl.engine.factory.class=X\n\
+                  listener.name.client.principal.builder.class=X\n";
+    assert_has(
+        &case.report(unused),
+        &[],
+        &["super-users", "tls.", "sasl", "mapping"],
+    );
+
+    let own = "listener.name.quorum.ssl.principal.mapping.rules=RULE:^CN=(\\\\w+).*$/$1/\n\
+               ssl.engine.factory.class=\nssl.truststore.type=pem\nssl.truststore.location=/ca.pem\n";
+    let expected = [
+        "super-users: \"User:a\"",
+        "tls.kafka.mode: required",
+        "key-file: \"/etc/kafka.key\"",
+        "ca-file: \"/ca.pem\"",
+        r#"mapping-rules: "RULE:^CN=(\\w+).*$/$1/""#,
+        "--write-pem /etc",
+    ];
+    let report = case.report(&format!("{unused}{TLS}{AUTHORIZER}{own}"));
+    assert_has(&report, &expected, &["sasl", "authorizer-off"]);
+
+    let plain = "listener.name.quorum.sasl.enabled.mechanisms=PLAIN\nssl.engine.factory.class=\n\
+                 listener.name.quorum.plain.sasl.jaas.config=M required user_admin=\"s3cret\";\n";
+    let translation = case.of(&format!("{unused}{SASL}{plain}"));
+    let expected = ["mechanisms: \"PLAIN\"", "/etc/quorum.plain-users.yaml"];
+    assert_has(&translation.report(), &expected, &["s3cret", "ca-file"]);
+    assert_eq!(
+        translation.plain_users.unwrap().1,
+        "\"admin\": \"s3cret\"\n"
+    );
+}
+
+#[test]
+fn blockers_name_their_key_and_can_be_accepted_only_if_that_is_safe() {
+    let scram = format!("{SASL}sasl.enabled.mechanisms=SCRAM-SHA-512\n");
+    let plain = format!("{SASL}sasl.enabled.mechanisms=PLAIN\nconfig.providers=file\n");
+    let (scram, plain) = (scram.as_str(), plain.as_str());
+    let jaas = "listener.name.quorum.plain.sasl.jaas.config";
+    let handler = "listener.name.quorum.scram-sha-512.sasl.server.callback.handler.class";
+    for (context, key, value, can_accept) in [
+        ("", "create.topic.policy.class.name", "s3cret", true),
+        ("", "authorizer.class.name", "s3cret", true),
+        (
+            "",
+            "listener.name.quorum.principal.builder.class",
+            "X",
+            true,
+        ),
+        ("", "delegation.token.secret.key", "s3cret", true),
+        ("", "vendor.key", "s3cret", true),
+        ("", "num.partitions", "20000", true),
+        ("", "controller.listener.names", "QUORUM,OTHER", true),
+        ("", "controller.quorum.voters", "1@a:1,2@b:1", true),
+        ("", "listeners", "QUORUM://:1", true),
+        (TLS, "ssl.client.auth", "requested", true),
+        (
+            scram,
+            "listener.name.quorum.ssl.client.auth",
+            "required",
+            true,
+        ),
+        (
+            scram,
+            "sasl.enabled.mechanisms",
+            "SCRAM-SHA-256,GSSAPI",
+            true,
+        ),
+        (scram, handler, "X", true),
+        (scram, "sasl.enabled.mechanisms", "OAUTHBEARER", false),
+        (scram, "sasl.mechanism.controller.protocol", "GSSAPI", false),
+        (plain, jaas, "", false),
+        (plain, jaas, "M required user_a=\"s3cret", false),
+        (
+            plain,
+            jaas,
+            "M required user_a=\"${file:/s3cret:a}\";",
+            false,
+        ),
+        ("", "process.roles", "broker", false),
+        ("", "node.id", "7", false),
+        ("", "controller.quorum.voters", "1@a:1,1@b:1", false),
+        ("", "listener.security.protocol.map", "OTHER:SSL", false),
+    ] {
+        let (mut case, file) = (Case::default(), format!("{context}{key}={value}"));
+        let translation = case.of(&file);
+        let [blocker] = &translation.blockers[..] else {
+            panic!("{file}: {:?}", translation.blockers);
+        };
+        assert!(blocker.starts_with(key), "{blocker}");
+        assert_has(&(translation.report() + blocker), &[], &["s3cret"]);
+        assert_eq!(
+            blocker.contains("--ignore-property"),
+            can_accept,
+            "{blocker}"
+        );
+        case.ignored.push(key.to_owned());
+        let accepted = case.of(&file);
+        assert_eq!(accepted.blockers.is_empty(), can_accept, "{file}");
+        assert_eq!(accepted.node_config().is_some(), can_accept, "{file}");
+    }
+}
+
+#[test]
+fn stray_lines_and_acls_without_an_authorizer_are_blockers() {
+    let mut case = Case::default();
+    assert_has(
+        &case.of("s3cret==\ns3cret.x").blockers.concat(),
+        &["line 5", "line 6"],
+        &["s3cret"],
+    );
+    case.overview.has_acls = true;
+    assert_has(&case.of("").blockers[0], &["has ACLs"], &[]);
+}
+
+fn image(configs: &[(String, String)]) -> Image {
+    let origin = Origin {
+        cluster_id: "Qg==".parse().unwrap(),
+        end_offset: 1,
+        epoch: 1,
+        next_producer_id: 0,
+        time: WallTime(0),
+    };
+    let mut builder = Builder::new(&origin, -1).unwrap();
+    builder.set_configs(Scope::Broker(None), configs).unwrap();
+    builder.image().clone()
+}
+
+#[test]
+fn exported_file_translates_to_the_same_configs_and_settings() {
+    let pem = "ssl.keystore.type=PEM\nssl.keystore.location=/own.pem\nssl.client.auth=required\n\
+               ssl.truststore.type=PEM\nssl.truststore.location=/ca.pem\n\
+               ssl.principal.mapping.rules=RULE:^CN=(\\\\w+)$/$1/L,DEFAULT\n";
+    let acls = "super.users=User:z;User:CN=\\u0416\nallow.everyone.if.no.acl.found=true\n";
+    let sasl = "listener.security.protocol.map=QUORUM:SASL_PLAINTEXT\n\
+                sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-512\n\
+                listener.name.quorum.plain.sasl.jaas.config=M required user_a=x user_z=y;\n";
+    let configs = "num.partitions=3\nremote.log.storage.system.enable=true\n\
+                   group.share.max.session.timeout.ms=90000\nbroker.session.timeout.ms=5000\n";
+    let controllers = ["0@a:9093", "1@b:9093", "2@c:9093"];
+    let controllers: [Controller; 3] = controllers.map(|it| it.parse().unwrap());
+    let mut case = Case::default();
+    for it in &controllers {
+        let address = vec![("QUORUM".to_owned(), it.host.to_string(), it.port)];
+        case.overview.voters.insert(it.id.cast_unsigned(), address);
+    }
+    for security in [
+        String::new(),
+        format!("{TLS}{pem}{AUTHORIZER}{acls}"),
+        format!("{sasl}{AUTHORIZER}{acls}"),
+        sasl.to_owned(),
+    ] {
+        let first = case.of(&format!("{configs}{security}"));
+        let values = first.settings.iter();
+        let node = NodeSettings {
+            values: values.map(|(it, value)| (it.path, value.clone())).collect(),
+            plain_users: jaas::users("M required user_a=x user_z=y;").unwrap(),
+        };
+        let listener = "QUORUM".parse().unwrap();
+        let files = ControllerFiles::new(&image(&first.configs), &node, &listener, &controllers);
+        let text = files.of(&controllers[1], Path::new("/data"));
+        let second = case.of_file(&text);
+        assert_eq!(second.blockers, [""; 0], "{text}");
+        assert_eq!(second.node_config(), first.node_config(), "{text}");
+        assert_eq!(second.configs, first.configs);
+        assert_eq!(second.plain_users, first.plain_users);
+        let is_restricted = security.contains("PLAIN,") && security.contains("super.users");
+        assert_eq!(text.contains("username=\"z\""), is_restricted, "{text}");
+    }
+}
