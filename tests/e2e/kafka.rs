@@ -5,6 +5,7 @@
 #[path = "../kafka/driver.rs"]
 #[allow(dead_code, reason = "this test runs the driver only in a pod")]
 mod driver;
+mod import;
 mod pods;
 mod rebuild;
 mod restarts;

@@ -638,7 +638,8 @@ public class Driver {
         Void produce() throws InterruptedException {
             // Short requests notice a paused broker quickly. A record is retried until it succeeds.
             try (var producer = new KafkaProducer<String, String>(client("acks", "all",
-                    "request.timeout.ms", "5000", "delivery.timeout.ms", "3600000"))) {
+                    "request.timeout.ms", "5000", "delivery.timeout.ms", "3600000",
+                    "max.block.ms", "3600000"))) {
                 while (running) {
                     long number = next.getAndIncrement();
                     var record = new ProducerRecord<String, String>(

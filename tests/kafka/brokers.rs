@@ -2,11 +2,10 @@
 //! expensive, so each test runs many steps on one. Any metadata fault in a broker's log, and any
 //! unexpected exit of a broker or a node, fails the test.
 
-use dmq_harness::kafka::Distribution;
 use dmq_harness::local::{Quorum, QuorumOptions};
 
 use crate::cluster::Cluster;
-use crate::{access, clients, defaults, faults, migration, moves, rebuild, restore, secure, soak};
+use crate::{access, clients, defaults, faults, moves, rebuild, restore, secure, soak};
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
@@ -166,32 +165,6 @@ async fn soak_with_random_faults_loses_no_record() -> anyhow::Result<()> {
         faults::finish_load(cluster).await
     };
     cluster.test(steps).await
-}
-
-#[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
-async fn migration_of_a_static_quorum_loses_nothing_in_either_direction() -> anyhow::Result<()> {
-    let case = migration::Case {
-        distribution: Distribution::oldest()?,
-        nodes: 3,
-        is_static: true,
-        tracks_eligible_replicas: false,
-        id_bases: [100, 100, 100],
-    };
-    Box::pin(migration::round_trip(case)).await
-}
-
-#[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
-async fn migration_of_a_dynamic_quorum_loses_nothing_in_either_direction() -> anyhow::Result<()> {
-    let case = migration::Case {
-        distribution: Distribution::newest()?,
-        nodes: 1,
-        is_static: false,
-        tracks_eligible_replicas: true,
-        id_bases: [100, 9000, 200],
-    };
-    Box::pin(migration::round_trip(case)).await
 }
 
 fn single_node() -> QuorumOptions {

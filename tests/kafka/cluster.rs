@@ -13,7 +13,7 @@ use kafka_protocol::messages::{BrokerId, MetadataRequest, TopicName};
 
 use crate::driver::Driver;
 
-const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+pub(crate) const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
 /// Kafka's defaults for these need three brokers.
 const INTERNAL_TOPIC_SIZES: [&str; 5] = [

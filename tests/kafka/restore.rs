@@ -29,7 +29,7 @@ async fn held(cluster: &mut Cluster) -> anyhow::Result<(usize, bool)> {
 }
 
 /// Waits for the log to grow. An idle controller appends at most two records per second.
-async fn wait_for_records(cluster: &mut Cluster, count: u64) -> anyhow::Result<()> {
+pub(crate) async fn wait_for_records(cluster: &mut Cluster, count: u64) -> anyhow::Result<()> {
     let goal = cluster.end_offset().await? + count;
     let has_grown = async |cluster: &mut Cluster| Ok(cluster.end_offset().await? >= goal);
     cluster.until("the log has grown", has_grown).await

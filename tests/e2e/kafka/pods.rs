@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 use super::driver::Driver;
 
 /// Built by `cargo xtask images --with-kafka`.
-const IMAGE: &str = "localhost/kafka:test";
+pub(crate) const IMAGE: &str = "localhost/kafka:test";
 const GUIDE: &str = "docs/guides/kafka-kubernetes.md";
 const BROKERS: [&str; 3] = ["kafka-0", "kafka-1", "kafka-2"];
 const CLIENT: &str = "client";
@@ -48,14 +48,20 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Applies the example, waits for the brokers, and starts the load.
     pub(crate) fn start(ns: &str) -> anyhow::Result<Self> {
+        Self::start_with(ns, &manifests()?)
+    }
+
+    /// Like [`Self::start`], with a variant of [`manifests`]. It need not have a quorum.
+    pub(crate) fn start_with(ns: &str, objects: &[Value]) -> anyhow::Result<Self> {
         let started = Instant::now();
         println!("\n[   0 s] applying the example");
         let restricted = "pod-security.kubernetes.io/enforce=restricted";
         kubectl(&["label", "namespace", ns, restricted])?;
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": manifests()?});
-        apply(ns, &list.to_string())?;
+        apply_all(ns, objects)?;
         let quorum = Quorum::named(ns, "meta");
-        quorum.wait_settled()?;
+        if objects.iter().any(|it| it["kind"] == "DmqMetadataCluster") {
+            quorum.wait_settled()?;
+        }
         wait_ready(ns, CLIENT)?;
         let (shell, runtime) = (Shell::new("")?, Runtime::new()?);
         let driver = runtime.block_on(async { Driver::spawn(java(ns), shell.dir()) })?;
@@ -185,8 +191,13 @@ impl Cluster {
     }
 }
 
+pub(crate) fn apply_all(ns: &str, objects: &[Value]) -> anyhow::Result<()> {
+    let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
+    apply(ns, &list.to_string()).map(drop)
+}
+
 /// Returns the example with the local image and smaller resources, and the client's manifests.
-fn manifests() -> anyhow::Result<Vec<Value>> {
+pub(crate) fn manifests() -> anyhow::Result<Vec<Value>> {
     let text = fs::read_to_string(checkout().join("manifests/examples/kafka.yaml"))?;
     let documents = text.split("\n---\n").map(serde_yaml::from_str);
     let objects = documents.collect::<Result<Vec<Value>, _>>();
@@ -225,7 +236,7 @@ fn client(broker: &Value) -> [Value; 2] {
         }],
         "volumes": [
             {"name": "driver", "configMap": {"name": CLIENT}},
-            {"name": "tls", "secret": {"secretName": "meta-kafka"}},
+            {"name": "tls", "secret": {"secretName": "meta-kafka", "optional": true}},
             {"name": "tmp", "emptyDir": {}},
         ],
     });

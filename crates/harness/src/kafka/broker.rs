@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
 
+use super::Distribution;
 use super::server::Server;
-use super::{CLUSTER_ID, Distribution};
 use crate::local::free_port;
 
 /// Only sizes and intervals differ from Kafka's defaults, so that several brokers fit on two cores.
@@ -70,6 +70,21 @@ impl Broker {
         self.server.set(key, value);
     }
 
+    /// Removes a property for subsequent starts.
+    pub fn unset(&mut self, key: &str) {
+        self.server.unset(key);
+    }
+
+    /// Sets the cluster ID with which log directories are formatted.
+    pub fn set_cluster_id(&mut self, id: &str) {
+        id.clone_into(&mut self.server.cluster_id);
+    }
+
+    /// Writes the broker's configuration file, and returns its path.
+    pub fn write_properties(&self) -> anyhow::Result<PathBuf> {
+        self.server.write_properties()
+    }
+
     /// Adds a log directory for subsequent starts. The first one also holds the metadata log.
     pub fn add_log_dir(&mut self) {
         let name = format!("logs-{}", self.log_dirs.len());
@@ -112,7 +127,8 @@ impl Broker {
     /// Starts the process without waiting for it. A missing log directory is formatted first, by
     /// writing the one file that the broker needs, which saves starting another JVM.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        let identity = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={}\n", self.id);
+        let (cluster, id) = (&self.server.cluster_id, self.id);
+        let identity = format!("version=1\ncluster.id={cluster}\nnode.id={id}\n");
         for dir in self.log_dirs.iter().filter(|dir| !dir.exists()) {
             fs::create_dir(dir)?;
             fs::write(dir.join("meta.properties"), &identity)?;
@@ -123,6 +139,11 @@ impl Broker {
     /// Waits until the broker is unfenced and serves clients.
     pub async fn wait_until_ready(&mut self) -> anyhow::Result<()> {
         self.server.wait_until_ready().await
+    }
+
+    /// Whether the test has started the broker, and has not stopped it since.
+    pub fn is_running(&self) -> bool {
+        self.server.process().is_ok()
     }
 
     /// Fails if the broker has logged a metadata fault or has exited unexpectedly.

@@ -1,5 +1,6 @@
 //! A quorum of real KRaft controllers, which tests migrate from and to.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -8,7 +9,7 @@ use rustix::process::Signal;
 use super::Distribution;
 use super::server::Server;
 
-/// KRaft controllers with the plaintext listener `CONTROLLER`. Dropping it kills the processes.
+/// KRaft controllers with the listener `CONTROLLER`. Dropping it kills the processes.
 #[derive(Debug)]
 pub struct Controllers {
     /// The metadata directory of each controller.
@@ -42,6 +43,39 @@ impl Controllers {
             servers.push(server);
         }
         Ok(Self { dirs, servers })
+    }
+
+    /// Creates the controllers that `kafka export` has written to `output`, with their properties.
+    pub fn exported(
+        distribution: &Distribution,
+        output: &Path,
+        voters: &[(u32, u16)],
+    ) -> anyhow::Result<Self> {
+        let mut controllers = Self::new(distribution, output, voters, &[])?;
+        for (dir, server) in controllers.dirs.iter().zip(&mut controllers.servers) {
+            server.replace_properties(&fs::read_to_string(dir.join("controller.properties"))?);
+        }
+        Ok(controllers)
+    }
+
+    /// Sets a property of every controller for subsequent starts.
+    pub fn set(&mut self, key: &str, value: &str) {
+        for server in &mut self.servers {
+            server.set(key, value);
+        }
+    }
+
+    /// Sets the cluster ID with which the directories are formatted.
+    pub fn set_cluster_id(&mut self, id: &str) {
+        for server in &mut self.servers {
+            id.clone_into(&mut server.cluster_id);
+        }
+    }
+
+    /// Writes the first controller's configuration file, and returns its path.
+    pub fn write_properties(&self) -> anyhow::Result<PathBuf> {
+        let first = self.servers.first().context("there is no controller")?;
+        first.write_properties()
     }
 
     /// Runs `kafka-storage.sh format` for each controller, with additional arguments.

@@ -48,6 +48,21 @@ impl Distribution {
         Self::from_environment("DMQ_TEST_KAFKA_NEWEST")
     }
 
+    /// Returns the jar with `LocalTieredStorage`, a plugin from the newest version's own tests.
+    pub fn tiered_storage_plugin() -> anyhow::Result<PathBuf> {
+        let tests = Self::from_environment("DMQ_TEST_KAFKA_TESTS")?;
+        for entry in std::fs::read_dir(tests.home.join("libs"))? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            let version = name.strip_prefix("kafka-storage-");
+            let version = version.and_then(|it| it.strip_suffix("-test-fixtures.jar"));
+            if version.is_some_and(|it| !it.contains('-')) {
+                return Ok(entry.path());
+            }
+        }
+        anyhow::bail!("Kafka's tests have no fixtures for kafka-storage")
+    }
+
     fn from_environment(variable: &str) -> anyhow::Result<Self> {
         let home = std::env::var_os(variable).with_context(|| {
             format!("{variable} is not set; run the tests with `cargo xtask test kafka`")

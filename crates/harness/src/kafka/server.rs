@@ -24,6 +24,7 @@ pub(super) struct Server {
     name: String,
     distribution: Distribution,
     pub(super) dir: PathBuf,
+    pub(super) cluster_id: String,
     properties: BTreeMap<String, String>,
     process: Option<Process>,
     /// The number of bytes of the log that have been checked.
@@ -43,6 +44,7 @@ impl Server {
             name,
             distribution: distribution.clone(),
             dir,
+            cluster_id: CLUSTER_ID.to_owned(),
             properties: BTreeMap::new(),
             process: None,
             checked: 0,
@@ -52,6 +54,17 @@ impl Server {
 
     pub(super) fn set(&mut self, key: &str, value: &str) {
         self.properties.insert(key.to_owned(), value.to_owned());
+    }
+
+    pub(super) fn unset(&mut self, key: &str) {
+        self.properties.remove(key);
+    }
+
+    /// Takes all properties from the `key=value` lines of a file. Escapes are kept as they are.
+    pub(super) fn replace_properties(&mut self, text: &str) {
+        let pairs = text.lines().filter_map(|line| line.split_once('='));
+        let pairs = pairs.map(|(key, value)| (key.to_owned(), value.to_owned()));
+        self.properties = pairs.collect();
     }
 
     /// Writes the server's configuration file, and returns its path.
@@ -68,7 +81,8 @@ impl Server {
     /// Runs `kafka-storage.sh format` with additional arguments.
     pub(super) async fn format(&self, arguments: &[&str]) -> anyhow::Result<()> {
         let mut command = self.distribution.java();
-        command.args(["kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c"]);
+        command.args(["kafka.tools.StorageTool", "format"]);
+        command.args(["-t", &self.cluster_id, "-c"]);
         command.arg(self.write_properties()?).args(arguments);
         let mut tool = Process::start(&mut command, self.dir.join("format.log"))?;
         let status = tool.wait().await?;

@@ -166,10 +166,15 @@ impl Node {
 
     /// Sets a command-line flag for subsequent starts.
     pub fn set(&mut self, key: &str, value: &str) {
+        self.unset(key);
+        self.arguments.push(format!("--{key}={value}"));
+    }
+
+    /// Removes a command-line flag for subsequent starts.
+    pub fn unset(&mut self, key: &str) {
         let flag = format!("--{key}=");
         self.arguments
             .retain(|argument| !argument.starts_with(&flag));
-        self.arguments.push(format!("{flag}{value}"));
     }
 
     /// Enables the Kafka listener on a free port for subsequent starts.

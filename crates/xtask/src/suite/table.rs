@@ -200,7 +200,10 @@ pub(super) const SUITES: [Suite; 26] = [
         name: "kafka",
         about: "Apache Kafka's brokers, clients and tools on a real quorum, also under faults",
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
-        long: Form::whole(1200),
+        long: Form {
+            needs: &[Need::KafkaTests],
+            ..Form::whole(1600)
+        },
         short: Some(Form {
             arguments: &[
                 "mixed_cluster",
