@@ -1,5 +1,7 @@
 //! Kafka's errors, and how our rejections map to them.
 
+mod wording;
+
 use dmq_metadata::{Rejection, RejectionCode, Reply};
 use kafka_protocol::ResponseError;
 use kafka_protocol::protocol::StrBytes;
@@ -47,7 +49,7 @@ impl Failure {
 
 impl From<Rejection> for Failure {
     fn from(rejection: Rejection) -> Self {
-        Self::new(error_of(rejection.code), rejection.message)
+        Self::new(error_of(rejection.code), wording::message(&rejection))
     }
 }
 

@@ -119,6 +119,15 @@ impl Rejection {
         }
     }
 
+    /// Returns the field, value and rule of a message from [`Self::new`]. The rule is empty if the
+    /// message was truncated before it.
+    pub fn parts(&self) -> Option<(&str, &str, &str)> {
+        let field = self.field.as_deref()?;
+        let rest = self.message.strip_prefix(field)?.strip_prefix(" is '")?;
+        let (value, rule) = rest.split_once("': ").unwrap_or((rest, ""));
+        Some((field, value, rule))
+    }
+
     /// Prefixes the field with its location in a larger request, such as `then[2]`.
     #[must_use]
     pub fn within(self, part: &str) -> Self {

@@ -107,7 +107,7 @@ fn check_total<'a>(
 /// on every start ignore only that error.
 fn unless_exists(image: &Image, topic: &CreatableTopic, failure: Failure) -> Failure {
     find_topic(image, &topic.name).map_or(failure, |existing| {
-        let message = format!("topic {} already exists", existing.name);
+        let message = format!("topic '{}' already exists", existing.name);
         Failure::new(ResponseError::TopicAlreadyExists, message)
     })
 }

@@ -108,6 +108,10 @@ fn upsertion(item: &ScramCredentialUpsertion) -> Result<Edit, Failure> {
     if item.salted_password.is_empty() {
         return Err(unacceptable("the salted password is empty"));
     }
+    let iterations = u32::try_from(item.iterations).map_err(|_| {
+        let count = item.iterations;
+        unacceptable(format!("iteration count {count}: must not be negative"))
+    })?;
     let algorithm = hmac_algorithm(user.mechanism);
     let key = hmac::Key::new(algorithm, &item.salted_password);
     let client_key = hmac::sign(&key, b"Client Key");
@@ -117,10 +121,10 @@ fn upsertion(item: &ScramCredentialUpsertion) -> Result<Edit, Failure> {
         salt: item.salt.to_vec(),
         stored_key: stored_key.as_ref().to_vec(),
         server_key: hmac::sign(&key, b"Server Key").as_ref().to_vec(),
-        iterations: u32::try_from(item.iterations).unwrap_or(0),
+        iterations,
     };
     let checked = credential.check();
-    checked.map_err(|rejection| unacceptable(rejection.message))?;
+    checked.map_err(|rejection| unacceptable(Failure::from(rejection).message))?;
     Ok(Edit::Upsert(credential))
 }
 

@@ -50,7 +50,7 @@ fn operation(topic: &CreatePartitionsTopic) -> Result<Operation, Failure> {
     };
     batch::checked(Operation::CreatePartitions(CreatePartitions {
         topic: topic_ref(&topic.name)?,
-        count: u32::try_from(topic.count).unwrap_or(0),
+        count: u32::try_from(topic.count).map_err(|_| too_few(topic, 0))?,
         assigned,
     }))
 }
@@ -61,6 +61,13 @@ fn check_growth(image: &Image, topic: &CreatePartitionsTopic) -> Result<(), Fail
     if topic.count > current {
         return Ok(());
     }
-    let message = format!("the count must be greater than the current partition count ({current})");
-    Err(Failure::new(ResponseError::InvalidPartitions, message))
+    Err(too_few(topic, current))
+}
+
+fn too_few(topic: &CreatePartitionsTopic, current: i32) -> Failure {
+    let message = format!(
+        "partition count {}: must be greater than the current partition count ({current})",
+        topic.count
+    );
+    Failure::new(ResponseError::InvalidPartitions, message)
 }

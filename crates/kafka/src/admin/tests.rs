@@ -6,6 +6,7 @@ mod configs;
 mod partitions;
 mod security;
 mod topics;
+mod wording;
 
 use std::cell::Cell;
 
@@ -142,7 +143,7 @@ impl Cluster {
         })
     }
 
-    fn send<Q, R: Encodable>(
+    fn send<Q, R: Encodable + std::fmt::Debug>(
         &mut self,
         handler: fn(Q, i16, &Context<'_>) -> Plan<R>,
         request: Q,
@@ -158,6 +159,7 @@ impl Cluster {
         let outcomes: Vec<_> = commands.into_iter().map(execute).collect();
         let response = self.with_context(|context| respond(context, outcomes));
         response.encode(&mut Vec::<u8>::new(), version).unwrap();
+        wording::check(&response);
         response
     }
 

@@ -44,8 +44,10 @@ pub(crate) fn register(
 }
 
 fn translate(request: &BrokerRegistrationRequest) -> Result<RegisterBroker, Failure> {
-    let cluster_id = ClusterId::parse(&request.cluster_id)
-        .map_err(|error| Failure::new(ResponseError::InconsistentClusterId, error.message))?;
+    let cluster_id = ClusterId::parse(&request.cluster_id).map_err(|rejection| Failure {
+        error: ResponseError::InconsistentClusterId,
+        ..rejection.into()
+    })?;
     if request.is_migrating_zk_broker {
         let message = "brokers that use ZooKeeper are not supported";
         return Err(Failure::new(ResponseError::BrokerIdNotRegistered, message));
