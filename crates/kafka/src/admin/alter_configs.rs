@@ -174,7 +174,7 @@ fn operation(
     edits.retain(|edit| {
         edit.action != ConfigAction::Delete || image.knows_config(resource.scope(), &edit.name)
     });
-    check_broker_exists(image, &resource)?;
+    check_broker_exists(image, &resource, &edits)?;
     let alter = AlterConfigs { resource, edits };
     if route == Route::Direct {
         alter.check_without_broker()?;
@@ -222,13 +222,21 @@ fn replaced_names(image: &Image, resource: &ConfigResource) -> Vec<StrBytes> {
 }
 
 /// REST can configure a broker before it registers, but Kafka's clients expect an error.
-fn check_broker_exists(image: &Image, resource: &ConfigResource) -> Result<(), Failure> {
+fn check_broker_exists(
+    image: &Image,
+    resource: &ConfigResource,
+    edits: &[ConfigEdit],
+) -> Result<(), Failure> {
     let ConfigResource::Scope(Scope::Broker(Some(id))) = *resource else {
         return Ok(());
     };
     if image.broker(id).is_some() {
         Ok(())
     } else if resource::is_controller(image, id) {
+        // With `--bootstrap-controller`, Kafka's reassignment tool clears throttles on controllers.
+        if edits.iter().all(|edit| edit.action == ConfigAction::Delete) {
+            return Ok(());
+        }
         Err(invalid_request(format!(
             "node {id} is a controller, which has no dynamic configs; edit its configuration file"
         )))

@@ -53,12 +53,14 @@ pub(crate) fn describe_quorum(
                 message,
             ))
         };
-        let mut response = DescribeQuorumResponse::default().with_error_message(None);
+        // Unlike other responses, this one has empty messages on success, not null ones.
+        let mut response = DescribeQuorumResponse::default().with_error_message(Some(text("")));
         if state.is_ok() && version >= DESCRIBES_NODES {
             response.nodes = nodes(context.image);
         }
         let (code, message) = status(&state);
         let state = state.unwrap_or_default();
+        let message = Some(message.unwrap_or_default());
         let state = state.with_error_code(code).with_error_message(message);
         for topic in request.topics {
             let partitions = topic.partitions.iter();

@@ -60,6 +60,8 @@ fn describe_quorum_needs_the_leader_but_describe_cluster_does_not() {
         let response = cluster.send(admin::describe_quorum, request.clone(), version);
         let state = &response.topics[0].partitions[0];
         assert_eq!((state.leader_id.0, state.leader_epoch), (9001, 3));
+        let messages = [&response.error_message, &state.error_message];
+        assert_eq!(messages.map(Option::as_deref), [Some(""); 2]);
         assert_eq!(
             (state.current_voters.len(), response.nodes.len()),
             (1, nodes)

@@ -12,7 +12,6 @@ fn incremental_alter_configs_checks_the_resource_and_deletes_null_values() {
         (TOPIC, "b", Some(Error::UnknownTopicOrPartition)),
         (BROKER, "-1", Some(Error::InvalidRequest)),
         (BROKER, "7", Some(Error::BrokerIdNotRegistered)),
-        (BROKER, "9002", Some(Error::InvalidRequest)),
         (3, "a", Some(Error::UnsupportedVersion)),
         (TOPIC, "a", None),
     ];
@@ -30,6 +29,14 @@ fn incremental_alter_configs_checks_the_resource_and_deletes_null_values() {
         described(&cluster.describe(GROUP, "g/1"), timeout),
         (Some("50000"), 8)
     );
+}
+
+#[test]
+fn configs_of_a_controller_can_be_deleted_but_not_set() {
+    let (mut cluster, rate) = (Cluster::new(), "leader.replication.throttled.rate");
+    assert_eq!(cluster.set(BROKER, "9002", rate, None), None);
+    let set = cluster.set(BROKER, "9002", rate, Some("1"));
+    assert_eq!(set, Some(Error::InvalidRequest));
 }
 
 #[test]
