@@ -497,7 +497,7 @@ async fn quotas_are_set_listed_and_unset() -> anyhow::Result<()> {
             (
                 0,
                 "quotas set --user-defaults controller_mutation_rate=3",
-                "not enforced",
+                "1 quota",
             ),
             (
                 0,

@@ -56,11 +56,6 @@ pub fn contents(imported: &ImportedCluster) -> String {
     if imported.next_producer_id > 0 {
         lines.push(format!("  next producer ID: {}", imported.next_producer_id));
     }
-    let mut quotas = image.quotas();
-    if quotas.any(|quota| quota.key.name == "controller_mutation_rate") {
-        let warning = "warning: controller_mutation_rate quotas are kept, but not enforced";
-        lines.push(warning.to_owned());
-    }
     let adjusted = imported.adjusted_configs.iter();
     lines.extend(adjusted.map(|config| {
         format!("  set on brokers/default, because a topic or group needs it: {config}")

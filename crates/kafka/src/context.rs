@@ -3,6 +3,7 @@
 use dmq_metadata::{DirectoryId, Image, NodeId, Term, TopicId};
 
 use crate::auth::Access;
+use crate::quota::Meter;
 
 /// Everything that a translation may read.
 #[derive(Clone, Copy)]
@@ -12,6 +13,8 @@ pub struct Context<'a> {
     /// What the request's sender may do. For a forwarded request, a handler gets the access of the
     /// broker's client.
     pub access: Access<'a>,
+    /// Charges the same client's quota. `None` never throttles.
+    pub meter: Option<Meter<'a>>,
     /// Generates the ID of a new topic.
     pub new_topic_id: &'a dyn Fn() -> TopicId,
 }

@@ -84,6 +84,7 @@ impl FakeListener {
             image: self.log.image(),
             quorum,
             access: Access::unrestricted(),
+            meter: None,
             new_topic_id: &TopicId::default,
         }
     }

@@ -66,11 +66,11 @@ impl<'a> Reader<'a> {
         self.rest.len()
     }
 
-    /// Skips the end of a request header: the client ID, which is never compact, and the tags.
-    pub(crate) fn skip_header_end(&mut self) -> Result<(), FrameError> {
+    /// Reads the end of a request header, and returns its client ID, which is never compact.
+    pub(crate) fn read_header_end(&mut self) -> Result<&'a [u8], FrameError> {
         let length = nullable(i16::from_be_bytes(self.array()?).into())?;
-        self.take(length)?;
-        self.skip_tags(&[])
+        let client_id = self.take(length)?;
+        self.skip_tags(&[]).map(|()| client_id)
     }
 
     pub(crate) fn skip(&mut self, field: &Field) -> Result<(), FrameError> {

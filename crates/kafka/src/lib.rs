@@ -20,10 +20,12 @@ pub mod log;
 pub mod migrate;
 mod plan;
 pub mod principal_mapper;
+pub mod quota;
 mod ratio;
 mod response;
 pub mod sasl;
 pub mod snapshot;
+pub mod token_bucket;
 pub mod x500_name;
 
 pub use admin::check_acl_host;

@@ -1,5 +1,7 @@
 //! The commands that a request needs, and how to respond once their outcomes are known.
 
+use std::time::Duration;
+
 use dmq_metadata::{BrokerId, Command};
 
 use crate::context::Context;
@@ -17,6 +19,8 @@ pub struct Plan<R> {
     /// A broker that acts on the response, and must therefore fetch the commands' records first.
     /// Otherwise a rebuild from its log could undo a change that it relies on.
     pub fetched_by: Option<BrokerId>,
+    /// How long the client must wait before its next request, because it has exceeded its quota.
+    pub throttle: Duration,
     pub respond: Respond<R>,
 }
 
@@ -29,6 +33,7 @@ impl<R: 'static> Plan<R> {
             commands,
             validate_only: false,
             fetched_by: None,
+            throttle: Duration::ZERO,
             respond: Box::new(respond),
         }
     }
@@ -64,6 +69,7 @@ impl<R: 'static> Plan<R> {
             commands: self.commands,
             validate_only: self.validate_only,
             fetched_by: self.fetched_by,
+            throttle: self.throttle,
             respond: Box::new(move |context, outcomes| outer(inner, context, outcomes)),
         }
     }

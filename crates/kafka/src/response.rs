@@ -4,6 +4,8 @@ mod error_code;
 #[cfg(test)]
 mod tests;
 
+use std::time::Duration;
+
 use bytes::{BufMut as _, Bytes, BytesMut};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::EnvelopeResponse;
@@ -23,6 +25,8 @@ pub struct Response {
     pub parts: Vec<Bytes>,
     /// The first error that the response reports, for the request or for any of its items.
     pub error: Option<ResponseError>,
+    /// How long the connection must not be read after this response.
+    pub pause: Duration,
 }
 
 impl Response {
@@ -33,6 +37,7 @@ impl Response {
         Ok(Self {
             parts: vec![frame(correlation_id, body, version)?],
             error: body.first_error(),
+            pause: Duration::ZERO,
         })
     }
 
@@ -67,6 +72,7 @@ impl Response {
         Ok(Self {
             parts: [vec![head], payload, vec![after]].concat(),
             error: empty.first_error(),
+            pause: Duration::ZERO,
         })
     }
 

@@ -69,6 +69,7 @@ impl Controller {
             image: &self.image,
             quorum: &quorum,
             access: Access::unrestricted(),
+            meter: None,
             new_topic_id: &|| TopicId(Uuid::from_u128(self.topics.replace(self.topics.get() + 1))),
         })
     }

@@ -24,6 +24,7 @@ use std::time::Instant;
 
 use dmq_kafka::MetadataLog;
 use dmq_kafka::auth::Policy;
+use dmq_kafka::quota::Usage;
 use dmq_replica::{DriverInput, FeedInput, View};
 use dmq_runtime::config::KafkaConfig;
 use dmq_runtime::health::Health;
@@ -53,6 +54,9 @@ pub(crate) struct Kafka {
     snapshots: SnapshotCache,
     policy: Policy,
     denials: DenialLog,
+    quota_usage: Usage,
+    /// The time from which the clock of `quota_usage` counts.
+    started: Instant,
     metrics: KafkaMetrics,
     driver: Sender<DriverInput>,
     health: Arc<Health>,
@@ -92,6 +96,8 @@ impl Kafka {
             snapshots: SnapshotCache::default(),
             policy: config.policy.clone(),
             denials: DenialLog::new(metrics.denials.clone()),
+            quota_usage: Usage::new(config.quota_burst),
+            started: Instant::now(),
             metrics,
             driver,
             health,

@@ -186,6 +186,9 @@ settings! {
     KAFKA_KEPT_RECORDS = "kafka.kept-records", Number(10, 100_000_000), "100000",
         "Number of recent metadata records kept in memory; a broker that is further behind gets \
          a snapshot; the default is reduced on nodes with little memory";
+    KAFKA_QUOTA_BURST_SECONDS = "kafka.quota-burst-seconds", Number(1, 86_400), "11",
+        "Seconds of its controller_mutation_rate that a Kafka client may use at once; KRaft's \
+         controller.quota.window.num times controller.quota.window.size.seconds";
     KAFKA_FENCE_CRASHED_BROKERS = "kafka.fence-crashed-brokers", OneOf(&["true", "false"]), "true",
         "Fences a Kafka broker as soon as its connections have closed and its port refuses \
          connections; if false, this node never connects to a broker";

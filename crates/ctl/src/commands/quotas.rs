@@ -12,10 +12,6 @@ use crate::connect::{Connection, Freshness};
 use crate::output::{Format, line, print_stderr};
 use crate::table::Table;
 
-const MUTATION_RATE: &str = "controller_mutation_rate";
-const NOT_ENFORCED: &str = "warning: controller_mutation_rate is stored but not enforced for Kafka \
-     clients. To limit an account of the REST API, run `configs set users NAME \
-     controller_mutation_rate=N`.";
 /// Kafka's names for the parts of an entity, in the order of the table's columns.
 const PARTS: [&str; 3] = ["user", "client-id", "ip"];
 
@@ -146,9 +142,6 @@ async fn list(connection: &Connection, entity: Entity, format: Format) -> anyhow
     connection
         .read_pages("/kafka/quotas?limit=1000", Freshness::AsRequested, take)
         .await?;
-    if quotas.iter().any(|quota| quota.name == MUTATION_RATE) {
-        print_stderr(NOT_ENFORCED);
-    }
     let rows = quotas.iter().map(|quota| {
         let part = |kind: &str| match quota.entity.get(kind) {
             None => "-".to_owned(),
@@ -183,13 +176,10 @@ fn distinct(limits: Vec<(String, String)>) -> anyhow::Result<BTreeMap<String, Co
 
 /// Points out quotas that are valid, but probably do not limit what the user has in mind.
 fn warnings(request: &AlterQuotasRequest) -> Vec<&'static str> {
-    let Some(set) = &request.set else {
+    if request.set.is_none() {
         return Vec::new();
-    };
-    let mut warnings = Vec::new();
-    if set.contains_key(MUTATION_RATE) {
-        warnings.push(NOT_ENFORCED);
     }
+    let mut warnings = Vec::new();
     let mut names = request.entity.values().flatten();
     if names.any(|name| ["default", "<default>", "*"].contains(&name.as_str())) {
         warnings.push(

@@ -47,6 +47,7 @@ fn check_responses(call: &Call) {
         image: &Image::new("dmq".parse().unwrap()),
         quorum: &quorum,
         access: Access::unrestricted(),
+        meter: None,
         new_topic_id: &|| TopicId(Uuid::from_u128(1_000)),
     };
     let failure = Failure::new(ResponseError::RequestTimedOut, "timed out");

@@ -8,6 +8,7 @@ use dmq_metadata::{
 use crate::context::Context;
 use crate::failure::{Failure, Outcome, item_outcomes};
 use crate::plan::Plan;
+use crate::quota::{self, Mode};
 
 /// The state machine's limits for a batch.
 const PARTITIONS_MAX: usize = PARTITIONS_PER_COMMAND_MAX as usize;
@@ -55,6 +56,22 @@ pub(super) fn plan<K: Send + 'static, R: 'static>(
         };
         respond(context, keys.into_iter().map(outcome).collect())
     })
+}
+
+/// Like [`plan`], for items that count towards the client's mutation quota. `with_throttle` sets
+/// the response's throttle time.
+pub(super) fn plan_charged<K: Send + 'static, R: 'static>(
+    context: &Context<'_>,
+    mode: Mode,
+    mut items: Vec<Item<K>>,
+    with_throttle: fn(R, i32) -> R,
+    respond: impl FnOnce(&Context<'_>, Vec<(K, Outcome)>) -> R + Send + 'static,
+) -> Plan<R> {
+    let (image, operations) = (context.image, items.iter_mut().map(|(_, item)| item));
+    let throttle = context.meter.map(|it| it.charge(image, mode, operations));
+    let throttle = throttle.unwrap_or_default();
+    let plan = plan(image, items, respond);
+    Plan { throttle, ..plan }.map(move |response| with_throttle(response, quota::millis(throttle)))
 }
 
 /// Runs the validation that does not depend on the image.

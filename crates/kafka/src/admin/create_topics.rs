@@ -20,12 +20,15 @@ use crate::auth::Access;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::plan::Plan;
+use crate::quota::Mode;
 use crate::ratio::without_exponent;
 
 /// The count that asks for the cluster's default, or that accompanies an explicit assignment.
 const UNSET: i32 = -1;
 /// The first version whose response describes the new topic.
 const DESCRIBES_TOPIC: i16 = 5;
+/// The first version that can be rejected for exceeding a quota.
+const REPORTS_QUOTA: i16 = 6;
 
 pub(crate) fn create_topics(
     request: CreateTopicsRequest,
@@ -55,7 +58,9 @@ pub(crate) fn create_topics(
         };
         items.push(((topic.name, configs), operation));
     }
-    let plan = batch::plan(image, items, move |context, outcomes| {
+    let mode = Mode::of(version, REPORTS_QUOTA);
+    let throttle = CreateTopicsResponse::with_throttle_time_ms;
+    let plan = batch::plan_charged(context, mode, items, throttle, move |context, outcomes| {
         let mut response = CreateTopicsResponse::default();
         for ((name, configs), outcome) in outcomes {
             let result = result(context.image, version, configs, outcome);

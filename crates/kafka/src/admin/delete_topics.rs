@@ -14,12 +14,15 @@ use crate::auth::Access;
 use crate::context::Context;
 use crate::failure::{Failure, Outcome};
 use crate::plan::Plan;
+use crate::quota::Mode;
 
 /// A topic as the request identifies it. The ID is nil if it is not given.
 type Target = (Option<TopicName>, Uuid);
 
 /// The first version that has the error `TOPIC_DELETION_DISABLED`.
 const REPORTS_DISABLED: i16 = 3;
+/// The first version that can be rejected for exceeding a quota.
+const REPORTS_QUOTA: i16 = 5;
 
 pub(crate) fn delete_topics(
     request: DeleteTopicsRequest,
@@ -51,10 +54,18 @@ pub(crate) fn delete_topics(
         (target, operation)
     };
     let items = distinct(targets, Clone::clone).into_iter().map(item);
-    batch::plan(image, items.collect(), move |_, outcomes| {
-        let results = outcomes.into_iter().map(|item| result(version, item));
-        DeleteTopicsResponse::default().with_responses(results.collect())
-    })
+    let mode = Mode::of(version, REPORTS_QUOTA);
+    let throttle = DeleteTopicsResponse::with_throttle_time_ms;
+    batch::plan_charged(
+        context,
+        mode,
+        items.collect(),
+        throttle,
+        move |_, outcomes| {
+            let results = outcomes.into_iter().map(|item| result(version, item));
+            DeleteTopicsResponse::default().with_responses(results.collect())
+        },
+    )
 }
 
 /// Only a client that may describe a topic learns whether it exists, or which name its ID has.

@@ -11,10 +11,14 @@ use super::{batch, distinct, find_topic, int32, invalid_assignment, replicas, st
 use crate::context::Context;
 use crate::failure::Failure;
 use crate::plan::Plan;
+use crate::quota::Mode;
+
+/// The first version that can be rejected for exceeding a quota.
+const REPORTS_QUOTA: i16 = 3;
 
 pub(crate) fn create_partitions(
     request: CreatePartitionsRequest,
-    _version: i16,
+    version: i16,
     context: &Context<'_>,
 ) -> Plan<CreatePartitionsResponse> {
     let (image, access) = (context.image, &context.access);
@@ -26,7 +30,9 @@ pub(crate) fn create_partitions(
         });
         items.push((topic.name, operation));
     }
-    let plan = batch::plan(image, items, |_, outcomes| {
+    let mode = Mode::of(version, REPORTS_QUOTA);
+    let throttle = CreatePartitionsResponse::with_throttle_time_ms;
+    let plan = batch::plan_charged(context, mode, items, throttle, |_, outcomes| {
         let results = outcomes.into_iter().map(|(name, outcome)| {
             let (code, message) = status(&outcome);
             CreatePartitionsTopicResult::default()

@@ -139,6 +139,7 @@ impl Cluster {
             image: &self.image,
             quorum: &self.quorum,
             access: Access::new(&self.policy, &self.image, &client, &()),
+            meter: None,
             new_topic_id: &new_topic_id,
         })
     }

@@ -30,6 +30,8 @@ pub struct Call {
     request: Box<dyn Translate>,
     /// If a broker forwarded the request, its client, or why that could not be decoded.
     forwarded: Option<Result<Client, Failure>>,
+    /// From the header of the request itself, not that of its envelope.
+    pub(super) client_id: String,
 }
 
 pub(crate) type Handler<Q> = fn(Q, i16, &Context<'_>) -> Plan<<Q as Request>::Response>;
@@ -55,6 +57,7 @@ impl Call {
             responder,
             request: Box::new(TypedRequest { request, handler }),
             forwarded: None,
+            client_id: String::new(),
         }
     }
 
@@ -91,6 +94,9 @@ impl Call {
         if let Err(failure) = self.responder.authorize(&context.access) {
             return Plan::ready(self.refuse(&failure));
         }
+        let principal = self.forwarded_client().map(|it| it.principal.as_str());
+        let meter = context.meter.map(|it| it.of(principal, &self.client_id));
+        let context = Context { meter, ..context };
         let plan = self.request.plan(self.responder, &context);
         let client = self.forwarded_client().cloned();
         plan.wrap(move |respond, context, outcomes| {
@@ -135,6 +141,7 @@ fn as_seen_by<'a>(client: Option<&'a Client>, context: &Context<'a>) -> Context<
 impl<Q: ErrorResponse> Translate for TypedRequest<Q> {
     fn plan(&self, responder: Responder, context: &Context<'_>) -> Plan<Encoded> {
         let plan = (self.handler)(self.request.clone(), responder.version(), context);
+        let throttle = plan.throttle;
         plan.wrap(move |respond, context, outcomes| {
             let mut failures = outcomes.iter().filter_map(|outcome| outcome.as_ref().err());
             if failures.any(|failure| failure.error == ResponseError::NotController)
@@ -142,7 +149,12 @@ impl<Q: ErrorResponse> Translate for TypedRequest<Q> {
             {
                 return redirect;
             }
-            responder.encode(&respond(context, outcomes))
+            let mut response = responder.encode(&respond(context, outcomes))?;
+            // A broker forwards for all its clients on one connection, and pauses this one itself.
+            if !responder.is_forwarded() {
+                response.pause = throttle;
+            }
+            Ok(response)
         })
     }
 

@@ -150,7 +150,7 @@ impl Counts {
             return Ok(None);
         };
         let mut body = Reader::new(&frame[HEADER_BYTES..], version, api.is_flexible(version));
-        body.skip_header_end()?;
+        body.read_header_end()?;
         let mut end = body.clone();
         end.skip(api.layout)?;
         self.items += end.items;

@@ -193,11 +193,17 @@ impl Responder {
             return Err(FrameError::Unsupported { key, version });
         }
         let mut reader = Reader::new(&bytes, version, self.api.is_flexible(version));
-        reader.skip_header_end()?;
+        let client_id = String::from_utf8_lossy(reader.read_header_end()?).into_owned();
         let header_bytes = bytes.len() - reader.remaining();
         reader.skip(self.api.layout)?;
         bytes.advance(header_bytes);
-        (self.api.decode)(self, bytes)
+        let mut request = (self.api.decode)(self, bytes)?;
+        if let Body::Call(call) = &mut request.body
+            && key != api::ENVELOPE
+        {
+            call.client_id = client_id;
+        }
+        Ok(request)
     }
 
     /// Decodes a body that has passed the check of its layout.

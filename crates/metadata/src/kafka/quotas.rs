@@ -1,4 +1,5 @@
-//! Kafka's client quotas, which brokers enforce. They are unrelated to an account's REST quota.
+//! Kafka's client quotas, which brokers and the Kafka listener enforce. They are unrelated to an
+//! account's REST quota.
 //!
 //! Each one is a property in [`Scope::ClientQuotas`]. Its name holds the user, the client ID, the
 //! IP address and the quota's name. The first three are empty if the entity lacks that part, `*`

@@ -15,7 +15,7 @@ use dmq_runtime::net::tls::HANDSHAKE;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, BufReader};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
 use super::admission::{Admitted, Received};
@@ -51,6 +51,8 @@ struct Connection<'a> {
     session: Session<'a>,
     login: Login<'a>,
     login_deadline: Instant,
+    /// How long to wait before the next request, because the last one exceeded a quota.
+    pause: Duration,
     presence: Presence<'a>,
     activity: &'a Arc<Activity>,
     stop: watch::Receiver<bool>,
@@ -92,6 +94,7 @@ impl Port {
                 address: address.to_canonical(),
             },
             login_deadline: Instant::now() + LOGIN_TIMEOUT,
+            pause: Duration::ZERO,
             presence: Presence::new(&self.service.kafka),
             activity,
             stop,
@@ -138,7 +141,17 @@ impl Port {
 
 impl Connection<'_> {
     async fn serve_requests(&mut self) -> io::Result<()> {
-        while self.serve_request().await? {}
+        while self.serve_request().await? {
+            let pause = std::mem::take(&mut self.pause);
+            if !pause.is_zero() {
+                // The connection holds no memory here, and counts as idle.
+                tokio::select! {
+                    () = sleep(pause) => {}
+                    error = closed(&mut self.stream) => return Err(error),
+                    () = wait_for_stop(&mut self.stop) => break,
+                }
+            }
+        }
         Ok(())
     }
 
@@ -217,6 +230,7 @@ impl Connection<'_> {
                 (response, Some(reason))
             }
         };
+        self.pause = response.pause;
         let elapsed = started.elapsed();
         kafka.metrics.observe_request(api, response.error, elapsed);
         if is_heartbeat && response.error.is_none() {

@@ -68,10 +68,12 @@ impl Service {
         quorum: &'a Quorum,
         client: &'a Client,
     ) -> Context<'a> {
+        let (usage, now) = (&self.kafka.quota_usage, self.kafka.started.elapsed());
         Context {
             image: &view.image,
             quorum,
             access: self.access(view, client),
+            meter: Some(usage.meter(&client.principal, now)),
             new_topic_id: &new_topic_id,
         }
     }

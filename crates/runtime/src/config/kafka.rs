@@ -1,6 +1,7 @@
 //! Validation of the `kafka.*` keys.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use dmq_kafka::auth::Policy;
 use dmq_kafka::principal_mapper::PrincipalMapper;
@@ -9,9 +10,9 @@ use dmq_metadata::{Host, ListenerName};
 use dmq_settings::table::{
     AUTH_FILE, KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, KAFKA_ADVERTISED_HOST, KAFKA_ALLOW_IF_NO_ACL,
     KAFKA_BROKER_THREAD_POOLS, KAFKA_FENCE_CRASHED_BROKERS, KAFKA_INITIAL_REPLICATION_FACTOR,
-    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
-    KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS,
-    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
+    KAFKA_KEPT_RECORDS, KAFKA_LISTENER_NAME, KAFKA_NODE_ID_BASE, KAFKA_PORT,
+    KAFKA_QUOTA_BURST_SECONDS, KAFKA_SASL_MECHANISMS, KAFKA_SASL_PLAIN_USERS_FILE,
+    KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE,
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
@@ -30,6 +31,8 @@ pub struct KafkaConfig {
     pub broker_thread_pools: Vec<(String, u64)>,
     /// Number of recent records kept in memory for brokers that lag.
     pub kept_records: usize,
+    /// How much of its mutation quota a client may use at once.
+    pub quota_burst: Duration,
     pub fences_crashed_brokers: bool,
     /// `None` for plaintext.
     pub tls: Option<TlsConfig>,
@@ -96,6 +99,7 @@ pub(super) fn read(
             .map(narrow),
         broker_thread_pools: broker_thread_pools(values)?,
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
+        quota_burst: Duration::from_secs(values.number(KAFKA_QUOTA_BURST_SECONDS)?),
         fences_crashed_brokers: values.flag(KAFKA_FENCE_CRASHED_BROKERS)?,
         tls,
         sasl_mechanisms,

@@ -2,10 +2,9 @@
 //! throttled until the debt is paid off. Usage is tracked only on the controller and resets on
 //! failover.
 
-use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use dmq_kafka::token_bucket::{Limit, TokenBuckets};
 use dmq_metadata::{
     AlterConfigs, Command, ConfigResource, CreateTopic, Image, Operation, Outcome, Principal,
     Scope, TopicLayout, TopicRef,
@@ -14,21 +13,30 @@ use dmq_metadata::{
 /// The user config key that sets the quota.
 pub const RATE: &str = "controller_mutation_rate";
 
-/// Outstanding debt of each user that has a quota. Bounded by the number of accounts and logins.
-#[derive(Debug, Default)]
-pub struct Quotas(Mutex<HashMap<Principal, Debt>>);
+/// A user may use this much of its quota at once.
+const BURST: Duration = Duration::from_secs(1);
 
-#[derive(Clone, Copy, Debug)]
-struct Debt {
-    mutations: f64,
-    at: Instant,
+/// What each user has used of its quota.
+#[derive(Debug)]
+pub struct Quotas {
+    buckets: TokenBuckets<Principal>,
+    started: Instant,
+}
+
+impl Default for Quotas {
+    fn default() -> Self {
+        Self {
+            buckets: TokenBuckets::default(),
+            started: Instant::now(),
+        }
+    }
 }
 
 impl Quotas {
     /// Adds `cost` to the user's debt.
     ///
     /// # Errors
-    /// Returns the time to wait if the user already owes at least one second's worth of quota.
+    /// Returns the time to wait if the user already owes more than one second's worth of quota.
     pub fn charge(
         &self,
         user: &Principal,
@@ -36,28 +44,17 @@ impl Quotas {
         cost: u32,
         now: Instant,
     ) -> Result<(), Duration> {
-        let (mut debts, rate) = (self.debts(), f64::from(rate.max(1)));
-        let owed = debts.get(user).map_or(0.0, |debt| {
-            let paid = now.saturating_duration_since(debt.at).as_secs_f64() * rate;
-            (debt.mutations - paid).max(0.0)
-        });
-        if owed >= rate {
-            return Err(Duration::from_secs_f64(owed / rate - 1.0));
-        }
-        let mutations = owed + f64::from(cost);
-        debts.insert(user.clone(), Debt { mutations, at: now });
-        Ok(())
+        let limit = Limit {
+            rate: f64::from(rate.max(1)),
+            burst: BURST,
+        };
+        let now = now.saturating_duration_since(self.started);
+        self.buckets.take(user, limit, cost, now)
     }
 
     /// Refunds the cost of a request that had no effect.
     pub fn refund(&self, user: &Principal, cost: u32) {
-        if let Some(debt) = self.debts().get_mut(user) {
-            debt.mutations -= f64::from(cost);
-        }
-    }
-
-    fn debts(&self) -> MutexGuard<'_, HashMap<Principal, Debt>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.buckets.refund(user, cost);
     }
 }
 

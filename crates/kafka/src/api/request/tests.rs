@@ -1,5 +1,8 @@
 //! A controller that is driven through frames, and the tests of frames and envelopes.
 
+use std::cell::Cell;
+use std::time::Duration;
+
 use bytes::{Buf as _, Bytes};
 use dmq_ids::Rng;
 use dmq_metadata::kafka::Voter;
@@ -22,6 +25,7 @@ use crate::auth::Access;
 use crate::fixtures;
 use crate::frame::{FrameError, REQUEST_BYTES_MAX, request_length};
 use crate::length_check::tests::{every_version, random_body};
+use crate::quota::Usage;
 use crate::{Call, Context, Encoded, Failure, Footprint, Outcome, Quorum, Requires, Response};
 
 const CORRELATION_ID: i32 = 7;
@@ -31,6 +35,8 @@ pub(crate) struct Controller {
     pub(crate) image: Image,
     /// If set, every command fails with this.
     pub(crate) failure: Option<Failure>,
+    pub(crate) now: Duration,
+    usage: Usage,
 }
 
 impl Controller {
@@ -38,6 +44,8 @@ impl Controller {
         let mut controller = Self {
             image: Image::new("dmq".parse().unwrap()),
             failure: None,
+            now: Duration::ZERO,
+            usage: Usage::new(Duration::from_secs(10)),
         };
         let voters = vec![Voter {
             node: NodeId(1),
@@ -76,7 +84,7 @@ impl Controller {
         decode(unframed(frame), version)
     }
 
-    fn execute(&mut self, call: &Call) -> Encoded {
+    pub(crate) fn execute(&mut self, call: &Call) -> Encoded {
         let plan = self.with_context(|context| call.plan(context));
         let commands = plan.commands.into_iter();
         let outcomes = commands.map(|command| self.run(command)).collect();
@@ -92,11 +100,13 @@ impl Controller {
             voters: Vec::new(),
             observers: Vec::new(),
         };
+        let next_id = Cell::new(1_000 + u128::from(self.image.index().0));
         work(&Context {
             image: &self.image,
             quorum: &quorum,
             access: Access::unrestricted(),
-            new_topic_id: &|| TopicId(Uuid::from_u128(1_000 + u128::from(self.image.index().0))),
+            meter: Some(self.usage.meter(crate::auth::ANONYMOUS, self.now)),
+            new_topic_id: &|| TopicId(Uuid::from_u128(next_id.replace(next_id.get() + (1 << 64)))),
         })
     }
 }
