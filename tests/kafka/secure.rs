@@ -133,6 +133,16 @@ pub(crate) async fn newest_features(cluster: &mut Cluster) -> anyhow::Result<()>
     broker.start()?;
     broker.wait_until_ready().await?;
     cluster.expect_values("jobs", "a b c d").await?;
+    let cordoned = cluster.create("later", "0").await;
+    let error = cordoned.err().context("a cordoned broker got a replica")?;
+    ensure!(error.to_string().contains("cordoned"), "{error}");
+
+    cluster.step("restarting the broker without the cordon");
+    let broker = &mut cluster.brokers[0];
+    broker.stop().await?;
+    broker.set("cordoned.log.dirs", "");
+    broker.start()?;
+    broker.wait_until_ready().await?;
     cluster.create("later", "0").await?;
     cluster.run(&["produce", "later", "e"]).await?;
     cluster.expect_values("later", "e").await

@@ -116,7 +116,7 @@ pub(crate) static APIS: [Api; 29] = [
         CLUSTER_ACTION,
         FetchSnapshot
     ),
-    // Version 2 adds a tagged field for cordoned log directories, which is ignored.
+    // Version 2 adds a tagged field for cordoned log directories, which the handler decodes.
     direct!(
         BrokerHeartbeatRequest,
         BROKER_HEARTBEAT,

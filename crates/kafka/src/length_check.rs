@@ -142,7 +142,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn varint(&mut self) -> Result<usize, FrameError> {
+    pub(crate) fn varint(&mut self) -> Result<usize, FrameError> {
         let mut value = 0;
         for shift in [0, 7, 14, 21, 28] {
             let [byte] = self.array()?;

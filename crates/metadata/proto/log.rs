@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -103,6 +103,8 @@ pub mod envelope {
         SetCordon(super::SetCordon),
         #[prost(message, tag = "49")]
         UpdateKafkaHolds(super::UpdateKafkaHolds),
+        #[prost(message, tag = "50")]
+        CordonDirectories(super::CordonDirectories),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -254,6 +256,9 @@ pub struct KafkaRegistration {
     /// The log directories that are online.
     #[prost(bytes = "vec", repeated, tag = "2")]
     pub directories: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// The log directories that get no new replicas. Empty below feature level 7.
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub cordoned: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 /// The levels of a Kafka feature that a broker supports.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -521,6 +526,15 @@ pub struct DirectoryAssignment {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FailDirectories {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
+    #[prost(uint64, tag = "2")]
+    pub epoch: u64,
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub directories: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CordonDirectories {
     #[prost(uint32, tag = "1")]
     pub broker_id: u32,
     #[prost(uint64, tag = "2")]

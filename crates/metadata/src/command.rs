@@ -10,6 +10,7 @@ mod alter_scram;
 mod assign_directories;
 mod batch;
 mod body;
+mod cordon_directories;
 mod create_partitions;
 mod create_topic;
 mod decision;
@@ -46,6 +47,7 @@ pub use self::alter_scram::{AlterScramCredentials, SCRAM_CHANGES_MAX};
 pub use self::assign_directories::{ASSIGNMENTS_MAX, AssignDirectories, DirectoryAssignment};
 pub use self::batch::Batch;
 pub(crate) use self::body::Body;
+pub use self::cordon_directories::CordonDirectories;
 pub use self::create_partitions::CreatePartitions;
 pub use self::create_topic::{CreateTopic, PARTITIONS_PER_COMMAND_MAX, TopicLayout};
 pub(crate) use self::decision::{Context, Decision};
@@ -146,6 +148,8 @@ table::commands! { context:
     SET_CORDON since 6: SetCordon(set: SetCordon) => set.decide(context);
     /// Stores which Kafka brokers are held, and which have been checked.
     UPDATE_KAFKA_HOLDS since 7: UpdateKafkaHolds(update: UpdateKafkaHolds) => update.decide(context);
+    /// Replaces the list of a broker's cordoned log directories.
+    CORDON_DIRECTORIES since 7: CordonDirectories(cordon: CordonDirectories) => cordon.decide(context);
 }
 
 impl Command {

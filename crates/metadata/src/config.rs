@@ -2,6 +2,7 @@
 
 pub(crate) mod conflicts;
 pub(crate) mod controller;
+pub(crate) mod cordoned_dirs;
 pub(crate) mod group_ranges;
 mod kafka_rules;
 mod kind;

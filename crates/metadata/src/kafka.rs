@@ -30,7 +30,7 @@ pub use self::holds::{HOLDS_MAX, Hold, HoldCause};
 pub use self::property_codec::NAME_LENGTH_MAX;
 pub use self::quotas::{EntityName, Quota, QuotaEntity, QuotaKey};
 pub use self::record_offsets::{BATCH_RECORDS, Span, TopicEdit, has_records};
-pub use self::registration::{BrokerFeature, Registration};
+pub use self::registration::{BrokerFeature, DIRECTORIES_MAX, Registration};
 pub use self::scram::{SCRAM_ITERATIONS, ScramCredential, ScramMechanism, ScramUser};
 pub use self::value::{KafkaValue, MalformedRow};
 pub use self::voters::Voter;

@@ -48,7 +48,7 @@ pub(crate) fn broker(row: &Broker) -> u64 {
 
 fn kafka_registration(row: &Registration) -> u64 {
     let features: u64 = row.features.iter().map(|it| 32 + text(&it.name)).sum();
-    64 + features + 16 * row.directories.len() as u64
+    64 + features + 16 * (row.directories.len() + row.cordoned.len()) as u64
 }
 
 /// The key holds a second copy of the name.

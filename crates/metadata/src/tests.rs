@@ -4,6 +4,7 @@ mod batches;
 mod brokers;
 mod budget;
 mod configs;
+mod cordoned_directories;
 mod cordons;
 mod dedup;
 mod dedup_limits;

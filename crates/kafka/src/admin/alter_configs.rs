@@ -177,7 +177,7 @@ fn operation(
     check_broker_exists(image, &resource, &edits)?;
     let alter = AlterConfigs { resource, edits };
     if route == Route::Direct {
-        alter.check_without_broker()?;
+        alter.check_without_broker(image)?;
     }
     alter.check_for(image)?;
     Ok(Operation::AlterConfigs(alter))

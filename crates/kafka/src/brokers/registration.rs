@@ -75,6 +75,7 @@ fn translate(request: &BrokerRegistrationRequest) -> Result<RegisterBroker, Fail
         kafka: Some(Box::new(Registration {
             features,
             directories: request.log_dirs.iter().copied().map(DirectoryId).collect(),
+            cordoned: Vec::new(),
         })),
     })
 }

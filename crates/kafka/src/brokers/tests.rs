@@ -320,3 +320,60 @@ fn heartbeat_with_a_stale_epoch_is_left_to_the_controller_and_fails_no_directory
     let request = request.with_broker_epoch(-1);
     assert!(heartbeat::plan(&request, &controller.image, LogIndex(5)).is_err());
 }
+
+/// Returns a controller at `metadata.version` 30, with a heartbeat of broker 1 for each field.
+fn with_cordons() -> (Controller, impl Fn(&[&[u8]]) -> BrokerHeartbeatRequest) {
+    let mut controller = Controller::with_topic(1, &[1, 2]);
+    let update = messages::update_features_request::FeatureUpdateKey::default()
+        .with_feature("metadata.version".into())
+        .with_max_version_level(30);
+    let upgrade = messages::UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
+    assert_eq!(controller.send(&upgrade, 2).error_code, 0);
+    let plain = controller.heartbeat(1);
+    let heartbeat = move |field: &[&[u8]]| {
+        plain
+            .clone()
+            .with_unknown_tagged_field(1, field.concat().into())
+    };
+    (controller, heartbeat)
+}
+
+#[test]
+fn heartbeat_proposes_cordons_only_if_they_are_known_and_have_changed() {
+    let (mut controller, heartbeat) = with_cordons();
+    let (first, second) = (directory(1, 0), directory(1, 1));
+    let both = heartbeat(&[&[3], second.as_bytes(), first.as_bytes()]);
+    let command = controller.step(&both).0.unwrap();
+    controller.run(command).unwrap();
+    assert!(!controller.image.accepts_replicas(BrokerId(1)));
+    let (null, truncated) = (heartbeat(&[&[0]]), heartbeat(&[&[3], first.as_bytes()]));
+    for request in [both, null, truncated, controller.heartbeat(1)] {
+        assert_eq!(controller.step(&request).0, None);
+    }
+    let command = controller.step(&heartbeat(&[&[1]])).0.unwrap();
+    controller.run(command).unwrap();
+    assert!(controller.image.accepts_replicas(BrokerId(1)));
+}
+
+#[test]
+fn cordons_survive_the_records_that_an_import_or_rebuild_reads() {
+    let (mut controller, heartbeat) = with_cordons();
+    let request = heartbeat(&[&[2], directory(1, 1).as_bytes()]);
+    let command = controller.step(&request).0.unwrap();
+    controller.run(command).unwrap();
+    let options = crate::migrate::import::Options {
+        cluster_id: "dmq".parse().unwrap(),
+        epoch: 1,
+        id_base: 9_000,
+        min_insync_replicas: None,
+    };
+    let replay = crate::migrate::import::Replay::of_image(&controller.image, dmq_ids::Term(1));
+    let imported = replay.unwrap().finish(&options).unwrap().image;
+    let kafka = imported
+        .broker(BrokerId(1))
+        .unwrap()
+        .kafka
+        .as_ref()
+        .unwrap();
+    assert_eq!(kafka.cordoned, [DirectoryId(directory(1, 1))]);
+}

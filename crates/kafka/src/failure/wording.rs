@@ -15,7 +15,9 @@ pub(super) fn message(rejection: &Rejection) -> String {
         ("configs", _) => format!("config '{value}'"),
         ("name", RejectionCode::InvalidConfig) => without_paths(value),
         // Any other field is the config's own name.
-        (_, RejectionCode::InvalidConfig) => format!("value '{value}' of config {field}"),
+        (_, RejectionCode::InvalidConfig | RejectionCode::TopicDeletionDisabled) => {
+            format!("value '{value}' of config {field}")
+        }
         // The rule only adds the ID of the topic, in a form that Kafka does not use.
         ("topicName", RejectionCode::TopicAlreadyExists) => {
             return format!("topic '{value}' already exists");

@@ -9,8 +9,8 @@ use std::borrow::Cow;
 use bytes::BufMut;
 use dmq_metadata::kafka::{self, BATCH_RECORDS, KafkaValue, TopicEdit, Voter};
 use dmq_metadata::{
-    Broker, BrokerId, Change, FeatureLevel, Image, LeaderRecovery, Partition, Property, Scope,
-    Topic, TopicId,
+    Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, LeaderRecovery, Partition,
+    Property, Scope, Topic, TopicId,
 };
 use uuid::Uuid;
 
@@ -277,7 +277,10 @@ fn put_voters(out: &mut Vec<u8>, voters: &[(i32, Voter)]) {
 
 fn put_broker(out: &mut Vec<u8>, broker: &Broker) {
     let registration = broker.kafka.as_deref();
-    out.put_slice(&[1, 0, 3]);
+    let online = registration.map_or(&[][..], |registration| &registration.directories);
+    let cordoned = registration.map_or(&[][..], |registration| &registration.cordoned);
+    // Version 4 adds cordons, which exist only once every broker can read it.
+    out.put_slice(&[1, 0, if cordoned.is_empty() { 3 } else { 4 }]);
     out.put_i32(int32(broker.id.0));
     out.put_u8(0); // The broker is not migrating from ZooKeeper.
     out.put_slice(broker.incarnation.unwrap_or_default().0.as_bytes());
@@ -308,15 +311,15 @@ fn put_broker(out: &mut Vec<u8>, broker: &Broker) {
     out.put_u8(broker.fenced.into());
     out.put_u8(broker.shutdown_index.is_some().into());
 
-    let online = registration.map_or(&[][..], |registration| &registration.directories);
-    let mut directories = Vec::new();
-    if !online.is_empty() {
-        put_length(&mut directories, online.len());
-        for directory in online {
-            directories.put_slice(directory.0.as_bytes());
+    let tagged = |directories: &[DirectoryId]| {
+        let mut field = Vec::new();
+        if !directories.is_empty() {
+            put_length(&mut field, directories.len());
+            field.extend(directories.iter().flat_map(|id| id.0.into_bytes()));
         }
-    }
-    put_tags(out, &[&directories]);
+        field
+    };
+    put_tags(out, &[&tagged(online), &tagged(cordoned)]);
 }
 
 fn put_endpoint(out: &mut Vec<u8>, name: &str, host: &str, port: u16, protocol: &str) {

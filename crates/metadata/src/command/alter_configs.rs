@@ -12,7 +12,7 @@ use super::decision::{Context, Decision, count};
 use crate::changes::Change;
 use crate::config::{
     LEVEL_7, MIN_INSYNC_REPLICAS, NamedConfig, Rules, UNCLEAN_LEADER_ELECTION, conflicts,
-    controller, group_ranges, invalid_name, may_be_sensitive,
+    controller, cordoned_dirs, group_ranges, invalid_name, may_be_sensitive,
 };
 use crate::dedup::Fingerprint;
 use crate::election::successor;
@@ -150,12 +150,16 @@ impl AlterConfigs {
     ///
     /// # Errors
     /// Returns `INVALID_CONFIG` for the first config that only a broker can validate.
-    pub fn check_without_broker(&self) -> Result<(), Rejection> {
+    pub fn check_without_broker(&self, image: &Image) -> Result<(), Rejection> {
         let Some(scope @ Scope::Broker(_)) = self.resource.scope() else {
             return Ok(());
         };
         for edit in &self.edits {
             let config = NamedConfig::find(Some(scope), &edit.name)?;
+            let adds = matches!(edit.action, ConfigAction::Set | ConfigAction::Append);
+            if adds && config.name == cordoned_dirs::NAME {
+                cordoned_dirs::check_without_broker(image, scope, &edit.value)?;
+            }
             if edit.action != ConfigAction::Delete && config.needs_broker_validation() {
                 let rule = "only a broker can check that it would still start with this config; \
                             set it with kafka-configs.sh --bootstrap-server";
@@ -280,6 +284,9 @@ impl AlterConfigs {
                     }
                     None => {}
                 }
+            }
+            if let Some(paths) = value.as_deref().filter(|_| name == cordoned_dirs::NAME) {
+                cordoned_dirs::check(image, paths)?;
             }
             // An unchanged password is reported as changed, so that the response cannot confirm a
             // guess. A Kafka broker reloads a renewed key store when its location is set again.

@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use super::body::Body;
 use super::decision::{Context, Decision, count, repeated};
-use super::set_cordon::check_not_cordoned;
+use super::set_cordon::{check_not_cordoned, closed_brokers};
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::config::{TopicConfigs, conflicts};
@@ -212,15 +212,21 @@ pub(super) fn lay_out(
 
 /// Returns the brokers that accept new replicas. If cordons leave too few, the rejection says so.
 fn candidates(image: &Image, replication_factor: u32) -> Result<Vec<Candidate>, Rejection> {
-    let cordoned = image.cordoned_brokers();
+    let cordoned = closed_brokers(image);
     let open = image.brokers().filter(|row| !cordoned.contains(&row.id));
     let open: Vec<Candidate> = open.map(candidate).collect();
     let Some(first) = cordoned.first() else {
         return Ok(open);
     };
     let cause = match cordoned.len() - 1 {
-        0 => format!("broker {first} is cordoned"),
-        more => format!("broker {first} and {more} more are cordoned"),
+        0 if image.is_cordoned(*first) => format!("broker {first} is cordoned"),
+        0 => format!("broker {first} has only cordoned log directories"),
+        more if cordoned == image.cordoned_brokers() => {
+            format!("broker {first} and {more} more are cordoned")
+        }
+        more => format!(
+            "broker {first} and {more} more are cordoned or have only cordoned log directories"
+        ),
     };
     let rule = if count(open.len()) < replication_factor {
         let (left, all) = (open.len(), open.len() + cordoned.len());

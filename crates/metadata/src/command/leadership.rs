@@ -30,6 +30,7 @@ impl Command {
             | Self::SetFeatureLevel(_)
             | Self::SetFlags(_)
             | Self::SetCordon(_)
+            | Self::CordonDirectories(_)
             | Self::AllocateProducerIds(_)
             | Self::FindOrCreateGroup(_)
             | Self::DeleteGroup(_)

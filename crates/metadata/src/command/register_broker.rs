@@ -195,6 +195,7 @@ impl RegisterBroker {
         // A running broker repeats the directories that it started with, even those that failed.
         if let (Some(new), Some(old)) = (&mut row.kafka, &existing.kafka) {
             new.directories.clone_from(&old.directories);
+            new.cordoned.clone_from(&old.cordoned);
         }
         if row == **existing {
             return Arc::clone(existing);
@@ -208,6 +209,11 @@ impl RegisterBroker {
         let old = context.image.broker(self.broker_id);
         let old = old.filter(|_| context.image.serves_kafka());
         let lowest = old.map_or(0, |old| old.epoch.0.saturating_add(1));
+        // A new instance reports its cordons only once it has caught up.
+        let mut kafka = self.kafka.clone();
+        if let (Some(new), Some(old)) = (&mut kafka, old.and_then(|old| old.kafka.as_ref())) {
+            new.cordoned = new.online_among(&old.cordoned);
+        }
         Broker {
             id: self.broker_id,
             epoch: BrokerEpoch(context.index.0.max(lowest)),
@@ -221,7 +227,7 @@ impl RegisterBroker {
             listeners: self.listeners.clone(),
             features: self.features.clone(),
             shutdown_index: None,
-            kafka: self.kafka.clone(),
+            kafka,
         }
     }
 

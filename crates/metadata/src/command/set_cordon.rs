@@ -4,6 +4,7 @@
 //! A cordon is a property in [`Scope::Cordons`], named after the broker's ID. It is kept apart from
 //! the broker's registration and configs, because both of those can be replaced as a whole.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::body::Body;
@@ -11,6 +12,7 @@ use super::decision::{Context, Decision};
 use crate::changes::Change;
 use crate::ids::BrokerId;
 use crate::image::Image;
+use crate::kafka::Registration;
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
@@ -66,18 +68,37 @@ pub(super) fn cordon_change(image: &Image, broker: BrokerId, cordoned: bool) -> 
     }
 }
 
+/// Returns the registered brokers that [accept no replicas](Image::accepts_replicas).
+pub(super) fn closed_brokers(image: &Image) -> BTreeSet<BrokerId> {
+    let mut closed = image.cordoned_brokers();
+    for broker in image.brokers() {
+        if broker
+            .kafka
+            .as_deref()
+            .is_some_and(Registration::is_fully_cordoned)
+        {
+            closed.insert(broker.id);
+        }
+    }
+    closed
+}
+
 /// Rejects new replicas on cordoned brokers. `field` is the request field that lists them.
 pub(super) fn check_not_cordoned<'a>(
     image: &Image,
     field: &str,
     mut added: impl Iterator<Item = &'a BrokerId>,
 ) -> Result<(), Rejection> {
-    let cordoned = image.cordoned_brokers();
+    let cordoned = closed_brokers(image);
     added
         .find(|id| cordoned.contains(*id))
         .map_or(Ok(()), |id| {
-            let rule =
-                "the broker is cordoned and gets no new replicas; uncordon it or choose another";
+            let rule = if image.is_cordoned(*id) {
+                "the broker is cordoned and gets no new replicas; uncordon it or choose another"
+            } else {
+                "the broker has only cordoned log directories and gets no new replicas; change \
+                 its cordoned.log.dirs or choose another"
+            };
             let code = RejectionCode::InvalidReplicaAssignment;
             Err(Rejection::new(code, field, id, rule))
         })

@@ -28,6 +28,7 @@ impl Command {
             | Self::RegisterBroker(_)
             | Self::AllocateProducerIds(_)
             | Self::AssignDirectories(_)
+            | Self::CordonDirectories(_)
             | Self::FailDirectories(_) => return 0,
             // An empty batch is a barrier, which must not overtake any command.
             Self::Batch(batch) if batch.operations.is_empty() => 0,

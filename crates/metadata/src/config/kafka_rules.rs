@@ -144,8 +144,6 @@ fn check_broker_name(name: &str, is_default: bool) -> Result<(), Rejection> {
     } else if name == DELETE_TOPIC {
         "only the controller uses this config; set it on brokers/default, which requires feature \
          level 7"
-    } else if name == "cordoned.log.dirs" {
-        "cordoning log directories is not supported"
     } else if is_key_store(name) {
         "this config must be set for one listener; prefix it with listener.name.LISTENER."
     } else if is_default && is_per_broker(name) {
@@ -166,7 +164,8 @@ fn is_per_broker(name: &str) -> bool {
     if let Some(base) = without_listener(name) {
         return !LISTENER_LIMITS.contains(&base);
     }
-    name.starts_with("ssl.")
+    name == super::cordoned_dirs::NAME
+        || name.starts_with("ssl.")
         || name.starts_with("sasl.")
         || matches!(
             name,

@@ -7,7 +7,7 @@ use super::table::{
 };
 use super::{
     ConfigSpec, MIN_INSYNC_REPLICAS, NAME_LENGTH_MAX, TOPIC_CONFIGS, UNCLEAN_LEADER_ELECTION,
-    invalid_name, unknown,
+    cordoned_dirs, invalid_name, unknown,
 };
 use crate::rejection::Rejection;
 use crate::scope::Scope;
@@ -66,9 +66,10 @@ impl<'a> NamedConfig<'a> {
             let mut all = ConfigSpec::of_scope(scope).chain(added);
             all.find(|spec| spec.name == base)
         });
+        let own = (name == cordoned_dirs::NAME).then_some(cordoned_dirs::SPEC);
         Some(Self {
             name,
-            spec: overridden.unwrap_or(OPEN_ENDED),
+            spec: own.or(overridden).unwrap_or(OPEN_ENDED),
             needs_kafka: true,
         })
     }

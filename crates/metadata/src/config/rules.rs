@@ -3,9 +3,10 @@
 
 use super::ConfigKind::{Decimal, Integer, OrderedWords, Ratio, Words};
 use super::lookup::{cluster_wide, is_well_formed, unknown_in};
+use super::table::OPEN_ENDED;
 use super::{
     ADDITIONAL, ConfigSpec, DELETE_TOPIC, INTERNAL_SEGMENT_BYTES, NamedConfig, REMOTE_STORAGE,
-    TIERED_STORAGE, controller, group_ranges,
+    TIERED_STORAGE, controller, cordoned_dirs, group_ranges,
 };
 use crate::ids::FeatureLevel;
 use crate::image::Image;
@@ -107,6 +108,9 @@ impl<'a> Rules<'a> {
 
     /// Returns the definition with the type and range that apply under these rules.
     pub(super) fn adjusted(self, spec: ConfigSpec) -> ConfigSpec {
+        if self.level < LEVEL_7 && spec == cordoned_dirs::SPEC {
+            return OPEN_ENDED;
+        }
         let kind = match spec.kind {
             kind if self.level < LEVEL_7 => kind,
             Words(words) => OrderedWords {

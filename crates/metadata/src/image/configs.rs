@@ -11,6 +11,7 @@ use crate::config::{
 };
 use crate::controller::{ControllerRegistration, FIELDS};
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
+use crate::kafka::Registration;
 use crate::names::Principal;
 use crate::property::Property;
 use crate::scope::Scope;
@@ -99,6 +100,13 @@ impl Image {
     pub fn is_cordoned(&self, broker: BrokerId) -> bool {
         let name = broker.to_string();
         self.property(&Scope::Cordons, &name).is_some()
+    }
+
+    /// Whether the broker may get new replicas. It may not if it is cordoned, or if all its log
+    /// directories are.
+    pub fn accepts_replicas(&self, broker: BrokerId) -> bool {
+        let kafka = self.broker(broker).and_then(|row| row.kafka.as_deref());
+        !self.is_cordoned(broker) && !kafka.is_some_and(Registration::is_fully_cordoned)
     }
 
     /// Returns the cordoned brokers, all of which are registered.

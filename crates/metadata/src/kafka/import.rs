@@ -16,14 +16,14 @@ pub use self::configs::{check_config, is_static_in_kraft};
 use super::features::{self, FEATURES, INITIAL_LEVELS, KRAFT_VERSION};
 use super::{Acl, Quota, ScramCredential, Voter, voters};
 use crate::changes::Change;
-use crate::config::{MIN_INSYNC_REPLICAS, invalid_name};
+use crate::config::{MIN_INSYNC_REPLICAS, cordoned_dirs, invalid_name};
 use crate::ids::{
-    BrokerEpoch, DirectoryId, FeatureLevel, LogIndex, NodeId, RequestId, Term, WallTime,
+    BrokerEpoch, BrokerId, DirectoryId, FeatureLevel, LogIndex, NodeId, RequestId, Term, WallTime,
 };
 use crate::rejection::{Rejection, RejectionCode};
 use crate::{
-    Broker, ClusterId, Command, Envelope, Image, Outcome, PRODUCER_ID_BLOCK, Principal, Property,
-    RegisterBroker, Reply, Scope,
+    Broker, ClusterId, Command, CordonDirectories, Envelope, Image, Outcome, PRODUCER_ID_BLOCK,
+    Principal, Property, RegisterBroker, Reply, Scope,
 };
 
 /// A restore starts the next generation, and Kafka's leader epochs have room for 511.
@@ -166,6 +166,17 @@ impl Builder {
         Ok(())
     }
 
+    /// Cordons log directories of a broker that has been added.
+    pub fn cordon(&mut self, id: BrokerId, directories: Vec<DirectoryId>) -> Result<(), Rejection> {
+        let epoch = self.image.broker(id).map(|broker| broker.epoch);
+        let command = Command::CordonDirectories(CordonDirectories {
+            broker_id: id,
+            epoch: epoch.unwrap_or_default(),
+            directories,
+        });
+        self.run(command).map(drop)
+    }
+
     /// KRaft can have the same ACL under several IDs. It is stored once.
     pub fn add_acl(&mut self, acl: &Acl) -> Result<(), Rejection> {
         acl.check()?;
@@ -200,16 +211,24 @@ impl Builder {
     }
 
     /// Returns the feature level of the finished image. A broker that registered over REST could
-    /// not register again at a level that it does not support, and only a config or an ID of
-    /// level 7 proves that it supports that one.
+    /// not register again at a level that it does not support, and only a config, ID or cordon
+    /// of level 7 proves that it supports that one.
     fn level(&self) -> FeatureLevel {
         let has_level_7_ids = self.image.kafka_id_base() < 0 || self.image.cluster_id().is_padded();
         let has_only_kafka = self.image.brokers().all(|broker| broker.kafka.is_some());
-        if has_only_kafka || has_level_7_ids || self.has_level_7_configs() {
+        if has_only_kafka || has_level_7_ids || self.has_level_7_configs() || self.has_cordons() {
             FeatureLevel::STORED_HOLDS
         } else {
             FeatureLevel::DATA_PROTECTION
         }
+    }
+
+    /// Whether a log directory is cordoned, which level 6 cannot store.
+    fn has_cordons(&self) -> bool {
+        let mut registrations = self.image.brokers().filter_map(|row| row.kafka.as_deref());
+        let mut configs = self.image.broker_configs();
+        registrations.any(|kafka| !kafka.cordoned.is_empty())
+            || configs.any(|row| row.name == cordoned_dirs::NAME)
     }
 
     fn put(&mut self, property: Property) -> Result<(), Rejection> {

@@ -4,14 +4,17 @@ use std::fmt::Display;
 use std::ops::RangeInclusive;
 
 use super::features::{FEATURES, METADATA_VERSION};
-use crate::ids::{BrokerId, DirectoryId};
+use crate::ids::{BrokerId, DirectoryId, FeatureLevel};
 use crate::image::Image;
 use crate::names::FlagName;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::wire::{wire_list, wire_struct};
 
+/// The first `metadata.version` with cordoned log directories.
+const CORDONS_METADATA_VERSION: i16 = 30;
 const FEATURES_MAX: usize = 64;
-const DIRECTORIES_MAX: usize = 256;
+/// The maximum number of log directories of one broker.
+pub const DIRECTORIES_MAX: usize = 256;
 /// Kafka reserves the directory IDs below this for values such as "unassigned".
 const RESERVED_DIRECTORIES: u128 = 100;
 
@@ -22,6 +25,9 @@ pub struct Registration {
     pub features: Vec<BrokerFeature>,
     /// The log directories that are online.
     pub directories: Vec<DirectoryId>,
+    /// The log directories that get no new replicas. Heartbeats report these, so a request to
+    /// register has none.
+    pub cordoned: Vec<DirectoryId>,
 }
 
 /// The levels of a Kafka feature that a broker supports.
@@ -34,7 +40,7 @@ pub struct BrokerFeature {
     pub max: i16,
 }
 
-wire_struct! { Registration = KafkaRegistration { features, directories } }
+wire_struct! { Registration = KafkaRegistration { features, directories, cordoned } }
 wire_struct! { BrokerFeature = KafkaFeature { name, min, max } }
 wire_list!(BrokerFeature);
 
@@ -45,9 +51,24 @@ impl Registration {
         feature.map_or(0..=0, |feature| feature.min..=feature.max)
     }
 
+    /// Returns the online directories that are in `listed`, in the order of the registration.
+    pub fn online_among(&self, listed: &[DirectoryId]) -> Vec<DirectoryId> {
+        let online = self.directories.iter().copied();
+        online.filter(|id| listed.contains(id)).collect()
+    }
+
+    /// Whether cordons leave the broker no directory for a new replica.
+    pub(crate) fn is_fully_cordoned(&self) -> bool {
+        !self.cordoned.is_empty() && self.directories.iter().all(|id| self.cordoned.contains(id))
+    }
+
     /// Performs the validation that does not depend on the image.
     pub(crate) fn check(&self) -> Result<(), Rejection> {
         self.check_feature_list()?;
+        if let Some(directory) = self.cordoned.first() {
+            let rule = "only a heartbeat can cordon a directory";
+            return Err(invalid("logDirs", directory, rule));
+        }
         let count = self.directories.len();
         if !(1..=DIRECTORIES_MAX).contains(&count) {
             let rule = format!("a broker must have 1 to {DIRECTORIES_MAX} log directories");
@@ -121,6 +142,12 @@ impl Registration {
 }
 
 impl Image {
+    /// Whether Kafka brokers can cordon their log directories.
+    pub fn supports_cordoned_directories(&self) -> bool {
+        self.feature_level() >= FeatureLevel::STORED_HOLDS
+            && self.kafka_feature(METADATA_VERSION) >= CORDONS_METADATA_VERSION
+    }
+
     /// Checks that Kafka brokers can represent a broker ID, and tell it from those of the voters.
     pub(crate) fn check_kafka_broker_id(&self, broker: BrokerId) -> Result<(), Rejection> {
         if i32::try_from(broker.0).is_err() {

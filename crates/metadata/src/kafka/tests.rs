@@ -62,6 +62,7 @@ pub(crate) fn kafka_broker(id: u32) -> RegisterBroker {
             feature("transaction.version", 0, 2),
         ],
         directories: vec![DirectoryId::from_u128(1000 + u128::from(id))],
+        cordoned: Vec::new(),
     };
     RegisterBroker {
         kafka: Some(Box::new(kafka)),

@@ -61,6 +61,7 @@ fn kafka_registration(id: u32, directories: &[u128]) -> RegisterBroker {
         kafka: Some(Box::new(Registration {
             features: features.collect(),
             directories: ids(directories),
+            cordoned: Vec::new(),
         })),
         ..base
     }

@@ -111,7 +111,7 @@ impl Create {
 fn check_online(image: &Image, replication_factor: u32) -> Result<(), ApiError> {
     let mut brokers = image.active_brokers();
     let online = brokers.len();
-    brokers.retain(|id| !image.is_cordoned(*id));
+    brokers.retain(|id| image.accepts_replicas(*id));
     if replication_factor as usize <= brokers.len() {
         return Ok(());
     }

@@ -167,7 +167,7 @@ async fn alter(
 
 fn check(edits: &AlterConfigs, image: &Image) -> Result<(), Rejection> {
     if image.serves_kafka() {
-        edits.check_without_broker()?;
+        edits.check_without_broker(image)?;
     }
     edits.check_for(image)
 }

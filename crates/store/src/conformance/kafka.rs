@@ -2,15 +2,15 @@
 
 use dmq_ids::Rng;
 use dmq_metadata::kafka::{
-    Acl, AclOperation, BrokerFeature, EntityName, FEATURES, NAME_LENGTH_MAX, PatternType,
-    Permission, QuotaEntity, Registration, ResourceType, ScramCredential, ScramMechanism,
-    ScramUser, Voter,
+    Acl, AclOperation, BrokerFeature, EntityName, FEATURES, FeatureUpdate, METADATA_VERSION,
+    NAME_LENGTH_MAX, PatternType, Permission, QuotaEntity, Registration, ResourceType,
+    ScramCredential, ScramMechanism, ScramUser, Voter,
 };
 use dmq_metadata::{
     AlterAcls, AlterScramCredentials, AssignDirectories, BrokerEpoch, BrokerId, BrokerSession,
-    Command, ConfigAction, CreateTopic, DirectoryAssignment, DirectoryId, EnableKafka,
-    FailDirectories, FeatureLevel, NodeId, PartitionId, QuotaEdit, QuotaUpdate, RegisterBroker,
-    Rejection, TopicConfigs, TopicId, TopicLayout,
+    Command, ConfigAction, CordonDirectories, CreateTopic, DirectoryAssignment, DirectoryId,
+    EnableKafka, FailDirectories, FeatureLevel, NodeId, PartitionId, QuotaEdit, QuotaUpdate,
+    RegisterBroker, Rejection, TopicConfigs, TopicId, TopicLayout, UpdateKafkaFeatures,
 };
 use uuid::Uuid;
 
@@ -57,8 +57,8 @@ pub(super) const KAFKA_VIEW_EXPECTATIONS: [(&str, i64); 8] = [
     ),
 ];
 
-/// Writes assigned, unassigned and failed log directories, Kafka registrations, and properties in
-/// each of Kafka's scopes.
+/// Writes assigned, unassigned, failed and cordoned log directories, Kafka registrations, and
+/// properties in each of Kafka's scopes.
 pub async fn kafka_rows_round_trip(backend: &dyn Backend) -> Result<(), StoreError> {
     round_trip(backend, &kafka_history()).await
 }
@@ -183,6 +183,18 @@ fn commands() -> Result<Vec<Command>, Rejection> {
             epoch,
             directories: vec![directory],
         }),
+        Command::UpdateKafkaFeatures(UpdateKafkaFeatures {
+            updates: vec![FeatureUpdate {
+                name: METADATA_VERSION.to_owned(),
+                level: 30,
+                allow_downgrade: false,
+            }],
+        }),
+        Command::CordonDirectories(CordonDirectories {
+            broker_id,
+            epoch,
+            directories: vec![DirectoryId::from_u128(120)],
+        }),
         edit(metrics, ConfigAction::Set, "interval.ms", "60000")?,
         edit(group, ConfigAction::Set, timeout, "50000")?,
         edit(group, ConfigAction::Delete, timeout, "")?,
@@ -199,6 +211,7 @@ fn register(id: u32, directories: Vec<DirectoryId>) -> Result<Command, Rejection
         kafka: Some(Box::new(Registration {
             features: features.collect(),
             directories,
+            cordoned: Vec::new(),
         })),
         ..registration(id)?
     }))

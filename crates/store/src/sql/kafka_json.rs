@@ -25,8 +25,12 @@ pub(crate) fn kafka_text(broker: &Broker) -> Option<String> {
         })
     };
     let features: Vec<Value> = kafka.features.iter().map(shown).collect();
-    let directories: Vec<String> = kafka.directories.iter().map(ToString::to_string).collect();
-    Some(json!({"features": features, "logDirectories": directories}).to_string())
+    let ids = |ids: &[DirectoryId]| ids.iter().map(ToString::to_string).collect::<Value>();
+    let mut object = json!({"features": features, "logDirectories": ids(&kafka.directories)});
+    if !kafka.cordoned.is_empty() {
+        object["cordonedLogDirectories"] = ids(&kafka.cordoned);
+    }
+    Some(object.to_string())
 }
 
 pub(super) fn directories(row: &impl SqlRow) -> Result<Directories, SqlError> {
@@ -46,9 +50,12 @@ pub(super) fn kafka(row: &impl SqlRow) -> Result<Option<Box<Registration>>, SqlE
     let parse = |value: &Value| {
         let features = value["features"].as_array()?.iter();
         let directories = value["logDirectories"].as_array()?.iter();
+        let cordoned = value["cordonedLogDirectories"].as_array();
+        let cordoned = cordoned.into_iter().flatten();
         Some(Box::new(Registration {
             features: features.map(feature).collect::<Option<_>>()?,
             directories: directories.map(directory).collect::<Option<_>>()?,
+            cordoned: cordoned.map(directory).collect::<Option<_>>()?,
         }))
     };
     let expected = "expected lists of features and log directories";

@@ -127,6 +127,7 @@ fn registration(id: u32) -> Command {
     let kafka = Registration {
         features: features.collect(),
         directories: vec![DirectoryId::from_u128(1_000 + u128::from(id))],
+        cordoned: Vec::new(),
     };
     Command::RegisterBroker(RegisterBroker {
         broker_id: BrokerId(id),

@@ -183,7 +183,7 @@ fn every_request_gets_an_encodable_response_in_every_version() {
 }
 
 #[test]
-fn heartbeat_version_2_is_served_without_its_cordoned_directories() {
+fn heartbeat_version_2_keeps_its_cordoned_directories() {
     let directory = |id: u128| [&[17, 2][..], &id.to_be_bytes()[..]].concat();
     let (offline, cordoned) = (directory(5), directory(6));
     let parts: [&[u8]; 6] = [
@@ -199,6 +199,7 @@ fn heartbeat_version_2_is_served_without_its_cordoned_directories() {
         panic!("{request:?}");
     };
     assert_eq!(heartbeat.offline_log_dirs, [Uuid::from_u128(5)]);
+    assert_eq!(heartbeat.unknown_tagged_fields[&1], cordoned[1..]);
     let response = crate::heartbeat::refusal(&Failure::not_controller());
     let frame = request.responder.encode(&response).unwrap();
     let decoded: <BrokerHeartbeatRequest as protocol::Request>::Response =

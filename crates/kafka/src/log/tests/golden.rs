@@ -82,6 +82,7 @@ fn broker_records_match_kafka() {
     broker.kafka = Some(Box::new(Registration {
         features: vec![BrokerFeature { name, min, max }],
         directories: vec![DirectoryId::from_u128(300)],
+        cordoned: Vec::new(),
     }));
     assert_record("kafka-broker", &Record::RegisterBroker(&broker));
 }

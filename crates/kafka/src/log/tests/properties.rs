@@ -169,6 +169,7 @@ pub(super) fn kafka_registration(id: u32, rng: &mut Rng) -> RegisterBroker {
     register.kafka = Some(Box::new(Registration {
         features: features.collect(),
         directories: vec![DirectoryId::from_u128(500 + u128::from(id))],
+        cordoned: Vec::new(),
     }));
     register
 }

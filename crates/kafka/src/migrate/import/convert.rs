@@ -6,8 +6,8 @@ use std::mem::take;
 use dmq_metadata::kafka::METADATA_VERSION;
 use dmq_metadata::kafka::import::{Builder, Origin, Session, check_config, is_static_in_kraft};
 use dmq_metadata::{
-    BrokerEpoch, BrokerId, ClusterId, Image, MIN_INSYNC_REPLICAS, Rejection, ResourceName, Scope,
-    Term, WallTime,
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, Image, MIN_INSYNC_REPLICAS, Rejection,
+    ResourceName, Scope, Term, WallTime,
 };
 
 use super::problems::{Fix, Problems, printable};
@@ -270,10 +270,6 @@ impl Conversion {
             if row.uses_zookeeper {
                 report(Fix::FinishMigration, "still uses ZooKeeper");
             }
-            if !row.cordoned.is_empty() {
-                let what = "has cordoned.log.dirs, which is not supported";
-                report(Fix::Broker, what);
-            }
             let Some(first) = row.endpoints.first() else {
                 report(Fix::Broker, "has no listeners");
                 continue;
@@ -283,8 +279,10 @@ impl Conversion {
                 is_fenced: row.is_fenced,
                 is_shutting_down: row.is_shutting_down,
             };
+            let cordoned = row.cordoned.iter().copied().map(DirectoryId).collect();
             let result = registration(id, &row, first)
-                .and_then(|register| self.builder.add_broker(register, session));
+                .and_then(|register| self.builder.add_broker(register, session))
+                .and_then(|()| self.builder.cordon(id, cordoned));
             self.check(Fix::Broker, &subject, result);
         }
     }

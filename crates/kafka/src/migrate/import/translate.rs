@@ -33,6 +33,7 @@ pub(super) fn registration(
     let mut kafka = Registration {
         features: row.features.to_vec(),
         directories: row.directories.iter().copied().map(DirectoryId).collect(),
+        cordoned: Vec::new(),
     };
     kafka
         .features

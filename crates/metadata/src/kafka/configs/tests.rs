@@ -357,7 +357,9 @@ fn default_must_not_conflict_with_the_configs_of_any_broker() {
 
 #[test]
 fn host_dependent_configs_need_a_broker_unless_they_are_deleted() {
-    let check = |action, name| configure("brokers/1", action, name, "a").check_without_broker();
+    let image = Cluster::new().image;
+    let check =
+        |action, name| configure("brokers/1", action, name, "a").check_without_broker(&image);
     for name in [
         "listeners",
         "metricReporters",

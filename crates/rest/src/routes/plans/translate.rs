@@ -226,7 +226,7 @@ fn input(
         id: broker.id.0,
         rack: rack_of(image, broker.id),
         is_online: broker.is_active(),
-        is_cordoned: image.is_cordoned(broker.id),
+        is_cordoned: !image.accepts_replicas(broker.id),
     });
     let mut cluster = Cluster::new(brokers.collect());
     let mut topics = Vec::with_capacity(image.counts().topics);
