@@ -158,13 +158,13 @@ pub(super) const MISSING: &[Missing] = &[
     Missing {
         keys: "controller.quota.window.num",
         default: "11",
-        text: "the nodes use Kafka's default window for controller_mutation_rate",
+        text: "set kafka.quota-burst-seconds to the number of windows times their size",
         ..WARNING
     },
     Missing {
         keys: "controller.quota.window.size.seconds",
         default: "1",
-        text: "the nodes use Kafka's default window for controller_mutation_rate",
+        text: "set kafka.quota-burst-seconds to the number of windows times their size",
         ..WARNING
     },
 ];
