@@ -2,6 +2,7 @@
 
 mod access;
 mod brokers;
+mod certificates;
 mod clients;
 mod cluster;
 mod cordons;

@@ -30,6 +30,17 @@ pub enum PairError {
     Certificate(String),
 }
 
+impl PairError {
+    /// The key belongs to the certificate at `index` of the chain, which is not the first.
+    pub fn wrong_order(index: usize) -> Self {
+        Self::Certificate(format!(
+            "the chain is in the wrong order: certificate {} matches the private key; put that \
+             one first, followed by the intermediate certificates",
+            index + 1
+        ))
+    }
+}
+
 /// Checks that a TLS server can load this certificate chain and private key.
 pub fn check_pair(
     chain: &[CertificateDer<'static>],
@@ -46,11 +57,7 @@ pub fn check_pair(
     let public: &[u8] = &public;
     let has_key = |der: &CertificateDer<'_>| der.windows(public.len()).any(|part| part == public);
     Err(match (chain.iter().position(has_key), &error) {
-        (Some(at @ 1..), _) => PairError::Certificate(format!(
-            "the chain is in the wrong order: certificate {} matches the private key; put that \
-             one first, followed by the intermediate certificates",
-            at + 1
-        )),
+        (Some(at @ 1..), _) => PairError::wrong_order(at),
         (_, rustls::Error::InconsistentKeys(_)) => PairError::KeyMismatch,
         _ => PairError::Certificate(describe(&error)),
     })
@@ -157,6 +164,10 @@ fn of_webpki(defect: &webpki::Error) -> Option<&'static str> {
         webpki::Error::UnsupportedCriticalExtension => {
             "the certificate has a critical extension that is not supported; reissue it without \
              that extension"
+        }
+        webpki::Error::NameConstraintViolation | webpki::Error::PathLenConstraintViolated => {
+            "the chain violates a name or path length constraint; reissue the certificate within \
+             the limits of its CAs"
         }
         _ => return None,
     })

@@ -9,7 +9,7 @@ use rustls::server::danger::ClientCertVerifier;
 
 use crate::config::{Config, Reloads, TlsConfig, TlsFiles};
 use crate::identity::NodeIdentity;
-use crate::net::tls::{Keys, Material, PortTls, TlsFileError, nodes_named};
+use crate::net::tls::{Keys, Material, PortTls, TlsFileError, kafka, nodes_named, server_config};
 use crate::peer::PeerTls;
 
 /// ALPN protocol names.
@@ -36,8 +36,8 @@ impl NodeTls {
     /// Fails if a file is unreadable or invalid. The error names the file and its config key.
     pub fn new(config: &Config, own: &NodeIdentity) -> Result<Self, TlsFileError> {
         let kafka_keys = match &config.kafka {
-            Some(kafka) if !kafka.sasl_mechanisms.is_empty() => kafka_sasl_keys,
-            _ => kafka_keys,
+            Some(kafka) if !kafka.sasl_mechanisms.is_empty() => kafka_keys::<true>,
+            _ => kafka_keys::<false>,
         };
         Ok(Self {
             peers: PeerTls::new(config.peer_tls.as_ref(), own)?,
@@ -133,31 +133,41 @@ fn server_keys(
     })
 }
 
+/// With a CA file, the management port requires client certificates.
 fn management_keys(
     files: &TlsFiles,
     _own: &NodeIdentity,
     material: &Material,
 ) -> Result<Keys, TlsFileError> {
-    inbound_keys(files, material, &PROTOCOLS)
-}
-
-fn kafka_keys(
-    files: &TlsFiles,
-    _own: &NodeIdentity,
-    material: &Material,
-) -> Result<Keys, TlsFileError> {
-    inbound_keys(files, material, &[])
-}
-
-/// With SASL, a client can log in instead of presenting a certificate.
-fn kafka_sasl_keys(
-    files: &TlsFiles,
-    _own: &NodeIdentity,
-    material: &Material,
-) -> Result<Keys, TlsFileError> {
-    let client_verifier = optional_client_verifier(files, material)?;
+    let client_verifier = match files.authorities {
+        Some(_) => files.members(material)?.client_verifier(),
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
     Ok(Keys {
-        server_config: files.server_config(material, client_verifier, &[])?,
+        server_config: files.server_config(material, client_verifier, &PROTOCOLS)?,
+        client_config: None,
+        fault: None,
+    })
+}
+
+/// With a CA file, the Kafka listener verifies client certificates. They are optional with SASL,
+/// because a client can log in instead.
+fn kafka_keys<const HAS_SASL: bool>(
+    files: &TlsFiles,
+    _own: &NodeIdentity,
+    material: &Material,
+) -> Result<Keys, TlsFileError> {
+    let client_verifier: Arc<dyn ClientCertVerifier> = match files.authorities {
+        Some(_) => {
+            let verifier = kafka::ClientVerifier::new(&material.trusted, !HAS_SASL);
+            Arc::new(verifier.map_err(|error| files.untrusted(error))?)
+        }
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
+    let key = kafka::certified_key(&material.chain, &material.key);
+    let key = key.map_err(|error| files.blame(&error))?;
+    Ok(Keys {
+        server_config: server_config(key, client_verifier, &[]),
         client_config: None,
         fault: None,
     })
@@ -175,22 +185,4 @@ fn optional_client_verifier(
         .allow_unauthenticated()
         .build()
         .map_err(|error| files.untrusted(error))
-}
-
-/// Builds the TLS config for a port that nodes never connect to. With a CA file, client
-/// certificates are required.
-fn inbound_keys(
-    files: &TlsFiles,
-    material: &Material,
-    protocols: &[&[u8]],
-) -> Result<Keys, TlsFileError> {
-    let client_verifier = match files.authorities {
-        Some(_) => files.members(material)?.client_verifier(),
-        None => WebPkiClientVerifier::no_client_auth(),
-    };
-    Ok(Keys {
-        server_config: files.server_config(material, client_verifier, protocols)?,
-        client_config: None,
-        fault: None,
-    })
 }

@@ -5,7 +5,7 @@ use clap::{Command, CommandFactory as _, FromArgMatches as _};
 use super::Cli;
 
 /// Each line appears on the page of its command, and on that of the command's group.
-const EXAMPLES: [&str; 20] = [
+const EXAMPLES: &[&str] = &[
     "dev",
     "serve --config quorum.yaml --dmq.kraft.node-id 1",
     "dev --kafka --fresh",
@@ -15,6 +15,8 @@ const EXAMPLES: [&str; 20] = [
     "recover --config quorum.yaml --node-id 1 --force-cluster-id prod",
     "backup quorum.backup --url meta-1:8080 --token-file admin-token",
     "restore quorum.backup --config quorum.yaml --node-id 1",
+    "kafka check-certificates --controller controller.properties broker-0.properties broker-1.jks",
+    "kafka check-certificates --controller controller.properties --host meta-1 --write-pem tls",
     "kafka import --dry-run --properties controller.properties /var/lib/kafka/metadata",
     "kafka import --output kraft.backup /var/lib/kafka/metadata",
     "kafka rebuild --backup quorum.backup --output rebuilt.backup broker-0 broker-1 broker-2",

@@ -20,7 +20,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::admission::{Admitted, Received};
 use super::frames::{self, TRANSFER_TIMEOUT};
-use super::login::{Authentication, Login, principal_of};
+use super::login::{Authentication, Login, explain_handshake, principal_of};
 use super::probes::Presence;
 use super::server::wait_for_stop;
 use super::service::Service;
@@ -115,8 +115,9 @@ impl Port {
         match (&self.authentication.tls, first[0] == HANDSHAKE) {
             (Some(tls), true) => {
                 let handshake = TlsAcceptor::from(tls.server_config()).accept(socket);
-                let mut stream = Box::pin(handshake).await.inspect_err(|_| {
+                let mut stream = Box::pin(handshake).await.map_err(|error| {
                     self.service.kafka.metrics.failed_logins.inc();
+                    explain_handshake(error)
                 })?;
                 let (_, tls) = stream.get_mut();
                 tls.set_buffer_limit(Some(UNSENT_BYTES_MAX.into()));

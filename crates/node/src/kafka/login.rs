@@ -9,6 +9,7 @@ use dmq_kafka::sasl::{Environment, Mechanism, Session};
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism};
 use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
 use dmq_runtime::net::tls::PortTls;
+use dmq_runtime::net::tls::kafka::{Leaf, explain};
 use rustls::pki_types::CertificateDer;
 
 use super::Kafka;
@@ -81,24 +82,15 @@ impl Environment for Login<'_> {
 
 /// Returns the principal of a certificate that the TLS handshake has verified.
 pub(super) fn principal_of(certificate: &CertificateDer<'_>) -> io::Result<String> {
-    let parsed = webpki::EndEntityCert::try_from(certificate).ok();
-    let principal = parsed.and_then(|parsed| dmq_kafka::x500_name::principal(parsed.subject()));
+    let leaf = Leaf::parse(certificate).ok();
+    let principal = leaf.and_then(|leaf| leaf.principal());
     principal.ok_or_else(|| io::Error::other("the client certificate's subject is malformed"))
 }
 
-#[cfg(test)]
-mod tests {
-    use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
-
-    #[test]
-    fn certificate_principal_lists_the_subject_in_reverse_order() {
-        let mut name = DistinguishedName::new();
-        name.push(DnType::OrganizationName, "Shop, Inc.");
-        name.push(DnType::CommonName, "broker");
-        let mut params = CertificateParams::default();
-        params.distinguished_name = name;
-        let made = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
-        let principal = super::principal_of(made.der()).unwrap();
-        assert_eq!(principal, r"User:CN=broker,O=Shop\, Inc.");
+/// Replaces the error of a failed TLS handshake with its cause and fix.
+pub(super) fn explain_handshake(error: io::Error) -> io::Error {
+    match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+        Some(cause) => io::Error::new(error.kind(), explain(cause)),
+        None => error,
     }
 }

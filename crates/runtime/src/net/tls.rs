@@ -6,6 +6,7 @@ mod expiry;
 mod files;
 #[cfg(test)]
 pub(crate) mod fixture;
+pub mod kafka;
 mod port;
 mod validity;
 
@@ -17,8 +18,9 @@ pub(crate) use certificates::MemberVerifier;
 pub use certificates::nodes_named;
 pub(crate) use files::Material;
 pub use files::TlsFileError;
-pub(crate) use port::Keys;
 pub use port::PortTls;
+pub(crate) use port::{Keys, server_config};
+pub use validity::validity;
 
 /// First byte of a TLS handshake. No other protocol that a node serves starts with it.
 pub const HANDSHAKE: u8 = 0x16;

@@ -1,6 +1,7 @@
 //! The `kafka` commands, which move a cluster between KRaft controllers and the quorum, and
 //! rebuild the quorum from its brokers.
 
+mod certificates;
 mod export;
 mod import;
 mod rebuild;
@@ -25,6 +26,8 @@ const PRIVATE_MODE: u32 = 0o600;
 
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum KafkaCommand {
+    /// Check that the keystores of a KRaft cluster work with the quorum, and convert them to PEM
+    CheckCertificates(certificates::CheckArgs),
     /// Convert the metadata directory of a stopped KRaft controller to a backup for `restore`
     Import(import::ImportArgs),
     /// Write metadata directories that KRaft controllers start from
@@ -37,6 +40,7 @@ pub enum KafkaCommand {
 
 pub fn kafka(command: &KafkaCommand) -> Result<(), Failure> {
     match command {
+        KafkaCommand::CheckCertificates(args) => certificates::check(args),
         KafkaCommand::Import(args) => import::import(args),
         KafkaCommand::Export(args) => export::export(args),
         KafkaCommand::Rebuild(args) => rebuild::rebuild(args),

@@ -4,11 +4,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use dmq_api::certificates::{PairError, check_pair, describe};
-use dmq_api::rest::security::{clean_pem, fingerprint};
+use dmq_api::rest::security::clean_pem;
+use dmq_settings::table;
 use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
+use super::kafka::certified_key;
 use super::validity::validity;
 use crate::config::{TlsFile, TlsFiles, file_watcher};
 
@@ -35,8 +37,8 @@ pub struct Material {
     pub chain: Vec<CertificateDer<'static>>,
     pub key: PrivateKeyDer<'static>,
     pub authorities: Arc<RootCertStore>,
-    /// Fingerprints of the CA certificates.
-    pub(crate) fingerprints: Vec<String>,
+    /// The certificates from which `authorities` was built.
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
     /// Validity period of the CA that expires last, since a CA file may still contain expired ones.
     pub(crate) authority_validity: Option<Range<u64>>,
 }
@@ -98,29 +100,33 @@ impl TlsFiles {
             let reason = "no unencrypted private key found (expected -----BEGIN PRIVATE KEY-----)";
             self.key.unusable(reason)
         })?;
-        check_pair(&chain, &key).map_err(|error| self.blame(&error))?;
-        let (mut authorities, mut fingerprints) = (RootCertStore::empty(), Vec::new());
-        let mut validities = Vec::new();
+        let pair = if self.key.setting == table::TLS_KAFKA_KEY_FILE.path {
+            certified_key(&chain, &key).map(drop)
+        } else {
+            check_pair(&chain, &key)
+        };
+        pair.map_err(|error| self.blame(&error))?;
+        let (mut authorities, mut trusted) = (RootCertStore::empty(), Vec::new());
         if let (Some(file), Some(content)) = (&self.authorities, &contents.authorities) {
-            for authority in file.certificates(content)? {
-                fingerprints.push(fingerprint(&authority));
-                // The validity of an X.509 v1 root cannot be parsed, so treat it as never expiring.
-                validities.push(validity(&authority).unwrap_or(0..u64::MAX));
+            trusted = file.certificates(content)?;
+            for authority in &trusted {
                 authorities
-                    .add(authority)
+                    .add(authority.clone())
                     .map_err(|error| file.unusable(describe(&error)))?;
             }
         }
+        // A CA whose dates cannot be parsed is treated as never expiring.
+        let validities = trusted.iter().map(|ca| validity(ca).unwrap_or(0..u64::MAX));
         Ok(Material {
             chain,
             key,
             authorities: Arc::new(authorities),
-            fingerprints,
-            authority_validity: validities.into_iter().max_by_key(|valid| valid.end),
+            authority_validity: validities.max_by_key(|valid| valid.end),
+            trusted,
         })
     }
 
-    fn blame(&self, error: &PairError) -> TlsFileError {
+    pub(crate) fn blame(&self, error: &PairError) -> TlsFileError {
         match error {
             PairError::UnsupportedKey => self.key.unusable(error),
             PairError::KeyMismatch => self.key.unusable(format!(

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use dmq_api::rest::security::{TlsMode, TlsResponse, fingerprint};
 use rustls::client::Resumption;
+use rustls::crypto::ring;
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::ClientCertVerifier;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConfig, ServerConfig};
 
 use super::files::Contents;
@@ -183,7 +185,7 @@ fn load(
             TlsMode::Permissive
         },
         certificate: material.chain.first().map(|leaf| fingerprint(leaf)),
-        authorities: material.fingerprints,
+        authorities: material.trusted.iter().map(|ca| fingerprint(ca)).collect(),
     };
     let issuers = material.chain.iter().skip(1).filter_map(validity);
     Ok(Loaded {
@@ -199,6 +201,20 @@ fn load(
 
 /// Session resumption is disabled on both sides, because the trusted CAs may have changed since the
 /// last connection.
+pub(crate) fn server_config(
+    key: CertifiedKey,
+    client_verifier: Arc<dyn ClientCertVerifier>,
+    protocols: &[&[u8]],
+) -> Arc<ServerConfig> {
+    let mut config = ServerConfig::builder()
+        .with_client_cert_verifier(client_verifier)
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
+    Arc::new(config)
+}
+
 impl TlsFiles {
     /// Builds a verifier from the CA file or, if there is none, from the node's own chain.
     pub(crate) fn members(&self, material: &Material) -> Result<MemberVerifier, TlsFileError> {
@@ -216,14 +232,10 @@ impl TlsFiles {
         client_verifier: Arc<dyn ClientCertVerifier>,
         protocols: &[&[u8]],
     ) -> Result<Arc<ServerConfig>, TlsFileError> {
-        let mut server_config = ServerConfig::builder()
-            .with_client_cert_verifier(client_verifier)
-            .with_single_cert(material.chain.clone(), material.key.clone_key())
-            .map_err(|error| self.unfit(&error))?;
-        server_config.session_storage = Arc::new(NoServerSessionStorage {});
-        server_config.send_tls13_tickets = 0;
-        server_config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
-        Ok(Arc::new(server_config))
+        let (chain, key) = (material.chain.clone(), material.key.clone_key());
+        let key = CertifiedKey::from_der(chain, key, &ring::default_provider());
+        let key = key.map_err(|error| self.unfit(&error))?;
+        Ok(server_config(key, client_verifier, protocols))
     }
 
     /// Builds the client configuration, which presents the certificate in `own`. The caller must

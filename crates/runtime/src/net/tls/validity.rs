@@ -1,30 +1,16 @@
 //! Extracts a certificate's validity period.
 
 use std::ops::Range;
-use std::time::Duration;
 
-use rustls::pki_types::{CertificateDer, UnixTime};
-use webpki::{EndEntityCert, Error, KeyUsage};
+use rustls::pki_types::CertificateDer;
 
-/// Returns the validity period in Unix seconds. `webpki` exposes the dates only in its errors, so
-/// this provokes those errors to avoid a second X.509 parser.
-pub(super) fn validity(certificate: &CertificateDer<'_>) -> Option<Range<u64>> {
-    let parsed = EndEntityCert::try_from(certificate).ok()?;
-    let limit_near = |seconds| {
-        let time = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        match parsed.verify_for_usage(&[], &[], &[], time, KeyUsage::server_auth(), None, None) {
-            Err(
-                Error::CertNotValidYet {
-                    not_before: limit, ..
-                }
-                | Error::CertExpired {
-                    not_after: limit, ..
-                },
-            ) => Some(limit.as_secs()),
-            _ => None,
-        }
-    };
-    Some(limit_near(0).unwrap_or(0)..limit_near(u64::MAX)?)
+/// Returns the validity period in Unix seconds.
+pub fn validity(certificate: &CertificateDer<'_>) -> Option<Range<u64>> {
+    let (_, parsed) = x509_parser::parse_x509_certificate(certificate).ok()?;
+    let dates = parsed.validity();
+    let [start, end] = [dates.not_before, dates.not_after]
+        .map(|date| u64::try_from(date.timestamp()).unwrap_or(0));
+    Some(start..end)
 }
 
 #[cfg(test)]
