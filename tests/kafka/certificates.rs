@@ -25,11 +25,12 @@ const ACCEPTED: [&str; 9] = [
 ];
 
 /// Clients that the node rejects: whether KRaft accepts each, and the cause that the command gives.
-const REJECTED: [(&str, bool, &str); 8] = [
+const REJECTED: [(&str, bool, &str); 9] = [
     ("stranger", false, "is not trusted"),
     ("forged", false, "signature is invalid"),
     ("expired", false, "has expired"),
     ("by-client", false, "not a CA certificate"),
+    ("by-leaf", false, "a CA needs CA:TRUE"),
     ("server-only", false, "extended key usage"),
     ("same-subject", true, "names itself"),
     ("sha1", true, "sign it with SHA-256"),
@@ -109,13 +110,10 @@ async fn clients(quorum: &mut Quorum) -> anyhow::Result<()> {
         ensure!(printed.contains(&principal), "{name}: {printed}");
     }
     ensure!(printed.contains("covers 127.0.0.1\n"), "{printed}");
-    ensure!(printed.contains("and 1 more without CA:TRUE"), "{printed}");
 
     let mut attempts: Vec<Attempt<'_>> = Vec::new();
     attempts.extend(REJECTED.map(|(name, by_java, _)| (name, by_java, false)));
     attempts.extend(ACCEPTED.map(|name| (name, true, true)));
-    // The difference that the command has just warned about.
-    attempts.push(("by-leaf", false, true));
     connect(quorum, "127.0.0.1", &attempts)?;
     for (n, (name, _, cause)) in (1..).zip(REJECTED) {
         let arguments = format!("--controller controller.properties {name}.properties");

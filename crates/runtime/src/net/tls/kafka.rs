@@ -27,7 +27,8 @@ pub fn explain(error: &Error) -> String {
         }
         Error::InvalidCertificate(CertificateError::UnknownIssuer) => {
             "the issuer of the certificate is not trusted; add its CA to the truststore \
-             (tls.kafka.ca-file), or its intermediates to the client's keystore, in order"
+             (tls.kafka.ca-file), or its intermediates to the client's keystore, in order; a CA \
+             needs CA:TRUE"
         }
         Error::InvalidCertificate(CertificateError::BadSignature) => {
             "a signature is invalid; check that the truststore (tls.kafka.ca-file) has the CA that \

@@ -110,10 +110,6 @@ pub(super) fn check(args: &CheckArgs) -> Result<(), Failure> {
         }
         Err(reason) => report.add(&args.controller, Verdict::Problem(reason.clone()))?,
     }
-    if let Some(warning) = trusted.as_deref().and_then(verdicts::truststore) {
-        let file = args.truststore.as_ref().unwrap_or(&args.controller);
-        report.add(file, warning)?;
-    }
     for (file, client) in args.clients.iter().zip(&clients) {
         let verdicts = match (client, &verifier) {
             (Err(reason), _) => vec![Verdict::Problem(reason.clone())],

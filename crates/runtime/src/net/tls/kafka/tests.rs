@@ -59,6 +59,28 @@ fn client_with_a_ca_certificate_is_accepted() {
     assert!(forged.contains("names itself"), "{forged}");
 }
 
+#[test]
+fn trusted_client_cannot_issue_certificates() {
+    let mut params = certificate(&["localhost"]);
+    params.distinguished_name.push(DnType::CommonName, "pinned");
+    let pinned = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    let root = authority("root");
+    for trusted in [chain_of(&[&pinned]), chain_of(&[&pinned, &root])] {
+        let verifier = ClientVerifier::new(&trusted, true).unwrap();
+        let accepts = |chain: &[&Authority]| {
+            let chain = chain_of(chain);
+            let result = verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
+            result.is_ok()
+        };
+        assert!(accepts(&[&pinned]));
+        for role in [IsCa::NoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
+            let admin = issue("admin", &pinned, |params| params.is_ca = role);
+            assert!(!accepts(&[&admin]), "{role:?}");
+            assert!(!accepts(&[&admin, &pinned]), "{role:?}");
+        }
+    }
+}
+
 /// The second library must not become a way around a rule of the first.
 #[test]
 fn defects_are_rejected_whichever_library_verifies_the_chain() {

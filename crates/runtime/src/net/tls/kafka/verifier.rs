@@ -19,6 +19,8 @@ use x509_cert::der::oid::db::rfc5280::ID_KP_CLIENT_AUTH;
 use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::ext::pkix::ExtendedKeyUsage;
 use x509_cert::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
+use x509_parser::parse_x509_certificate;
+use x509_parser::x509::X509Version;
 
 use super::algorithms::{self, ALGORITHMS};
 use super::leaf::{Leaf, content, decode, malformed};
@@ -59,12 +61,22 @@ fn other(error: impl std::error::Error + Send + Sync + 'static) -> Error {
     CertificateError::Other(OtherError(Arc::new(error))).into()
 }
 
-/// Accepts the clients whose certificates are valid, and come from a trusted CA.
+/// Accepts the clients whose certificates are valid, and are trusted or come from a trusted CA.
 #[derive(Debug)]
 pub struct ClientVerifier {
+    trusted: Vec<CertificateDer<'static>>,
+    all: Roots,
+    /// Both libraries let any root issue certificates. A client that is trusted for itself could
+    /// then act as any principal, so other clients are verified against the CAs alone.
+    authorities: Option<Roots>,
+    is_mandatory: bool,
+}
+
+/// The same roots for both libraries.
+#[derive(Debug)]
+struct Roots {
     webpki: Arc<dyn ClientCertVerifier>,
     anchors: Vec<TrustAnchor>,
-    is_mandatory: bool,
 }
 
 impl ClientVerifier {
@@ -73,6 +85,25 @@ impl ClientVerifier {
     /// # Errors
     /// Fails if `trusted` is empty, or has a malformed certificate.
     pub fn new(trusted: &[CertificateDer<'_>], is_mandatory: bool) -> Result<Self, Error> {
+        let trusted: Vec<_> = trusted.iter().map(|it| it.clone().into_owned()).collect();
+        let authorities: Vec<_> = trusted.iter().filter(|it| may_issue(it)).cloned().collect();
+        let authorities = (!authorities.is_empty()).then(|| Roots::new(&authorities));
+        Ok(Self {
+            all: Roots::new(&trusted)?,
+            authorities: authorities.transpose()?,
+            trusted,
+            is_mandatory,
+        })
+    }
+}
+
+/// As in Java, a root needs `CA:TRUE` unless it predates extensions.
+fn may_issue(root: &CertificateDer<'_>) -> bool {
+    parse_x509_certificate(root).is_ok_and(|(_, it)| it.version() != X509Version::V3 || it.is_ca())
+}
+
+impl Roots {
+    fn new(trusted: &[CertificateDer<'_>]) -> Result<Self, Error> {
         let mut roots = RootCertStore::empty();
         for certificate in trusted {
             roots.add(certificate.clone())?;
@@ -89,8 +120,25 @@ impl ClientVerifier {
         Ok(Self {
             webpki: webpki.map_err(|error| Error::General(error.to_string()))?,
             anchors: anchors.collect(),
-            is_mandatory,
         })
+    }
+
+    fn verify(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        match self.webpki.verify_client_cert(leaf, others, now) {
+            Err(error) if is_unsupported_by_webpki(&error) => {
+                let mut chain = vec![decode(leaf)?];
+                let others = others.iter().take(PATH_LENGTH_MAX - 1);
+                chain.extend(others.map_while(|other| decode(other).ok()));
+                self.validate(&chain, now)?;
+                Ok(ClientCertVerified::assertion())
+            }
+            result => result,
+        }
     }
 
     /// Validates the chain in the order in which it was sent. Any certificate may be the last that
@@ -207,7 +255,7 @@ impl ClientCertVerifier for ClientVerifier {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.webpki.root_hint_subjects()
+        self.all.webpki.root_hint_subjects()
     }
 
     fn verify_client_cert(
@@ -220,16 +268,13 @@ impl ClientCertVerifier for ClientVerifier {
         if !algorithms::supports(&Leaf::parse(leaf)?.key) {
             return Err(Defect::UnsupportedKey.into());
         }
-        match self.webpki.verify_client_cert(leaf, others, now) {
-            Err(error) if is_unsupported_by_webpki(&error) => {
-                let mut chain = vec![decode(leaf)?];
-                let others = others.iter().take(PATH_LENGTH_MAX - 1);
-                chain.extend(others.map_while(|other| decode(other).ok()));
-                self.validate(&chain, now)?;
-                Ok(ClientCertVerified::assertion())
-            }
-            result => result,
-        }
+        let roots = if self.trusted.iter().any(|it| it[..] == leaf[..]) {
+            Some(&self.all)
+        } else {
+            self.authorities.as_ref()
+        };
+        let roots = roots.ok_or(CertificateError::UnknownIssuer)?;
+        roots.verify(leaf, others, now)
     }
 
     fn verify_tls12_signature(

@@ -6,8 +6,6 @@ use dmq_runtime::net::tls::validity;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;
 use rustls::{CertificateError, Error};
-use x509_parser::parse_x509_certificate;
-use x509_parser::x509::X509Version;
 
 use super::hosts::Names;
 use super::keystore::KeyEntry;
@@ -81,24 +79,6 @@ pub(super) fn hosts(
              every client"
         ))
     }
-}
-
-/// Java lets a trusted v3 certificate issue others only if it is a CA. The listener always does.
-pub(super) fn truststore(trusted: &[CertificateDer<'_>]) -> Option<Verdict> {
-    let is_leaf = |certificate: &&CertificateDer<'_>| {
-        let parsed = parse_x509_certificate(certificate);
-        parsed.is_ok_and(|(_, it)| it.version() == X509Version::V3 && !it.is_ca())
-    };
-    let mut leaves = trusted.iter().filter(is_leaf);
-    let first = subject(leaves.next()?).unwrap_or_default();
-    let others = match leaves.count() {
-        0 => String::new(),
-        count => format!(" and {count} more"),
-    };
-    Some(Verdict::Warning(format!(
-        "the truststore has `{first}`{others} without CA:TRUE. Unlike in KRaft, the owner of such \
-         a certificate can issue one for any principal; remove it unless you trust its owner as a CA"
-    )))
 }
 
 /// Whether the listener would accept each key of a client, and as which principal.
