@@ -170,6 +170,20 @@ fn mistakes(dir: &Path) -> anyhow::Result<()> {
         let arguments = format!("--controller controller.{arguments}");
         expect(dir, &arguments, code, part)?;
     }
+    let sasl = std::fs::read_to_string(dir.join("controller.properties"))?;
+    let sasl =
+        sasl.replace(":SSL", ":SASL_SSL") + "listener.name.controller.ssl.client.auth=requested";
+    std::fs::write(dir.join("sasl.properties"), sasl)?;
+    expect(
+        dir,
+        "--controller sasl.properties --write-pem sasl",
+        0,
+        "key-file",
+    )?;
+    ensure!(
+        !dir.join("sasl/kafka-ca.pem").exists(),
+        "a certificate replaces SASL"
+    );
     expect(dir, "--controller rsa1024.pem", 1, "is not supported")?;
     expect(dir, "--controller expired.pem --write-pem no", 1, "expired")?;
     ensure!(!dir.join("no").exists(), "an unusable key was converted");

@@ -172,6 +172,10 @@ impl ControllerFiles {
             }
         }
         self.remind("make sure that ssl.truststore.location has the CA of the other controllers");
+        self.remind(
+            "make sure that each controller's certificate covers its host, or set \
+             ssl.endpoint.identification.algorithm to nothing",
+        );
         if node.is(TLS_KAFKA_MODE, "permissive") {
             self.remind("move every client to TLS; on KRaft, a listener cannot accept both");
         }

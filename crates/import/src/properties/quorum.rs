@@ -147,7 +147,7 @@ fn nodes(translator: &mut Translator<'_>, voters: &[Controller]) {
     translator.set(CLUSTER_ID, cluster.as_str());
     let listeners = translator.value(LISTENERS).unwrap_or_default();
     let listeners: Vec<_> = items(listeners).filter_map(listener).collect();
-    check_binding(translator, &listeners, port);
+    check_binding(translator, &listeners, &voters[own]);
 
     let taken = listeners.iter().map(|it| it.port);
     let taken: BTreeSet<u16> = taken.chain(voters.iter().map(|it| it.port)).collect();
@@ -191,7 +191,8 @@ fn listener(text: &str) -> Option<Listener<'_>> {
 }
 
 /// Compares the address that the controller binds with the one that the node will.
-fn check_binding(translator: &mut Translator<'_>, listeners: &[Listener<'_>], port: u16) {
+fn check_binding(translator: &mut Translator<'_>, listeners: &[Listener<'_>], voter: &Controller) {
+    let port = voter.port;
     let mut listeners = listeners.iter();
     let Some(own) = listeners.find(|it| it.name.eq_ignore_ascii_case(&translator.listener)) else {
         return;
@@ -204,13 +205,20 @@ fn check_binding(translator: &mut Translator<'_>, listeners: &[Listener<'_>], po
         );
         translator.block(LISTENERS, &text);
     }
-    let address = own.host.parse::<IpAddr>();
-    let is_same = address.is_ok_and(|it| it.is_unspecified() || it.is_loopback());
-    if !is_same && !["", "localhost"].contains(&own.host) {
+    let is_loopback =
+        |host: &str| host == "localhost" || host.parse().is_ok_and(|it: IpAddr| it.is_loopback());
+    let binds_all =
+        own.host.is_empty() || own.host.parse().is_ok_and(|it: IpAddr| it.is_unspecified());
+    let (is_same, node_binds) = if is_loopback(voter.host.as_str()) {
+        (is_loopback(own.host), "only loopback")
+    } else {
+        (binds_all, "all addresses")
+    };
+    if !is_same {
+        let bound = if binds_all { "all addresses" } else { own.host };
         let text = format!(
-            "the controller binds only {}, but a node binds all addresses unless you set \
-             `{SERVER_HOST}`",
-            own.host
+            "the controller binds {bound}, but a node binds {node_binds} unless you set \
+             `{SERVER_HOST}`"
         );
         translator.warn(LISTENERS, &text);
     }

@@ -39,6 +39,14 @@ pub(super) fn translate(translator: &mut Translator<'_>, listener: &str) {
         sasl(translator, listener);
     }
     authorizer(translator);
+    if !translator.features.is_empty() {
+        translator.report(
+            "warning: these settings secure only the Kafka listener. Unlike a KRaft controller, a \
+             node also has a REST port and a peer port, through which anyone who reaches them can \
+             change the metadata; enable accounts and TLS before the switch, see \
+             docs/guides/secure.md",
+        );
+    }
 }
 
 fn protocol(translator: &mut Translator<'_>, listener: &str) -> Option<&'static [Feature]> {
@@ -89,6 +97,12 @@ fn pem_location(translator: &mut Translator<'_>, store: &str) -> Option<String> 
 fn tls_files(translator: &mut Translator<'_>) {
     let is_encrypted = translator.find("ssl.key.password").is_some();
     let own = pem_location(translator, KEYSTORE).filter(|_| !is_encrypted);
+    if let Some(own) = &own {
+        translator.report(&format!(
+            "to do: make {own} readable by the node's user, and correct the path on each machine \
+             that has another"
+        ));
+    }
     let mut files = vec![
         (TLS_KAFKA_CERTIFICATE_FILE, own.clone(), "kafka.pem"),
         (TLS_KAFKA_KEY_FILE, own, "kafka.key"),
@@ -171,12 +185,18 @@ fn plain_users(translator: &mut Translator<'_>, listener: &str) {
 fn authorizer(translator: &mut Translator<'_>) {
     if translator.find(AUTHORIZER).is_some() {
         translator.features.push(Feature::Authorizer);
-        // A node needs this for SASL without super users. The authorizer stays on regardless.
         let allows = translator.value(ALLOW_IF_NO_ACL);
-        if translator.has(Feature::Sasl)
-            && allows.is_some_and(|it| it.eq_ignore_ascii_case("true"))
-            && translator.find(SUPER_USERS).is_none()
-        {
+        let allows = allows.is_some_and(|it| it.eq_ignore_ascii_case("true"));
+        if translator.find(SUPER_USERS).is_some() {
+            return;
+        }
+        if !allows && !translator.request.overview.has_acls {
+            let text = "it is not set, and the cluster has no ACLs, so the nodes would allow every \
+                        request; import a copy of the file in which it lists the brokers and the \
+                        administrators";
+            translator.fail(SUPER_USERS, text);
+        } else if allows && translator.has(Feature::Sasl) {
+            // A node needs this for SASL without super users. The authorizer stays on regardless.
             translator.set(KAFKA_ACKNOWLEDGE_AUTHORIZER_OFF, "true");
         }
     } else if translator.request.overview.has_acls {

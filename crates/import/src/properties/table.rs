@@ -169,7 +169,7 @@ pub(super) const MISSING: &[Missing] = &[
     },
 ];
 
-/// The other keys, separated by spaces. A final `*` stands for any text.
+/// Patterns for the other keys, separated by spaces.
 const OTHERS: [&str; 5] = [
     // Translated by code, if they apply to the controller's listener.
     "process.roles node.id listeners listener.name.* listener.security.protocol.map \
@@ -199,8 +199,9 @@ const OTHERS: [&str; 5] = [
      sasl.login.* sasl.oauthbearer.* sasl.server.callback.handler.class \
      ssl.endpoint.identification.algorithm",
     // Kafka 4 ignores these.
-    "auto.include.jmx.reporter broker.id.generation.enable control.plane.listener.name \
-     leader.imbalance.per.broker.percentage password.encoder.* reserved.broker.max.id zookeeper.*",
+    "advertised.host.name advertised.port auto.include.jmx.reporter broker.id.generation.enable \
+     control.plane.listener.name host.name leader.imbalance.per.broker.percentage \
+     password.encoder.* port reserved.broker.max.id zookeeper.*",
 ];
 
 pub(super) fn is_known(key: &str) -> bool {
@@ -208,10 +209,15 @@ pub(super) fn is_known(key: &str) -> bool {
     let patterns = lists.flat_map(str::split_whitespace);
     let settings = SETTINGS.iter().map(|(key, ..)| *key);
     let mut patterns = patterns.chain(settings).chain(configs());
-    patterns.any(|pattern| match pattern.strip_suffix('*') {
+    patterns.any(|pattern| matches(pattern, key))
+}
+
+/// A final `*` in the pattern stands for any text.
+pub(super) fn matches(pattern: &str, key: &str) -> bool {
+    match pattern.strip_suffix('*') {
         Some(prefix) => key.starts_with(prefix),
         None => key == pattern,
-    })
+    }
 }
 
 /// Whether a listener can override the key.

@@ -259,7 +259,13 @@ fn blockers_name_their_key_and_can_be_accepted_only_if_that_is_safe() {
     let handler = "listener.name.quorum.scram-sha-512.sasl.server.callback.handler.class";
     for (context, key, value, can_accept) in [
         ("", "create.topic.policy.class.name", "s3cret", true),
-        ("", "authorizer.class.name", "s3cret", true),
+        (
+            "super.users=User:a\n",
+            "authorizer.class.name",
+            "s3cret",
+            true,
+        ),
+        (AUTHORIZER, "super.users", "", false),
         (
             "",
             "listener.name.quorum.principal.builder.class",
@@ -330,6 +336,40 @@ fn stray_lines_and_acls_without_an_authorizer_are_blockers() {
     );
     case.overview.has_acls = true;
     assert_has(&case.of("").blockers[0], &["has ACLs"], &[]);
+}
+
+#[test]
+fn pattern_accepts_only_unknown_keys() {
+    let case = Case {
+        ignored: ["vendor.*", "create.*", "*"].map(str::to_owned).into(),
+        ..Case::default()
+    };
+    let report = case.report("vendor.license=\nvendor.a.b=1\nport=9092");
+    assert_has(&report, &["vendor.license", "vendor.a.b"], &[]);
+    for file in ["create.topic.policy.class.name=X", "other.key=1"] {
+        assert_eq!(case.of(file).blockers.len(), 1, "{file}");
+    }
+}
+
+#[test]
+fn report_warns_of_what_the_nodes_expose_or_hide() {
+    let case = Case::default();
+    let local = "controller.quorum.voters=1@localhost:9093\n";
+    for (voters, bound, warning) in [
+        ("", "", None),
+        ("", "[::]", None),
+        ("", "10.0.0.1", Some("a node binds all addresses")),
+        ("", "localhost", Some("a node binds all addresses")),
+        (local, "127.0.0.1", None),
+        (local, "", Some("a node binds only loopback")),
+    ] {
+        let report = case.report(&format!("{voters}listeners=QUORUM://{bound}:9093"));
+        assert!(report.contains(warning.unwrap_or_default()), "{report}");
+        assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
+    }
+    let pem = "ssl.keystore.type=PEM\nssl.keystore.location=/a.pem";
+    let report = case.report(&format!("{TLS}{pem}"));
+    assert_has(&report, &["a REST port", "make /a.pem readable"], &[]);
 }
 
 fn image(configs: &[(String, String)]) -> Image {

@@ -194,7 +194,9 @@ impl<'a> Translator<'a> {
             // The rest of a secret becomes a key if its backslash is missing.
             let is_plain = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
             let is_name = key.contains('.') && key.chars().all(is_plain);
-            if self.request.ignored.contains(key) {
+            // A bare `*` would show the line.
+            let covers = |it: &String| it == key || (it.ends_with(".*") && table::matches(it, key));
+            if self.request.ignored.iter().any(covers) {
                 self.report(&format!("  ignored: {key}"));
             } else if is_name && key.len() <= KEY_LENGTH_MAX && !entry.value.is_empty() {
                 let text = "unknown key; check that no plugin or newer Kafka version needs it";

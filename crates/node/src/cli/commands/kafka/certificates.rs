@@ -6,9 +6,8 @@ mod keystore;
 mod source;
 mod verdicts;
 
-use std::fs::{DirBuilder, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs::DirBuilder;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use dmq_api::files::text;
@@ -21,6 +20,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use self::keystore::KeyEntry;
 use self::source::Source;
 use self::verdicts::Verdict;
+use super::write_file;
 use crate::cli::commands::print;
 use crate::cli::path;
 
@@ -115,7 +115,7 @@ pub(super) fn check(args: &CheckArgs) -> Result<(), Failure> {
             (Err(reason), _) => vec![Verdict::Problem(reason.clone())],
             (Ok(client), Some(verifier)) => verdicts::client(client, verifier, &mapper, now),
             (Ok(_), None) => vec![Verdict::Fine(
-                "the controller does not ask for a certificate (ssl.client.auth)".to_owned(),
+                "the node will not ask for a certificate".to_owned(),
             )],
         };
         for verdict in verdicts {
@@ -144,12 +144,16 @@ fn passwords(args: &CheckArgs) -> Result<Vec<String>, Failure> {
     Ok(passwords)
 }
 
-/// Returns the certificates that the controller trusts, or `None` if it asks clients for none.
+/// Returns the certificates that the node will trust, or `None` if it asks clients for none.
 fn trusted(
     args: &CheckArgs,
     controller: &Source,
     passwords: &[String],
 ) -> Result<Option<Vec<CertificateDer<'static>>>, Failure> {
+    // With a CA, a certificate alone would log a client in, where KRaft requires SASL.
+    if controller.protocol().as_deref() == Some("SASL_SSL") {
+        return Ok(None);
+    }
     let (file, trusted) = match (&args.truststore, controller.asks_for_certificates()) {
         (Some(file), _) => {
             let source = Source::open(file, passwords);
@@ -202,10 +206,7 @@ fn write_pem(
         let path = directory.join(name);
         let format = EncodeConfig::new().set_line_ending(LineEnding::LF);
         let text = pem::encode_many_config(&sections, format);
-        let mut options = OpenOptions::new();
-        let file = options.write(true).create_new(true).mode(mode).open(&path);
-        let written = file.and_then(|mut file| file.write_all(text.as_bytes()));
-        written.map_err(failed)?;
+        write_file(&path, mode, text.as_bytes()).map_err(failed)?;
         settings.push(format!("  tls.kafka.{setting}-file: {}", path.display()));
     }
     print(settings.join("\n"))

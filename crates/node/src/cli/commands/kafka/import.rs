@@ -35,7 +35,8 @@ pub struct ImportArgs {
     /// it
     #[arg(long, value_name = "FILE", value_parser = path(), requires = "properties")]
     pub node_config: Option<PathBuf>,
-    /// Import although this key of the properties is a blocker. Can be repeated
+    /// Import although this key of the properties is a blocker. `PREFIX.*` accepts unknown keys.
+    /// Can be repeated
     #[arg(long, value_name = "KEY", requires = "properties")]
     pub ignore_property: Vec<String>,
     /// Report what would be imported, without writing anything

@@ -78,11 +78,7 @@ impl Source {
     /// Returns `None` for a keystore.
     pub(super) fn asks_for_certificates(&self) -> Option<bool> {
         let listener = self.listener()?;
-        // A SASL listener ignores the setting without its prefix.
-        let mode = match self.protocol().as_deref() {
-            Some("SASL_SSL") => listener.prefixed("ssl.client.auth"),
-            _ => listener.get("ssl.client.auth"),
-        };
+        let mode = listener.get("ssl.client.auth");
         Some(mode.is_some_and(|mode| !mode.eq_ignore_ascii_case("none")))
     }
 
@@ -192,16 +188,10 @@ impl Listener {
         Self { properties, name }
     }
 
-    fn prefixed(&self, key: &str) -> Option<&str> {
-        let name = self.name.as_ref()?.to_ascii_lowercase();
-        self.properties
-            .get(&format!("listener.name.{name}.{key}"))
-            .map(String::as_str)
-    }
-
     fn get(&self, key: &str) -> Option<&str> {
-        let general = self.properties.get(key).map(String::as_str);
-        self.prefixed(key).or(general)
+        let name = self.name.as_deref().map(str::to_ascii_lowercase);
+        let own = name.and_then(|name| self.properties.get(&format!("listener.name.{name}.{key}")));
+        own.or_else(|| self.properties.get(key)).map(String::as_str)
     }
 
     fn list(&self, key: &str) -> impl Iterator<Item = &str> {
