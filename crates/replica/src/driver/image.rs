@@ -1,7 +1,7 @@
 //! Tracks the applier's progress and the work queued for it. The applier owns the image itself.
 
 use dmq_metadata::liveness::Incarnations;
-use dmq_metadata::{Brokers, FeatureLevel, LogTime};
+use dmq_metadata::{Brokers, ClusterId, FeatureLevel, LogTime};
 use dmq_raft::{EntryId, Input, LogIndex};
 
 use super::Driver;
@@ -19,6 +19,7 @@ use crate::{
 /// The state of the image, as last reported by the applier.
 #[derive(Debug)]
 pub(super) struct ImageState {
+    pub(super) cluster_id: ClusterId,
     applied: EntryId,
     feature_level: FeatureLevel,
     brokers: Brokers,
@@ -42,6 +43,7 @@ impl ImageState {
         settings: &Settings,
     ) -> Self {
         Self {
+            cluster_id: view.image.cluster_id().clone(),
             applied: view.last,
             feature_level: view.image.feature_level(),
             brokers: view.image.broker_rows().clone(),

@@ -38,7 +38,7 @@ pub(super) struct Sessions {
     silent: BTreeSet<BrokerSession>,
     /// No session is overdue before this tick, because further crashes may be reported.
     gathering_until: u64,
-    /// Whether any broker has sent a heartbeat or tried to register.
+    /// Whether a registered broker has sent a heartbeat, or tried to register again.
     was_reached: bool,
     reasons: FenceReasons,
 }
@@ -152,11 +152,12 @@ impl Sessions {
     /// Stamps a registration with the sessions that it must not replace. These include any session
     /// that is not in the image yet, so the second of two racing registrations is rejected.
     pub(super) fn stamp(&mut self, register: &mut RegisterBroker, image: &ImageState) {
-        // A restarted broker cannot send a heartbeat until its old session has expired.
-        self.was_reached = true;
         let blocking = self.alive.blocking_epoch(self.clock, &image.runs, register);
-        // An imported epoch may be above every index, and its successor then takes the next one.
         let current = image.brokers().get(&register.broker_id);
+        // A restarted broker cannot send a heartbeat until its old session has expired.
+        let is_ours = (register.cluster_id.iter()).all(|id| *id == image.cluster_id);
+        self.was_reached |= current.is_some() && is_ours;
+        // An imported epoch may be above every index, and its successor then takes the next one.
         let successor = current.map_or(0, |broker| broker.epoch.0.saturating_add(1));
         let unapplied = BrokerEpoch(image.applied().index.next().0.max(successor));
         register.live_from_epoch = Some(blocking.unwrap_or(unapplied));

@@ -5,7 +5,7 @@ use dmq_replica::{Ack, AlarmKind};
 
 use crate::heartbeats::{row, send};
 use crate::registration::{imported, registers};
-use crate::runtime::{Runtime, heartbeat};
+use crate::runtime::{Runtime, heartbeat, register};
 
 /// The default session timeout, in ticks.
 const SESSION: u64 = 900;
@@ -48,6 +48,12 @@ fn import_fences_no_broker_until_one_has_reached_it_across_failovers_and_restart
 
     // An unknown process does not count.
     send(&mut runtime, leader, heartbeat(9));
+    let Command::RegisterBroker(mut foreign) = register(1, "localhost") else {
+        unreachable!()
+    };
+    foreign.cluster_id = Some("other".parse().unwrap());
+    let foreign = runtime.propose(leader, Command::RegisterBroker(foreign), Ack::Applied);
+    assert!(foreign.done().outcome.is_err());
     outlast_sessions(&mut runtime);
     for (ticks, expected) in [(SESSION - 10, [false; 2]), (20, [false, true])] {
         assert!(!send(&mut runtime, leader, heartbeat(1)).done().fenced);
