@@ -6,6 +6,7 @@ use dmq_api::problem::Problem;
 const NO_MAJORITY: &str = "The quorum may have lost its majority; check `dmqctl quorum members`. Reads with --local \
      work without a majority.";
 
+const DELETION: &str = "delete.topic.enable";
 pub(crate) const WRONG_ADDRESS: &str =
     "Point --url or DMQ_URL at the REST port of a running node, or check `dmqctl contexts list`.";
 
@@ -95,6 +96,14 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
             "Start all nodes of the new quorum. Each running node logs which nodes are still \
              missing. If this node is joining an existing quorum, point --url at a member."
         }
+        "CONFLICT"
+            if problem
+                .field
+                .as_ref()
+                .is_some_and(|it| it.ends_with(DELETION)) =>
+        {
+            "Run `dmqctl configs set brokers default delete.topic.enable=true` to allow it."
+        }
         "CONFLICT" | "NOT_CAUGHT_UP" => {
             "Run `dmqctl quorum members` to see which voters are up and caught up."
         }
@@ -132,6 +141,12 @@ mod tests {
             explain(&error.context("failed to plan the moves")),
             "failed to plan the moves: partition a:0: lower min.insync.replicas first"
         );
+    }
+
+    #[test]
+    fn disabled_deletion_is_not_blamed_on_the_voters() {
+        let problem = Problem::of_field(Code::Conflict, DELETION, "false", "it is disabled");
+        assert!(of_problem(&problem).unwrap().contains("configs set"));
     }
 
     #[test]

@@ -17,6 +17,9 @@ use crate::failure::Failure;
 use crate::token_bucket::{Limit, TokenBuckets};
 
 const RATE: &str = "controller_mutation_rate";
+/// Validating an item costs as much as placing its replicas, so a client that is over its quota
+/// gets that for only this many items of a request.
+const VALIDATED_MAX: usize = 8;
 
 /// A digest of the user and the client ID that share a bucket, because those can be long.
 type Owner = Vec<u8>;
@@ -96,22 +99,30 @@ impl<'a> Meter<'a> {
         let Some((owner, limit)) = self.quota(image) else {
             return throttle;
         };
+        let mut rejected = 0;
         for item in items {
-            let Some(cost) = item.as_ref().ok().and_then(|it| cost(image, it)) else {
-                continue;
-            };
-            if mode == Mode::Permissive {
-                throttle = buckets.overdraw(&owner, limit, cost, self.now);
-            } else if let Err(wait) = buckets.take(&owner, limit, cost, self.now) {
+            let Ok(operation) = item else { continue };
+            if rejected < VALIDATED_MAX {
+                let Some(cost) = cost(image, operation) else {
+                    continue;
+                };
+                if mode == Mode::Permissive {
+                    throttle = buckets.overdraw(&owner, limit, cost, self.now);
+                    continue;
+                }
+                let Err(wait) = buckets.take(&owner, limit, cost, self.now) else {
+                    continue;
+                };
                 throttle = wait;
-                let message = format!(
-                    "the client has exceeded its {RATE} of {} partitions per second; retry in {} ms",
-                    limit.rate,
-                    millis(wait)
-                );
-                let error = ResponseError::ThrottlingQuotaExceeded;
-                *item = Err(Failure::new(error, message));
             }
+            rejected += 1;
+            let message = format!(
+                "the client has exceeded its {RATE} of {} partitions per second; retry in {} ms",
+                limit.rate,
+                millis(throttle)
+            );
+            let error = ResponseError::ThrottlingQuotaExceeded;
+            *item = Err(Failure::new(error, message));
         }
         throttle
     }

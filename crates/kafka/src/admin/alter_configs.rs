@@ -174,6 +174,9 @@ fn operation(
     edits.retain(|edit| {
         edit.action != ConfigAction::Delete || image.knows_config(resource.scope(), &edit.name)
     });
+    for edit in &mut edits {
+        drop_invalid_items(image, &resource, edit);
+    }
     check_broker_exists(image, &resource, &edits)?;
     let alter = AlterConfigs { resource, edits };
     if route == Route::Direct {
@@ -181,6 +184,29 @@ fn operation(
     }
     alter.check_for(image)?;
     Ok(Operation::AlterConfigs(alter))
+}
+
+/// KRaft validates only the resulting list, so subtracting an item that no list can have succeeds.
+fn drop_invalid_items(image: &Image, resource: &ConfigResource, edit: &mut ConfigEdit) {
+    if edit.action != ConfigAction::Subtract {
+        return;
+    }
+    let is_valid = |item: &&str| {
+        let alone = AlterConfigs {
+            resource: resource.clone(),
+            edits: vec![ConfigEdit {
+                name: edit.name.clone(),
+                action: ConfigAction::Subtract,
+                value: (*item).to_owned(),
+            }],
+        };
+        alone.check_for(image).is_ok()
+    };
+    // An oversized value is rejected whole, which also bounds the work.
+    if edit.value.len() <= i16::MAX as usize {
+        let items: Vec<&str> = edit.value.split(',').filter(is_valid).collect();
+        edit.value = items.join(",");
+    }
 }
 
 fn edit(

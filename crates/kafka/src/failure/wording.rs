@@ -78,5 +78,7 @@ fn topic_id(value: &str) -> String {
 
 fn without_paths(text: &str) -> String {
     text.replace("brokers/default", "the cluster-wide broker defaults")
+        .replace("topics/", "topic ")
+        .replace("groups/", "group ")
         .replace("brokers/", "broker ")
 }

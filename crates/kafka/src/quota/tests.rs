@@ -90,6 +90,15 @@ fn strict_request_is_rejected_until_the_debt_is_paid() {
 }
 
 #[test]
+fn throttled_request_is_validated_only_in_part() {
+    let mut controller = limited("", "test");
+    controller.create_charged(&creation(&["a"], 30), 7);
+    let names = ["b", "c", "d", "e", "f", "g", "h", "i", "a"];
+    let response = controller.create_charged(&creation(&names, 30), 7);
+    assert_eq!(response, (vec![THROTTLED; VALIDATED_MAX + 1], 5_000));
+}
+
+#[test]
 fn permissive_request_succeeds_and_reports_the_whole_debt() {
     let mut controller = limited("ANONYMOUS", "");
     let response = controller.create_charged(&creation(&["a", "b"], 30), 5);

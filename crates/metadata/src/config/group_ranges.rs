@@ -58,7 +58,8 @@ pub(super) fn advice(name: &str) -> Option<String> {
     let bounds = <[&str; 2]>::from(bounds(name)?);
     let bounds: Vec<&str> = bounds.into_iter().filter(|it| !it.is_empty()).collect();
     Some(format!(
-        "; from feature level 7, change this range with {} on brokers/default",
+        "; to change this range, set {} on brokers/default, which needs the quorum's feature \
+         level 7",
         bounds.join(" and ")
     ))
 }

@@ -32,6 +32,20 @@ fn incremental_alter_configs_checks_the_resource_and_deletes_null_values() {
 }
 
 #[test]
+fn subtracting_a_malformed_item_removes_only_the_others() {
+    let (mut cluster, name) = (Cluster::new(), "leader.replication.throttled.replicas");
+    cluster.create(vec![configured("a", name, Some("0:1,1:1"))]);
+    for (items, left) in [("0", "0:1,1:1"), ("x, 0:1", "1:1")] {
+        let mut request = incremental(TOPIC, "a", name, Some(items));
+        request.resources[0].configs[0].config_operation = 3;
+        let response = cluster.send(admin::incremental_alter_configs, request, 1);
+        assert_eq!(response.responses[0].error_code, 0, "{items}");
+        let result = cluster.describe(TOPIC, "a");
+        assert_eq!(described(&result, name).0, Some(left));
+    }
+}
+
+#[test]
 fn configs_of_a_controller_can_be_deleted_but_not_set() {
     let (mut cluster, rate) = (Cluster::new(), "leader.replication.throttled.rate");
     assert_eq!(cluster.set(BROKER, "9002", rate, None), None);
