@@ -255,23 +255,15 @@ fn blockers_name_their_key_and_can_be_accepted_only_if_that_is_safe() {
     let scram = format!("{SASL}sasl.enabled.mechanisms=SCRAM-SHA-512\n");
     let plain = format!("{SASL}sasl.enabled.mechanisms=PLAIN\nconfig.providers=file\n");
     let (scram, plain) = (scram.as_str(), plain.as_str());
+    let admins = "super.users=User:a\n";
+    let builder = "listener.name.quorum.principal.builder.class";
     let jaas = "listener.name.quorum.plain.sasl.jaas.config";
     let handler = "listener.name.quorum.scram-sha-512.sasl.server.callback.handler.class";
     for (context, key, value, can_accept) in [
         ("", "create.topic.policy.class.name", "s3cret", true),
-        (
-            "super.users=User:a\n",
-            "authorizer.class.name",
-            "s3cret",
-            true,
-        ),
+        (admins, "authorizer.class.name", "s3cret", true),
         (AUTHORIZER, "super.users", "", false),
-        (
-            "",
-            "listener.name.quorum.principal.builder.class",
-            "X",
-            true,
-        ),
+        ("", builder, "X", true),
         ("", "delegation.token.secret.key", "s3cret", true),
         ("", "vendor.key", "s3cret", true),
         ("", "num.partitions", "20000", true),

@@ -203,7 +203,7 @@ fn drop_invalid_items(image: &Image, resource: &ConfigResource, edit: &mut Confi
         alone.check_for(image).is_ok()
     };
     // An oversized value is rejected whole, which also bounds the work.
-    if edit.value.len() <= i16::MAX as usize {
+    if i16::try_from(edit.value.len()).is_ok() {
         let items: Vec<&str> = edit.value.split(',').filter(is_valid).collect();
         edit.value = items.join(",");
     }
