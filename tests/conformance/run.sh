@@ -8,9 +8,8 @@ set -euo pipefail
 source=$(realpath "$(dirname "$0")")
 mkdir -p "$1"
 output=$(realpath "$1")
-libs=$DMQ_TEST_KAFKA_TESTS/libs
-# Most jars have a logging configuration, and the tests of broker loggers expect that of the core.
-jars=$(echo "$libs"/kafka_*-test.jar):$libs/*:$DMQ_TEST_KAFKA_TESTS/older/*
+jars=$DMQ_TEST_KAFKA_TESTS/libs/*:$DMQ_TEST_KAFKA_TESTS/older/*
+export LOG4J_CONFIGURATION_FILE=$source/log4j2.properties
 fast=(-XX:TieredStopAtLevel=1 -XX:+UseSerialGC)
 
 digest=$(cat "$source"/*/*.java "$source/classes.txt" "$DMQ_TEST_KAFKA_TESTS/pom.xml" | sha256sum)

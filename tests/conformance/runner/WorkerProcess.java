@@ -5,6 +5,7 @@ import java.nio.file.*;
 import java.util.*;
 import java.util.concurrent.*;
 import org.apache.kafka.common.utils.Utils;
+import org.mockito.Mockito;
 
 /** Runs a {@link Worker} in its own namespaces, and replaces it if it is no longer usable. */
 final class WorkerProcess implements AutoCloseable {
@@ -45,10 +46,12 @@ final class WorkerProcess implements AutoCloseable {
      * The network namespace has only loopback, so tests can neither leave the machine nor take
      * each other's ports. The PID namespace ends the nodes together with the JVM.
      */
-    private void start() throws IOException {
+    private void start() throws Exception {
         temporary = Files.createTempDirectory(
             Path.of(System.getenv().getOrDefault("TMPDIR", "/tmp")), "conformance");
         Path hosts = Files.writeString(temporary.resolve("hosts"), "127.0.0.1 localhost\n");
+        Path mockito = Path.of(
+            Mockito.class.getProtectionDomain().getCodeSource().getLocation().toURI());
         var command = new ArrayList<>(List.of("setpriv", "--pdeathsig", "KILL", "--", "unshare"));
         if (!System.getProperty("user.name").equals("root")) command.add("--map-root-user");
         command.addAll(List.of(
@@ -58,6 +61,8 @@ final class WorkerProcess implements AutoCloseable {
             // Most code runs too briefly to pay for the optimising compiler.
             "-XX:TieredStopAtLevel=1", "-XX:ReservedCodeCacheSize=256m",
             "-Djava.io.tmpdir=" + temporary, "-Djdk.net.hosts.file=" + hosts,
+            // Mockito fails to attach to a JVM that is the first process of its namespace.
+            "-javaagent:" + mockito,
             "--add-opens=java.base/java.util=ALL-UNNAMED",
             "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
             "-cp", System.getProperty("java.class.path"), Worker.class.getName()));

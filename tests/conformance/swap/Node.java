@@ -87,13 +87,25 @@ final class Node {
         return request("GET", path, null);
     }
 
+    JsonNode request(String method, String path, Object body) throws IOException {
+        return JSON.readTree(send(method, API + path, body));
+    }
+
+    long counter(String metric) throws IOException {
+        return send("GET", "/metrics", null).lines()
+            .filter(line -> line.startsWith(metric + " "))
+            .mapToLong(line -> Long.parseLong(line.substring(metric.length() + 1)))
+            .findFirst()
+            .orElseThrow();
+    }
+
     /**
      * Sends one request. Java's own HTTP clients either lack PATCH or start threads, which Kafka's
      * tests report as leaks.
      */
-    JsonNode request(String method, String path, Object body) throws IOException {
+    private String send(String method, String path, Object body) throws IOException {
         byte[] content = body == null ? new byte[0] : JSON.writeValueAsBytes(body);
-        String head = method + " " + API + path + " HTTP/1.0\r\nHost: localhost\r\n"
+        String head = method + " " + path + " HTTP/1.0\r\nHost: localhost\r\n"
             + "Content-Type: application/json\r\nContent-Length: " + content.length + "\r\n\r\n";
         try (var socket = new Socket(InetAddress.getLoopbackAddress(), restPort)) {
             socket.setSoTimeout(TIMEOUT_MS);
@@ -104,7 +116,7 @@ final class Node {
             if (!parts[0].startsWith("2", "HTTP/1.0 ".length())) {
                 throw new IOException(method + " " + path + ": " + parts[parts.length - 1]);
             }
-            return JSON.readTree(parts[1]);
+            return parts[1];
         }
     }
 }

@@ -16,25 +16,30 @@ public final class Patches {
         "metrics", "metadataCache", "featuresPublisher", "registrationsPublisher",
         "credentialProvider", "tokenCache", "controllerApis", "controllerApisHandlerPool");
     private static final String TEST_KIT = "org.apache.kafka.common.test.";
+    private static final String UNCLEAN_ELECTIONS =
+        "org.apache.kafka.server.UncleanLeaderElectionTest";
 
     private final ClassPool pool = ClassPool.getDefault();
     private final Set<CtClass> patched = new HashSet<>();
 
     /** Arguments: the list of test classes, and the output directory. */
     public static void main(String[] arguments) throws Exception {
+        List<String> tests = Lists.read(Path.of(arguments[0]));
         var patches = new Patches();
         patches.swapController();
         patches.separateControllers();
         patches.adaptSetUp();
+        patches.useReleasedVersion(tests);
         patches.linkOlderTests();
-        patches.observeWording(Lists.read(Path.of(arguments[0])));
+        patches.observeWording(tests);
         for (CtClass type : patches.patched) type.writeFile(arguments[1]);
     }
 
     private void swapController() throws Exception {
         String server = "kafka.server.ControllerServer";
         type(server).getConstructors()[0].insertAfter("swap.Swap.register($0);");
-        method(server, "startup").setBody("swap.Swap.quorum($0).start($0);");
+        // The tests of broker loggers expect the controller's logger to exist in the same JVM.
+        method(server, "startup").setBody("{ logger(); swap.Swap.quorum($0).start($0); }");
         method(server, "shutdown").setBody("swap.Swap.quorum($0).stop($0);");
         method(server, "awaitShutdown").setBody("{}");
         for (String part : List.of(
@@ -46,6 +51,8 @@ public final class Patches {
         for (String part : INTERNALS) {
             method(server, part).setBody("throw new swap.WhiteBox(\"" + part + "\");");
         }
+        method(UNCLEAN_ELECTIONS, "getLeaderElectionCount")
+            .setBody("return swap.StandIns.uncleanElections(cluster);");
         // The test kit starts all servers at once, but no broker may see the initial state change.
         method(TEST_KIT + "KafkaClusterTestKit", "startup")
             .insertBefore("swap.Swap.startAll(controllers.values());");
@@ -62,9 +69,7 @@ public final class Patches {
     }
 
     private void adaptSetUp() throws Exception {
-        for (String test : List.of(
-                "kafka.api.PlaintextAdminIntegrationTest",
-                "org.apache.kafka.server.UncleanLeaderElectionTest")) {
+        for (String test : List.of("kafka.api.PlaintextAdminIntegrationTest", UNCLEAN_ELECTIONS)) {
             method(test, "disableEligibleLeaderReplicas").setBody("{}");
         }
         // The bootstrap records have only the keys that are derived from these passwords.
@@ -72,6 +77,17 @@ public final class Patches {
             .insertBefore("swap.InitialState.addScramUsers($1);");
         method("org.apache.kafka.test.TestSslUtils", "generateKeyPair")
             .insertBefore("if ($1.equals(\"RSA\")) return swap.RsaKeys.next();");
+    }
+
+    /** By default, tests use and expect the `metadata.version` of the next release. */
+    private void useReleasedVersion(List<String> tests) throws Exception {
+        String version = "org.apache.kafka.server.common.MetadataVersion";
+        method(TEST_KIT + "api.ClusterConfig", "metadataVersion")
+            .insertAfter("if (!$_.isProduction()) $_ = " + version + ".latestProduction();");
+        var converter = new CodeConverter();
+        converter.redirectMethodCall(
+            pool.getMethod(version, "latestTesting"), pool.getMethod(version, "latestProduction"));
+        for (String test : tests) type(test).instrument(converter);
     }
 
     /** Points the tests from Kafka 4.1.1 to classes and methods that have changed since. */
@@ -97,10 +113,12 @@ public final class Patches {
                 }
             }
         };
-        type("kafka.admin.AddPartitionsTest").replaceClassName(moved);
-        for (String test : List.of("AbstractCreateTopicsRequestTest", "CreateTopicsRequestTest")) {
-            type("kafka.server." + test).replaceClassName(moved);
-            type("kafka.server." + test).instrument(editor);
+        for (String test : List.of(
+                "kafka.admin.AddPartitionsTest",
+                "kafka.server.AbstractCreateTopicsRequestTest",
+                "kafka.server.CreateTopicsRequestTest")) {
+            type(test).replaceClassName(moved);
+            type(test).instrument(editor);
         }
     }
 
@@ -109,21 +127,25 @@ public final class Patches {
                 type("org.apache.kafka.common.errors.ApiException").getConstructors()) {
             constructor.insertAfter("swap.Wording.recordMessage(getMessage());");
         }
-        String response = "org.apache.kafka.common.message.CreateTopicsResponseData";
-        method(response + "$CreatableTopicResult", "errorMessage")
-            .insertAfter("swap.Wording.recordMessage($_);");
-        for (CtConstructor constructor :
-                type("org.apache.kafka.common.requests.ApiError").getConstructors()) {
-            constructor.insertAfter("swap.Wording.recordMessage(message);");
+        for (String result : List.of(
+                "CreateTopicsResponseData$CreatableTopicResult",
+                "AlterUserScramCredentialsResponseData$AlterUserScramCredentialsResult")) {
+            method("org.apache.kafka.common.message." + result, "errorMessage")
+                .insertAfter("swap.Wording.recordMessage($_);");
         }
+        method("org.apache.kafka.common.requests.ApiError", "equals")
+            .insertBefore("if (swap.Wording.isSameError($0, $1)) return true;");
         method("org.junit.jupiter.api.AssertEquals", "failNotEqual")
             .insertBefore("if (swap.Wording.explainsInequality($1, $2)) return;");
         method("org.junit.jupiter.api.AssertTrue", "failNotTrue")
             .insertBefore("if (swap.Wording.explainsFalse()) return;");
         var converter = new CodeConverter();
-        converter.redirectMethodCallToStatic(
-            pool.getMethod("java.lang.String", "contains"),
-            pool.getMethod("swap.Wording", "contains"));
+        for (String search : List.of("contains", "startsWith", "endsWith")) {
+            CtMethod replacement = pool.getMethod("swap.Wording", search);
+            CtClass[] wanted = {replacement.getParameterTypes()[1]};
+            converter.redirectMethodCallToStatic(
+                pool.get("java.lang.String").getDeclaredMethod(search, wanted), replacement);
+        }
         for (String test : tests) type(test).instrument(converter);
     }
 

@@ -21,6 +21,7 @@ final class Settings {
         "group\\.(consumer|share|streams)\\.(min|max)\\.(?!size|share).*",
         "group\\.(consumer|share|streams)\\.(session.timeout|heartbeat.interval).ms",
         "leader.imbalance.check.interval.seconds",
+        "log.(local.)?retention.(bytes|ms)",
         "min.insync.replicas",
         "num.partitions",
         "remote.log.storage.system.enable",

@@ -11,6 +11,7 @@ import kafka.server.ControllerServer;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.internals.Plugin;
 import org.apache.kafka.common.metrics.Quota;
+import org.apache.kafka.common.test.ClusterInstance;
 import org.apache.kafka.controller.*;
 import org.apache.kafka.raft.*;
 import org.apache.kafka.server.authorizer.Authorizer;
@@ -28,7 +29,9 @@ public final class StandIns {
     }
 
     public static SocketServer socketServer(ControllerServer server) {
-        return of(SocketServer.class, Map.of("boundPort", arguments -> node(server).kafkaPort));
+        return of(SocketServer.class, Map.of(
+            "boundPort", arguments -> node(server).kafkaPort,
+            "config", arguments -> server.config()));
     }
 
     public static Controller controller(ControllerServer server) {
@@ -81,6 +84,11 @@ public final class StandIns {
         }));
         return new QuotaFactory.QuotaManagers(
             null, null, null, mutations, null, null, null, Optional.empty());
+    }
+
+    public static long uncleanElections(ClusterInstance cluster) throws Exception {
+        Quorum quorum = Swap.quorum(cluster.controllers().values().iterator().next());
+        return quorum.leader().counter("dmq_controller_unclean_leader_elections_total");
     }
 
     /** Returns an instance that has only the given methods. No constructor runs. */

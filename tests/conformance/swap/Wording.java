@@ -4,6 +4,7 @@ import java.lang.StackWalker.StackFrame;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.regex.Pattern;
+import org.apache.kafka.common.requests.ApiError;
 
 /**
  * Lets a test continue after an assertion that fails only because of the text of an error message,
@@ -12,8 +13,9 @@ import java.util.regex.Pattern;
 public final class Wording {
     /** Shorter messages could occur in other text by chance. */
     private static final int SHORTEST_MESSAGE = 12;
-    /** How far `assertTrue` may be from the `contains` that is its argument. */
+    /** How far `assertTrue` may be from the search that is its argument. */
     private static final int NEARBY_LINES = 3;
+    private static final Pattern EXCEPTION = Pattern.compile("\\w*Exception");
 
     private record Miss(StackFrame frame, String wanted, String text) {}
 
@@ -26,11 +28,23 @@ public final class Wording {
         if (message != null && message.length() >= SHORTEST_MESSAGE) MESSAGES.add(message);
     }
 
-    /** Replaces `String.contains` in the tests. */
+    /** This and the next two replace the methods of `String` in the tests. */
     public static boolean contains(String text, CharSequence wanted) {
-        boolean found = text.contains(wanted);
+        return searched(text, wanted, text.contains(wanted));
+    }
+
+    public static boolean startsWith(String text, String wanted) {
+        return searched(text, wanted, text.startsWith(wanted));
+    }
+
+    public static boolean endsWith(String text, String wanted) {
+        return searched(text, wanted, text.endsWith(wanted));
+    }
+
+    private static boolean searched(String text, CharSequence wanted, boolean found) {
         // The name of an exception is an error code, not wording.
-        boolean isMiss = !found && !wanted.toString().contains("Exception");
+        boolean isMiss = !found
+            && EXCEPTION.matcher(wanted).results().allMatch(name -> text.contains(name.group()));
         LAST_MISS.set(isMiss ? new Miss(caller(), wanted.toString(), text) : null);
         return found;
     }
@@ -62,6 +76,15 @@ public final class Wording {
             && !expected.toString().equals(text)
             && expected.toString().matches(String.join(".+", parts))
             && record(expected.toString(), text);
+    }
+
+    /** Whether two errors have the same code, but different messages. */
+    public static boolean isSameError(ApiError error, Object other) {
+        return other instanceof ApiError that
+            && error.isFailure()
+            && error.error() == that.error()
+            && !Objects.equals(error.message(), that.message())
+            && record(error.message(), that.message());
     }
 
     /** Returns the differences since the last call. */
