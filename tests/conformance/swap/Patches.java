@@ -24,14 +24,13 @@ public final class Patches {
 
     /** Arguments: the list of test classes, and the output directory. */
     public static void main(String[] arguments) throws Exception {
-        List<String> tests = Lists.read(Path.of(arguments[0]));
         var patches = new Patches();
         patches.swapController();
         patches.separateControllers();
         patches.adaptSetUp();
-        patches.useReleasedVersion(tests);
+        patches.useReleasedVersion();
         patches.linkOlderTests();
-        patches.observeWording(tests);
+        patches.observeWording(Lists.read(Path.of(arguments[0])));
         for (CtClass type : patches.patched) type.writeFile(arguments[1]);
     }
 
@@ -80,14 +79,16 @@ public final class Patches {
     }
 
     /** By default, tests use and expect the `metadata.version` of the next release. */
-    private void useReleasedVersion(List<String> tests) throws Exception {
+    private void useReleasedVersion() throws Exception {
         String version = "org.apache.kafka.server.common.MetadataVersion";
         method(TEST_KIT + "api.ClusterConfig", "metadataVersion")
             .insertAfter("if (!$_.isProduction()) $_ = " + version + ".latestProduction();");
         var converter = new CodeConverter();
         converter.redirectMethodCall(
             pool.getMethod(version, "latestTesting"), pool.getMethod(version, "latestProduction"));
-        for (String test : tests) type(test).instrument(converter);
+        for (String test : List.of("BrokerRegistrationRequestTest", "KRaftClusterTest")) {
+            type("org.apache.kafka.server." + test).instrument(converter);
+        }
     }
 
     /** Points the tests from Kafka 4.1.1 to classes and methods that have changed since. */
