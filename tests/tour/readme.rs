@@ -64,6 +64,7 @@ impl Ports {
 }
 
 #[test]
+#[ignore = "checks the quickstart test: cargo xtask test tour"]
 fn allocated_port_is_not_replaced_again() {
     let (rest, grpc) = (18_081, 19_094);
     let replaced = Ports { rest, grpc }.apply("a:8080,8081 9093");
