@@ -242,7 +242,7 @@ fn malformed_rows() -> Vec<Property> {
         (Scope::KafkaFeatures, "group.version", "one"),
         (Scope::KafkaFeatures, "group.version", "0"),
         (Scope::KafkaFeatures, "unknown.version", "1"),
-        (Scope::Kafka, "node.id.base", "-1"),
+        (Scope::Kafka, "node.id.base", "-2"),
         (Scope::Kafka, "voters", ""),
         (Scope::Kafka, "voters", &format!("{voter},9002 2")),
         (Scope::Kafka, "voters", &format!("{voter} 9094")),
