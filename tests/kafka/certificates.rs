@@ -30,7 +30,7 @@ const REJECTED: [(&str, bool, &str); 9] = [
     ("forged", false, "signature is invalid"),
     ("expired", false, "has expired"),
     ("by-client", false, "not a CA certificate"),
-    ("by-leaf", false, "a CA needs CA:TRUE"),
+    ("by-leaf", false, "not a CA certificate"),
     ("server-only", false, "extended key usage"),
     ("same-subject", true, "names itself"),
     ("sha1", true, "sign it with SHA-256"),
