@@ -26,7 +26,7 @@ const ACCEPTED: [&str; 9] = [
 
 /// Clients that the node rejects: whether KRaft accepts each, and the cause that the command gives.
 const REJECTED: [(&str, bool, &str); 9] = [
-    ("stranger", false, "is not trusted"),
+    ("untrusted", false, "is not trusted"),
     ("forged", false, "signature is invalid"),
     ("expired", false, "has expired"),
     ("by-client", false, "not a CA certificate"),
@@ -119,7 +119,7 @@ async fn clients(quorum: &mut Quorum) -> anyhow::Result<()> {
         let arguments = format!("--controller controller.properties {name}.properties");
         expect(&dir, &arguments, 1, cause)?;
         // Java withholds a certificate that the node's list of CAs rules out.
-        let withheld = name == "stranger";
+        let withheld = name == "untrusted";
         let logged = if withheld { NO_CERTIFICATE } else { cause };
         let (node, address) = (quorum.node(1)?, format!("127.0.1.{n}"));
         let what = format!("the node logs why it rejected {name}");

@@ -75,7 +75,7 @@ cat pinned.key pinned.crt > pinned.pem
 issue p521 "$p521" ca $leaf
 issue p521-v1 "$p521" p521-ca ''
 issue p521-issuer "$p256" p521-ca $leaf -sha512
-issue stranger "$p256" other-ca ''
+issue untrusted "$p256" other-ca ''
 issue forged "$p256" false-ca ''
 issue by-client "$p256" v1 ''
 issue by-leaf "$p256" not-a-ca $leaf
