@@ -11,6 +11,7 @@ mod plans;
 mod retry;
 mod rows;
 mod setup;
+mod sizes;
 mod tls;
 mod transport;
 

@@ -3,8 +3,11 @@
 use std::time::Duration;
 
 use http::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use super::{Answer, Call, Client, ClientError, Raw, Target};
+use crate::rest::planning::{Plan, PlanSpec};
 use crate::rest::plans::{LoadResponse, PlanRequest, PlanResponse, ThrottlesResponse};
 
 /// Long enough to wait for another plan, and then compute and download a million moves.
@@ -41,6 +44,18 @@ impl Client {
     /// Plans reassignments on any node, without starting them. Retries stop at the client's
     /// deadline, but a node that is working on the plan gets up to three minutes.
     pub async fn plan(&self, request: &PlanRequest) -> Result<Answer<PlanResponse>, ClientError> {
+        self.request_plan(request).await
+    }
+
+    /// Like [`Self::plan`], with all goals and options, and with sizes and checks in the response.
+    pub async fn plan_moves(&self, spec: &PlanSpec) -> Result<Answer<Plan>, ClientError> {
+        self.request_plan(spec).await
+    }
+
+    async fn request_plan<T: DeserializeOwned>(
+        &self,
+        request: &impl Serialize,
+    ) -> Result<Answer<T>, ClientError> {
         let body = serde_json::to_vec(request).map_err(ClientError::Encode)?;
         let mut call = Call::new(Method::POST, "/reassignments:plan", Some(body.into()));
         call.slow_read = Some(PLAN_TIMEOUT);

@@ -1,0 +1,142 @@
+//! The full request and response of `POST /reassignments:plan`. The types in [`super::plans`]
+//! describe the subset that 0.2.0 has, and cannot be extended.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::plans::{PlannedLoad, PlannedMove};
+
+/// What a plan should achieve.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[non_exhaustive]
+pub enum Goal {
+    /// Moves every replica off `brokers`.
+    Drain,
+    /// Evens out replicas, disk usage and preferred leaders across the brokers.
+    #[default]
+    Rebalance,
+    /// Gives every partition of `topics` exactly `replicationFactor` replicas.
+    ReplicationFactor,
+    /// Evens out preferred leaders, and copies nothing.
+    RebalanceLeaders,
+    /// Makes `brokers` the last choice for leader of their partitions, and copies nothing.
+    Demote,
+}
+
+/// Request body of `POST /reassignments:plan`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct PlanSpec {
+    /// What the plan should achieve.
+    pub goal: Goal,
+    /// The brokers to drain or demote. Required for those goals, and not allowed for others.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub brokers: Option<Vec<u32>>,
+    /// The topics whose replicas may move, as names or as patterns in which `*` matches any text.
+    /// Required for `REPLICATION_FACTOR`, and otherwise defaults to all topics.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topics: Option<Vec<String>>,
+    /// Names or patterns of topics whose replicas must not move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub excluded_topics: Option<Vec<String>>,
+    /// The new replication factor. Required for `REPLICATION_FACTOR`, and not allowed for other
+    /// goals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replication_factor: Option<u32>,
+    /// How full the plan may leave a broker's disks, in percent. Range: 1 to 100. Default: 85.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_disk_percent: Option<u8>,
+}
+
+impl PlanSpec {
+    /// Whether `topics` and `excludedTopics` let the topic with this name move.
+    pub fn selects(&self, topic: &str) -> bool {
+        let lists = |patterns: &Vec<String>| patterns.iter().any(|it| matches(it, topic));
+        self.topics.as_ref().is_none_or(lists) && !self.excluded_topics.as_ref().is_some_and(lists)
+    }
+}
+
+/// Whether `name` matches `pattern`, in which `*` matches any text. No topic name contains a `*`.
+pub fn matches(pattern: &str, name: &str) -> bool {
+    let Some((prefix, rest)) = pattern.split_once('*') else {
+        return pattern == name;
+    };
+    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = (name.strip_prefix(prefix)).and_then(|name| name.strip_suffix(suffix));
+    let mut parts = middle.split('*');
+    inner
+        .and_then(|inner| parts.try_fold(inner, |left, part| Some(left.split_once(part)?.1)))
+        .is_some()
+}
+
+/// Response to `POST /reassignments:plan`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Plan {
+    /// The reassignments that achieve the goal. Empty if there is nothing left to start.
+    pub moves: Vec<Move>,
+    /// Each broker's load before and after the moves, ordered by ID.
+    pub brokers: Vec<BrokerChange>,
+    /// Number of partitions that the goal applies to, but that cannot move now. Unless it is 0, the
+    /// moves do not fully achieve the goal, and `warnings` explains why.
+    #[serde(default)]
+    pub skipped: u64,
+    /// Conditions that can delay the moves or limit the result.
+    pub warnings: Vec<String>,
+    /// Effects of the plan that are probably unintended. Confirm them before you execute it.
+    #[serde(default)]
+    pub checks: Vec<String>,
+    /// How many bytes the moves copy. Null if sizes are unknown.
+    pub bytes: Option<u64>,
+    /// Age of the oldest size that the plan used, in milliseconds. Null if sizes are unknown.
+    pub sizes_age_ms: Option<u64>,
+    /// Why sizes are unknown, so that the plan only counts replicas.
+    pub unknown_reason: Option<String>,
+}
+
+/// The planned reassignment of one partition, with its size.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct Move {
+    /// The partition and its replicas.
+    #[serde(flatten)]
+    pub step: PlannedMove,
+    /// How many bytes the move copies, for all new replicas together. Null if unknown.
+    pub bytes: Option<u64>,
+}
+
+impl Move {
+    pub fn new(step: PlannedMove, bytes: Option<u64>) -> Self {
+        Self { step, bytes }
+    }
+}
+
+/// The effect of a plan on one broker, with its disk usage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct BrokerChange {
+    /// The broker's replicas and leaders.
+    #[serde(flatten)]
+    pub load: PlannedLoad,
+    /// Total size of the replicas in `before`. Null if unknown.
+    pub bytes_before: Option<u64>,
+    /// Total size of the replicas in `after`. Null if unknown.
+    pub bytes_after: Option<u64>,
+    /// How full the broker's disks will be after the moves, in percent. Null if unknown.
+    pub disk_percent_after: Option<u64>,
+}
+
+impl From<PlannedLoad> for BrokerChange {
+    fn from(load: PlannedLoad) -> Self {
+        Self {
+            load,
+            bytes_before: None,
+            bytes_after: None,
+            disk_percent_after: None,
+        }
+    }
+}
