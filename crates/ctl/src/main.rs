@@ -6,6 +6,7 @@
 
 mod address_check;
 mod args;
+mod checks;
 mod commands;
 mod connect;
 mod contexts;

@@ -1,0 +1,51 @@
+//! Checks: effects of a command that are allowed, but probably unintended.
+//!
+//! Scripts written for earlier releases must keep working, so a check only warns unless the command
+//! runs on a terminal or has `--strict`.
+
+use std::io::{self, IsTerminal as _, Write as _};
+
+use anyhow::ensure;
+
+use crate::output::print_stderr;
+
+/// The options of every command that has checks.
+#[derive(clap::Args, Clone, Copy, Default)]
+#[group(id = "checks")]
+pub(crate) struct Flags {
+    /// Proceed without asking if a check warns.
+    #[arg(long, short = 'y', conflicts_with = "strict")]
+    yes: bool,
+    /// Fail without changing anything if a check warns.
+    #[arg(long)]
+    strict: bool,
+}
+
+impl Flags {
+    /// Prints the checks of a dry run. Fails if the real run would.
+    pub(crate) fn preview(self, checks: &[String]) -> anyhow::Result<()> {
+        for check in checks {
+            print_stderr(&format!("warning: {check}"));
+        }
+        ensure!(
+            checks.is_empty() || !self.strict,
+            "--strict rejects the warnings above"
+        );
+        Ok(())
+    }
+
+    /// Prints the checks, and fails unless the command may proceed.
+    pub(crate) async fn confirm(self, checks: &[String]) -> anyhow::Result<()> {
+        self.preview(checks)?;
+        let is_attended = io::stdin().is_terminal() && io::stderr().is_terminal();
+        if checks.is_empty() || self.yes || !is_attended {
+            return Ok(());
+        }
+        let _ = write!(io::stderr(), "Proceed? [y/N] ");
+        // Standard input blocks, and `kubectl dmq` must still react to Ctrl-C.
+        let answer = tokio::task::spawn_blocking(|| io::stdin().lines().next()).await?;
+        let answer = answer.transpose()?.unwrap_or_default().to_lowercase();
+        ensure!(matches!(answer.trim(), "y" | "yes"), "not confirmed");
+        Ok(())
+    }
+}
