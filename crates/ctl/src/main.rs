@@ -19,6 +19,7 @@ mod output;
 mod plugin;
 mod signals;
 mod table;
+mod units;
 
 use std::path::PathBuf;
 use std::process::ExitCode;

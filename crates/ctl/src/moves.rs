@@ -10,7 +10,6 @@ pub(crate) mod blockers;
 mod execution;
 pub(crate) mod file;
 pub(crate) mod progress;
-mod rate;
 pub(crate) mod replicas;
 mod report;
 mod resolve;
@@ -38,7 +37,7 @@ pub(crate) struct Flags {
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Limit the copying to this many bytes per second per broker, for example 50MB or 1.5GiB/s.
-    #[arg(long, value_name = "RATE", value_parser = rate::parse)]
+    #[arg(long, value_name = "RATE", value_parser = crate::units::rate)]
     throttle: Option<u64>,
     /// Copy at most this many partitions at a time.
     #[arg(long, value_name = "N", default_value_t = 50)]
