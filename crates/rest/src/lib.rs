@@ -35,6 +35,7 @@ use dmq_runtime::health::Health;
 use dmq_runtime::metrics::{BrokerProgress, Metrics};
 use dmq_runtime::net::listener::Listener;
 use dmq_runtime::net::rejection_log::RejectionLog;
+use dmq_runtime::sizes::Sizes;
 use dmq_runtime::tls::NodeTls;
 use tokio::sync::watch;
 
@@ -72,6 +73,8 @@ pub struct Settings {
     pub rate_limit: RateLimit,
     /// `None` if the Kafka listener is disabled.
     pub kafka: Option<KafkaListener>,
+    /// The sizes that Kafka brokers report.
+    pub sizes: Sizes,
     pub tls: NodeTls,
     /// How long an idle keep-alive connection stays open.
     pub idle_timeout: Duration,
@@ -136,6 +139,7 @@ impl Rest {
                 health,
                 quotas: Quotas::default(),
                 kafka: settings.kafka,
+                sizes: settings.sizes,
                 gate,
                 events,
                 streams,

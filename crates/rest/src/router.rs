@@ -188,11 +188,21 @@ async fn guard(
     let (started, method) = (Instant::now(), request.method().clone());
     let (mut parts, body) = request.into_parts();
     let response = match check(&app, &mut parts).await {
+        Ok(()) if needs_sizes(&app, &parts) => {
+            let request = Request::from_parts(parts, body);
+            let response = controller_port::by_controller(&app, request, &next).await;
+            response.unwrap_or_else(IntoResponse::into_response)
+        }
         Ok(()) => next.run(Request::from_parts(parts, body)).await,
         Err(error) => error.into_response(),
     };
     metrics.observe(&method, response.status(), started.elapsed());
     response
+}
+
+/// Whether a request needs the sizes, which only the controller has.
+fn needs_sizes(app: &App, parts: &Parts) -> bool {
+    app.sizes.is_enabled() && parts.uri.path().strip_prefix(PREFIX) == Some("/reassignments:plan")
 }
 
 /// Authorises the caller and stores its identity in the request extensions for the handler.

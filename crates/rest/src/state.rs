@@ -8,6 +8,7 @@ use dmq_runtime::controller::quota::Quotas;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::health::Health;
 use dmq_runtime::metrics::Metrics;
+use dmq_runtime::sizes::Sizes;
 use dmq_runtime::tls::NodeTls;
 use tokio::sync::watch;
 use utoipa_axum::router::UtoipaMethodRouter;
@@ -34,6 +35,8 @@ pub(crate) struct AppParts {
     /// The quota usage that this node has tracked as the controller.
     pub(crate) quotas: Quotas,
     pub(crate) kafka: Option<KafkaListener>,
+    /// The sizes that this node has collected as the controller.
+    pub(crate) sizes: Sizes,
     /// Authenticates and authorises requests.
     pub(crate) gate: Gate,
     /// Recent quorum events.

@@ -23,6 +23,7 @@ pub mod net;
 pub mod peer;
 pub mod projector;
 pub mod queue;
+pub mod sizes;
 pub mod status;
 pub mod threads;
 pub mod tls;

@@ -56,6 +56,7 @@ impl Servers {
             forwarding: components.forwarding(config),
             directory: config.node_dir(),
             has_page: config.server.has_page,
+            sizes: dmq_runtime::sizes::Sizes::default(),
         };
         let rest = {
             let _on_clients = clients.enter();

@@ -1,0 +1,71 @@
+//! The latest reports of all brokers, and the sizes that follow from them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use dmq_metadata::{BrokerId, Partition, PartitionKey};
+
+use super::report::Report;
+
+/// The sizes at one time. It never changes, and clones share the reports.
+#[derive(Clone, Debug, Default)]
+pub struct Snapshot {
+    pub(super) reports: BTreeMap<BrokerId, Arc<Report>>,
+    pub(super) errors: BTreeMap<BrokerId, String>,
+    /// Applies only while there is no report.
+    pub(super) reason: String,
+}
+
+impl Snapshot {
+    /// Returns a snapshot without any size.
+    pub fn unknown(reason: impl Into<String>) -> Self {
+        Self {
+            reason: reason.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Returns why no size is known, or `None` if any broker has reported.
+    pub fn unknown_reason(&self) -> Option<&str> {
+        self.reports.is_empty().then_some(&self.reason)
+    }
+
+    /// Returns the age of the oldest report.
+    pub fn age(&self) -> Option<Duration> {
+        self.reports.values().map(|report| report.age()).max()
+    }
+
+    /// Returns a broker's latest report, unless the broker is down or the report has expired.
+    pub fn broker(&self, id: BrokerId) -> Option<&Report> {
+        self.reports.get(&id).map(Arc::as_ref)
+    }
+
+    /// Returns why a broker has no report, or why the latest request to it failed.
+    pub fn error(&self, id: BrokerId) -> Option<&str> {
+        self.errors.get(&id).map(String::as_str)
+    }
+
+    /// Returns the size of a replica. For one that a move is adding, that is what has been copied.
+    pub fn replica_bytes(&self, broker: BrokerId, partition: PartitionKey) -> Option<u64> {
+        self.broker(broker)?.replica_bytes(partition)
+    }
+
+    /// Returns the size of one copy of a partition: that of its largest complete replica, so that
+    /// it does not depend on the leader. `None` if no such replica has been reported.
+    pub fn partition_bytes(&self, partition: &Partition) -> Option<u64> {
+        let complete = partition.isr.iter().chain(partition.eligible_replicas());
+        let sizes = complete.filter_map(|id| self.replica_bytes(*id, partition.key()));
+        sizes.max()
+    }
+}
+
+impl FromIterator<(BrokerId, Report)> for Snapshot {
+    fn from_iter<I: IntoIterator<Item = (BrokerId, Report)>>(reports: I) -> Self {
+        let reports = reports.into_iter();
+        Self {
+            reports: reports.map(|(id, it)| (id, Arc::new(it))).collect(),
+            ..Self::unknown("no broker has reported its sizes")
+        }
+    }
+}
