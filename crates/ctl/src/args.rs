@@ -61,10 +61,10 @@ pub(crate) enum Metadata {
     /// List partitions, elect leaders, or return a Java broker's replicas to the ISR.
     #[command(subcommand, alias = "partition")]
     Partitions(partitions::Command),
-    /// List, describe, cordon, drain and unregister brokers.
+    /// List, describe, cordon, demote, drain and unregister brokers.
     #[command(subcommand, alias = "broker")]
     Brokers(brokers::Command),
-    /// Even out replicas and leaders across the brokers. Run it again to resume.
+    /// Even out replicas, disk usage and leaders across the brokers. Run it again to resume.
     Rebalance(rebalance::Rebalance),
     /// List, wait for and cancel the moves of partitions, or execute a plan file.
     #[command(subcommand, alias = "reassignment")]

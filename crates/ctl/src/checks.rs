@@ -37,8 +37,7 @@ impl Flags {
     /// Prints the checks, and fails unless the command may proceed.
     pub(crate) async fn confirm(self, checks: &[String]) -> anyhow::Result<()> {
         self.preview(checks)?;
-        let is_attended = io::stdin().is_terminal() && io::stderr().is_terminal();
-        if checks.is_empty() || self.yes || !is_attended {
+        if checks.is_empty() || !self.asks() {
             return Ok(());
         }
         let _ = write!(io::stderr(), "Proceed? [y/N] ");
@@ -47,5 +46,14 @@ impl Flags {
         let answer = answer.transpose()?.unwrap_or_default().to_lowercase();
         ensure!(matches!(answer.trim(), "y" | "yes"), "not confirmed");
         Ok(())
+    }
+
+    /// Whether a check that was never confirmed must stop the command.
+    pub(crate) fn is_enforced(self) -> bool {
+        self.strict || self.asks()
+    }
+
+    fn asks(self) -> bool {
+        !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 }

@@ -15,7 +15,7 @@ pub(crate) mod quotas;
 pub(crate) mod reassignments;
 pub(crate) mod rebalance;
 mod rejoin;
-mod topic_lookup;
+pub(crate) mod topic_lookup;
 pub(crate) mod topics;
 mod wait;
 pub(crate) mod watch;

@@ -43,6 +43,8 @@ brokers wait --caught-up 4 --max-wait 600
 brokers drain 4 --dry-run
 # Drain two brokers, copying at most 50 MB per second per broker
 brokers drain 4 5 --throttle 50MB
+# Move all leaders off broker 4, which keeps its replicas
+brokers demote 4
 # Keep new replicas off broker 4
 brokers cordon 4
 # Return broker 4 to service after a cordon or a drain
@@ -53,12 +55,20 @@ brokers unregister 4
 rebalance --dry-run
 # Rebalance with a throttle, and save a plan that undoes it
 rebalance --throttle 50MB --save-rollback undo.json
+# Rebalance some topics, and fail instead of warning about a doubtful plan
+rebalance --topic 'orders-*' --exclude-topic orders-archive --strict
+# Even out the leaders without copying anything
+rebalance --leaders-only
 # See which broker each move waits for
 reassignments list
 # Let the moves of an interrupted command finish
 reassignments wait
+# Give up after an hour
+reassignments wait --max-wait 1h
 # Cancel every move in progress
 reassignments cancel --all
+# Cancel the moves that wait for broker 4, which has died
+reassignments cancel --broker 4
 # Cancel the move of one partition
 reassignments cancel --topic orders --partition 0
 # Execute a plan, copying at most 50 MB per second per broker
@@ -289,6 +299,7 @@ mod tests {
                 assert_eq!(shown(&root, program, &path, "--help"), examples);
                 for line in examples {
                     let words = line.split(' ').take_while(|word| *word != ">");
+                    let words = words.map(|word| word.trim_matches('\''));
                     let arguments = [program].into_iter().chain(words);
                     let matches = root.clone().try_get_matches_from(arguments).expect(&line);
                     assert!(matched_path(&matches).starts_with(&path), "{line}");

@@ -264,6 +264,10 @@ expect_even_load() {
   expect "an even load" true "$(dmqctl brokers list -o json | jq "$spread")"
 }
 
+expect_demoted_broker_6() {
+  expect "the leaders" 0 "$(dmqctl brokers get 6 -o json | jq .leaders)"
+}
+
 expect_four_replicas() {
   local sizes='[.partitions[].replicas | length] | unique'
   expect "the replica counts" '[4]' "$(dmqctl topics get orders -o json | jq -c "$sizes")"
@@ -288,6 +292,11 @@ interrupt_a_move() {
 
 expect_stuck_move() {
   expect_printed 'catching up'
+}
+
+expect_cancelled_moves() {
+  local adding='[.[].addingReplicas[]] | unique | [length > 0, any(. == 6)]'
+  expect "the moves" '[true,false]' "$(dmqctl reassignments list -o json | jq -c "$adding")"
 }
 
 expect_no_moves() {

@@ -1,11 +1,13 @@
 //! The `brokers` subcommand.
 
+mod vacate;
 mod wait;
 
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
 use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
-use dmq_api::rest::plans::{BrokerLoad, LoadResponse, PlanGoal, PlanRequest};
+use dmq_api::rest::planning::Goal;
+use dmq_api::rest::plans::{BrokerLoad, LoadResponse};
 use serde::Serialize;
 use serde_json::json;
 
@@ -28,11 +30,17 @@ pub(crate) enum Command {
     Wait(wait::Command),
     /// Cordon brokers and move all their replicas to other brokers. Run it again to resume.
     Drain {
-        /// Broker IDs.
-        #[arg(value_name = "ID", required = true, value_delimiter = ',')]
-        ids: Vec<u32>,
+        #[command(flatten)]
+        brokers: vacate::Selection,
         #[command(flatten)]
         flags: moves::Flags,
+    },
+    /// Cordon brokers and move the leadership of their partitions away. They keep their replicas.
+    Demote {
+        #[command(flatten)]
+        brokers: vacate::Selection,
+        #[command(flatten)]
+        flags: moves::PlanFlags,
     },
     /// Stop placing new replicas on a broker. It keeps the ones that it has.
     Cordon {
@@ -86,16 +94,11 @@ impl Command {
             }
             Self::Get { id } => Box::pin(get(connection, id, format)).await,
             Self::Wait(command) => Box::pin(command.run(connection, format)).await,
-            Self::Drain { mut ids, flags } => {
-                ids.sort_unstable();
-                ids.dedup();
-                let request = PlanRequest {
-                    goal: PlanGoal::Drain,
-                    brokers: Some(ids),
-                    topics: None,
-                    replication_factor: None,
-                };
-                moves::run(connection, request, &flags, format).await
+            Self::Drain { brokers, flags } => {
+                Box::pin(brokers.run(connection, Goal::Drain, flags, format)).await
+            }
+            Self::Demote { brokers, flags } => {
+                Box::pin(brokers.run(connection, Goal::Demote, flags.into(), format)).await
             }
             Self::Cordon { id } => cordon(Api::new(connection), id, true, format).await,
             Self::Uncordon { id } => cordon(Api::new(connection), id, false, format).await,

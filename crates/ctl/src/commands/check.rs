@@ -15,6 +15,7 @@ use crate::commands::quorum::{percent_used, state};
 use crate::connect::Connection;
 use crate::hints::explain;
 use crate::moves::api::found;
+use crate::moves::leftovers;
 use crate::output::{Format, line, or_dash, print_stderr, write};
 
 /// Maximum staleness of the quorum status that a node reports.
@@ -28,7 +29,14 @@ pub(crate) async fn run(
     connection: anyhow::Result<Connection>,
     format: Format,
 ) -> anyhow::Result<()> {
-    let checked = async { reasons(&connection?).await }.await;
+    let mut notes = Vec::new();
+    let checked = async {
+        let connection = connection?;
+        let checked = reasons(&connection).await?;
+        notes = Box::pin(unfinished_work(&connection)).await;
+        anyhow::Ok(checked)
+    };
+    let checked = checked.await;
     let (reasons, unchecked) = checked.unwrap_or_else(|error| (vec![explain(&error)], Vec::new()));
     for id in &unchecked {
         print_stderr(&format!(
@@ -39,7 +47,7 @@ pub(crate) async fn run(
     let healthy = reasons.is_empty();
     let verdict = if healthy { "healthy" } else { "unhealthy" };
     let printed = format.one(
-        &json!({"healthy": healthy, "reasons": reasons, "uncheckedNodes": unchecked}),
+        &json!({"healthy": healthy, "reasons": reasons, "uncheckedNodes": unchecked, "notes": notes}),
         verdict,
         || {
             let word = console::style(verdict);
@@ -53,9 +61,23 @@ pub(crate) async fn run(
                 .try_for_each(|reason| line(&format!("  {reason}")))
         },
     );
+    if !matches!(format, Format::Json | Format::Yaml) {
+        print_stderr(&notes.join("\n"));
+    }
     // Report an unhealthy cluster even if printing failed on a closed pipe.
     ensure!(healthy, Unhealthy);
     printed
+}
+
+/// Describes what interrupted moves have left behind. That can be deliberate, so it never makes the
+/// cluster unhealthy.
+async fn unfinished_work(connection: &Connection) -> Vec<String> {
+    let notes = async {
+        let progress = leftovers::progress(connection).await?;
+        leftovers::notes(connection, &progress).await
+    };
+    let unknown = |error| vec![format!("Drains and throttles were not checked: {error:#}")];
+    notes.await.unwrap_or_else(unknown)
 }
 
 /// Returns the problems found, and the IDs of the voters that the controller can reach but this

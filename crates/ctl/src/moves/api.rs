@@ -1,19 +1,23 @@
 //! The REST calls that move replicas. Every read is linearizable, even with `--local`, because it
 //! can lead to a write.
 
+mod throttles;
+
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use dmq_api::client::ClientError;
 use dmq_api::problem::Problem;
 use dmq_api::rest::batch::{
-    AlterConfigsItem, BatchResponse, CancelReassignmentsRequest, ElectionItem, ElectionsRequest,
-    OperationBody, PartitionItem, ReassignRequest, ReassignmentItem, TopicsBatchRequest,
+    BatchResponse, CancelReassignmentsRequest, ElectionItem, ElectionsRequest, OperationBody,
+    PartitionItem, ReassignRequest, ReassignmentItem,
 };
 use dmq_api::rest::brokers::BrokerResponse;
-use dmq_api::rest::configs::{AlterConfigsRequest, AlterConfigsResponse};
 use dmq_api::rest::controller::CompactClusterResponse;
-use dmq_api::rest::plans::{BrokerLoad, PlanRequest, PlanResponse, PlannedMove, ThrottlesResponse};
+use dmq_api::rest::planning::{Goal, Plan, PlanSpec};
+use dmq_api::rest::plans::{BrokerLoad, PlannedMove};
+use dmq_api::rest::progress::Progress;
 use dmq_api::rest::summary::PartitionList;
 use dmq_api::rest::topics::{ConfigValue, PartitionResponse, TopicResponse};
 use dmq_api::rest::transaction::{
@@ -23,11 +27,13 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use http::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::blockers::Brokers;
+use super::flags::is_pattern;
 use super::replicas::{Key, key};
-use super::throttle::{self, Change, ThrottleRequest};
+use super::resolve::sizes::Sizes;
 use super::wave::BATCH_MAX;
 use crate::connect::{Connection, Freshness};
 use crate::hints::has_code;
@@ -35,14 +41,9 @@ use crate::hints::has_code;
 const CONCURRENT_READS: usize = 16;
 /// Asks the controller to lower `min.insync.replicas` for as long as a copy would block writes.
 const KEEP_WRITABLE: &str = "keepWritable";
-const LISTS: [&str; 2] = [
-    "leader.replication.throttled.replicas",
-    "follower.replication.throttled.replicas",
-];
-const RATES: [&str; 2] = [
-    "leader.replication.throttled.rate",
-    "follower.replication.throttled.rate",
-];
+const TOO_OLD_FOR_SIZES: &str = "the nodes are too old to report them; upgrade the quorum";
+/// Sizes are optional, so a command must not wait long for a controller that could report them.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) type Partitions = BTreeMap<Key, PartitionResponse>;
 
@@ -75,12 +76,28 @@ impl<'a> Api<'a> {
         Ok(())
     }
 
+    pub(super) async fn plan(self, spec: &PlanSpec) -> anyhow::Result<Plan> {
+        let client = &self.connection.client;
+        let outcome = Box::pin(client.plan_moves(spec)).await;
+        if let Err(ClientError::Refused(_)) = &outcome
+            && let Some(option) = option_since_0_3(spec)
+            && let Ok(None) = found(Box::pin(client.broker_sizes()).await)
+        {
+            bail!("the node is too old for {option}; upgrade the quorum first");
+        }
+        let mut plan = outcome.context("failed to plan the moves")?.body;
+        if plan.bytes.is_none() && plan.unknown_reason.is_none() {
+            plan.unknown_reason = Some(TOO_OLD_FOR_SIZES.to_owned());
+        }
+        Ok(plan)
+    }
+
     /// Plans the rest of a goal. An unregistered broker vanishes with its last replica, and the
     /// node then rejects its ID, so such brokers are left out.
-    pub(super) async fn plan_again(self, request: &PlanRequest) -> anyhow::Result<PlanResponse> {
+    pub(super) async fn plan_again(self, request: &PlanSpec) -> anyhow::Result<Plan> {
         let mut request = request.clone();
         loop {
-            let error = match Box::pin(self.connection.client.plan(&request)).await {
+            let error = match Box::pin(self.connection.client.plan_moves(&request)).await {
                 Ok(plan) => return Ok(plan.body),
                 Err(error) => anyhow::Error::from(error),
             };
@@ -90,13 +107,35 @@ impl<'a> Api<'a> {
                 let (count, load) = (ids.len(), self.load().await?);
                 ids.retain(|id| load.iter().any(|broker| broker.id == *id));
                 if ids.is_empty() {
-                    return Ok(PlanResponse::default());
+                    return Ok(Plan::default());
                 }
                 if ids.len() < count {
                     continue;
                 }
             }
             return Err(error.context("failed to plan the remaining moves"));
+        }
+    }
+
+    /// Returns the size of every partition and broker, or the reason why they are unknown.
+    pub(super) async fn sizes(self) -> Result<Sizes, String> {
+        let client = &self.connection.client;
+        Ok(Sizes {
+            topics: observed(Box::pin(client.topic_sizes(true)).await)?.body,
+            brokers: observed(Box::pin(client.broker_sizes()).await)?.body,
+        })
+    }
+
+    /// Returns the progress of all moves, or the reason why it is unknown.
+    pub(super) async fn progress(self) -> Result<Progress, String> {
+        match timeout(
+            PROGRESS_TIMEOUT,
+            Box::pin(self.connection.client.progress()),
+        )
+        .await
+        {
+            Ok(outcome) => Ok(observed(outcome)?.body),
+            Err(_) => Err("the controller did not respond in time".to_owned()),
         }
     }
 
@@ -115,13 +154,18 @@ impl<'a> Api<'a> {
 
     /// Returns the partitions that are being reassigned.
     pub(crate) async fn moving(self) -> anyhow::Result<Partitions> {
-        self.list("/reassignments", |_| true).await
+        self.list("/reassignments?", |_| true).await
     }
 
     /// Returns the partitions that are not led by their first replica.
     pub(super) async fn imbalanced(self) -> anyhow::Result<Partitions> {
         let is_imbalanced = |it: &PartitionResponse| it.leader_id != it.replicas.first().copied();
-        self.list("/partitions", is_imbalanced).await
+        self.list("/partitions?", is_imbalanced).await
+    }
+
+    pub(super) async fn led_by(self, id: u32) -> anyhow::Result<Partitions> {
+        let route = format!("/partitions?broker={id}&");
+        self.list(&route, |it| it.leader_id == Some(id)).await
     }
 
     /// Returns the current state of each move's partition, or `None` if its topic was deleted.
@@ -198,7 +242,7 @@ impl<'a> Api<'a> {
         Ok(rejections)
     }
 
-    /// Runs elections, and returns how many failed to make the preferred replica the leader.
+    /// Runs elections, and returns how many failed.
     pub(super) async fn elect(self, elections: &[ElectionItem]) -> anyhow::Result<usize> {
         let mut failed = 0;
         for batch in elections.chunks(BATCH_MAX) {
@@ -229,65 +273,7 @@ impl<'a> Api<'a> {
         Ok(errors)
     }
 
-    /// Returns the throttles that are set. An older node lists none, and cannot have any of ours.
-    pub(super) async fn throttles(self) -> anyhow::Result<ThrottlesResponse> {
-        let throttles = found(Box::pin(self.connection.client.throttles()).await)?;
-        Ok(throttles.map(|it| it.body).unwrap_or_default())
-    }
-
-    /// Throttles the wanted moves, and names the settings of users that were left as they are.
-    pub(super) async fn throttle(
-        self,
-        wanted: &ThrottleRequest<'_>,
-        moving: &Partitions,
-    ) -> anyhow::Result<Vec<String>> {
-        let current = self.throttles().await?;
-        let changes = throttle::changes(&current, |key| moving.contains_key(key), Some(wanted));
-        let changed = self.change_throttles(changes).await;
-        changed.context("failed to set the replication throttle")?;
-        Ok(throttle::conflicts(&current, wanted.moves))
-    }
-
-    /// Removes those of our throttles that no moving partition needs.
-    pub(crate) async fn release_throttles(self) -> anyhow::Result<()> {
-        // In this order, a move that another run starts in between keeps its throttle.
-        let current = self.throttles().await?;
-        let moving = self.moving().await?;
-        let changes = throttle::changes(&current, |key| moving.contains_key(key), None);
-        let changed = self.change_throttles(changes).await;
-        changed.context("failed to remove the replication throttle")
-    }
-
-    async fn change_throttles(self, changes: Vec<Change>) -> anyhow::Result<()> {
-        let mut operations = Vec::new();
-        for change in changes {
-            match change {
-                Change::Topic(id, lists) => operations.push(OperationBody {
-                    alter_configs: Some(AlterConfigsItem {
-                        topic_name: by_id(id),
-                        configs: edit(LISTS, lists),
-                    }),
-                    ..OperationBody::default()
-                }),
-                Change::Broker(id, rates) => {
-                    let edit = edit(RATES, rates.map(|rates| rates.map(|rate| rate.to_string())));
-                    let path = format!("/configs/brokers/{id}?");
-                    let _: AlterConfigsResponse = self.write(Method::PATCH, &path, &edit).await?;
-                }
-            }
-        }
-        for batch in operations.chunks(BATCH_MAX) {
-            let operations = batch.to_vec();
-            let request = TopicsBatchRequest { operations };
-            let errors = self.batch(Method::POST, "/topics:batch?", &request).await?;
-            // A deleted topic needs no throttle.
-            if let Some(error) = errors.into_iter().flatten().find(|it| it.status != 404) {
-                bail!("{}: {}", error.code, error.detail);
-            }
-        }
-        Ok(())
-    }
-
+    /// `route` must end with `?` or `&`.
     async fn list(
         self,
         route: &str,
@@ -305,7 +291,7 @@ impl<'a> Api<'a> {
             }));
             page.next
         };
-        let path = format!("{route}?limit=10000");
+        let path = format!("{route}limit=10000");
         self.connection
             .read_pages(&path, Freshness::Latest, take)
             .await?;
@@ -352,6 +338,28 @@ pub(crate) fn found<T>(outcome: Result<T, impl Into<anyhow::Error>>) -> anyhow::
     }
 }
 
+/// Turns the failure to read sizes into a reason, because every command works without them.
+fn observed<T>(outcome: Result<T, ClientError>) -> Result<T, String> {
+    match found(outcome) {
+        Ok(value) => value.ok_or_else(|| TOO_OLD_FOR_SIZES.to_owned()),
+        Err(error) => Err(format!("the request failed ({})", error.root_cause())),
+    }
+}
+
+/// Names an option of the request that 0.2.0 rejects.
+fn option_since_0_3(spec: &PlanSpec) -> Option<&'static str> {
+    let has_pattern = spec.topics.iter().flatten().any(|it| is_pattern(it));
+    let options = [
+        (spec.goal == Goal::Demote, "`brokers demote`"),
+        (spec.goal == Goal::RebalanceLeaders, "--leaders-only"),
+        (spec.excluded_topics.is_some(), "--exclude-topic"),
+        (spec.max_disk_percent.is_some(), "--max-disk-percent"),
+        (has_pattern, "topic patterns"),
+    ];
+    let mut options = options.into_iter();
+    options.find_map(|(is_used, name)| is_used.then_some(name))
+}
+
 /// Refers to a topic in a way that cannot match a recreated topic with the same name.
 pub(super) fn by_id(topic: Uuid) -> String {
     format!("id:{topic}")
@@ -362,25 +370,5 @@ fn reassignment(step: &PlannedMove) -> ReassignmentItem {
         topic_name: by_id(step.topic_id),
         partition_id: step.partition_id,
         replicas: step.to.clone(),
-    }
-}
-
-/// Sets two configs, or deletes them if there are no values.
-fn edit(names: [&str; 2], values: Option<[String; 2]>) -> AlterConfigsRequest {
-    let names = names.map(str::to_owned);
-    match values {
-        Some(values) => AlterConfigsRequest {
-            set: Some(
-                names
-                    .into_iter()
-                    .zip(values.map(ConfigValue::Text))
-                    .collect(),
-            ),
-            ..AlterConfigsRequest::default()
-        },
-        None => AlterConfigsRequest {
-            delete: Some(names.into()),
-            ..AlterConfigsRequest::default()
-        },
     }
 }

@@ -74,6 +74,17 @@ fn candidates(partition: &PartitionResponse) -> Vec<u32> {
 }
 
 impl Wait {
+    /// Returns the way out if the broker is down, and the move can do without it.
+    pub(crate) fn remedy(self) -> Option<String> {
+        let id = self.broker_id;
+        matches!(self.reason, Reason::Fenced | Reason::NotRegistered).then(|| {
+            format!(
+                "Start broker {id}, or revert the moves that wait for it with `reassignments \
+                 cancel --broker {id}`."
+            )
+        })
+    }
+
     /// Whether [`JAVA_HINT`] may apply. Kafka brokers always register with an incarnation ID.
     pub(crate) fn may_need_rejoin(self, brokers: &Brokers) -> bool {
         let broker = brokers.get(&self.broker_id);

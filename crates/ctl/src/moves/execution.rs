@@ -3,30 +3,29 @@
 //! Any request can time out, and the step is then retried from the start. A move therefore leaves
 //! `pending` or `running` only once the quorum has shown what became of it.
 
+mod leaders;
 mod start;
+mod throttling;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
 
 use anyhow::ensure;
 use dmq_api::rest::batch::ElectionItem;
-use dmq_api::rest::plans::{PlanGoal, PlanRequest, PlanResponse, PlannedMove};
-use dmq_api::rest::topics::{ElectionType, PartitionResponse};
+use dmq_api::rest::planning::{Goal, Plan, PlanSpec};
+use dmq_api::rest::plans::PlannedMove;
+use dmq_api::rest::topics::PartitionResponse;
 
 use super::Flags;
 use super::api::{Api, Partitions, by_id, found};
-use super::progress::Progress;
-use super::replicas::{Key, is_moving, key, sources, target};
+use super::limit::Limit;
+use super::progress::{Overdue, Progress};
+use super::replicas::{Key, is_moving, is_same_set, key, sources, steps, target};
+use super::source::Source;
 use crate::output::{counted, joined, listed};
 
 /// How many plans in a row may fail to start a move.
 const FRUITLESS_PLANS_MAX: u32 = 20;
-
-/// Where the moves come from.
-pub(super) enum Source {
-    Goal(PlanRequest),
-    /// A plan file with these partitions.
-    File(BTreeSet<Key>),
-}
 
 pub(super) struct Execution<'a> {
     api: Api<'a>,
@@ -39,7 +38,11 @@ pub(super) struct Execution<'a> {
     /// How many partitions the current plan cannot move. Its `warnings` say why.
     skipped: u64,
     warnings: Vec<String>,
-    elections: Vec<ElectionItem>,
+    /// The checks of the first plan, which the user has accepted.
+    checks: Vec<String>,
+    /// The elections that are due, each with the broker that it would elect.
+    elections: Vec<(u32, ElectionItem)>,
+    cordons: Option<(Instant, BTreeSet<u32>)>,
     completed: usize,
     /// How often the moves were planned again since a partition last accepted one.
     fruitless_plans: u32,
@@ -48,30 +51,10 @@ pub(super) struct Execution<'a> {
     /// Whether a partition no longer has the replicas that the plan assumed. A file's targets are
     /// fixed, so this matters only for a goal.
     is_outdated: bool,
-    has_set_rate: bool,
+    limit: Option<Limit>,
+    /// The moves that were throttled last.
+    throttled: Vec<PlannedMove>,
     progress: Progress,
-}
-
-impl Source {
-    pub(super) fn drained(&self) -> &[u32] {
-        match self {
-            Self::Goal(request) => request.brokers.as_deref().unwrap_or_default(),
-            Self::File(_) => &[],
-        }
-    }
-
-    /// Whether the command is responsible for this partition.
-    fn covers(&self, key: &Key, partition: &PartitionResponse) -> bool {
-        match self {
-            Self::File(keys) => keys.contains(key),
-            Self::Goal(request) if request.goal == PlanGoal::Drain => {
-                (self.drained().iter()).any(|id| partition.replicas.contains(id))
-            }
-            Self::Goal(request) => {
-                (request.topics.as_ref()).is_none_or(|it| it.contains(&key.topic))
-            }
-        }
-    }
 }
 
 impl<'a> Execution<'a> {
@@ -79,24 +62,30 @@ impl<'a> Execution<'a> {
         api: Api<'a>,
         source: &'a Source,
         flags: &'a Flags,
-        plan: &PlanResponse,
+        plan: &Plan,
+        limit: Option<Limit>,
     ) -> Self {
+        let mut progress = Progress::start();
+        progress.meter.plan(plan);
         Self {
             api,
             source,
             flags,
-            pending: plan.moves.clone(),
+            pending: steps(plan),
             running: BTreeMap::new(),
             rejected: BTreeMap::new(),
             skipped: plan.skipped,
             warnings: plan.warnings.clone(),
+            checks: plan.checks.clone(),
             elections: Vec::new(),
+            cordons: None,
             completed: 0,
             fruitless_plans: 0,
             is_new_plan: true,
             is_outdated: false,
-            has_set_rate: false,
-            progress: Progress::start(),
+            limit,
+            throttled: Vec::new(),
+            progress,
         }
     }
 
@@ -105,10 +94,13 @@ impl<'a> Execution<'a> {
     }
 
     /// Runs until every move has completed. Even after an error, it removes the throttles that are
-    /// no longer needed.
+    /// no longer needed. `--max-wait` ends it as Ctrl-C does, so that resuming finds the throttle.
     pub(super) async fn run(&mut self) -> anyhow::Result<()> {
         let outcome = self.step_until_done().await;
-        let released = self.api.release_throttles().await;
+        if outcome.as_ref().is_err_and(anyhow::Error::is::<Overdue>) {
+            return outcome;
+        }
+        let released = self.release_throttles().await;
         outcome.and(released)
     }
 
@@ -132,10 +124,10 @@ impl<'a> Execution<'a> {
             lines.push(settle.to_owned());
         }
         lines.push("Run the same command again to resume.".to_owned());
-        if !self.source.drained().is_empty() {
-            lines.push(
-                "A drained broker stays cordoned until you run `brokers uncordon`.".to_owned(),
-            );
+        for id in self.source.brokers() {
+            lines.push(format!(
+                "Broker {id} stays cordoned until you run `brokers uncordon {id}`."
+            ));
         }
         lines.join("\n")
     }
@@ -143,8 +135,12 @@ impl<'a> Execution<'a> {
     async fn step_until_done(&mut self) -> anyhow::Result<()> {
         loop {
             let outcome = Box::pin(self.step()).await;
-            if self.progress.tolerate(outcome)? == Some(true) {
+            let is_finished = self.progress.tolerate(outcome)?;
+            if is_finished == Some(true) {
                 break;
+            }
+            if is_finished.is_none() || !self.running.is_empty() {
+                self.progress.ensure_within(self.flags.plan.max_wait)?;
             }
             self.progress.pause().await;
         }
@@ -192,13 +188,15 @@ impl<'a> Execution<'a> {
             .iter()
             .filter(|(key, _)| self.running.contains_key(*key));
         let brokers = self.api.brokers().await?;
+        self.progress.measure(self.api).await;
         self.progress.show((self.completed, total), own, &brokers);
-        self.start_wave(&moving).await?;
+        self.start_wave(&moving, &brokers).await?;
         Ok(false)
     }
 
     /// Settles the running moves that have ended. Fails if one ended with other replicas, because
-    /// submitting it again would override another client's cancellation.
+    /// submitting it again would override another client's cancellation. A new order, as
+    /// from a demotion, leaves it the same move.
     async fn observe(&mut self, moving: &Partitions) -> anyhow::Result<()> {
         let ended: Vec<PlannedMove> = (self.running.iter())
             .filter(|(key, step)| moving.get(*key).is_none_or(|it| target(it) != step.to))
@@ -209,7 +207,10 @@ impl<'a> Execution<'a> {
         for (step, partition) in ended.into_iter().zip(partitions) {
             self.running.remove(&key(&step));
             match partition {
-                Some(partition) if target(&partition) == step.to => self.track(step, &partition),
+                Some(partition) if is_same_set(&target(&partition), &step.to) => {
+                    let to = target(&partition);
+                    self.track(PlannedMove { to, ..step }, &partition);
+                }
                 Some(_) => cancelled.push(key(&step).to_string()),
                 None => self.record_deleted(&step),
             }
@@ -226,7 +227,7 @@ impl<'a> Execution<'a> {
     /// Tracks the moves that an earlier run started. The plan treats them as done.
     async fn adopt(&mut self, moving: &Partitions) -> anyhow::Result<()> {
         let mut others: BTreeMap<&Key, &PartitionResponse> = (moving.iter())
-            .filter(|(key, it)| self.source.covers(key, it) && !self.running.contains_key(*key))
+            .filter(|(key, it)| self.source.adopts(key, it) && !self.running.contains_key(*key))
             .collect();
         for step in &self.pending {
             others.remove(&key(step));
@@ -256,43 +257,21 @@ impl<'a> Execution<'a> {
     /// Records a move whose partition has accepted its target.
     fn track(&mut self, step: PlannedMove, partition: &PartitionResponse) {
         self.fruitless_plans = 0;
-        if is_moving(partition) {
-            self.running.insert(key(&step), step);
+        let key = key(&step);
+        if is_moving(partition) && !self.source.only_reorders() {
+            self.progress.meter.start(&key);
+            self.running.insert(key, step);
         } else {
+            self.progress.meter.complete(&key);
             self.completed += 1;
-            self.elections
-                .extend(election(by_id(step.topic_id), partition));
+            self.queue_election(by_id(step.topic_id), partition);
         }
     }
 
     fn record_deleted(&mut self, step: &PlannedMove) {
         let text = format!("Skipping topic {}, which was deleted.", step.topic_name);
         self.progress.print_once(text);
-    }
-
-    async fn elect(&mut self) -> anyhow::Result<()> {
-        if self.api.elect(&self.elections).await? > 0 {
-            let text = "warning: some preferred leaders could not be elected; run `partitions \
-                        elect` once their brokers are in sync.";
-            self.progress.print_once(text.to_owned());
-        }
-        self.elections.clear();
-        Ok(())
-    }
-
-    /// Elects the leaders of the partitions whose moves completed while no `dmqctl` was watching.
-    async fn elect_remaining(&mut self) -> anyhow::Result<()> {
-        let load = self.api.load().await?;
-        let is_settled = load.iter().all(|it| it.leaders == it.preferred_leaders);
-        if is_settled || !self.source.drained().is_empty() {
-            return Ok(());
-        }
-        for (key, partition) in self.api.imbalanced().await? {
-            if self.source.covers(&key, &partition) && !is_moving(&partition) {
-                self.elections.extend(election(key.topic, &partition));
-            }
-        }
-        self.elect().await
+        (self.progress.meter).abandon(|key| key.topic == step.topic_name);
     }
 
     /// Whether a new plan could get closer to the goal, once the current one has no moves left.
@@ -301,18 +280,20 @@ impl<'a> Execution<'a> {
             // A broker may have returned, and a new plan avoids one that was cordoned.
             return Ok(self.fruitless_plans == 0);
         }
-        let drained = self.source.drained();
-        if drained.is_empty() {
+        if !self.source.is(Goal::Drain) {
             return Ok(false);
         }
         // A topic can be created between the first plan and the cordon.
-        let load = self.api.load().await?;
+        if self.source.is_partial() {
+            return Ok(self.fruitless_plans == 0);
+        }
+        let (load, drained) = (self.api.load().await?, self.source.brokers());
         Ok(load
             .iter()
             .any(|it| it.replicas > 0 && drained.contains(&it.id)))
     }
 
-    async fn plan_again(&mut self, request: &PlanRequest) -> anyhow::Result<()> {
+    async fn plan_again(&mut self, request: &PlanSpec) -> anyhow::Result<()> {
         ensure!(
             self.fruitless_plans < FRUITLESS_PLANS_MAX,
             "no move could start after {FRUITLESS_PLANS_MAX} plans; check whether another client \
@@ -320,6 +301,13 @@ impl<'a> Execution<'a> {
         );
         let plan = self.api.plan_again(request).await?;
         if !plan.moves.is_empty() {
+            let mut checks = plan.checks.clone();
+            checks.retain(|check| !self.checks.contains(check));
+            ensure!(
+                checks.is_empty() || !self.flags.plan.checks.is_enforced(),
+                "the cluster has changed, and the new plan has a check that was not confirmed:\n{}",
+                listed(checks)
+            );
             let left = counted(plan.moves.len(), "partition");
             self.progress
                 .print(&format!("Planned again: {left} left to reassign."));
@@ -331,22 +319,11 @@ impl<'a> Execution<'a> {
                 self.progress.print(&format!("warning: {warning}"));
             }
         }
-        (self.pending, self.skipped, self.warnings) = (plan.moves, plan.skipped, plan.warnings);
+        self.progress.meter.plan(&plan);
+        (self.pending, self.skipped, self.warnings) = (steps(&plan), plan.skipped, plan.warnings);
         self.rejected.clear();
         self.fruitless_plans += 1;
         (self.is_new_plan, self.is_outdated) = (true, false);
         Ok(())
     }
-}
-
-/// Returns the election that makes the first replica the leader, if that is needed and possible.
-fn election(topic_name: String, partition: &PartitionResponse) -> Option<ElectionItem> {
-    let preferred = *partition.replicas.first()?;
-    let is_due = partition.leader_id? != preferred && partition.isr.contains(&preferred);
-    is_due.then(|| ElectionItem {
-        topic_name,
-        partition_id: partition.partition_id,
-        kind: Some(ElectionType::Preferred),
-        ..ElectionItem::default()
-    })
 }

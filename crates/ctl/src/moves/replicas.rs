@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use dmq_api::rest::planning::Plan;
 use dmq_api::rest::plans::PlannedMove;
 use dmq_api::rest::topics::PartitionResponse;
 
@@ -29,6 +30,10 @@ pub(super) fn key(step: &PlannedMove) -> Key {
     Key::new(&step.topic_name, step.partition_id)
 }
 
+pub(super) fn steps(plan: &Plan) -> Vec<PlannedMove> {
+    plan.moves.iter().map(|it| it.step.clone()).collect()
+}
+
 /// Returns the brokers that must copy the partition.
 pub(super) fn added(step: &PlannedMove) -> impl Iterator<Item = u32> {
     step.to.iter().copied().filter(|id| !step.from.contains(id))
@@ -51,6 +56,10 @@ pub(crate) fn target(partition: &PartitionResponse) -> Vec<u32> {
 /// Returns the replicas that are not being added, in no particular order.
 pub(super) fn sources(partition: &PartitionResponse) -> Vec<u32> {
     without(&partition.replicas, &partition.adding_replicas)
+}
+
+pub(super) fn is_same_set(brokers: &[u32], others: &[u32]) -> bool {
+    brokers.len() == others.len() && brokers.iter().all(|id| others.contains(id))
 }
 
 pub(crate) fn without(brokers: &[u32], others: &[u32]) -> Vec<u32> {

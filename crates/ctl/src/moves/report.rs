@@ -3,12 +3,16 @@
 use std::fs;
 
 use anyhow::Context as _;
-use dmq_api::rest::plans::{PlanResponse, PlannedMove};
+use dmq_api::rest::planning::{BrokerChange, Goal, Plan};
+use dmq_api::rest::plans::PlannedMove;
+use dmq_api::rest::sizes::ByteSize;
 use serde::Serialize;
 
-use super::Flags;
+use super::PlanFlags;
 use super::file::{self, Assignment};
+use super::meter::{period, sizes_unknown};
 use super::replicas::{added, key};
+use super::source::Source;
 use crate::output::{Format, counted, joined, line, or_dash, print_stderr, write};
 use crate::table::Table;
 
@@ -20,7 +24,7 @@ const BROKERS_SHOWN_MAX: usize = 20;
 #[serde(rename_all = "camelCase")]
 struct Report<'a> {
     #[serde(flatten)]
-    plan: &'a PlanResponse,
+    plan: &'a Plan,
     replicas_to_copy: usize,
     /// Includes the moves of an earlier run that this one waited for. Omitted in a dry run.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -28,11 +32,11 @@ struct Report<'a> {
 }
 
 /// Writes the files that the flags ask for.
-pub(super) fn save(plan: &PlanResponse, flags: &Flags) -> anyhow::Result<()> {
+pub(super) fn save(plan: &Plan, flags: &PlanFlags) -> anyhow::Result<()> {
     let render = |replicas: fn(&PlannedMove) -> Vec<u32>| {
-        file::render(plan.moves.iter().map(|step| Assignment {
-            key: key(step),
-            replicas: replicas(step),
+        file::render(plan.moves.iter().map(|it| Assignment {
+            key: key(&it.step),
+            replicas: replicas(&it.step),
         }))
     };
     if let Some(path) = &flags.save_rollback {
@@ -54,7 +58,21 @@ pub(super) fn save(plan: &PlanResponse, flags: &Flags) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub(super) fn dry_run(plan: &PlanResponse, format: Format) -> anyhow::Result<()> {
+/// Prints the warnings other than the checks, and says if the plan could not see sizes.
+pub(super) fn warn(plan: &Plan, source: &Source) {
+    for warning in plan.warnings.iter().filter(|it| !plan.checks.contains(it)) {
+        print_stderr(&format!("warning: {warning}"));
+    }
+    if let Some(reason) = plan
+        .unknown_reason
+        .as_ref()
+        .filter(|_| !source.only_reorders())
+    {
+        print_stderr(&sizes_unknown(reason));
+    }
+}
+
+pub(super) fn dry_run(plan: &Plan, format: Format) -> anyhow::Result<()> {
     print(plan, None, format, || {
         if format == Format::Wide && !plan.moves.is_empty() {
             format.table(&moves(plan))?;
@@ -67,26 +85,38 @@ pub(super) fn dry_run(plan: &PlanResponse, format: Format) -> anyhow::Result<()>
 
 /// Shows the plan before it is executed. It goes to stderr, because a closed stdout would end the
 /// command with exit code 0.
-pub(super) fn announce(plan: &PlanResponse) {
+pub(super) fn announce(plan: &Plan) {
     if !plan.moves.is_empty() {
         print_stderr(&(loads(plan, false).render(false, None) + &summary(plan)));
     }
 }
 
 pub(super) fn finished(
-    plan: &PlanResponse,
+    plan: &Plan,
     completed: usize,
-    drained: &[u32],
+    source: &Source,
     format: Format,
 ) -> anyhow::Result<()> {
+    let outcome = match (source.is(Goal::Demote), source.is_partial()) {
+        (true, false) => "demoted",
+        (true, true) => "leads no partition of the selected topics",
+        (false, false) => "drained",
+        (false, true) => "has no replica of the selected topics, and stays cordoned",
+    };
+    if source.is(Goal::Demote) {
+        print_stderr(
+            "To undo this, run `brokers uncordon` for each broker, and then `rebalance \
+             --leaders-only`.",
+        );
+    }
     print(plan, Some(completed), format, || {
         line(&format!("{} reassigned", counted(completed, "partition")))?;
-        (drained.iter()).try_for_each(|id| line(&format!("broker {id} drained")))
+        (source.brokers().iter()).try_for_each(|id| line(&format!("broker {id} {outcome}")))
     })
 }
 
 fn print(
-    plan: &PlanResponse,
+    plan: &Plan,
     completed_moves: Option<usize>,
     format: Format,
     human: impl FnOnce() -> anyhow::Result<()>,
@@ -102,52 +132,79 @@ fn print(
     format.one(&report, "", human)
 }
 
-fn replicas_to_copy(plan: &PlanResponse) -> usize {
-    plan.moves.iter().flat_map(added).count()
+fn replicas_to_copy(plan: &Plan) -> usize {
+    plan.moves.iter().flat_map(|it| added(&it.step)).count()
 }
 
-fn summary(plan: &PlanResponse) -> String {
+fn summary(plan: &Plan) -> String {
+    let size = plan
+        .bytes
+        .zip(plan.sizes_age_ms)
+        .map(|(bytes, age)| format!(" ({}, measured {} ago)", ByteSize(bytes), period(age)));
     format!(
-        "{} to reassign, {} to copy.",
+        "{} to reassign, {} to copy{}.",
         counted(plan.moves.len(), "partition"),
-        counted(replicas_to_copy(plan), "replica")
+        counted(replicas_to_copy(plan), "replica"),
+        size.unwrap_or_default()
     )
 }
 
-fn loads(plan: &PlanResponse, is_wide: bool) -> Table {
+fn loads(plan: &Plan, is_wide: bool) -> Table {
     let shows_all = is_wide || plan.brokers.len() <= BROKERS_SHOWN_MAX;
-    let shown = (plan.brokers.iter()).filter(|it| shows_all || it.before != it.after);
+    let changes =
+        |it: &BrokerChange| it.load.before != it.load.after || it.bytes_before != it.bytes_after;
+    let shown = plan.brokers.iter().filter(|it| shows_all || changes(it));
+    let has_sizes = plan.sizes_age_ms.is_some();
     let rows = shown.map(|broker| {
-        vec![
-            broker.id.to_string(),
-            or_dash(broker.rack.as_ref()),
-            format!("{} -> {}", broker.before.replicas, broker.after.replicas),
-            format!("{} -> {}", broker.before.leaders, broker.after.leaders),
-        ]
+        let load = &broker.load;
+        let mut cells = vec![
+            load.id.to_string(),
+            or_dash(load.rack.as_ref()),
+            format!("{} -> {}", load.before.replicas, load.after.replicas),
+            format!("{} -> {}", load.before.leaders, load.after.leaders),
+        ];
+        if has_sizes {
+            let [before, after] = [broker.bytes_before, broker.bytes_after].map(size);
+            let disk = broker.disk_percent_after.map(|it| format!("{it}%"));
+            cells.extend([format!("{before} -> {after}"), or_dash(disk)]);
+        }
+        cells
     });
-    Table::new("BROKER RACK REPLICAS LEADERS", "", rows)
+    let sizes = if has_sizes { "SIZE DISK-AFTER" } else { "" };
+    Table::new(&format!("BROKER RACK REPLICAS LEADERS {sizes}"), "", rows)
 }
 
-fn moves(plan: &PlanResponse) -> Table {
-    let rows = plan.moves.iter().map(|step| {
-        vec![
+fn moves(plan: &Plan) -> Table {
+    let has_sizes = plan.sizes_age_ms.is_some();
+    let rows = plan.moves.iter().map(|planned| {
+        let step = &planned.step;
+        let mut cells = vec![
             step.topic_name.clone(),
             step.partition_id.to_string(),
             joined(&step.from),
             joined(&step.to),
-        ]
+        ];
+        cells.extend(has_sizes.then(|| size(planned.bytes)));
+        cells
     });
-    Table::new("TOPIC PARTITION FROM TO", "", rows).named_by(2)
+    let sizes = if has_sizes { "SIZE" } else { "" };
+    Table::new(&format!("TOPIC PARTITION FROM TO {sizes}"), "", rows).named_by(2)
+}
+
+fn size(bytes: Option<u64>) -> String {
+    or_dash(bytes.map(ByteSize))
 }
 
 #[cfg(test)]
 mod tests {
+    use dmq_api::rest::planning::Move;
     use dmq_api::rest::plans::{Load, PlannedLoad};
 
     use super::*;
+    use crate::moves::tests::step;
 
-    #[test]
-    fn load_table_of_a_large_cluster_omits_unchanged_brokers_unless_wide() {
+    /// Returns a plan that gives broker 7 a replica.
+    fn plan_of(ids: std::ops::Range<u32>) -> Plan {
         let broker = |id: u32| PlannedLoad {
             id,
             rack: None,
@@ -157,15 +214,42 @@ mod tests {
                 leaders: 0,
             },
         };
+        let mut plan = Plan::default();
+        plan.brokers = ids.map(|id| broker(id).into()).collect();
+        plan.moves = vec![Move::new(step(1, 0, &[1], &[7]), None)];
+        plan
+    }
+
+    #[test]
+    fn load_table_of_a_large_cluster_omits_unchanged_brokers_unless_wide() {
         for (count, is_wide, rows) in [(20, false, 20), (21, false, 1), (21, true, 21)] {
-            let plan = PlanResponse {
-                moves: Vec::new(),
-                brokers: (0..count).map(broker).collect(),
-                skipped: 0,
-                warnings: Vec::new(),
-            };
-            let table = loads(&plan, is_wide).render(false, None);
+            let table = loads(&plan_of(0..count), is_wide).render(false, None);
             assert_eq!(table.lines().count(), rows + 1, "{table}");
         }
+    }
+
+    #[test]
+    fn preview_shows_sizes_only_if_they_are_known() {
+        let text = |plan: &Plan| {
+            let tables = [moves(plan), loads(plan, false)].map(|it| it.render(false, None));
+            let words = format!("{} {}", tables.concat(), summary(plan));
+            words.split_whitespace().collect::<Vec<_>>().join(" ")
+        };
+        let mut plan = plan_of(7..8);
+        assert_eq!(
+            text(&plan),
+            "TOPIC PARTITION FROM TO t1 0 1 7 BROKER RACK REPLICAS LEADERS 7 - 0 -> 1 0 -> 0 1 \
+             partition to reassign, 1 replica to copy."
+        );
+        let (bytes, broker) = (Some(115_000_000), &mut plan.brokers[0]);
+        (broker.bytes_before, broker.bytes_after) = (Some(0), bytes);
+        broker.disk_percent_after = Some(12);
+        (plan.moves[0].bytes, plan.bytes, plan.sizes_age_ms) = (bytes, bytes, Some(4000));
+        assert_eq!(
+            text(&plan),
+            "TOPIC PARTITION FROM TO SIZE t1 0 1 7 115 MB BROKER RACK REPLICAS LEADERS SIZE \
+             DISK-AFTER 7 - 0 -> 1 0 -> 0 0 B -> 115 MB 12% 1 partition to reassign, 1 replica to \
+             copy (115 MB, measured 4s ago)."
+        );
     }
 }

@@ -1,22 +1,25 @@
 //! Turns the assignments of a plan file into moves, given the state of the cluster.
 
+pub(super) mod sizes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::controller::CompactClusterResponse;
-use dmq_api::rest::plans::{Load, PlanResponse, PlannedLoad, PlannedMove};
+use dmq_api::rest::planning::{Move, Plan};
+use dmq_api::rest::plans::{Load, PlannedLoad, PlannedMove};
 use dmq_api::rest::topics::TopicResponse;
 
 use super::file::Assignment;
-use super::replicas::{copies, target};
-use crate::output::listed;
+use super::replicas::{copies, key, target};
+use crate::output::{counted, listed};
 
 /// Skips the partitions that already have their replicas or are moving to them, so that executing a
 /// file again resumes it.
 pub(super) fn plan(
     assignments: &[Assignment],
     cluster: &CompactClusterResponse,
-) -> anyhow::Result<PlanResponse> {
+) -> anyhow::Result<Plan> {
     let topics: BTreeMap<&str, &TopicResponse> = (cluster.topics.iter())
         .map(|topic| (topic.topic_name.as_str(), topic))
         .collect();
@@ -51,13 +54,43 @@ pub(super) fn plan(
         before: before.get(&id).copied().unwrap_or_default(),
         after,
     });
-    let warnings = min_isr_warnings(&moves, &topics);
-    Ok(PlanResponse {
-        moves,
-        brokers: brokers.collect(),
-        skipped: 0,
-        warnings,
-    })
+    let mut plan = Plan::default();
+    plan.brokers = brokers.map(Into::into).collect();
+    plan.warnings = min_isr_warnings(&moves, &topics);
+    plan.checks = redundancy_checks(&moves, &racks);
+    plan.moves = moves.into_iter().map(|it| Move::new(it, None)).collect();
+    Ok(plan)
+}
+
+/// Names the moves after which a partition survives fewer failures.
+fn redundancy_checks(moves: &[PlannedMove], racks: &BTreeMap<u32, Option<String>>) -> Vec<String> {
+    // A broker without a rack could be in any of them, so it does not add to the spread.
+    let spread = |replicas: &[u32]| {
+        let known = replicas.iter().filter_map(|id| racks.get(id)?.as_deref());
+        known.collect::<BTreeSet<_>>().len().max(1)
+    };
+    let (mut fewer_replicas, mut fewer_racks) = (Vec::new(), Vec::new());
+    for step in moves {
+        let (from, to) = (&step.from, &step.to);
+        if to.len() < from.len() {
+            fewer_replicas.push((step, from.len(), to.len()));
+        }
+        if spread(to) < spread(from).min(to.len()) {
+            fewer_racks.push((step, spread(from), spread(to)));
+        }
+    }
+    let describe = |(effect, found): (&str, Vec<(&PlannedMove, usize, usize)>)| {
+        let (worst, from, to) = found.iter().min_by_key(|(_, _, to)| *to)?;
+        let (count, key) = (counted(found.len(), "partition"), key(worst));
+        Some(format!(
+            "{count} will {effect}; {key} goes from {from} to {to}"
+        ))
+    };
+    let effects = [
+        ("have fewer replicas", fewer_replicas),
+        ("span fewer racks", fewer_racks),
+    ];
+    effects.into_iter().filter_map(describe).collect()
 }
 
 /// Names the topics whose `min.insync.replicas` the moves will lower.
@@ -117,49 +150,64 @@ fn count(loads: &mut BTreeMap<u32, Load>, replicas: &[u32], change: i64) {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use uuid::Uuid;
 
     use super::*;
-    use crate::moves::replicas::Key;
-    use crate::moves::tests::{broker, partition, step};
+    use crate::moves::replicas::{Key, steps};
+    use crate::moves::tests::{broker, step, topic};
 
     /// Partition 0 of `t1` is on brokers 1 and 2, and partition 1 is moving from 1 to 3.
-    fn resolved(entries: &[(&str, u32, [u32; 2])]) -> anyhow::Result<PlanResponse> {
-        let moving = json!({"partitionId": 1, "replicas": [3, 2, 1], "addingReplicas": [3], "removingReplicas": [1]});
-        let topic = json!({
-            "topicName": "t1", "topicId": Uuid::from_u128(1), "numPartitions": 2,
-            "replicationFactor": 2, "createdAt": 0, "configs": {},
-            "partitions": [partition(&json!({})), partition(&moving)],
-        });
+    pub(super) fn cluster() -> CompactClusterResponse {
+        let moving = json!({"replicas": [3, 2, 1], "addingReplicas": [3], "removingReplicas": [1]});
         let cluster = json!({
-            "version": 1, "clusterId": "c", "totalPartitions": 2, "topics": [topic],
+            "version": 1, "clusterId": "c", "totalPartitions": 2,
+            "topics": [topic(&[json!({}), moving])],
             "brokers": [broker(1, false), broker(2, false), broker(3, false)],
         });
+        serde_json::from_value(cluster).unwrap()
+    }
+
+    pub(super) fn resolved(entries: &[(&str, u32, &[u32])]) -> anyhow::Result<Plan> {
         let assignments = entries.iter().map(|(topic, number, replicas)| Assignment {
             key: Key::new(topic, *number),
             replicas: replicas.to_vec(),
         });
-        plan(
-            &assignments.collect::<Vec<_>>(),
-            &serde_json::from_value(cluster)?,
-        )
+        plan(&assignments.collect::<Vec<_>>(), &cluster())
+    }
+
+    #[test]
+    fn checks_name_the_loss_of_replicas_and_of_racks() {
+        let racks = [Some("a"), Some("b"), Some("c"), Some("a"), None, None];
+        let racks = (1..).zip(racks.map(|it| it.map(str::to_owned))).collect();
+        let replicas = "1 partition will have fewer replicas; t1:0 goes from 3 to";
+        let spread = "1 partition will span fewer racks; t1:0 goes from";
+        for (from, to, expected) in [
+            (&[1, 2, 3][..], &[1][..], format!("{replicas} 1")),
+            (&[1, 2, 3], &[1, 4], format!("{replicas} 2|{spread} 3 to 1")),
+            (&[1, 2], &[1, 4], format!("{spread} 2 to 1")),
+            (&[1, 2], &[1, 5], format!("{spread} 2 to 1")),
+            (&[1, 2], &[4, 3], String::new()),
+            (&[1, 2], &[1, 2, 4], String::new()),
+            (&[1, 4], &[5, 6], String::new()),
+        ] {
+            let checks = redundancy_checks(&[step(1, 0, from, to)], &racks);
+            assert_eq!(checks.join("|"), expected);
+        }
     }
 
     #[test]
     fn resolved_plan_skips_started_moves_and_counts_the_load() {
-        let plan = resolved(&[("t1", 0, [2, 3]), ("t1", 1, [3, 2])]).unwrap();
-        assert_eq!(plan.moves, [step(1, 0, &[1, 2], &[2, 3])]);
-        let loads = plan
-            .brokers
-            .iter()
-            .map(|PlannedLoad { before, after, .. }| {
+        let plan = resolved(&[("t1", 0, &[2, 3]), ("t1", 1, &[3, 2])]).unwrap();
+        assert_eq!(steps(&plan), [step(1, 0, &[1, 2], &[2, 3])]);
+        let loads = plan.brokers.iter().map(|broker| &broker.load).map(
+            |PlannedLoad { before, after, .. }| {
                 [
                     before.replicas,
                     after.replicas,
                     before.leaders,
                     after.leaders,
                 ]
-            });
+            },
+        );
         assert_eq!(
             loads.collect::<Vec<_>>(),
             [[1, 0, 1, 0], [2, 2, 0, 1], [1, 2, 1, 1]]
@@ -168,7 +216,11 @@ mod tests {
 
     #[test]
     fn resolved_plan_reports_every_unknown_name() {
-        let entries = [("t2", 0, [1, 2]), ("t1", 2, [1, 2]), ("t1", 0, [1, 9])];
+        let entries = [
+            ("t2", 0, &[1, 2][..]),
+            ("t1", 2, &[1, 2]),
+            ("t1", 0, &[1, 9]),
+        ];
         let error = resolved(&entries).unwrap_err().to_string();
         for cause in [
             "t2:0: the topic does not",

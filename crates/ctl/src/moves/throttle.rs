@@ -23,8 +23,7 @@ type Pairs = BTreeSet<(u32, u32)>;
 /// The moves to throttle.
 pub(super) struct ThrottleRequest<'a> {
     pub(super) rate: u64,
-    /// Whether to replace the rate of an earlier run. Each run does so only once, so that two runs
-    /// with different rates do not fight.
+    /// Whether to replace the rate of an earlier run.
     pub(super) replaces_rate: bool,
     pub(super) moves: &'a [PlannedMove],
 }
@@ -41,8 +40,21 @@ pub(super) fn conflicts(current: &ThrottlesResponse, moves: &[PlannedMove]) -> V
     let copying = moves.iter().filter(|step| copies(step));
     let topic_ids: BTreeSet<Uuid> = copying.map(|step| step.topic_id).collect();
     let broker_ids = involved(moves);
+    of_users(
+        current,
+        |id| topic_ids.contains(&id),
+        |id| broker_ids.contains(&id),
+    )
+}
+
+/// Names those of the selected topics and brokers on which a user has set a throttle.
+pub(super) fn of_users(
+    current: &ThrottlesResponse,
+    selects_topic: impl Fn(Uuid) -> bool,
+    selects_broker: impl Fn(u32) -> bool,
+) -> Vec<String> {
     let topics = (current.topics.iter())
-        .filter(|topic| topic_ids.contains(&topic.topic_id) && own_lists(topic).is_none())
+        .filter(|topic| selects_topic(topic.topic_id) && own_lists(topic).is_none())
         .map(|topic| {
             format!(
                 "topic {}: *.replication.throttled.replicas",
@@ -50,9 +62,33 @@ pub(super) fn conflicts(current: &ThrottlesResponse, moves: &[PlannedMove]) -> V
             )
         });
     let brokers = (current.brokers.iter())
-        .filter(|broker| broker_ids.contains(&broker.id) && own_rate(broker).is_none())
+        .filter(|broker| selects_broker(broker.id) && own_rate(broker).is_none())
         .map(|broker| format!("broker {}: *.replication.throttled.rate", broker.id));
     topics.chain(brokers).collect()
+}
+
+/// Returns the rates that any `dmqctl` has set.
+pub(super) fn own_rates(current: &ThrottlesResponse) -> BTreeSet<u64> {
+    current.brokers.iter().filter_map(own_rate).collect()
+}
+
+/// Returns the partitions that any `dmqctl` has throttled.
+pub(super) fn own_partitions(current: &ThrottlesResponse) -> BTreeSet<Key> {
+    let keys = current.topics.iter().flat_map(|topic| {
+        let pairs = own_lists(topic).into_iter().flatten().flatten();
+        pairs.map(|(partition, _)| Key::new(&topic.topic_name, partition))
+    });
+    keys.collect()
+}
+
+/// Whether the moves have all the settings that they need, be they ours or a user's.
+pub(super) fn is_in_effect(current: &ThrottlesResponse, moves: &[PlannedMove]) -> bool {
+    let request = ThrottleRequest {
+        rate: 0,
+        replaces_rate: false,
+        moves,
+    };
+    !moves.iter().any(copies) || changes(current, |_| true, Some(&request)).is_empty()
 }
 
 /// Returns the changes that throttle the wanted moves, and that remove those of our settings which
@@ -71,6 +107,7 @@ pub(super) fn changes(
             continue;
         };
         let is_covered = (needs.iter().zip(&lists)).all(|(needs, list)| needs.is_subset(list));
+        let listed = lists.each_ref().map(Pairs::len);
         // Another run may have listed the other moving partitions.
         for (list, needs) in lists.iter_mut().zip(needs) {
             list.retain(|(partition, _)| is_moving(&Key::new(&topic.topic_name, *partition)));
@@ -78,7 +115,9 @@ pub(super) fn changes(
         }
         if lists.iter().any(|list| !list.is_empty()) {
             is_in_use = true;
-            if !is_covered {
+            // A run does not rewrite its lists for every move that completes.
+            let has_shrunk = lists.each_ref().map(Pairs::len) != listed;
+            if !is_covered || (wanted.is_none() && has_shrunk) {
                 changes.push(set_lists(topic.topic_id, &lists));
             }
         } else if !topic.leader.is_empty() || !topic.follower.is_empty() {
@@ -95,7 +134,7 @@ pub(super) fn changes(
     changes
 }
 
-fn set_rates(current: &[BrokerThrottle], wanted: &ThrottleRequest<'_>) -> Vec<Change> {
+pub(super) fn set_rates(current: &[BrokerThrottle], wanted: &ThrottleRequest<'_>) -> Vec<Change> {
     let mut brokers = involved(wanted.moves);
     for broker in current {
         if wanted.replaces_rate && own_rate(broker).is_some_and(|rate| rate != wanted.rate) {
@@ -167,7 +206,7 @@ fn own_rate(broker: &BrokerThrottle) -> Option<u64> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use proptest::prelude::*;
 
     use super::*;
@@ -182,7 +221,7 @@ mod tests {
         }
     }
 
-    fn apply(state: &mut ThrottlesResponse, changes: Vec<Change>) {
+    pub(crate) fn apply(state: &mut ThrottlesResponse, changes: Vec<Change>) {
         for change in changes {
             match change {
                 Change::Topic(topic_id, lists) => {
@@ -210,7 +249,7 @@ mod tests {
         }
     }
 
-    fn throttled(moves: &[PlannedMove]) -> ThrottlesResponse {
+    pub(crate) fn throttled(moves: &[PlannedMove]) -> ThrottlesResponse {
         let mut state = ThrottlesResponse::default();
         let first = changes(&state, |_| false, Some(&wanted(5000, true, moves)));
         apply(&mut state, first);
@@ -253,6 +292,19 @@ mod tests {
             with(true),
             [1, 2].map(|id| Change::Broker(id, Some([7000, 7001])))
         );
+    }
+
+    #[test]
+    fn throttle_is_lifted_from_one_partition_of_a_topic() {
+        let moves = [step(1, 0, &[1], &[2]), step(1, 1, &[1], &[2])];
+        let mut state = throttled(&moves);
+        assert!(is_in_effect(&state, &moves));
+        let lifted = changes(&state, |key| key.partition == 1, None);
+        apply(&mut state, lifted);
+        assert_eq!(own_partitions(&state), [key(&moves[1])].into());
+        assert!(!is_in_effect(&state, &moves) && is_in_effect(&state, &moves[1..]));
+        state.brokers.pop();
+        assert!(!is_in_effect(&state, &moves[1..]));
     }
 
     proptest! {

@@ -28,22 +28,36 @@ struct Usage {
 }
 
 /// Returns the positions in `pending` of the moves to start, in ascending order.
+///
+/// Moves to a broker that is down have limits of their own, so that they hold up no other move.
 pub(super) fn select(
     pending: &[PlannedMove],
     running: &BTreeMap<Key, PlannedMove>,
     limits: Limits,
+    is_down: impl Fn(u32) -> bool,
 ) -> Vec<usize> {
-    let mut usage = Usage::default();
+    let is_stuck = |step: &PlannedMove| added(step).any(&is_down);
+    let (mut active, mut stuck) = (Usage::default(), Usage::default());
     for step in running.values() {
+        let usage = if is_stuck(step) {
+            &mut stuck
+        } else {
+            &mut active
+        };
         usage.add(step);
     }
     let mut wave = Vec::new();
     for (position, step) in pending.iter().enumerate() {
         // Most polls find the wave full, and must not visit a million pending moves.
-        if wave.len() == START_MAX || usage.total >= limits.total {
+        if wave.len() == START_MAX || active.total >= limits.total {
             break;
         }
-        if usage.has_room(step, limits.per_broker) && !running.contains_key(&key(step)) {
+        let usage = if is_stuck(step) {
+            &mut stuck
+        } else {
+            &mut active
+        };
+        if usage.has_room(step, limits) && !running.contains_key(&key(step)) {
             usage.add(step);
             wave.push(position);
         }
@@ -52,13 +66,13 @@ pub(super) fn select(
 }
 
 impl Usage {
-    fn has_room(&self, step: &PlannedMove, per_broker: usize) -> bool {
+    fn has_room(&self, step: &PlannedMove, limits: Limits) -> bool {
         let is_free = |id: u32| {
             self.by_broker
                 .get(&id)
-                .is_none_or(|used| *used < per_broker)
+                .is_none_or(|used| *used < limits.per_broker)
         };
-        !copies(step) || busy(step).all(is_free)
+        !copies(step) || (self.total < limits.total && busy(step).all(is_free))
     }
 
     fn add(&mut self, step: &PlannedMove) {
@@ -102,21 +116,44 @@ mod tests {
             step(1, 5, &[7], &[8]),
         ];
         let running = BTreeMap::from([(key(&running), running)]);
-        assert_eq!(select(&pending, &running, LIMITS), [3, 4]);
+        assert_eq!(select(&pending, &running, LIMITS, |_| false), [3, 4]);
+    }
+
+    #[test]
+    fn wave_is_not_held_up_by_moves_to_a_broker_that_is_down() {
+        let running = step(1, 0, &[1], &[2]);
+        let running = BTreeMap::from([(key(&running), running)]);
+        let pending = [
+            step(1, 1, &[3], &[4]),
+            step(1, 2, &[1], &[5]),
+            step(1, 3, &[6], &[7]),
+        ];
+        let limits = Limits { total: 1, ..LIMITS };
+        assert!(select(&pending, &running, limits, |_| false).is_empty());
+        assert_eq!(
+            select(&pending, &running, limits, |id| id == 2 || id == 4),
+            [1]
+        );
     }
 
     #[test]
     fn wave_takes_a_large_batch_of_moves_that_copy_nothing() {
         let reorder = |number| step(1, number, &[1, 2], &[2, 1]);
         let pending: Vec<_> = (0..600).map(reorder).collect();
-        assert_eq!(select(&pending, &BTreeMap::new(), LIMITS).len(), START_MAX);
+        assert_eq!(
+            select(&pending, &BTreeMap::new(), LIMITS, |_| false).len(),
+            START_MAX
+        );
     }
 
     #[test]
     fn wave_looks_no_further_once_it_is_full() {
         let copy = |number| step(1, number, &[number], &[number + 10]);
         let pending = [copy(0), copy(1), copy(2), step(1, 3, &[1, 2], &[2, 1])];
-        assert_eq!(select(&pending, &BTreeMap::new(), LIMITS), [0, 1, 2]);
+        assert_eq!(
+            select(&pending, &BTreeMap::new(), LIMITS, |_| false),
+            [0, 1, 2]
+        );
     }
 
     fn replicas() -> impl Strategy<Value = Vec<u32>> {
@@ -136,7 +173,7 @@ mod tests {
             let mut pending: Vec<_> = moves.collect();
             let (mut running, limits) = (BTreeMap::new(), Limits { total, per_broker });
             for _ in &lists {
-                for position in select(&pending, &running, limits).into_iter().rev() {
+                for position in select(&pending, &running, limits, |_| false).into_iter().rev() {
                     let started = pending.swap_remove(position);
                     prop_assert!(running.insert(key(&started), started).is_none());
                 }

@@ -2,14 +2,16 @@
 
 use anyhow::ensure;
 use clap::{ArgGroup, value_parser};
-use dmq_api::rest::plans::{PlanGoal, PlanRequest};
+use dmq_api::rest::planning::Goal;
 use dmq_api::rest::topics::{CreatePartitionsRequest, TopicResponse, TopicSummary};
 use http::Method;
 
 use super::failed_write;
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
-use crate::moves;
+use crate::moves::api::Api;
+use crate::moves::flags::{is_pattern, pattern};
+use crate::moves::{Flags, Job, Topics};
 use crate::output::{Format, counted, line, print_stderr};
 
 /// Kafka finds the state of a group or transaction by hashing its ID over these topics' partitions.
@@ -23,13 +25,20 @@ const COORDINATOR_TOPICS: [&str; 3] = [
 #[command(
     group = ArgGroup::new("change").required(true).multiple(true),
     mut_arg("throttle", |arg| arg.requires("replication_factor")),
+    mut_arg("no_throttle", |arg| arg.requires("replication_factor")),
+    mut_arg("max_disk_percent", |arg| arg.requires("replication_factor")),
     mut_arg("save_plan", |arg| arg.requires("replication_factor")),
     mut_arg("save_rollback", |arg| arg.requires("replication_factor"))
 )]
 pub(crate) struct Alter {
-    /// Topic name, or `id:` followed by the topic's UUID.
-    #[arg(value_parser = topic_lookup::name)]
+    /// Topic name, or `id:` followed by the topic's UUID. With only --replication-factor, it can be
+    /// a pattern such as 'orders-*'.
+    #[arg(value_parser = pattern)]
     name: String,
+    /// Leave out this topic, or those that match a pattern. Can be repeated.
+    #[arg(long, value_name = "PATTERN", value_delimiter = ',', value_parser = pattern)]
+    #[arg(conflicts_with = "partitions")]
+    exclude_topic: Vec<String>,
     /// New total number of partitions. It can never be lowered, and raising it changes which
     /// partition a record's key maps to.
     #[arg(short, long, value_name = "N", group = "change")]
@@ -39,33 +48,40 @@ pub(crate) struct Alter {
     #[arg(value_parser = value_parser!(u32).range(1..))]
     replication_factor: Option<u32>,
     #[command(flatten)]
-    flags: moves::Flags,
+    flags: Flags,
 }
 
 impl Alter {
     pub(super) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        let topic = topic_lookup::latest(connection, &self.name).await?;
+        ensure!(
+            self.partitions.is_none() || !is_pattern(&self.name),
+            "--partitions cannot be undone, so it needs the name of one topic and not a pattern"
+        );
         let Some(factor) = self.replication_factor else {
+            let topic = topic_lookup::latest(connection, &self.name).await?;
             let count = self.partitions.unwrap_or(topic.num_partitions);
             let (summary, done) = self.grow(connection, &topic, count).await?;
             return format.one(&summary, &summary.topic_name, || line(&done));
         };
-        let request = PlanRequest {
-            goal: PlanGoal::ReplicationFactor,
-            brokers: None,
-            topics: Some(vec![topic.topic_name.clone()]),
-            replication_factor: Some(factor),
+        let topics = Topics {
+            included: vec![self.name.clone()],
+            excluded: self.exclude_topic.clone(),
         };
+        let api = Api::new(connection);
+        let mut spec = topics.spec(api, Goal::ReplicationFactor).await?;
+        spec.replication_factor = Some(factor);
+        let mut job = Job::new(api, &self.flags);
         if let Some(count) = self.partitions {
-            // Partitions cannot be removed again, so an impossible factor must fail first.
-            connection.client.plan(&request).await?;
+            // Partitions cannot be removed again, so an impossible factor or a check comes first.
+            job.confirm_ahead(spec.clone()).await?;
+            let topic = topic_lookup::latest(connection, &self.name).await?;
             let (_, done) = self.grow(connection, &topic, count).await?;
             print_stderr(&done);
-            if self.flags.dry_run && count > topic.num_partitions {
+            if self.flags.plan.dry_run && count > topic.num_partitions {
                 print_stderr("The plan covers only the partitions that already exist.");
             }
         }
-        moves::run(connection, request, &self.flags, format).await
+        job.run(spec, format).await
     }
 
     /// Adds partitions up to `count`, and describes the result. Having that many already is not an
@@ -102,7 +118,7 @@ impl Alter {
             count,
             assignments: None,
         };
-        let (id, is_dry_run) = (topic.topic_id, self.flags.dry_run);
+        let (id, is_dry_run) = (topic.topic_id, self.flags.plan.dry_run);
         let path = format!("/topics/id:{id}/partitions?validateOnly={is_dry_run}");
         let sent = connection.client.write(Method::POST, &path, Some(&request));
         let summary = match sent.await {

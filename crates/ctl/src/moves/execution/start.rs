@@ -8,18 +8,23 @@ use dmq_api::rest::topics::PartitionResponse;
 
 use super::Execution;
 use crate::moves::api::{Partitions, by_id};
-use crate::moves::replicas::{copies, key, sources, target};
-use crate::moves::throttle::ThrottleRequest;
+use crate::moves::blockers::Brokers;
+use crate::moves::replicas::{key, target};
 use crate::moves::wave::{self, BATCH_MAX, Limits};
 use crate::output::counted;
 
 impl Execution<'_> {
-    pub(super) async fn start_wave(&mut self, moving: &Partitions) -> anyhow::Result<()> {
+    pub(super) async fn start_wave(
+        &mut self,
+        moving: &Partitions,
+        brokers: &Brokers,
+    ) -> anyhow::Result<()> {
         let limits = Limits {
             total: self.flags.wave_size.into(),
             per_broker: self.flags.per_broker.into(),
         };
-        let positions = wave::select(&self.pending, &self.running, limits);
+        let is_down = |id| brokers.get(&id).is_none_or(|broker| broker.fenced);
+        let positions = wave::select(&self.pending, &self.running, limits, is_down);
         let wave: Vec<PlannedMove> = positions
             .iter()
             .map(|at| self.pending[*at].clone())
@@ -99,33 +104,9 @@ impl Execution<'_> {
             counted(rejections.len(), "move")
         ));
         self.rejected.extend(rejections);
+        (self.progress.meter).abandon(|key| self.rejected.contains_key(key));
         self.pending
             .retain(|step| !self.rejected.contains_key(&key(step)));
-        Ok(())
-    }
-
-    /// Throttles the running moves and the wave that is about to start.
-    async fn throttle(&mut self, wave: &[PlannedMove], moving: &Partitions) -> anyhow::Result<()> {
-        let Some(rate) = self.flags.throttle else {
-            return Ok(());
-        };
-        let mut moves: Vec<PlannedMove> = self.running.values().chain(wave).cloned().collect();
-        // A move that replaces an unfinished one still copies from the original replicas.
-        for step in &mut moves {
-            if let Some(partition) = moving.get(&key(step)) {
-                step.from = sources(partition);
-            }
-        }
-        let wanted = ThrottleRequest {
-            rate,
-            replaces_rate: !self.has_set_rate,
-            moves: &moves,
-        };
-        for setting in self.api.throttle(&wanted, moving).await? {
-            let text = format!("warning: dmqctl did not set this, so it stays as it is: {setting}");
-            self.progress.print_once(text);
-        }
-        self.has_set_rate |= moves.iter().any(copies);
         Ok(())
     }
 }

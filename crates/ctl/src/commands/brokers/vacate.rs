@@ -1,0 +1,34 @@
+//! `brokers drain` and `brokers demote`, which take the replicas or the leaders off brokers.
+
+use dmq_api::rest::planning::Goal;
+
+use crate::connect::Connection;
+use crate::moves::api::Api;
+use crate::moves::{Flags, Job, Topics};
+use crate::output::Format;
+
+#[derive(clap::Args)]
+pub(crate) struct Selection {
+    /// Broker IDs.
+    #[arg(value_name = "ID", required = true, value_delimiter = ',')]
+    ids: Vec<u32>,
+    #[command(flatten)]
+    topics: Topics,
+}
+
+impl Selection {
+    pub(super) async fn run(
+        mut self,
+        connection: &Connection,
+        goal: Goal,
+        flags: Flags,
+        format: Format,
+    ) -> anyhow::Result<()> {
+        self.ids.sort_unstable();
+        self.ids.dedup();
+        let api = Api::new(connection);
+        let mut spec = self.topics.spec(api, goal).await?;
+        spec.brokers = Some(self.ids);
+        Job::new(api, &flags).run(spec, format).await
+    }
+}

@@ -1,0 +1,102 @@
+//! `reassignments list`: shows the moves in progress, and what an interrupted command has left.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dmq_api::rest::brokers::BrokerResponse;
+use dmq_api::rest::health::PartitionStatus;
+use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress};
+use dmq_api::rest::sizes::ByteSize;
+use serde::Serialize;
+
+use crate::commands::partitions;
+use crate::connect::Connection;
+use crate::moves::blockers::{self, Brokers, JAVA_HINT, Wait};
+use crate::moves::leftovers;
+use crate::moves::meter::{self, period, sizes_unknown};
+use crate::moves::replicas::{target, without};
+use crate::output::{Format, counted, joined, or_dash, print_stderr};
+use crate::table::Table;
+
+/// A moving partition in the JSON and YAML output.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Row {
+    #[serde(flatten)]
+    status: PartitionStatus,
+    waiting_for: Vec<Wait>,
+    #[serde(flatten)]
+    copy: CopyProgress,
+    age_ms: Option<u64>,
+}
+
+pub(super) async fn run(connection: &Connection, format: Format) -> anyhow::Result<()> {
+    let moving = partitions::list(connection, "reassigning=true").await?;
+    let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
+    let brokers: Brokers = brokers.into_iter().map(|it| (it.id, it)).collect();
+    let progress = leftovers::progress(connection).await?;
+    let notes = leftovers::notes(connection, &progress).await?;
+    let rows = rows(moving, &brokers, &progress);
+    format.list(&rows, &table(&rows, format), "reassignments")?;
+    if !rows.is_empty() {
+        if let Some(reason) = &progress.unknown_reason {
+            print_stderr(&sizes_unknown(reason));
+        } else if let Some(text) = meter::describe(&progress.copy) {
+            let count = counted(progress.moving_partitions, "move");
+            print_stderr(&format!("{count} in progress; copied {text}"));
+        }
+    }
+    let waits: BTreeSet<&Wait> = rows.iter().flat_map(|row| &row.waiting_for).collect();
+    if waits.iter().any(|wait| wait.may_need_rejoin(&brokers)) {
+        print_stderr(JAVA_HINT);
+    }
+    for text in waits.iter().filter_map(|wait| wait.remedy()).chain(notes) {
+        print_stderr(&text);
+    }
+    Ok(())
+}
+
+fn rows(moving: Vec<PartitionStatus>, brokers: &Brokers, progress: &Progress) -> Vec<Row> {
+    let by_key: BTreeMap<(&str, u32), &MoveProgress> = (progress.moves.iter())
+        .map(|it| ((it.topic_name.as_str(), it.partition_id), it))
+        .collect();
+    let explain = |status: PartitionStatus| {
+        let (topic, partition) = (status.row.topic_name.as_str(), &status.row.partition);
+        let own = by_key.get(&(topic, partition.partition_id));
+        Row {
+            waiting_for: blockers::of(partition, brokers),
+            copy: own.map(|it| it.copy).unwrap_or_default(),
+            age_ms: own.map(|it| it.age_ms),
+            status,
+        }
+    };
+    moving.into_iter().map(explain).collect()
+}
+
+fn table(rows: &[Row], format: Format) -> Table {
+    let is_wide = format == Format::Wide;
+    let rows = rows.iter().map(|row| {
+        let partition = &row.status.row.partition;
+        let adding = &partition.adding_replicas;
+        let in_sync = adding.len() - without(adding, &partition.isr).len();
+        let mut cells = vec![
+            row.status.row.topic_name.clone(),
+            partition.partition_id.to_string(),
+            joined(adding),
+            joined(&partition.removing_replicas),
+            format!("{in_sync}/{}", adding.len()),
+            joined(&row.waiting_for),
+        ];
+        if is_wide {
+            let leader = or_dash(partition.leader_id);
+            cells.extend([leader, joined(target(partition)), joined(&partition.isr)]);
+        }
+        cells.extend([row.copy.bytes, row.copy.copied_bytes].map(|it| or_dash(it.map(ByteSize))));
+        cells.push(or_dash(row.age_ms.map(period)));
+        cells
+    });
+    // Scripts may rely on the positions of the wide columns, so they precede the newer ones.
+    let wide = if is_wide { "LEADER TARGET ISR" } else { "" };
+    let columns =
+        format!("TOPIC PARTITION ADDING REMOVING PROGRESS WAITING-FOR {wide} SIZE COPIED AGE");
+    Table::new(&columns, "", rows).named_by(2)
+}

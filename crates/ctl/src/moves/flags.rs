@@ -1,0 +1,146 @@
+//! The options that the commands which move replicas share.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::value_parser;
+use dmq_api::rest::planning::{Goal, PlanSpec};
+
+use super::api::{Api, found};
+use crate::commands::topic_lookup;
+use crate::output::print_stderr;
+use crate::{checks, units};
+
+const WAVE_SIZE: u16 = 50;
+const PER_BROKER: u16 = 10;
+
+/// The options of every command that executes a plan.
+#[derive(clap::Args)]
+pub(crate) struct PlanFlags {
+    /// Show each broker's load before and after the moves, without changing anything.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Write the plan to this file, in the JSON format of kafka-reassign-partitions.
+    #[arg(long, value_name = "FILE")]
+    pub(super) save_plan: Option<PathBuf>,
+    /// Write a plan that undoes the moves to this file, unless the file exists already.
+    #[arg(long, value_name = "FILE")]
+    pub(super) save_rollback: Option<PathBuf>,
+    /// Fail if the moves take longer than this, such as 30m. Those that have started continue.
+    #[arg(long, value_name = "DURATION", value_parser = units::duration)]
+    pub(super) max_wait: Option<Duration>,
+    #[command(flatten)]
+    pub(super) checks: checks::Flags,
+}
+
+/// The options of every command that copies replicas.
+#[derive(clap::Args)]
+pub(crate) struct Flags {
+    #[command(flatten)]
+    pub(crate) plan: PlanFlags,
+    /// Limit the copying to this many bytes per second per broker, for example 50MB or 1.5GiB/s.
+    /// Defaults to the throttle that another or an interrupted dmqctl has set, if any.
+    #[arg(long, value_name = "RATE", value_parser = units::rate)]
+    pub(super) throttle: Option<u64>,
+    /// Copy at full speed, even if an interrupted dmqctl has left a throttle.
+    #[arg(long, conflicts_with = "throttle")]
+    pub(super) no_throttle: bool,
+    /// Copy at most this many partitions at a time.
+    #[arg(long, value_name = "N", default_value_t = WAVE_SIZE)]
+    #[arg(value_parser = value_parser!(u16).range(1..=500))]
+    pub(super) wave_size: u16,
+    /// Copy at most this many partitions to or from one broker at a time.
+    #[arg(long, value_name = "N", default_value_t = PER_BROKER)]
+    #[arg(value_parser = value_parser!(u16).range(1..=500))]
+    pub(super) per_broker: u16,
+    /// How full the moves may leave a broker's disks, in percent [default: 85].
+    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    pub(super) max_disk_percent: Option<u8>,
+}
+
+/// Selects the topics that a command applies to.
+#[derive(clap::Args)]
+pub(crate) struct Topics {
+    /// Include only this topic, or those that match a pattern such as 'orders-*'. Can be repeated.
+    #[arg(long = "topic", value_name = "PATTERN", value_delimiter = ',', value_parser = pattern)]
+    pub(crate) included: Vec<String>,
+    /// Leave out this topic, or those that match a pattern. Can be repeated.
+    #[arg(long = "exclude-topic", value_name = "PATTERN", value_delimiter = ',')]
+    #[arg(value_parser = pattern)]
+    pub(crate) excluded: Vec<String>,
+}
+
+impl From<PlanFlags> for Flags {
+    fn from(plan: PlanFlags) -> Self {
+        Self {
+            plan,
+            throttle: None,
+            no_throttle: false,
+            wave_size: WAVE_SIZE,
+            per_broker: PER_BROKER,
+            max_disk_percent: None,
+        }
+    }
+}
+
+impl Topics {
+    /// Returns a goal for these topics. Moves in progress are listed by name, so IDs are resolved.
+    pub(crate) async fn spec(self, api: Api<'_>, goal: Goal) -> anyhow::Result<PlanSpec> {
+        let (mut included, mut excluded) = (self.included, self.excluded);
+        for name in included.iter_mut().filter(|it| !is_pattern(it)) {
+            *name = api.topic(name).await?.topic_name;
+        }
+        for name in excluded.iter_mut().filter(|it| !is_pattern(it)) {
+            match found(api.topic(name).await)? {
+                Some(topic) => *name = topic.topic_name,
+                None => print_stderr(&format!("warning: there is no topic {name} to exclude")),
+            }
+        }
+        let mut spec = PlanSpec::default();
+        spec.goal = goal;
+        spec.topics = Some(included).filter(|names| !names.is_empty());
+        spec.excluded_topics = Some(excluded).filter(|names| !names.is_empty());
+        Ok(spec)
+    }
+}
+
+pub(crate) fn is_pattern(name: &str) -> bool {
+    name.contains('*')
+}
+
+/// Parses a topic's name or ID, or a pattern of names.
+pub(crate) fn pattern(text: &str) -> Result<String, String> {
+    match topic_lookup::name(&text.replace('*', "_")) {
+        Ok(_) => Ok(text.to_owned()),
+        Err(rule) => Err(format!("{rule}; the only wildcard is *")),
+    }
+}
+
+fn percent(text: &str) -> Result<u8, &'static str> {
+    let number = text.trim().trim_end_matches('%').parse().ok();
+    let number = number.filter(|number| (1..=100).contains(number));
+    number.ok_or("expected a whole number from 1 to 100")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pattern_has_only_one_wildcard() {
+        for text in ["orders", "orders-*", "*", "*.v1.*"] {
+            assert_eq!(pattern(text).as_deref(), Ok(text));
+        }
+        for text in ["", "orders-?", "^orders", "a/*", "[ab]*"] {
+            assert!(pattern(text).unwrap_err().contains("wildcard"), "{text}");
+        }
+    }
+
+    #[test]
+    fn percent_may_have_its_sign() {
+        assert_eq!([percent("90"), percent("90%")], [Ok(90); 2]);
+        for text in ["0", "101", "0.9", ""] {
+            assert!(percent(text).is_err(), "{text}");
+        }
+    }
+}
