@@ -5,6 +5,7 @@ mod admin;
 mod api;
 pub mod auth;
 mod brokers;
+pub mod client;
 mod context;
 pub mod epoch;
 mod error_response;

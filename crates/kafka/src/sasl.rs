@@ -1,6 +1,6 @@
 //! Decides who a connection belongs to, and which requests it may send until that is known.
 
-mod scram;
+pub(crate) mod scram;
 #[cfg(test)]
 mod tests;
 
@@ -74,6 +74,12 @@ impl Mechanism {
         Self::Scram(ScramMechanism::Sha256),
         Self::Scram(ScramMechanism::Sha512),
     ];
+
+    /// Ignores letter case.
+    pub fn from_name(name: &str) -> Option<Self> {
+        let mut all = Self::ALL.into_iter();
+        all.find(|known| known.as_str().eq_ignore_ascii_case(name))
+    }
 
     pub fn as_str(self) -> &'static str {
         match self {

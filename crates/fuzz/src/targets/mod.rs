@@ -6,6 +6,7 @@
 )]
 
 mod authentication;
+mod broker_responses;
 mod config;
 mod directory;
 mod frame;
@@ -28,7 +29,7 @@ fn length(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_le_bytes()
 }
 
-pub const TARGETS: [Target; 19] = [
+pub const TARGETS: [Target; 20] = [
     frame::TARGET,
     record::TARGET,
     segment_head::TARGET,
@@ -45,6 +46,7 @@ pub const TARGETS: [Target; 19] = [
     kafka::TARGET,
     authentication::SASL,
     authentication::SUBJECT,
+    broker_responses::TARGET,
     kraft_log::TARGET,
     config::FILE,
     config::NODES,

@@ -1,6 +1,8 @@
 //! The server's side of SCRAM (RFC 5802). As in Kafka, there is no channel binding, and names are
 //! not normalised.
 
+pub(crate) mod client;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism, ScramUser};

@@ -1,0 +1,69 @@
+//! Fuzzes what the controller reads from a broker that it asks for sizes.
+
+use dmq_kafka::client::log_dirs::{self, LogDirs};
+use dmq_kafka::client::{ClientError, Login, Opening, Step};
+use dmq_kafka::sasl::Mechanism;
+use dmq_metadata::{BrokerId, Image};
+
+use crate::{Target, Verdict};
+
+const VERSIONS: &str = "00000012 0000 00000001 0023 0001 0005";
+const HANDSHAKE: &str = "00000011 0000 00000000";
+const LOGGED_IN: &str = "00000024 00 0000 00 01 0000000000000000 00";
+/// One directory with one partition.
+const LOG_DIRS: &str = "00000023 00 00000000 0000 02 0000 022f 02 0261 02 00000000 \
+                        0000000000000064 0000000000000000 00 00 00 0000000000001000 \
+                        0000000000000800 00 00 00";
+
+/// The input is the index of a mechanism, or 3 for none, followed by responses. Each has its
+/// length in one byte, except the last.
+pub(super) const TARGET: Target = Target {
+    name: "kafka_broker_response",
+    run: |input| match exchange(input) {
+        Ok(found) => Verdict::accepted(&found),
+        Err(error) => Verdict::refused(&error),
+    },
+    seeds: || {
+        let plain = seed(0, &[VERSIONS, HANDSHAKE, LOGGED_IN]);
+        vec![seed(3, &[VERSIONS]), plain]
+    },
+    memory_base: 1 << 17,
+    memory_factor: 16,
+};
+
+fn seed(mechanism: u8, opening: &[&str]) -> Vec<u8> {
+    let decode = |text: &str| hex::decode(text.replace(' ', "")).unwrap();
+    let mut input = vec![mechanism];
+    for response in opening.iter().copied().map(decode) {
+        input.push(response.len().try_into().unwrap());
+        input.extend(response);
+    }
+    input.extend(decode(LOG_DIRS));
+    input
+}
+
+fn exchange(input: &[u8]) -> Result<LogDirs, ClientError> {
+    let (index, mut rest) = input.split_first().ok_or(ClientError::Malformed)?;
+    let login = Mechanism::ALL.get(usize::from(index % 4)).map(|it| Login {
+        mechanism: *it,
+        user: "user".to_owned(),
+        password: "pencil".to_owned(),
+        nonce: "x".to_owned(),
+    });
+    let mut step = Opening::start(login)?;
+    loop {
+        match step {
+            Step::Send(_, opening) => {
+                let (length, tail) = rest.split_first().ok_or(ClientError::Malformed)?;
+                let (response, tail) = tail.split_at(tail.len().min((*length).into()));
+                (step, rest) = (opening.receive(response)?, tail);
+            }
+            Step::Ready(version) => {
+                let image = Image::new("dmq".parse().unwrap());
+                let found = log_dirs::read(version, rest, &image, BrokerId(1))?;
+                assert!(found.replicas.is_empty(), "a stray log was counted");
+                return Ok(found);
+            }
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! `DescribeLogDirs`, which returns the sizes of a broker's replicas and volumes.
+
+use std::ops::RangeInclusive;
+
+use dmq_metadata::{BrokerId, Image, PartitionId, PartitionKey, TopicName};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
+use kafka_protocol::messages::{self, DescribeLogDirsRequest};
+
+use super::{ClientError, TAGS, body, error_code, frame};
+use crate::length_check::Reader;
+
+const DIRECTORIES_MAX: usize = 1_000;
+/// A broker measures its directories one after another, so the free space of one volume can differ
+/// between them by this share of its capacity.
+const DRIFT_DIVISOR: u64 = 1_000;
+
+/// A version of the request. Version 4 added the volumes, and version 5 the cordons.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Version(i16);
+
+/// The capacity and free space of one or more volumes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Space {
+    pub capacity_bytes: u64,
+    pub free_bytes: u64,
+}
+
+/// What a broker has in its online log directories.
+#[derive(Debug, PartialEq, Eq)]
+pub struct LogDirs {
+    /// The replicas that are assigned to it, without stray logs and moves between its directories.
+    pub replicas: Vec<(PartitionKey, u64)>,
+    pub space: Option<Space>,
+    /// Like `space`, without the volumes whose directories are all cordoned.
+    pub open_space: Option<Space>,
+}
+
+/// A log directory, or all those that share a volume.
+#[derive(Clone, Copy)]
+struct Volume {
+    space: Space,
+    /// The size of all logs, whether they are assigned or not.
+    log_bytes: u64,
+    is_open: bool,
+}
+
+impl Version {
+    pub(super) fn newest_of(supported: &RangeInclusive<i16>) -> Option<Self> {
+        let known = [5, 4].into_iter();
+        known.map(Self).find(|it| supported.contains(&it.0))
+    }
+}
+
+/// Returns the frame that asks for all partitions, or only for some, which must be in order.
+pub fn request(
+    version: Version,
+    image: &Image,
+    only: Option<&[PartitionKey]>,
+) -> Result<Vec<u8>, ClientError> {
+    let topic = |keys: &[PartitionKey]| {
+        let name = image.topic_by_id(keys.first()?.0)?.name.to_string();
+        let numbers = keys.iter().map(|(_, id)| id.0.cast_signed());
+        let topic = DescribableLogDirTopic::default().with_topic(messages::TopicName(name.into()));
+        Some(topic.with_partitions(numbers.collect()))
+    };
+    let topics = only.map(|keys| {
+        let by_topic = keys.chunk_by(|left, right| left.0 == right.0);
+        by_topic.filter_map(topic).collect()
+    });
+    let request = DescribeLogDirsRequest::default().with_topics(topics);
+    frame(&request, version.0)
+}
+
+/// Reads a response without its length prefix. It names topics, so `image` must predate the
+/// request: a topic that was recreated since then must not get the size of its predecessor.
+pub fn read(
+    version: Version,
+    response: &[u8],
+    image: &Image,
+    broker: BrokerId,
+) -> Result<LogDirs, ClientError> {
+    let mut reader = body::<DescribeLogDirsRequest>(response, version.0)?;
+    let _throttle_time: [u8; 4] = reader.array()?;
+    let count = match (error_code(&mut reader)?, length(&mut reader)?) {
+        // Every broker has a directory, and Kafka's own client takes an empty list for a denial.
+        (Some(ResponseError::ClusterAuthorizationFailed), _) | (None, 0) => {
+            return Err(ClientError::Denied);
+        }
+        (Some(error), _) => return Err(ClientError::Other(error)),
+        (None, count) if count > DIRECTORIES_MAX => return Err(ClientError::Malformed),
+        (None, count) => count,
+    };
+    let (mut replicas, mut online) = (Vec::new(), Vec::new());
+    for _ in 0..count {
+        let (error, _path) = (error_code(&mut reader)?, reader.text()?);
+        let before = replicas.len();
+        let log_bytes = read_topics(&mut reader, image, broker, &mut replicas)?;
+        let (capacity, free) = (size(&mut reader)?, size(&mut reader)?);
+        let is_open = version.0 < 5 || reader.array()? == [0];
+        reader.skip(&TAGS)?;
+        if error.is_some() {
+            replicas.truncate(before);
+            continue;
+        }
+        let sizes = capacity.filter(|bytes| *bytes > 0).zip(free);
+        online.push(sizes.map(|(capacity_bytes, free)| Volume {
+            space: Space {
+                capacity_bytes,
+                free_bytes: free.min(capacity_bytes),
+            },
+            log_bytes,
+            is_open,
+        }));
+    }
+    reader.skip(&TAGS)?;
+    let directories: Option<Vec<Volume>> = online.into_iter().collect();
+    let volumes = volumes(directories.unwrap_or_default());
+    Ok(LogDirs {
+        replicas,
+        space: total(volumes.iter()),
+        open_space: total(volumes.iter().filter(|volume| volume.is_open)),
+    })
+}
+
+/// Adds a directory's replicas to `replicas`, and returns the size of all its logs.
+fn read_topics(
+    reader: &mut Reader<'_>,
+    image: &Image,
+    broker: BrokerId,
+    replicas: &mut Vec<(PartitionKey, u64)>,
+) -> Result<u64, ClientError> {
+    let mut log_bytes = 0_u64;
+    for _ in 0..length(reader)? {
+        let name = str::from_utf8(reader.text()?).ok();
+        let name = name.and_then(|name| TopicName::parse(name).ok());
+        let topic = name.and_then(|name| Some(image.topic_by_name(&name)?.id));
+        for _ in 0..length(reader)? {
+            let id = PartitionId(u32::from_be_bytes(reader.array()?));
+            let bytes = size(reader)?.ok_or(ClientError::Malformed)?;
+            let _offset_lag: [u8; 8] = reader.array()?;
+            let is_future = reader.array()? != [0];
+            reader.skip(&TAGS)?;
+            log_bytes = log_bytes.saturating_add(bytes);
+            let partition = topic.and_then(|topic| image.partition(topic, id));
+            let assigned = partition.filter(|it| !is_future && it.is_replica(broker));
+            replicas.extend(assigned.map(|partition| (partition.key(), bytes)));
+        }
+        reader.skip(&TAGS)?;
+    }
+    Ok(log_bytes)
+}
+
+/// Merges the directories that seem to share a volume, which the response does not identify. In
+/// doubt they are merged, because that understates the free space.
+fn volumes(directories: Vec<Volume>) -> Vec<Volume> {
+    let mut volumes: Vec<Volume> = Vec::new();
+    for directory in directories {
+        match volumes.iter_mut().find(|it| it.may_hold(&directory)) {
+            Some(volume) => {
+                volume.log_bytes = volume.log_bytes.saturating_add(directory.log_bytes);
+                volume.is_open |= directory.is_open;
+            }
+            None => volumes.push(directory),
+        }
+    }
+    volumes
+}
+
+impl Volume {
+    fn may_hold(&self, other: &Self) -> bool {
+        let (capacity, free) = (self.space.capacity_bytes, self.space.free_bytes);
+        let drift = capacity / DRIFT_DIVISOR;
+        // Two evenly filled disks look alike, but the logs of both do not fit into one's usage.
+        capacity == other.space.capacity_bytes
+            && free.abs_diff(other.space.free_bytes) <= drift
+            && self.log_bytes.saturating_add(other.log_bytes) <= capacity - free + drift
+    }
+}
+
+fn total<'a>(volumes: impl Iterator<Item = &'a Volume>) -> Option<Space> {
+    volumes.map(|volume| volume.space).reduce(|sum, it| Space {
+        capacity_bytes: sum.capacity_bytes.saturating_add(it.capacity_bytes),
+        free_bytes: sum.free_bytes.saturating_add(it.free_bytes),
+    })
+}
+
+fn length(reader: &mut Reader<'_>) -> Result<usize, ClientError> {
+    Ok(reader.varint()?.saturating_sub(1))
+}
+
+/// Kafka reports an unknown size as -1.
+fn size(reader: &mut Reader<'_>) -> Result<Option<u64>, ClientError> {
+    Ok(u64::try_from(i64::from_be_bytes(reader.array()?)).ok())
+}
