@@ -23,4 +23,5 @@ mod quotas;
 mod rebuild;
 mod restore;
 mod secure;
+mod sizes;
 mod soak;

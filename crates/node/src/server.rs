@@ -25,6 +25,7 @@ use dmq_runtime::config::{Config, Sources};
 use dmq_runtime::controller::{broker_configs, min_isr};
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::queue::Sender;
+use dmq_runtime::sizes::Sizes;
 use dmq_runtime::status::PublishedStatus;
 use dmq_runtime::threads::ExitCause;
 use tokio::runtime;
@@ -95,6 +96,7 @@ pub async fn serve(
         .map(|_| runtimes::for_kafka())
         .transpose()?;
     let mut components = Components::start(&config, recovered)?;
+    let sizes = Sizes::new(config.sizes(), &components.handle);
     let servers = Servers::start(
         &config,
         Users {
@@ -102,12 +104,15 @@ pub async fn serve(
             plain: plain_users,
             java,
         },
+        sizes.clone(),
         ports,
         &components,
         &clients,
         brokers.as_ref(),
     );
     let mut background = components.background(&config, sources, &options);
+    // On the client runtime, so that large responses cannot delay peers or broker heartbeats.
+    background.push(clients.spawn(sizes.run(components.handle.clone())));
     background.push(components.watch_stalls(brokers, clients));
     tracing::info!(
         node = config.node_id.0,

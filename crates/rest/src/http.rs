@@ -6,5 +6,6 @@ pub(crate) mod forward;
 mod parse_errors;
 pub(crate) mod respond;
 pub(crate) mod server;
+pub(crate) mod sized;
 pub(crate) mod streaming;
 pub(crate) mod tls;

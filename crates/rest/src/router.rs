@@ -20,12 +20,12 @@ use utoipa_axum::routes;
 use crate::auth::Role;
 use crate::auth::admission::{admit, has_admin_token};
 use crate::error::ApiError;
-use crate::http::controller_port;
+use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, configs, controller, events,
-    features, health, kafka, load, membership, partitions, plans, probes, quorum, quorum_health,
-    snapshots, summary, topics, transaction, ui,
+    features, health, kafka, load, membership, partitions, plans, probes, progress, quorum,
+    quorum_health, sizes, snapshots, summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -143,6 +143,8 @@ fn metadata_routes() -> Vec<Routes> {
         broker_probes::routes(),
         load::routes(),
         plans::routes(),
+        progress::routes(),
+        sizes::routes(),
         configs::routes(),
         changes::routes(),
         cluster::routes(),
@@ -171,7 +173,7 @@ fn management_routes() -> Vec<Routes> {
 fn guarded(app: &App, routes: Routes) -> Routes {
     let path = routes.1.paths.keys().next().cloned().unwrap_or_default();
     let layer = from_fn_with_state((app.clone(), Arc::new(app.metrics.route(&path))), guard);
-    routes.map(|methods| methods.layer(layer))
+    routes.map(|methods| sized::route(app, &path, methods).layer(layer))
 }
 
 /// Authorises a request and records its metrics. Both happen in one layer because every layer
@@ -188,21 +190,11 @@ async fn guard(
     let (started, method) = (Instant::now(), request.method().clone());
     let (mut parts, body) = request.into_parts();
     let response = match check(&app, &mut parts).await {
-        Ok(()) if needs_sizes(&app, &parts) => {
-            let request = Request::from_parts(parts, body);
-            let response = controller_port::by_controller(&app, request, &next).await;
-            response.unwrap_or_else(IntoResponse::into_response)
-        }
         Ok(()) => next.run(Request::from_parts(parts, body)).await,
         Err(error) => error.into_response(),
     };
     metrics.observe(&method, response.status(), started.elapsed());
     response
-}
-
-/// Whether a request needs the sizes, which only the controller has.
-fn needs_sizes(app: &App, parts: &Parts) -> bool {
-    app.sizes.is_enabled() && parts.uri.path().strip_prefix(PREFIX) == Some("/reassignments:plan")
 }
 
 /// Authorises the caller and stores its identity in the request extensions for the handler.

@@ -23,6 +23,7 @@ mod openapi;
 mod plans;
 mod probes;
 mod registration;
+mod sizes;
 mod snapshots;
 mod summary;
 mod tls;

@@ -12,6 +12,7 @@ mod log_level;
 mod memory;
 mod memory_limit;
 mod node_id;
+mod sizes;
 mod sources;
 mod tls;
 mod validate;
@@ -32,9 +33,10 @@ pub use identity::{IdentityConfig, RestoreConfig};
 pub use kafka::{KafkaConfig, KafkaEndpoint};
 pub use load::{given_values, load, of_text};
 pub use memory::MemoryConfig;
+pub use sizes::{BrokerLogin, BrokerTls, SizesConfig};
 pub use sources::Sources;
 pub use tls::{TlsFile, TlsFiles};
-pub(crate) use values::is_host;
+pub(crate) use values::{is_host, without_brackets};
 
 /// Duration of one Raft tick. All Raft timings are rounded to a multiple of it.
 pub const TICK: Duration = Duration::from_millis(10);
@@ -186,6 +188,11 @@ impl Config {
     /// Returns the TLS settings of the Kafka listener, or `None` if it is disabled or plaintext.
     pub fn kafka_tls(&self) -> Option<&TlsConfig> {
         self.kafka.as_ref()?.tls.as_ref()
+    }
+
+    /// Returns how to ask Kafka brokers for sizes, or `None` if that is off.
+    pub fn sizes(&self) -> Option<&SizesConfig> {
+        self.kafka.as_ref()?.sizes.as_ref()
     }
 
     /// Returns the file with the Kafka listener's PLAIN users, if it is in use.

@@ -4,7 +4,8 @@
 //!
 //! Suggested reading order: [`config`], [`threads`] (the components and their queues), [`member`]
 //! (what a handle does), [`peer`] (networking between members), [`projector`] (the database),
-//! [`controller`] (leader-only work), [`net`] (listeners and TLS), [`health`], [`metrics`].
+//! [`controller`] (leader-only work), [`sizes`], [`net`] (listeners and TLS), [`health`],
+//! [`metrics`].
 
 pub mod accounts;
 pub mod call;

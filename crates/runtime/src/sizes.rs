@@ -1,31 +1,183 @@
-//! The sizes that Kafka brokers report to the controller. They are observations, so they exist only
-//! in its memory.
+//! The sizes that Kafka brokers report to the controller, and the progress of reassignments. They
+//! are observations, so they exist only in memory. See "Sizes" in
+//! `docs/development/kafka-listener.md`.
 
+mod client;
+mod collector;
+#[cfg(test)]
+mod fixture;
+mod moves;
 mod report;
 mod snapshot;
+mod source;
 
-pub use self::report::{Report, Space};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arc_swap::ArcSwap;
+pub use dmq_kafka::client::log_dirs::Space;
+use dmq_metadata::Image;
+
+use self::client::Client;
+pub use self::client::check_files;
+use self::collector::{Collector, Scope};
+pub use self::moves::Copies;
+use self::moves::Moves;
+pub use self::report::Report;
 pub use self::snapshot::Snapshot;
+use self::source::blocking;
+use crate::config::SizesConfig;
+use crate::handle::Handle;
 
 const OFF: &str = "`kafka.sizes.listener` is not set on the nodes";
 
-/// The sizes that this node knows. Clones share them. By default, sizes are off.
+/// The shortest time between two observations of the moves, or two rounds for listings.
+const PERIOD_MIN: Duration = Duration::from_secs(1);
+/// Each partition in a round adds this to that time, which bounds the share of a core that it takes.
+const PERIOD_PER_PARTITION: Duration = Duration::from_micros(10);
+const PLAN_WAIT: Duration = Duration::from_secs(10);
+const LISTING_WAIT: Duration = Duration::from_secs(3);
+/// A report expires after this many intervals, but not before `EXPIRY_MIN`.
+const EXPIRY_INTERVALS: u32 = 3;
+const EXPIRY_MIN: Duration = Duration::from_mins(1);
+
+/// The sizes and moves that this node knows. Clones share them. By default, sizes are off.
 #[derive(Clone, Default)]
-pub struct Sizes(Option<Snapshot>);
+pub struct Sizes {
+    origin: Origin,
+    moves: Arc<ArcSwap<Moves>>,
+}
+
+#[derive(Clone, Default)]
+enum Origin {
+    #[default]
+    Off,
+    Fixed(Snapshot),
+    /// Holds the interval between rounds.
+    Brokers(Arc<Collector>, Duration),
+}
 
 impl Sizes {
+    pub fn new(config: Option<&SizesConfig>, handle: &Handle) -> Self {
+        let origin = config.map_or(Origin::Off, |config| {
+            let handle = handle.clone();
+            let image = move || (handle.status().is_leader()).then(|| handle.view().image.clone());
+            let expiry = EXPIRY_MIN.max(config.interval * EXPIRY_INTERVALS);
+            let collector = Collector::new(Arc::new(Client::new(config)), Box::new(image), expiry);
+            Origin::Brokers(Arc::new(collector), config.interval)
+        });
+        Self {
+            origin,
+            moves: Arc::default(),
+        }
+    }
+
     /// Returns sizes that never change, for tests.
     pub fn fixed(snapshot: Snapshot) -> Self {
-        Self(Some(snapshot))
+        Self {
+            origin: Origin::Fixed(snapshot),
+            moves: Arc::default(),
+        }
     }
 
     /// Whether the controller asks the brokers. Requests that need sizes must then go to it.
     pub fn is_enabled(&self) -> bool {
-        self.0.is_some()
+        !matches!(self.origin, Origin::Off)
     }
 
-    /// Asks the brokers again, and waits a few seconds at most. Concurrent calls share requests.
+    /// Returns sizes for a plan. Those of every responsive broker are measured after this call.
     pub async fn fresh(&self) -> Snapshot {
-        std::future::ready(self.0.clone().unwrap_or_else(|| Snapshot::unknown(OFF))).await
+        self.not_older_than(Duration::ZERO, PLAN_WAIT).await
     }
+
+    /// Returns sizes for a listing, which clients may poll.
+    pub async fn recent(&self, image: &Image) -> Snapshot {
+        let max_age = period(image.counts().partitions);
+        self.not_older_than(max_age, LISTING_WAIT).await
+    }
+
+    /// Returns the progress of the moves. While any is running, that needs no round of its own,
+    /// unless it is this controller's first.
+    pub async fn copies(&self, image: &Image) -> Copies {
+        let sizes = match &self.origin {
+            Origin::Brokers(_, interval) if image.moving_partitions().next().is_some() => {
+                self.not_older_than(*interval, LISTING_WAIT).await
+            }
+            _ => self.recent(image).await,
+        };
+        Copies {
+            sizes,
+            moving: self.snapshot(Scope::Moving),
+            moves: self.moves.load_full(),
+            now: Instant::now(),
+        }
+    }
+
+    /// Counts the online brokers for which the latest request failed.
+    pub fn failing_brokers(&self) -> usize {
+        match &self.origin {
+            Origin::Brokers(collector, _) => collector.failing_brokers(),
+            Origin::Off | Origin::Fixed(_) => 0,
+        }
+    }
+
+    /// Runs forever, on every node, so that the ages of moves survive a failover.
+    pub async fn run(self, handle: Handle) {
+        let rounds = async {
+            if let Origin::Brokers(collector, interval) = &self.origin {
+                loop {
+                    collector.refresh(*interval, Duration::ZERO).await;
+                    // Not a divisor of the moves' period, so that their requests cannot always be
+                    // in the way.
+                    tokio::time::sleep((*interval).min(PERIOD_MIN * 7 / 10)).await;
+                }
+            }
+        };
+        let moves = async {
+            loop {
+                let moving = self.observe_moves(&handle).await;
+                tokio::time::sleep(period(moving.unwrap_or(0))).await;
+            }
+        };
+        tokio::join!(rounds, moves);
+    }
+
+    /// Returns the number of moving partitions.
+    async fn observe_moves(&self, handle: &Handle) -> Result<usize, String> {
+        let (view, mut sizes) = (handle.view(), None);
+        if let Origin::Brokers(collector, _) = &self.origin
+            && handle.status().is_leader()
+        {
+            let view = Arc::clone(&view);
+            let wanted = blocking(move || moves::wanted(&view.image)).await?;
+            collector.refresh_moving(wanted, PERIOD_MIN).await;
+            sizes = Some(collector.snapshot(Scope::Moving));
+        }
+        let moves = Arc::clone(&self.moves);
+        blocking(move || {
+            let next = (moves.load()).observe(&view.image, sizes.as_ref(), Instant::now());
+            moves.store(Arc::new(next));
+            view.image.moving_partitions().count()
+        })
+        .await
+    }
+
+    async fn not_older_than(&self, max_age: Duration, wait: Duration) -> Snapshot {
+        if let Origin::Brokers(collector, _) = &self.origin {
+            collector.refresh(max_age, wait).await;
+        }
+        self.snapshot(Scope::All)
+    }
+
+    fn snapshot(&self, scope: Scope) -> Snapshot {
+        match &self.origin {
+            Origin::Off => Snapshot::unknown(OFF),
+            Origin::Fixed(snapshot) => snapshot.clone(),
+            Origin::Brokers(collector, _) => collector.snapshot(scope),
+        }
+    }
+}
+
+fn period(partitions: usize) -> Duration {
+    PERIOD_MIN + PERIOD_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX)
 }

@@ -191,7 +191,7 @@ settings! {
          controller.quota.window.num times controller.quota.window.size.seconds";
     KAFKA_FENCE_CRASHED_BROKERS = "kafka.fence-crashed-brokers", OneOf(&["true", "false"]), "true",
         "Fences a Kafka broker as soon as its connections have closed and its port refuses \
-         connections; if false, this node never connects to a broker";
+         connections; if false, this node never probes a broker";
     KAFKA_SUPER_USERS = "kafka.super-users", List(';'), "",
         "Principals that ACLs do not restrict, separated by semicolons, such as \
          User:CN=broker;User:alice; turns the authorizer on";
@@ -210,6 +210,32 @@ settings! {
     KAFKA_SSL_PRINCIPAL_MAPPING_RULES = "kafka.ssl-principal-mapping-rules", Text, "DEFAULT",
         "Rules that turn the subject of a client certificate into a user name, in the syntax of \
          Kafka's ssl.principal.mapping.rules";
+    KAFKA_SIZES_LISTENER = "kafka.sizes.listener", Text, "",
+        "Name of the brokers' listener on which the controller asks for the sizes of replicas and \
+         disks; if unset, sizes are unknown";
+    KAFKA_SIZES_INTERVAL_MS = "kafka.sizes.interval-ms", Number(100, 3_600_000), "30000",
+        "Interval between the controller's requests for all sizes; plans and listings also \
+         trigger one";
+    KAFKA_SIZES_SECURITY_PROTOCOL = "kafka.sizes.security-protocol", OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), "",
+        "Protocol of that listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; defaults to \
+         SASL_SSL with a SASL user, otherwise to SSL if tls.kafka.mode enables TLS or a TLS file \
+         is set below, and otherwise to PLAINTEXT";
+    KAFKA_SIZES_CA_FILE = "kafka.sizes.ca-file", Text, "",
+        "PEM file with the CAs that issue the certificates of that listener; defaults to \
+         tls.kafka.ca-file; read on every new connection";
+    KAFKA_SIZES_CERTIFICATE_FILE = "kafka.sizes.certificate-file", Text, "",
+        "PEM file with the client certificate for that listener and any intermediates; with SSL, \
+         defaults to tls.kafka.certificate-file; read on every new connection";
+    KAFKA_SIZES_KEY_FILE = "kafka.sizes.key-file", Text, "",
+        "PEM file with the client certificate's unencrypted private key";
+    KAFKA_SIZES_VERIFY_HOSTNAME = "kafka.sizes.verify-hostname", OneOf(&["true", "false"]), "true",
+        "Require a broker's certificate to cover the host that it advertises for that listener";
+    KAFKA_SIZES_SASL_MECHANISM = "kafka.sizes.sasl-mechanism", OneOf(&["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]), "SCRAM-SHA-512",
+        "Mechanism for logging in on that listener: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512";
+    KAFKA_SIZES_SASL_USER = "kafka.sizes.sasl-user", Text, "",
+        "User as which the controller logs in on that listener";
+    KAFKA_SIZES_SASL_PASSWORD_FILE = "kafka.sizes.sasl-password-file", Text, "",
+        "File containing that user's password; read on every new connection";
     COMPAT_DMQ_JAVA = "compat.dmq-java", OneOf(&["true", "false"]), "false",
         "Serve unmodified DMQ Java brokers and clients";
     COMPAT_SERVICES_FILE = "compat.services-file", Text, "",

@@ -59,7 +59,7 @@ pub struct MoveProgress {
     /// The brokers that are down and that the move waits for. The move is stuck unless this is
     /// empty.
     pub down_brokers: Vec<u32>,
-    /// How long the current controller has seen the move, in milliseconds.
+    /// How long the responding node has seen the move, in milliseconds.
     pub age_ms: u64,
     /// How far the new replicas have caught up.
     #[serde(flatten)]

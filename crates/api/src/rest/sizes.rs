@@ -46,7 +46,8 @@ pub struct BrokerSize {
 pub struct TopicSizes {
     /// Why no size is known, and what to do about it. Null if any is known.
     pub unknown_reason: Option<String>,
-    /// The topics whose size is known, ordered by name.
+    /// The topics whose size is known, ordered by name. With `partitions=true`, this includes
+    /// those of which only some partitions are known, and their totals leave out the others.
     pub topics: Vec<TopicSize>,
 }
 
@@ -59,7 +60,7 @@ pub struct TopicSize {
     pub topic_name: String,
     /// Total size of one copy of each partition.
     pub bytes: u64,
-    /// Total size of all replicas.
+    /// Total size of all replicas. One on a broker that is down counts with the partition's size.
     pub replica_bytes: u64,
     /// Age of the oldest figure, in milliseconds.
     pub age_ms: u64,

@@ -7,6 +7,7 @@ use dmq_api::files::tokens::TokenFile;
 use dmq_runtime::accounts::Accounts;
 use dmq_runtime::config::Config;
 use dmq_runtime::exit::{Exit, Failure};
+use dmq_runtime::sizes;
 
 /// Allowed numbers of initial voters. An even number tolerates no more failures than the odd number
 /// below it.
@@ -16,6 +17,9 @@ const VOTERS: [usize; 4] = [1, 3, 5, 7];
 pub(super) fn check(config: &Config, bootstrap: bool) -> Result<(), Failure> {
     check_token_file(config)?;
     check_certificates(config)?;
+    if let Some(sizes) = config.sizes() {
+        sizes::check_files(sizes).map_err(|error| Failure::new(Exit::Usage, error))?;
+    }
     check_database_directory(config)?;
     if bootstrap && is_empty(&config.node_dir()) {
         check_voters(config)?;
@@ -41,6 +45,13 @@ pub(super) fn warn_without_ca_file(config: &Config, accounts: &Accounts) {
             "`tls.server.ca-file` is not set, so `server.controller-port` can forward requests \
              only if the controller uses the same certificate as this node, or one issued by a \
              CA in this node's certificate file"
+        );
+    }
+    if tls.is_some() && config.sizes().is_some() && config.nodes.len() > 1 {
+        tracing::warn!(
+            "`tls.server.ca-file` is not set, so this node can get sizes and plans from the \
+             controller only if that uses the same certificate, or one issued by a CA in this \
+             node's certificate file"
         );
     }
 }

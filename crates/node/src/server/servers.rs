@@ -8,6 +8,7 @@ use dmq_runtime::accounts::{Accounts, PlainUsers, RateLimit};
 use dmq_runtime::config::{Config, KafkaConfig};
 use dmq_runtime::net::listener::Listener;
 use dmq_runtime::peer::PeerTls;
+use dmq_runtime::sizes::Sizes;
 use tokio::runtime;
 use tokio::sync::watch;
 
@@ -37,6 +38,7 @@ impl Servers {
     pub(super) fn start(
         config: &Config,
         users: Users,
+        sizes: Sizes,
         ports: Ports<Listener>,
         components: &Components,
         clients: &runtime::Handle,
@@ -56,7 +58,7 @@ impl Servers {
             forwarding: components.forwarding(config),
             directory: config.node_dir(),
             has_page: config.server.has_page,
-            sizes: dmq_runtime::sizes::Sizes::default(),
+            sizes,
         };
         let rest = {
             let _on_clients = clients.enter();

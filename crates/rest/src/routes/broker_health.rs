@@ -1,12 +1,10 @@
 //! The verdict on the brokers, which `dmqctl`, the web UI and the operator all show.
 
-use std::collections::BTreeSet;
-
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::query::ReadQuery;
-use dmq_metadata::{BrokerId, Image};
+use dmq_metadata::{BrokerId, Image, Partition};
 use dmq_runtime::handle::Handle;
 use utoipa_axum::routes;
 
@@ -33,23 +31,32 @@ async fn get_broker_health(
     scan(handle.read(freshness(&query)?).await?, assess).await
 }
 
+/// Returns the brokers that are down and that a reassignment waits for: its targets, and its
+/// sources while the partition has no leader to copy from. A move with any is stuck.
+pub(super) fn awaited_brokers(
+    image: &Image,
+    partition: &Partition,
+) -> impl Iterator<Item = BrokerId> {
+    partition.replicas.iter().copied().filter(|id| {
+        let is_needed = partition.leader.is_none() || partition.target().contains(id);
+        is_needed && image.broker(*id).is_none_or(|broker| broker.fenced)
+    })
+}
+
 fn assess(image: &Image) -> BrokerHealth {
     let mut health = BrokerHealth::default();
     health.brokers = image.brokers().count() as u64;
     health.online_brokers = image.brokers().filter(|it| !it.fenced).count() as u64;
-    let mut down = BTreeSet::new();
     for id in image.brokers_with_replicas() {
         match image.broker(id) {
-            Some(broker) if !broker.fenced => continue,
+            Some(broker) if !broker.fenced => {}
             Some(_) => health.fenced_brokers.push(id.0),
             None => health.unregistered_brokers.push(id.0),
         }
-        down.insert(id);
     }
-    let is_down = |id: &BrokerId| down.contains(id);
     let stuck = image
         .moving_partitions()
-        .filter(|it| it.target().iter().any(is_down));
+        .filter(|it| awaited_brokers(image, it).next().is_some());
     health.stuck_reassignments = stuck.count() as u64;
     let counts = image.count_states(image.partitions());
     health.offline_partitions = counts.offline.into();

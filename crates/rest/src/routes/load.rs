@@ -158,7 +158,7 @@ async fn list_throttles(
     .await
 }
 
-fn topic_throttles(image: &Image) -> Vec<TopicThrottle> {
+pub(super) fn topic_throttles(image: &Image) -> Vec<TopicThrottle> {
     let throttles = image.topics_by_name(None).filter_map(|topic| {
         let leader = topic.configs.own("leader.replication.throttled.replicas");
         let follower = topic.configs.own("follower.replication.throttled.replicas");
@@ -172,7 +172,7 @@ fn topic_throttles(image: &Image) -> Vec<TopicThrottle> {
     throttles.collect()
 }
 
-fn broker_throttles(image: &Image) -> Vec<BrokerThrottle> {
+pub(super) fn broker_throttles(image: &Image) -> Vec<BrokerThrottle> {
     let mut brokers = BTreeMap::<BrokerId, BrokerThrottle>::new();
     for row in image.broker_configs() {
         let Scope::Broker(Some(id)) = row.scope else {

@@ -243,7 +243,7 @@ fn partition_status(topic: &TopicName, partition: &Partition, min_insync: u32) -
     }
 }
 
-fn topic_name(text: &str) -> Result<TopicName, ApiError> {
+pub(super) fn topic_name(text: &str) -> Result<TopicName, ApiError> {
     TopicName::parse(text).map_err(|rejection| {
         ApiError::from(Rejection {
             field: Some("topic".to_owned()),

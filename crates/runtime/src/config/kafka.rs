@@ -16,7 +16,7 @@ use dmq_settings::table::{
 };
 
 use super::values::{Values, is_host, narrow, without_brackets};
-use super::{ConfigError, MemoryConfig, NodeAddress, TlsConfig, tls};
+use super::{ConfigError, MemoryConfig, NodeAddress, SizesConfig, TlsConfig, sizes, tls};
 
 /// Settings of the listener for Apache Kafka brokers (`kafka.*` and `tls.kafka.*`).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +42,8 @@ pub struct KafkaConfig {
     pub plain_users_file: Option<PathBuf>,
     pub principal_mapper: PrincipalMapper,
     pub policy: Policy,
+    /// `None` unless the controller asks the brokers for sizes.
+    pub sizes: Option<SizesConfig>,
 }
 
 /// The address at which brokers reach a node's Kafka listener.
@@ -101,6 +103,7 @@ pub(super) fn read(
         kept_records: memory.kept_rows(values, KAFKA_KEPT_RECORDS)?,
         quota_burst: Duration::from_secs(values.number(KAFKA_QUOTA_BURST_SECONDS)?),
         fences_crashed_brokers: values.flag(KAFKA_FENCE_CRASHED_BROKERS)?,
+        sizes: sizes::read(values, tls.as_ref())?,
         tls,
         sasl_mechanisms,
         plain_users_file: plain_users_file.filter(|_| has_plain),
@@ -136,8 +139,7 @@ pub(super) fn read(
 fn sasl_mechanisms(values: &Values<'_>) -> Result<Vec<Mechanism>, ConfigError> {
     let mut mechanisms = Vec::new();
     for name in &values.list(KAFKA_SASL_MECHANISMS)? {
-        let mut all = Mechanism::ALL.into_iter();
-        let Some(mechanism) = all.find(|known| known.as_str().eq_ignore_ascii_case(name)) else {
+        let Some(mechanism) = Mechanism::from_name(name) else {
             let rule = "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, separated by commas";
             return Err(values.invalid(KAFKA_SASL_MECHANISMS, name, rule));
         };

@@ -4,26 +4,28 @@
 use dmq_settings::Setting;
 use dmq_settings::table::{
     ADMIN_TOKEN_FILE, AUTH_FILE, CLUSTER_ID, COMPAT_DMQ_JAVA, KAFKA_PORT, KAFKA_SASL_MECHANISMS,
-    KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SSL_PRINCIPAL_MAPPING_RULES, KAFKA_SUPER_USERS, SETTINGS,
-    TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE, TLS_MANAGEMENT_MODE, TLS_PEERS_MODE,
-    TLS_SERVER_CA_FILE, TLS_SERVER_MODE, WRONG_TOKENS_PER_SECOND,
+    KAFKA_SASL_PLAIN_USERS_FILE, KAFKA_SIZES_LISTENER, KAFKA_SSL_PRINCIPAL_MAPPING_RULES,
+    KAFKA_SUPER_USERS, SETTINGS, TLS_KAFKA_CA_FILE, TLS_KAFKA_MODE, TLS_MANAGEMENT_CA_FILE,
+    TLS_MANAGEMENT_MODE, TLS_PEERS_MODE, TLS_SERVER_CA_FILE, TLS_SERVER_MODE,
+    WRONG_TOKENS_PER_SECOND,
 };
 
 use super::sources::Table;
 use super::values::display;
 
 /// Settings that enable the rest of their section, each with the value that enables it.
-const SWITCHES: [(Setting, &str); 6] = [
+const SWITCHES: [(Setting, &str); 7] = [
     (TLS_PEERS_MODE, "required"),
     (TLS_SERVER_MODE, "required"),
     (TLS_MANAGEMENT_MODE, "required"),
     (TLS_KAFKA_MODE, "required"),
     (KAFKA_PORT, "9193"),
+    (KAFKA_SIZES_LISTENER, "<a listener of the brokers>"),
     (COMPAT_DMQ_JAVA, "true"),
 ];
 
 /// The consequence of leaving a setting unset, where the default alone does not make it obvious.
-const EFFECTS: [(Setting, &str); 14] = [
+const EFFECTS: [(Setting, &str); 15] = [
     (
         CLUSTER_ID,
         "--bootstrap creates a new cluster `dmq`, and a data directory of any cluster is accepted",
@@ -55,6 +57,7 @@ const EFFECTS: [(Setting, &str); 14] = [
     (KAFKA_PORT, "Kafka brokers are not served"),
     (KAFKA_SUPER_USERS, "the Kafka port has no super users"),
     (KAFKA_SASL_MECHANISMS, "the Kafka port does not use SASL"),
+    (KAFKA_SIZES_LISTENER, "partition sizes are unknown"),
     (COMPAT_DMQ_JAVA, "Java brokers and clients are not served"),
 ];
 

@@ -17,6 +17,9 @@ use super::counter;
 
 type Number = Gauge<u64, AtomicU64>;
 
+const SIZE_ERRORS: &str =
+    "Number of online Kafka brokers for which the controller's latest request for sizes failed";
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ApiLabel {
     api: &'static str,
@@ -39,6 +42,7 @@ pub struct KafkaMetrics {
     end_offset: Number,
     voters: Number,
     held_brokers: Number,
+    pub size_errors: Number,
     requests: Family<ApiLabel, Counter>,
     errors: Family<ErrorLabels, Counter>,
     seconds: Family<ApiLabel, Histogram>,
@@ -81,6 +85,7 @@ impl KafkaMetrics {
                 "held_brokers",
                 "Number of Kafka brokers that this node withholds metadata from after a recovery",
             ),
+            size_errors: gauge(registry, "size_errors", SIZE_ERRORS),
             requests: register(
                 registry,
                 "requests",

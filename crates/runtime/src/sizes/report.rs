@@ -1,16 +1,9 @@
 //! What one broker has reported, in a compact form.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use dmq_kafka::client::log_dirs::{LogDirs, Space};
 use dmq_metadata::{PartitionId, PartitionKey, TopicId};
-use tokio::time::Instant;
-
-/// The capacity and free space of one or more volumes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Space {
-    pub capacity_bytes: u64,
-    pub free_bytes: u64,
-}
 
 /// The sizes of a broker's replicas and volumes at one time.
 #[derive(Clone, Debug)]
@@ -65,5 +58,65 @@ impl Report {
         let end = (topics.get(at + 1)).map_or(self.bytes.len(), |(_, next)| *next as usize);
         let offset = self.partitions[start..end].binary_search(&partition).ok()?;
         Some(self.bytes[start + offset])
+    }
+}
+
+impl From<LogDirs> for Report {
+    fn from(found: LogDirs) -> Self {
+        Self {
+            open_space: found.open_space,
+            ..Self::new(found.replicas, found.space)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+    use uuid::Uuid;
+
+    use super::*;
+
+    fn key(topic: u32, partition: u32) -> PartitionKey {
+        (
+            TopicId(Uuid::from_u128(topic.into())),
+            PartitionId(partition),
+        )
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn report_agrees_with_a_map(rows in prop::collection::vec((0..5_u32, 0..5_u32, 0..99_u64), 0..30)) {
+            let rows: Vec<_> = rows.iter().map(|it| (key(it.0, it.1), it.2)).collect();
+            let mut largest = BTreeMap::new();
+            for (key, bytes) in &rows {
+                let known = largest.entry(*key).or_insert(0);
+                *known = (*known).max(*bytes);
+            }
+            let report = Report::new(rows, None);
+            prop_assert_eq!(report.total_bytes(), largest.values().sum::<u64>());
+            for key in (0..36).map(|at| key(at / 6, at % 6)) {
+                prop_assert_eq!(report.replica_bytes(key), largest.get(&key).copied());
+            }
+        }
+    }
+
+    /// One of 100 brokers that hold a million partitions with three replicas. `docs/reference/limits.md`
+    /// states the results.
+    #[test]
+    fn report_takes_at_most_32_bytes_per_replica() {
+        for (per_topic, bytes) in [(100, 366_000), (3, 560_000), (1, 960_000)] {
+            let replicas = (0..30_000).map(|at| (key(at / per_topic, at % per_topic), 1));
+            let it = Report::new(replicas.collect(), None);
+            let heap = size_of_val(&*it.topics) + size_of_val(&*it.partitions);
+            assert_eq!(heap + size_of_val(&*it.bytes), bytes);
+        }
     }
 }

@@ -52,7 +52,7 @@ impl TlsFile {
         }
     }
 
-    fn read(&self) -> Result<Vec<u8>, TlsFileError> {
+    pub(super) fn read(&self) -> Result<Vec<u8>, TlsFileError> {
         let content = file_watcher::read(&self.path, FILE_BYTES_MAX);
         let pem = clean_pem(&content.map_err(|error| self.unusable(error))?);
         if pem.contains(&0) {
@@ -62,7 +62,16 @@ impl TlsFile {
         Ok(pem)
     }
 
-    fn certificates(&self, content: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
+    pub(super) fn private_key(&self, pem: &[u8]) -> Result<PrivateKeyDer<'static>, TlsFileError> {
+        PrivateKeyDer::from_pem_slice(pem).map_err(|_| {
+            self.unusable("no unencrypted private key found (expected -----BEGIN PRIVATE KEY-----)")
+        })
+    }
+
+    pub(super) fn certificates(
+        &self,
+        content: &[u8],
+    ) -> Result<Vec<CertificateDer<'static>>, TlsFileError> {
         let read: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(content).collect();
         // Discard the parser's error: it quotes the offending line, which may be part of a private
         // key.
@@ -96,10 +105,7 @@ impl TlsFiles {
     /// Fails if a file has invalid contents or the key does not match the certificate.
     pub fn material(&self, contents: &Contents) -> Result<Material, TlsFileError> {
         let chain = self.certificate.certificates(&contents.certificate)?;
-        let key = PrivateKeyDer::from_pem_slice(&contents.key).map_err(|_| {
-            let reason = "no unencrypted private key found (expected -----BEGIN PRIVATE KEY-----)";
-            self.key.unusable(reason)
-        })?;
+        let key = self.key.private_key(&contents.key)?;
         let pair = if self.key.setting == table::TLS_KAFKA_KEY_FILE.path {
             certified_key(&chain, &key).map(drop)
         } else {

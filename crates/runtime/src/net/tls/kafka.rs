@@ -3,6 +3,7 @@
 //! code as the listener.
 
 mod algorithms;
+pub(crate) mod client;
 mod key;
 mod leaf;
 #[cfg(test)]

@@ -1,0 +1,240 @@
+//! Validation of the `kafka.sizes.*` keys.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use dmq_kafka::sasl::Mechanism;
+use dmq_metadata::ListenerName;
+use dmq_settings::Setting;
+use dmq_settings::table::{
+    KAFKA_SIZES_CA_FILE as CA_FILE, KAFKA_SIZES_CERTIFICATE_FILE as CERTIFICATE_FILE,
+    KAFKA_SIZES_INTERVAL_MS, KAFKA_SIZES_KEY_FILE as KEY_FILE, KAFKA_SIZES_LISTENER as LISTENER,
+    KAFKA_SIZES_SASL_MECHANISM as MECHANISM, KAFKA_SIZES_SASL_PASSWORD_FILE as PASSWORD_FILE,
+    KAFKA_SIZES_SASL_USER as USER, KAFKA_SIZES_SECURITY_PROTOCOL as PROTOCOL,
+    KAFKA_SIZES_VERIFY_HOSTNAME,
+};
+
+use super::values::Values;
+use super::{ConfigError, TlsConfig, TlsFile};
+
+/// How the controller asks Kafka brokers for sizes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SizesConfig {
+    pub listener: ListenerName,
+    pub interval: Duration,
+    pub tls: Option<BrokerTls>,
+    pub login: Option<BrokerLogin>,
+}
+
+/// The TLS settings for connections to brokers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokerTls {
+    pub authorities: TlsFile,
+    /// The client certificate and its key.
+    pub identity: Option<(TlsFile, TlsFile)>,
+    pub verifies_hostname: bool,
+}
+
+/// The SASL settings for connections to brokers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokerLogin {
+    pub mechanism: Mechanism,
+    pub user: String,
+    pub password_file: PathBuf,
+}
+
+impl SizesConfig {
+    /// Returns Kafka's name for the security protocol.
+    pub fn protocol(&self) -> &'static str {
+        match (&self.login, &self.tls) {
+            (None, None) => "PLAINTEXT",
+            (None, Some(_)) => "SSL",
+            (Some(_), None) => "SASL_PLAINTEXT",
+            (Some(_), Some(_)) => "SASL_SSL",
+        }
+    }
+}
+
+/// Returns `None` if sizes are off. `own` is the TLS of the node's Kafka listener.
+pub(super) fn read(
+    values: &Values<'_>,
+    own: Option<&TlsConfig>,
+) -> Result<Option<SizesConfig>, ConfigError> {
+    let Some(name) = values.text(LISTENER)? else {
+        return Ok(None);
+    };
+    let rule = "the name of one of the brokers' listeners, such as PLAINTEXT or BROKER";
+    let listener = ListenerName::parse(&name).map_err(|_| values.invalid(LISTENER, &name, rule))?;
+    let protocol = protocol(values, own.is_some())?;
+    let (has_sasl, has_tls) = (protocol.starts_with("SASL"), protocol.ends_with("SSL"));
+    // With SASL, the user identifies the controller.
+    let tls = has_tls.then(|| tls(values, own, !has_sasl));
+    Ok(Some(SizesConfig {
+        listener,
+        interval: values.millis(KAFKA_SIZES_INTERVAL_MS)?,
+        login: has_sasl.then(|| login(values)).transpose()?,
+        tls: tls.transpose()?,
+    }))
+}
+
+/// A password travels without TLS only if the protocol is set explicitly.
+fn protocol(values: &Values<'_>, listener_has_tls: bool) -> Result<String, ConfigError> {
+    let is_set = |key: &Setting| values.table.contains_key(key.path);
+    let sasl_key = [USER, PASSWORD_FILE, MECHANISM].into_iter().find(is_set);
+    let tls_key = [CA_FILE, CERTIFICATE_FILE, KEY_FILE]
+        .into_iter()
+        .find(is_set);
+    let Some(given) = values.text(PROTOCOL)? else {
+        let default = match sasl_key {
+            Some(_) => "SASL_SSL",
+            None if listener_has_tls || tls_key.is_some() => "SSL",
+            None => "PLAINTEXT",
+        };
+        return Ok(default.to_owned());
+    };
+    let protocol = given.to_ascii_uppercase();
+    let rule = match (sasl_key, tls_key) {
+        _ if !PROTOCOL.accepts(&given) => PROTOCOL.rule(),
+        (Some(key), _) if !protocol.starts_with("SASL") => {
+            format!("SASL_SSL or SASL_PLAINTEXT, because `{key}` is set")
+        }
+        (_, Some(key)) if !protocol.ends_with("SSL") => {
+            format!("SSL or SASL_SSL, because `{key}` is set")
+        }
+        _ => return Ok(protocol),
+    };
+    Err(values.invalid(PROTOCOL, given, rule))
+}
+
+fn tls(
+    values: &Values<'_>,
+    own: Option<&TlsConfig>,
+    presents_own: bool,
+) -> Result<BrokerTls, ConfigError> {
+    let file = |key: Setting| -> Result<Option<TlsFile>, ConfigError> {
+        let setting = key.path;
+        Ok(values.path(key)?.map(|path| TlsFile { setting, path }))
+    };
+    let own = own.map(|tls| &tls.files);
+    let authorities = file(CA_FILE)?.or_else(|| own?.authorities.clone());
+    let rule = "the path of a PEM file with the CAs of the brokers' certificates; if their \
+                listener has no TLS, set `kafka.sizes.security-protocol` instead";
+    let authorities = authorities.ok_or(missing(CA_FILE, rule))?;
+    let rule = "the path of a PEM file, because a client certificate needs both files";
+    let identity = match (file(CERTIFICATE_FILE)?, file(KEY_FILE)?) {
+        (Some(certificate), Some(key)) => Some((certificate, key)),
+        (Some(_), None) => return Err(missing(KEY_FILE, rule)),
+        (None, Some(_)) => return Err(missing(CERTIFICATE_FILE, rule)),
+        (None, None) => (own.filter(|_| presents_own))
+            .map(|files| (files.certificate.clone(), files.key.clone())),
+    };
+    Ok(BrokerTls {
+        authorities,
+        identity,
+        verifies_hostname: values.flag(KAFKA_SIZES_VERIFY_HOSTNAME)?,
+    })
+}
+
+fn login(values: &Values<'_>) -> Result<BrokerLogin, ConfigError> {
+    let name = values.text(MECHANISM)?;
+    let name = name.as_deref().unwrap_or(MECHANISM.default);
+    let mechanism = Mechanism::from_name(name);
+    let user = missing(USER, "a user name, because the brokers' listener uses SASL");
+    let rule = "the path of a file with the password, because the brokers' listener uses SASL";
+    Ok(BrokerLogin {
+        mechanism: mechanism.ok_or_else(|| values.invalid(MECHANISM, name, MECHANISM.rule()))?,
+        user: values.text(USER)?.ok_or(user)?,
+        password_file: (values.path(PASSWORD_FILE)?).ok_or(missing(PASSWORD_FILE, rule))?,
+    })
+}
+
+fn missing(key: Setting, rule: &'static str) -> ConfigError {
+    let key = key.path;
+    ConfigError::Missing { key, rule }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{Sources, load};
+
+    const NODE: &str = "dmq.kraft.node-id=1 kafka.port=9193 kafka.sizes.listener=broker";
+    const TLS: &str = "tls.kafka.mode=required tls.kafka.certificate-file=/own.pem \
+                       tls.kafka.key-file=/own.key tls.kafka.ca-file=/ca.pem";
+    const SASL: &str = "sasl-user=dmq sasl-password-file=/password";
+
+    /// A key without a dot is under `kafka.sizes`.
+    fn read(flags: &[&str]) -> Result<SizesConfig, String> {
+        let pairs = [NODE].iter().chain(flags).flat_map(|it| it.split(' '));
+        let pairs = pairs.map(|pair| pair.split_once('=').unwrap());
+        let nodes = ("dmq.kraft.cluster.nodes", "[{id: 1, host: a, port: 9093}]");
+        let flags = pairs.chain([nodes]).map(|(key, value)| {
+            let prefix = if key.contains('.') {
+                ""
+            } else {
+                "kafka.sizes."
+            };
+            (format!("{prefix}{key}"), value.to_owned())
+        });
+        let config = load(&Sources {
+            flags: flags.collect(),
+            ..Sources::default()
+        });
+        let config = config.map_err(|error| error.to_string())?;
+        Ok(config.sizes().unwrap().clone())
+    }
+
+    #[test]
+    fn protocol_defaults_to_the_safest_that_the_keys_allow() {
+        let cases: [(&[&str], &str); 6] = [
+            (&[], "PLAINTEXT"),
+            (&[TLS], "SSL"),
+            (&["ca-file=/ca.pem"], "SSL"),
+            (&[TLS, SASL], "SASL_SSL"),
+            (&[TLS, "security-protocol=plaintext"], "PLAINTEXT"),
+            (
+                &[SASL, "security-protocol=sasl_plaintext"],
+                "SASL_PLAINTEXT",
+            ),
+        ];
+        for (flags, protocol) in cases {
+            let config = read(flags).unwrap();
+            assert_eq!(config.protocol(), protocol, "{flags:?}");
+            assert_eq!(config.listener.as_str(), "BROKER");
+        }
+    }
+
+    #[test]
+    fn files_default_to_those_of_the_kafka_listener() {
+        let settings = |flags: &[&str]| {
+            let tls = read(flags).unwrap().tls.unwrap();
+            let certificate = tls.identity.map(|(certificate, _)| certificate.setting);
+            (tls.authorities.setting, certificate)
+        };
+        let own = Some("tls.kafka.certificate-file");
+        assert_eq!(settings(&[TLS]), ("tls.kafka.ca-file", own));
+        assert_eq!(settings(&[TLS, SASL]), ("tls.kafka.ca-file", None));
+        let given = settings(&[TLS, "ca-file=/a certificate-file=/b key-file=/c"]);
+        assert_eq!(given, (CA_FILE.path, Some(CERTIFICATE_FILE.path)));
+    }
+
+    #[test]
+    fn incomplete_or_contradictory_keys_are_rejected() {
+        let cases: [(&[&str], &str); 7] = [
+            (&[SASL], "`kafka.sizes.ca-file`"),
+            (&[TLS, "sasl-user=dmq"], "`kafka.sizes.sasl-password-file`"),
+            (&[TLS, "key-file=/key"], "`kafka.sizes.certificate-file`"),
+            (&[TLS, SASL, "sasl-mechanism=GSSAPI"], "PLAIN or SCRAM"),
+            (&[SASL, "security-protocol=SSL"], "sasl-user` is set"),
+            (
+                &["ca-file=/a security-protocol=PLAINTEXT"],
+                "ca-file` is set",
+            ),
+            (&["security-protocol=TLS"], "PLAINTEXT or SSL"),
+        ];
+        for (flags, part) in cases {
+            let error = read(flags).unwrap_err();
+            assert!(error.contains(part), "{flags:?}: {error}");
+        }
+    }
+}

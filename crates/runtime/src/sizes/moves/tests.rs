@@ -1,0 +1,143 @@
+//! Observes moves from broker 1 to broker 2, once per simulated second.
+
+use super::*;
+use crate::sizes::Report;
+use crate::sizes::fixture::{Cluster, key};
+
+const MB: u64 = 1_000_000;
+
+struct Test {
+    cluster: Cluster,
+    now: Instant,
+    copies: Copies,
+}
+
+impl Test {
+    /// Starts with one observation, in which nothing moves.
+    fn new() -> Self {
+        let mut test = Self {
+            cluster: Cluster::new(),
+            now: Instant::now(),
+            copies: Copies {
+                sizes: Snapshot::default(),
+                moving: Snapshot::default(),
+                moves: Arc::default(),
+                now: Instant::now(),
+            },
+        };
+        test.observe(0, 0, 0);
+        test
+    }
+
+    /// Observes a partition's size on both brokers, and returns the total progress.
+    fn observe(&mut self, partition: u32, leader: u64, copied: u64) -> CopyProgress {
+        let report = |bytes| Report::new(vec![(key(partition), bytes)], None);
+        let reports = [(BrokerId(1), report(leader)), (BrokerId(2), report(copied))];
+        let sizes: Snapshot = reports.into_iter().collect();
+        self.now += Duration::from_secs(1);
+        let moves = (self.copies.moves).observe(&self.cluster.image, Some(&sizes), self.now);
+        self.copies = Copies {
+            moving: sizes.clone(),
+            sizes,
+            moves: Arc::new(moves),
+            now: self.now,
+        };
+        self.copies.total(&self.cluster.image)
+    }
+}
+
+#[track_caller]
+fn assert_near(found: Option<u64>, expected: u64, percent: u64) {
+    let is_near = found.unwrap().abs_diff(expected) <= expected * percent / 100;
+    assert!(is_near, "{found:?} is not near {expected}");
+}
+
+#[test]
+fn time_left_accounts_for_the_growth_of_the_leader() {
+    for (growth, remaining_ms) in [(0, Some(40_000)), (5, Some(139_000)), (12, None)] {
+        let mut test = Test::new();
+        test.cluster.reassign(0, &[2]);
+        let first = test.observe(0, 1000 * MB, 10 * MB);
+        assert_eq!(
+            (first.bytes, first.bytes_per_second),
+            (Some(1000 * MB), None)
+        );
+        let mut total = first;
+        for second in 2..=60 {
+            let grown = growth * (second - 1) * MB;
+            total = test.observe(0, 1000 * MB + grown, second * 10 * MB);
+        }
+        assert_eq!(total, test.copies.of(test.cluster.partition(0)));
+        assert_eq!(total.copied_bytes, Some(600 * MB));
+        assert_near(total.bytes_per_second, 10 * MB, 1);
+        match remaining_ms {
+            Some(expected) => assert_near(total.remaining_ms, expected, 2),
+            None => assert_eq!(total.remaining_ms, None),
+        }
+    }
+}
+
+#[test]
+fn rate_is_smooth_under_a_bursty_throttle() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2]);
+    for second in 1..100 {
+        let total = test.observe(0, 1000 * MB, second / 5 * 10 * MB);
+        if second >= 40 {
+            assert_near(total.bytes_per_second, 2 * MB, 15);
+        }
+    }
+}
+
+#[test]
+fn rate_spans_waves_and_ends_after_a_pause() {
+    let mut test = Test::new();
+    for partition in 0..3 {
+        test.cluster.reassign(partition, &[2]);
+        test.observe(partition, 30 * MB, 10 * MB);
+        test.observe(partition, 30 * MB, 20 * MB);
+        test.cluster.catch_up(partition);
+        let between = test.observe(partition, 0, 0);
+        assert_eq!((between.bytes, between.remaining_ms), (Some(0), Some(0)));
+        assert_near(between.bytes_per_second, 10 * MB, 1);
+    }
+    let later = (0..11).map(|_| test.observe(0, 0, 0));
+    assert_eq!(later.collect::<Vec<_>>()[10].bytes_per_second, None);
+}
+
+#[test]
+fn cancelled_move_copies_nothing_more() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2]);
+    test.observe(0, 1000 * MB, 0);
+    test.cluster.reassign(0, &[]);
+    assert_eq!(test.observe(0, 0, 0).bytes_per_second, Some(0));
+}
+
+#[test]
+fn new_controller_keeps_the_age_but_not_what_was_copied_before() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2]);
+    let started = test.now;
+    test.copies.moves = Arc::new(Moves::default().observe(&test.cluster.image, None, started));
+    test.observe(0, 1000 * MB, 500 * MB);
+    test.observe(0, 1000 * MB, 501 * MB);
+    assert_near(test.observe(0, 1000 * MB, 502 * MB).bytes_per_second, MB, 1);
+    let age = |test: &Test| test.copies.age(test.cluster.partition(0)).as_secs();
+    assert_eq!(age(&test), 3);
+    test.cluster.reassign(0, &[3]);
+    assert_eq!(age(&test), 0);
+}
+
+#[test]
+fn copy_on_a_broker_without_a_report_is_unknown() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2, 3]);
+    let asked = [1, 2, 3].map(|id| (BrokerId(id), vec![key(0)]));
+    assert_eq!(wanted(&test.cluster.image), asked.into());
+    test.observe(0, 10 * MB, MB);
+    let total = test.observe(0, 10 * MB, 2 * MB);
+    assert_eq!((total.bytes, total.remaining_ms), (Some(20 * MB), None));
+    let own = test.copies.of(test.cluster.partition(0));
+    assert_eq!((own.copied_bytes, own.bytes_per_second), (None, None));
+}
