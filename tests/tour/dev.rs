@@ -3,6 +3,7 @@
 
 use std::process::Command;
 
+use anyhow::ensure;
 use dmq_harness::local::{Process, Rest, free_ports_in_a_row, server_binary, wait_until};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
@@ -87,6 +88,31 @@ async fn dev_accepts_writes_and_survives_a_killed_node() -> anyhow::Result<()> {
         assert!(response.is_err(), "a node outlived `dev`");
     }
     Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server and curl: cargo xtask test tour"]
+async fn suggested_dmqctl_commands_work_as_printed() -> anyhow::Result<()> {
+    let mut dev = start(tempfile::tempdir()?)?;
+    let url = format!("dmqctl --url localhost:{} ", dev.rest_port);
+    let commands = wait_until("dev suggests dmqctl", async || {
+        dev.process.check()?;
+        let output = dev.process.output();
+        let lines = output.lines().filter(|line| line.contains(&url));
+        let lines: Vec<String> = lines.take(3).map(str::to_owned).collect();
+        let brokers = Rest::new(dev.rest_port)?.get("/brokers").await;
+        let are_up = brokers.is_ok_and(|it| (0..3).all(|at| it.json[at]["status"] == "ONLINE"));
+        Ok((lines.len() == 3 && are_up).then_some(lines))
+    })
+    .await?;
+    for (command, expected) in commands.iter().zip(["orders", "orders", "Controller"]) {
+        let output = Command::new("sh").args(["-c", command]).output()?;
+        let printed = String::from_utf8_lossy(&output.stdout);
+        let has_worked = output.status.success() && printed.contains(expected);
+        ensure!(has_worked, "{command}: {output:?}");
+    }
+    dev.process.signal(Signal::INT)?;
+    dev.process.wait().await.map(drop)
 }
 
 /// A new epoch would count as an unclean restart, and the fake brokers never report ISR changes.

@@ -9,6 +9,7 @@ mod layout;
 mod postgres;
 mod processes;
 mod status_view;
+mod tools;
 mod watch;
 
 use std::time::{Duration, Instant};
@@ -70,7 +71,7 @@ async fn supervise(
     fakes: u32,
 ) -> Result<(), Failure> {
     let mut console = Console::new();
-    let mut status = StatusView::new(layout, fakes);
+    let mut status = StatusView::new(layout, fakes, tools::find_dmqctl());
     let watcher = watch::Watcher::new(layout)?;
     let mut lines = Some(tokio::io::BufReader::new(tokio::io::stdin()).lines());
     let mut poll = tokio::time::interval(POLL_INTERVAL);

@@ -1,10 +1,9 @@
-//! `dev --kafka`: runs Apache Kafka brokers on the quorum, and writes scripts for Kafka's tools.
+//! `dev --kafka`: runs Apache Kafka brokers on the quorum.
 
-use std::fs::{OpenOptions, Permissions};
+use std::fs::OpenOptions;
 use std::io;
 use std::net::Ipv4Addr;
-use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -17,13 +16,11 @@ use super::console;
 use super::kafka_install::Installation;
 use super::layout::{BROKER_PREFIX, KAFKA_BROKERS, Layout};
 use super::processes::{describe, terminate};
+use super::tools::write_scripts;
 use crate::cli::progress;
 
 /// Time allowed for the controlled shutdown, which never completes without a controller.
 const STOP_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// Favours a fast start and little memory over throughput.
-const JVM_OPTIONS: [&str; 3] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
 /// Formats the broker's directory on its first start, and then becomes the broker. The arguments
 /// are the broker's name and the Java command. The background job kills the process group when
@@ -37,28 +34,6 @@ exec 3<&0 </dev/null
     "$@" kafka.tools.StorageTool format --cluster-id dev --config "$name.properties" || exit
 exec "$@" kafka.Kafka "$name.properties"
 "#;
-
-/// The scripts to write, named as in Kafka's distribution, and their main classes.
-const TOOLS: [(&str, &str); 6] = [
-    ("kafka-topics.sh", "org.apache.kafka.tools.TopicCommand"),
-    (
-        "kafka-console-producer.sh",
-        "org.apache.kafka.tools.ConsoleProducer",
-    ),
-    (
-        "kafka-console-consumer.sh",
-        "org.apache.kafka.tools.consumer.ConsoleConsumer",
-    ),
-    (
-        "kafka-consumer-groups.sh",
-        "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
-    ),
-    (
-        "kafka-metadata-quorum.sh",
-        "org.apache.kafka.tools.MetadataQuorumCommand",
-    ),
-    ("kafka-features.sh", "org.apache.kafka.tools.FeatureCommand"),
-];
 
 /// The status of a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -99,7 +74,7 @@ impl KafkaBrokers {
         let Some(installation) = installation else {
             return Ok(brokers);
         };
-        write_tools(&layout.data_dir, &installation).map_err(|error| layout.unusable(&error))?;
+        write_scripts(&layout.data_dir, &installation).map_err(|error| layout.unusable(&error))?;
         for (id, port) in layout.broker_ports.iter().copied().enumerate() {
             let name = format!("{BROKER_PREFIX}{id}");
             let file = layout.data_dir.join(format!("{name}.properties"));
@@ -201,7 +176,7 @@ impl Launch {
         let mut command = Command::new("/bin/sh");
         command
             .args(["-c", LAUNCHER, "sh", self.name.as_str()])
-            .args(java(&self.installation, "info"))
+            .args(self.installation.command_line("info"))
             .current_dir(&self.data_dir)
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
@@ -209,21 +184,6 @@ impl Launch {
             .process_group(0);
         Ok(command)
     }
-}
-
-/// Returns the Java command line up to the main class. Kafka's distribution logs through Log4j and
-/// the download through SLF4J's simple logger, so the level is set for both.
-fn java(installation: &Installation, log_level: &str) -> Vec<String> {
-    let mut words = vec![installation.java.display().to_string()];
-    words.extend(JVM_OPTIONS.map(str::to_owned));
-    words.extend([
-        format!("-Dlog4j2.level={log_level}"),
-        format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}"),
-        "-Dorg.slf4j.simpleLogger.showDateTime=true".to_owned(),
-        "-cp".to_owned(),
-        format!("{}/*", installation.libs.display()),
-    ]);
-    words
 }
 
 /// Returns a broker's configuration. Its directory is relative to the data directory.
@@ -252,28 +212,6 @@ fn properties(layout: &Layout, id: usize, port: u16) -> String {
     )
 }
 
-/// Writes a script for each tool, because the jars from Maven come without any.
-fn write_tools(data_dir: &Path, installation: &Installation) -> io::Result<()> {
-    let words = java(installation, "error");
-    let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
-    for (name, class) in TOOLS {
-        let file = data_dir.join(name);
-        let script = format!("#!/bin/sh\nexec {} {class} \"$@\"\n", words.join(" "));
-        std::fs::write(&file, script)?;
-        std::fs::set_permissions(&file, Permissions::from_mode(0o755))?;
-    }
-    Ok(())
-}
-
-/// Quotes a word for the shell if necessary.
-pub(super) fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "/._-+:=".contains(letter);
-    if word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
-}
-
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
@@ -298,23 +236,5 @@ mod tests {
         ] {
             assert!(text.lines().any(|found| found == line), "{line}: {text}");
         }
-    }
-
-    #[test]
-    fn tool_scripts_pass_paths_and_arguments_unchanged() {
-        let dir = tempfile::tempdir().unwrap();
-        let installation = Installation {
-            java: "echo".into(),
-            libs: "/it's a $HOME".into(),
-        };
-        write_tools(dir.path(), &installation).unwrap();
-        let output = std::process::Command::new("/bin/sh")
-            .arg(dir.path().join("kafka-topics.sh"))
-            .arg("a  b")
-            .output()
-            .unwrap();
-        let printed = String::from_utf8(output.stdout).unwrap();
-        let end = "-cp /it's a $HOME/* org.apache.kafka.tools.TopicCommand a  b\n";
-        assert!(printed.ends_with(end), "{printed}");
     }
 }

@@ -18,6 +18,8 @@ const KAFKA_MAJOR_MIN: u32 = 4;
 const JAVA_MIN: u32 = 17;
 /// Number of lines of Maven's output to include in an error.
 const MAVEN_LINES_MAX: usize = 5;
+/// Favours a fast start and little memory over throughput.
+const JVM_OPTIONS: [&str; 3] = ["-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 
 /// The files needed to run Kafka's brokers and tools. The paths work from any directory.
 #[derive(Clone, Debug)]
@@ -25,6 +27,30 @@ pub(super) struct Installation {
     pub(super) java: PathBuf,
     /// The directory with Kafka's jars.
     pub(super) libs: PathBuf,
+}
+
+impl Installation {
+    /// Returns the Java command line up to the main class. Kafka's distribution logs through Log4j
+    /// and the download through SLF4J's simple logger, so the level is set for both.
+    pub(super) fn command_line(&self, log_level: &str) -> Vec<String> {
+        let mut words = vec![self.java.display().to_string()];
+        words.extend(JVM_OPTIONS.map(str::to_owned));
+        words.extend([
+            format!("-Dlog4j2.level={log_level}"),
+            format!("-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}"),
+            "-Dorg.slf4j.simpleLogger.showDateTime=true".to_owned(),
+            "-cp".to_owned(),
+            format!("{}/*", self.libs.display()),
+        ]);
+        words
+    }
+
+    /// Whether the broker's jar has this class. A jar stores the names of its files uncompressed.
+    pub(super) fn broker_jar_has(&self, class: &str) -> bool {
+        let file = format!("{}.class", class.replace('.', "/"));
+        let jar = broker_jar(&self.libs).and_then(|(jar, _)| std::fs::read(jar).ok());
+        jar.is_some_and(|jar| jar.windows(file.len()).any(|it| it == file.as_bytes()))
+    }
 }
 
 /// Returns the Kafka in `KAFKA_HOME` if that is set, and otherwise a cached download.
@@ -87,12 +113,16 @@ fn installed(home: &Path) -> Result<PathBuf, Failure> {
     Err(Failure::new(Exit::Usage, message))
 }
 
-/// Reads the major version from the name of the broker's jar, such as `kafka_2.13-4.0.0.jar`.
 fn kafka_major(libs: &Path) -> Option<u32> {
+    broker_jar(libs).map(|(_, major)| major)
+}
+
+/// Finds the broker's jar, such as `kafka_2.13-4.0.0.jar`, and the major version in its name.
+fn broker_jar(libs: &Path) -> Option<(PathBuf, u32)> {
     std::fs::read_dir(libs).ok()?.flatten().find_map(|entry| {
         let name = entry.file_name().into_string().ok()?;
         let (_scala, version) = name.strip_prefix("kafka_")?.split_once('-')?;
-        leading_number(version)
+        Some((entry.path(), leading_number(version)?))
     })
 }
 

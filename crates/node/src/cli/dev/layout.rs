@@ -13,6 +13,8 @@ use crate::cli::DevArgs;
 pub(super) const KAFKA_BROKERS: u16 = 3;
 /// Followed by the broker ID in the names of a Kafka broker's directory and files.
 pub(super) const BROKER_PREFIX: &str = "kafka-broker-";
+/// Short, so that the user sees the effect of a command.
+const SIZES_INTERVAL_MS: u32 = 2000;
 
 /// The layout of a local quorum.
 #[derive(Clone, Debug)]
@@ -213,7 +215,10 @@ impl Layout {
         let log_dir = serde_json::Value::from(data_dir.to_string_lossy());
         let kafka_port = self.nodes.first().and_then(|node| node.kafka_port);
         let kafka = kafka_port.map_or_else(String::new, |port| {
-            format!("kafka:\n  port: {port}\n  initial-replication-factor: {KAFKA_BROKERS}\n")
+            format!(
+                "kafka:\n  port: {port}\n  initial-replication-factor: {KAFKA_BROKERS}\n  \
+                 sizes:\n    listener: PLAINTEXT\n    interval-ms: {SIZES_INTERVAL_MS}\n"
+            )
         });
         format!(
             "# Overwritten whenever `dmq-metadata dev` starts. To run a single node manually:\n\

@@ -6,20 +6,21 @@ use std::time::Instant;
 
 use dmq_api::rest::controller::{ControllerResponse, NodeState};
 
-use super::kafka::{BrokerState, quoted};
+use super::kafka::BrokerState;
 use super::layout::{BROKER_PREFIX, Layout};
 use super::processes::Process;
+use super::tools::quoted;
 
 /// Maximum number of recent events shown below the table.
 const NOTES_MAX: usize = 6;
-/// Request body of the suggested `curl` command that creates a topic.
-const CREATE_BODY: &str = r#"{"topicName":"orders","numPartitions":3,"replicationFactor":2}"#;
 
 /// The latest observed state of the quorum.
 pub(super) struct StatusView {
     started: Instant,
     data_dir: String,
     brokers: u32,
+    /// The shell command that runs `dmqctl`, if it is installed.
+    dmqctl: Option<String>,
     database: Option<String>,
     rows: Vec<Row>,
     /// The port and state of each Kafka broker, indexed by broker ID.
@@ -40,7 +41,7 @@ struct Row {
 }
 
 impl StatusView {
-    pub(super) fn new(layout: &Layout, brokers: u32) -> Self {
+    pub(super) fn new(layout: &Layout, brokers: u32, dmqctl: Option<String>) -> Self {
         let row = |node: &super::layout::NodeLayout| Row {
             id: node.id,
             rest_port: node.rest_port,
@@ -55,6 +56,7 @@ impl StatusView {
             started: Instant::now(),
             data_dir: layout.data_dir.display().to_string(),
             brokers,
+            dmqctl,
             database: layout.database.clone(),
             rows: layout.nodes.iter().map(row).collect(),
             kafka: layout.broker_ports.iter().map(broker).collect(),
@@ -221,21 +223,27 @@ impl StatusView {
         if !self.kafka.is_empty() && !self.kafka_has_started {
             return vec!["  The Kafka brokers are starting.".to_owned()];
         }
-        let api = format!("http://localhost:{}/api/v1/metadata", row.rest_port);
         let mut lines = vec![
             format!("  Open in a browser: http://localhost:{}/", row.rest_port),
-            "  Try in another terminal:".to_owned(),
+            match self.dmqctl {
+                Some(_) => "  Try in another terminal:".to_owned(),
+                None => "  Install dmqctl (docs/guides/install.md), and try in another terminal:"
+                    .to_owned(),
+            },
         ];
+        // With `--url`, because the user's context may point at a real cluster.
+        let program = self.dmqctl.as_deref().unwrap_or("dmqctl");
+        let dmqctl = format!("    {program} --url localhost:{}", row.rest_port);
         if self.brokers > 0 {
-            lines.push(format!(
-                "    curl -X POST {api}/topics -H 'Content-Type: application/json' -d '{CREATE_BODY}'"
-            ));
+            let factor = self.brokers.min(2);
+            lines.push(format!("{dmqctl} topics create orders -p 3 -r {factor}"));
         }
         if let Some((port, _)) = self.kafka.first() {
             lines.extend(self.kafka_commands(*port));
+            lines.push(format!("{dmqctl} brokers list"));
         } else {
-            lines.push(format!("    curl {api}/topics"));
-            lines.push(format!("    curl {api}/quorum"));
+            lines.push(format!("{dmqctl} topics list"));
+            lines.push(format!("{dmqctl} quorum status"));
         }
         if let Some(url) = &self.database {
             lines.push(format!("    psql '{url}' -c 'TABLE topics'"));
@@ -308,7 +316,7 @@ mod tests {
     }
 
     fn status_of(line: &[&str]) -> StatusView {
-        StatusView::new(&plan_of(line), 3)
+        StatusView::new(&plan_of(line), 3, Some("bin/dmqctl".to_owned()))
     }
 
     fn status() -> StatusView {
@@ -353,14 +361,14 @@ mod tests {
             Some(view(3, follower, 1)),
         ]);
         assert!(status.suggestions()[0].ends_with("browser: http://localhost:8080/"));
-        assert!(status.suggestions()[2].contains("localhost:8080/api/v1/metadata/topics"));
+        assert!(status.suggestions()[2].starts_with("    bin/dmqctl --url localhost:8080 topics"));
         // The old controller still claims to lead, but the new one has a higher term.
         status.observe_nodes(vec![
             Some(view(1, leader, 1)),
             Some(view(2, leader, 2)),
             Some(view(3, follower, 2)),
         ]);
-        assert!(status.suggestions()[2].contains("localhost:8081/api/v1/metadata/topics"));
+        assert!(status.suggestions()[2].starts_with("    bin/dmqctl --url localhost:8081 topics"));
         assert_eq!(status.controller(), Some(2));
     }
 
@@ -391,7 +399,9 @@ mod tests {
         assert!(advice("--nodes=3").contains("kill -9 1 "));
         let alone = advice("--nodes=1");
         assert!(
-            alone.contains("curl") && !alone.contains("kill -9") && !alone.contains("controller)"),
+            alone.contains("dmqctl")
+                && !alone.contains("kill -9")
+                && !alone.contains("controller)"),
             "{alone}"
         );
     }
@@ -400,16 +410,17 @@ mod tests {
     fn postgres_view_suggests_a_psql_command() {
         let mut layout = plan_of(&["dmq-metadata", "dev"]);
         layout.database = Some("postgres://localhost/dmq_node_1".to_owned());
-        let mut status = StatusView::new(&layout, 0);
+        let mut status = StatusView::new(&layout, 0, None);
         status.observe_processes(&running());
         status.observe_nodes(vec![Some(view(1, NodeState::Leader, 1))]);
         let expected = "    psql 'postgres://localhost/dmq_node_1' -c 'TABLE topics'".to_owned();
         assert!(status.suggestions().contains(&expected));
+        assert!(status.suggestions()[1].contains("Install dmqctl"));
     }
 
     #[test]
     fn kafka_commands_are_suggested_once_all_brokers_are_ready() {
-        let mut status = StatusView::new(&plan_of(&["dmq-metadata", "dev", "--kafka"]), 0);
+        let mut status = StatusView::new(&plan_of(&["dmq-metadata", "dev", "--kafka"]), 0, None);
         status.observe_processes(&running());
         status.observe_nodes(vec![Some(view(1, NodeState::Leader, 1))]);
         let mut states = vec![
@@ -463,6 +474,6 @@ mod tests {
         status.observe_processes(&running());
         status.observe_nodes(vec![None, Some(view(2, NodeState::Candidate, 4)), None]);
         assert_eq!(status.controller(), None);
-        assert!(!status.lines().iter().any(|line| line.contains("curl")));
+        assert!(!status.lines().iter().any(|line| line.contains("dmqctl")));
     }
 }
