@@ -162,7 +162,7 @@ async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow:
         let open = "listener=open security-protocol=SASL_PLAINTEXT sasl-mechanism=PLAIN";
         let users = "listener=users ca-file=@ca.pem";
         let (dmq, wrong) = (login("dmq", "password"), login("dmq", "wrong"));
-        let cases: [(&[&str], Option<&str>); 13] = [
+        let cases: [(&[&str], Option<&str>); 14] = [
             (&[mutual, identity], None),
             (&[open, &dmq], None),
             (&[users, &dmq, "sasl-mechanism=SCRAM-SHA-256"], None),
@@ -180,6 +180,7 @@ async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow:
             (&[open, &wrong], Some("rejected the login")),
             (&[users, &wrong], Some("rejected the login")),
             (&[open, &login("mallory", "password")], Some("DESCRIBE on")),
+            (&[open, &login("dmq", "missing")], Some("password-file")),
             (&[users, &dmq], None),
             (&[users, &dmq, "verify-hostname=false"], None),
         ];

@@ -17,8 +17,9 @@ const VOTERS: [usize; 4] = [1, 3, 5, 7];
 pub(super) fn check(config: &Config, bootstrap: bool) -> Result<(), Failure> {
     check_token_file(config)?;
     check_certificates(config)?;
-    if let Some(sizes) = config.sizes() {
-        sizes::check_files(sizes).map_err(|error| Failure::new(Exit::Usage, error))?;
+    // The quorum works without sizes, and every new connection to a broker reads the files again.
+    if let Some(Err(error)) = config.sizes().map(sizes::check_files) {
+        tracing::warn!("sizes are unknown until this is fixed: {error}");
     }
     check_database_directory(config)?;
     if bootstrap && is_empty(&config.node_dir()) {
