@@ -49,6 +49,7 @@ fn run_steps(namespace: &str) -> anyhow::Result<()> {
     for (what, step) in STEPS {
         cluster.announce(what);
         let done = step(&mut cluster).and_then(|()| cluster.verify());
+        let done = done.and_then(|()| sizes_are_known(&cluster.quorum));
         done.with_context(|| format!("step failed: {what}"))?;
     }
     cluster.finish()
@@ -59,6 +60,27 @@ fn follow_guide(cluster: &mut Cluster) -> anyhow::Result<()> {
     let printed = cluster.run_guide("verify")?;
     ensure!(printed.lines().any(|line| line == "hello"), "{printed}");
     ensure!(printed.contains("ReplicationFactor: 3"), "{printed}");
+    sizes_are_known(&cluster.quorum)?;
+    let printed = cluster.run_guide("sizes")?;
+    let has_size = |line: &&str| [" B", " kB", " MB"].iter().any(|unit| line.contains(unit));
+    ensure!(printed.lines().filter(has_size).count() >= 3, "{printed}");
+    Ok(())
+}
+
+/// Asks three nodes, so that at least two must get the sizes from the controller.
+fn sizes_are_known(quorum: &Quorum) -> anyhow::Result<()> {
+    for pod in ["meta-0", "meta-1", "meta-2"] {
+        until(&format!("{pod} knows the size of every broker"), || {
+            let sizes = quorum.read_pod(pod, "/sizes")?;
+            let is_known = |id: usize| {
+                let broker = &sizes["brokers"][id];
+                let figures = ["bytes", "freeBytes"].map(|name| broker[name].as_u64());
+                broker["error"].is_null() && figures.iter().all(|it| *it > Some(0))
+            };
+            ensure!((0..3).all(is_known), "{sizes}");
+            Ok(Some(()))
+        })?;
+    }
     Ok(())
 }
 

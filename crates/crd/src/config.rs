@@ -1,7 +1,7 @@
 //! `spec.config`: the node settings that users may override. The operator manages all others.
 
-use dmq_settings::Kind;
 use dmq_settings::table::SPEC_CONFIG;
+use dmq_settings::{Kind, sizes};
 use schemars::Schema;
 
 use crate::rule::{Violation, bounded_map, key_rule, list, rule};
@@ -15,21 +15,27 @@ const SIZE: &str = "[a-z0-9._-]+=[1-9][0-9]{0,8}";
 /// Adds the description and the validation rules for keys and values. Without these rules, an
 /// invalid value would only be caught when a node starts.
 pub(crate) fn rules(schema: &mut Schema) {
-    let names: Vec<String> = SPEC_CONFIG.iter().map(ToString::to_string).collect();
+    let mut names: Vec<String> = SPEC_CONFIG.iter().map(ToString::to_string).collect();
+    let mut keys: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
+    keys.sort();
+    // The operator validates these, because their rules would make the CRD too large.
+    names.push(format!("{}*", sizes::PREFIX));
     let description = format!(
         "Additional node settings, with string values. Supported keys: {}. Changing them \
          triggers a rolling restart.",
         names.join(", ")
     );
     schema.insert("description".to_owned(), description.into());
-    bounded_map::<16, 256>(schema);
-    let mut keys: Vec<String> = names.iter().map(|name| format!("'{name}'")).collect();
-    keys.sort();
+    bounded_map::<32, 256>(schema);
     let only = format!(
         "config supports only {}; the operator manages all other keys",
         list(&names)
     );
-    let predicate = format!("key in [{}]", keys.join(", "));
+    let predicate = format!(
+        "key in [{}] || key.startsWith('{}')",
+        keys.join(", "),
+        sizes::PREFIX
+    );
     key_rule(schema, &predicate, Violation::Invalid(&only));
     values(schema);
 }

@@ -32,6 +32,7 @@ mod security;
 mod security_context;
 mod services;
 mod sidecar;
+mod sizes;
 mod stateful_set;
 mod task;
 #[cfg(test)]

@@ -10,7 +10,7 @@ pub const ID_MAX: u64 = (u32::MAX >> 1) as u64;
 pub const HEARTBEATS_PER_ELECTION_TIMEOUT_MIN: u32 = 3;
 
 /// The settings that users may set in the custom resource's `spec.config`, in the order in which
-/// messages list them. The operator manages all others.
+/// messages list them, besides those of [`crate::sizes`]. The operator manages all others.
 pub const SPEC_CONFIG: &[Setting] = &[
     LOG_LEVEL,
     LOG_FORMAT,

@@ -5,8 +5,8 @@ use dmq_crd::{Kafka, SaslMechanism, TlsPort};
 use dmq_settings::{Setting, table};
 use k8s_openapi::api::core::v1::ConfigMap;
 
-use super::effective;
 use super::meta::Desired;
+use super::{effective, sizes};
 
 /// Number of pods among the bootstrap servers. With up to five nodes, every majority includes one.
 const BOOTSTRAP_PODS: i32 = 3;
@@ -47,6 +47,7 @@ impl<'a> Desired<'a> {
         let given = table::SPEC_CONFIG.iter().filter(|it| is_for_kafka(it.path));
         let config = &self.cluster.spec.config;
         settings.extend(given.filter_map(|it| Some((*it, config.get(it.path)?.clone()))));
+        settings.extend(sizes::settings(self.cluster));
         settings.retain(|(_, value)| !value.is_empty());
         settings.extend(self.tls_settings(TlsPort::Kafka));
         settings

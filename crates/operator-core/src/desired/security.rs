@@ -14,10 +14,10 @@ use k8s_openapi::api::core::v1::{EnvVar, Secret, Volume, VolumeMount};
 use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 
-use super::effective;
 use super::manifest::OwnedResource;
 use super::meta::Desired;
 use super::volumes::{mount_read_only, secret};
+use super::{effective, sizes};
 
 /// Maximum quorum size.
 const NODES_MAX: i32 = 7;
@@ -182,6 +182,7 @@ impl Desired<'_> {
                 mount_read_only(&volume, &mount_dir(&volume)),
             )
         })
+        .chain(self.kafka_listener().and(sizes::volume(self.cluster)))
         .collect()
     }
 

@@ -15,7 +15,7 @@ use super::format::{
     is_service_name, is_version,
 };
 use super::meta::Desired;
-use super::{config, pod};
+use super::{config, pod, sizes};
 use crate::schedule::Schedule;
 use crate::settings::Settings;
 
@@ -142,9 +142,20 @@ fn external_postgres(
 }
 
 fn configuration(cluster: &DmqMetadataCluster, found: &mut Violations) {
+    let specific = sizes::violations(cluster);
+    for (setting, rule) in &specific {
+        let value = cluster.spec.config.get(setting.path);
+        let value = value.map_or_else(|| "not set".to_owned(), |value| format!("'{value}'"));
+        let message = format!("spec.config[{setting}] is {value}: must be {rule}");
+        found.0.push(message);
+    }
     for (key, value) in &cluster.spec.config {
+        if specific.iter().any(|(setting, _)| setting.path == key) {
+            continue;
+        }
         let setting = table::SPEC_CONFIG
             .iter()
+            .chain(sizes::all())
             .find(|setting| setting.path == key);
         let rule = setting.map_or_else(
             || "this key is unknown or managed by the operator".to_owned(),

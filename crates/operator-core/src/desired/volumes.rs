@@ -44,7 +44,7 @@ pub(super) const SOCKET_DIR: &str = "/run/dmq-postgres";
 pub(super) const SIDECAR_SOCKET_DIR: &str = "/var/run/postgresql";
 
 /// Makes Secret files readable by the owner and the pod's `fsGroup`.
-const SECRET_MODE: i32 = 0o440;
+pub(super) const SECRET_MODE: i32 = 0o440;
 
 /// Builds the StatefulSet's volume claim templates, with `sizes` overriding the sizes in the spec.
 /// The templates are immutable, including their labels.

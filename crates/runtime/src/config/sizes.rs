@@ -6,6 +6,7 @@ use std::time::Duration;
 use dmq_kafka::sasl::Mechanism;
 use dmq_metadata::ListenerName;
 use dmq_settings::Setting;
+use dmq_settings::sizes::{self, Conflict, ListenerTls, Protocol};
 use dmq_settings::table::{
     KAFKA_SIZES_CA_FILE as CA_FILE, KAFKA_SIZES_CERTIFICATE_FILE as CERTIFICATE_FILE,
     KAFKA_SIZES_INTERVAL_MS, KAFKA_SIZES_KEY_FILE as KEY_FILE, KAFKA_SIZES_LISTENER as LISTENER,
@@ -65,8 +66,7 @@ pub(super) fn read(
     };
     let rule = "the name of one of the brokers' listeners, such as PLAINTEXT or BROKER";
     let listener = ListenerName::parse(&name).map_err(|_| values.invalid(LISTENER, &name, rule))?;
-    let protocol = protocol(values, own.is_some())?;
-    let (has_sasl, has_tls) = (protocol.starts_with("SASL"), protocol.ends_with("SSL"));
+    let Protocol { has_sasl, has_tls } = protocol(values, own)?;
     // With SASL, the user identifies the controller.
     let tls = has_tls.then(|| tls(values, own, !has_sasl));
     Ok(Some(SizesConfig {
@@ -77,33 +77,18 @@ pub(super) fn read(
     }))
 }
 
-/// A password travels without TLS only if the protocol is set explicitly.
-fn protocol(values: &Values<'_>, listener_has_tls: bool) -> Result<String, ConfigError> {
+fn protocol(values: &Values<'_>, own: Option<&TlsConfig>) -> Result<Protocol, ConfigError> {
+    let own = match own.map(|tls| &tls.files.authorities) {
+        None => ListenerTls::Disabled,
+        Some(None) => ListenerTls::WithoutCa,
+        Some(Some(_)) => ListenerTls::WithCa,
+    };
+    let given = values.text(PROTOCOL)?;
     let is_set = |key: &Setting| values.table.contains_key(key.path);
-    let sasl_key = [USER, PASSWORD_FILE, MECHANISM].into_iter().find(is_set);
-    let tls_key = [CA_FILE, CERTIFICATE_FILE, KEY_FILE]
-        .into_iter()
-        .find(is_set);
-    let Some(given) = values.text(PROTOCOL)? else {
-        let default = match sasl_key {
-            Some(_) => "SASL_SSL",
-            None if listener_has_tls || tls_key.is_some() => "SSL",
-            None => "PLAINTEXT",
-        };
-        return Ok(default.to_owned());
-    };
-    let protocol = given.to_ascii_uppercase();
-    let rule = match (sasl_key, tls_key) {
-        _ if !PROTOCOL.accepts(&given) => PROTOCOL.rule(),
-        (Some(key), _) if !protocol.starts_with("SASL") => {
-            format!("SASL_SSL or SASL_PLAINTEXT, because `{key}` is set")
-        }
-        (_, Some(key)) if !protocol.ends_with("SSL") => {
-            format!("SSL or SASL_SSL, because `{key}` is set")
-        }
-        _ => return Ok(protocol),
-    };
-    Err(values.invalid(PROTOCOL, given, rule))
+    sizes::protocol(given.as_deref(), is_set, own).map_err(|conflict| match conflict {
+        Conflict::Protocol(rule) => values.invalid(PROTOCOL, given.unwrap_or_default(), rule),
+        Conflict::Missing(Setting { path: key, .. }, rule) => ConfigError::Missing { key, rule },
+    })
 }
 
 fn tls(
@@ -117,20 +102,11 @@ fn tls(
     };
     let own = own.map(|tls| &tls.files);
     let authorities = file(CA_FILE)?.or_else(|| own?.authorities.clone());
-    let rule = "the path of a PEM file with the CAs of the brokers' certificates; if their \
-                listener has no TLS, set `kafka.sizes.security-protocol` instead";
-    let authorities = authorities.ok_or(missing(CA_FILE, rule))?;
-    let rule = "the path of a PEM file, because a client certificate needs both files";
-    let identity = match (file(CERTIFICATE_FILE)?, file(KEY_FILE)?) {
-        (Some(certificate), Some(key)) => Some((certificate, key)),
-        (Some(_), None) => return Err(missing(KEY_FILE, rule)),
-        (None, Some(_)) => return Err(missing(CERTIFICATE_FILE, rule)),
-        (None, None) => (own.filter(|_| presents_own))
-            .map(|files| (files.certificate.clone(), files.key.clone())),
-    };
+    let default = own.filter(|_| presents_own);
+    let default = default.map(|files| (files.certificate.clone(), files.key.clone()));
     Ok(BrokerTls {
-        authorities,
-        identity,
+        authorities: authorities.expect("the protocol requires a CA"),
+        identity: file(CERTIFICATE_FILE)?.zip(file(KEY_FILE)?).or(default),
         verifies_hostname: values.flag(KAFKA_SIZES_VERIFY_HOSTNAME)?,
     })
 }
@@ -139,18 +115,11 @@ fn login(values: &Values<'_>) -> Result<BrokerLogin, ConfigError> {
     let name = values.text(MECHANISM)?;
     let name = name.as_deref().unwrap_or(MECHANISM.default);
     let mechanism = Mechanism::from_name(name);
-    let user = missing(USER, "a user name, because the brokers' listener uses SASL");
-    let rule = "the path of a file with the password, because the brokers' listener uses SASL";
     Ok(BrokerLogin {
         mechanism: mechanism.ok_or_else(|| values.invalid(MECHANISM, name, MECHANISM.rule()))?,
-        user: values.text(USER)?.ok_or(user)?,
-        password_file: (values.path(PASSWORD_FILE)?).ok_or(missing(PASSWORD_FILE, rule))?,
+        user: values.text(USER)?.expect("the protocol requires a user"),
+        password_file: (values.path(PASSWORD_FILE)?).expect("the protocol requires a password"),
     })
-}
-
-fn missing(key: Setting, rule: &'static str) -> ConfigError {
-    let key = key.path;
-    ConfigError::Missing { key, rule }
 }
 
 #[cfg(test)]

@@ -717,13 +717,13 @@ spec:
                 additionalProperties:
                   maxLength: 256
                   type: string
-                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off. Changing them triggers a rolling restart."
-                maxProperties: 16
+                description: "Additional node settings, with string values. Supported keys: log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off, kafka.sizes.*. Changing them triggers a rolling restart."
+                maxProperties: 32
                 type: object
                 x-kubernetes-validations:
-                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools and kafka.acknowledge-authorizer-off; the operator manages all other keys
+                - message: config supports only log.level, log.format, broker.session-timeout-ms, dmq.kraft.raft.snapshot-interval-ms, dmq.kraft.raft.kept-entries, dmq.kraft.raft.max-idle-interval-ms, dmq.kraft.state-budget-bytes, server.page, kafka.initial-replication-factor, kafka.broker-thread-pools, kafka.acknowledge-authorizer-off and kafka.sizes.*; the operator manages all other keys
                   reason: FieldValueInvalid
-                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'log.format', 'log.level', 'server.page'])
+                  rule: self.all(key, key in ['broker.session-timeout-ms', 'dmq.kraft.raft.kept-entries', 'dmq.kraft.raft.max-idle-interval-ms', 'dmq.kraft.raft.snapshot-interval-ms', 'dmq.kraft.state-budget-bytes', 'kafka.acknowledge-authorizer-off', 'kafka.broker-thread-pools', 'kafka.initial-replication-factor', 'log.format', 'log.level', 'server.page'] || key.startsWith('kafka.sizes.'))
                 - message: broker.session-timeout-ms must be a number from 100 to 3600000
                   reason: FieldValueInvalid
                   rule: "!('broker.session-timeout-ms' in self) || (self['broker.session-timeout-ms'].matches('^[0-9]{1,13}$') && int(self['broker.session-timeout-ms']) >= 100 && int(self['broker.session-timeout-ms']) <= 3600000)"

@@ -200,3 +200,80 @@ fn kafka_keys_of_the_config_stay_out_of_the_file_that_older_nodes_read() {
     // The name of the ConfigMap includes the hash of its file.
     assert_eq!(before["spec"]["volumes"].take(), after["spec"]["volumes"]);
 }
+
+/// Returns a quorum with these `kafka.sizes.*` keys, which are given as `name=value` words.
+fn with_sizes(kafka: Value, keys: &str) -> DmqMetadataCluster {
+    let mut cluster = with_kafka(kafka);
+    for (name, value) in keys.split(' ').filter_map(|pair| pair.split_once('=')) {
+        let key = format!("kafka.sizes.{name}");
+        cluster.spec.config.insert(key, value.to_owned());
+    }
+    cluster
+}
+
+#[test]
+fn sizes_add_only_variables_and_optional_secrets() {
+    let keys = "listener=BROKER sasl-user=dmq sasl-password-file=login/password";
+    let cluster = with_sizes(json!({}), keys);
+    assert_eq!(invalid(&cluster, &settings()), [""; 0]);
+    let before = template(&with_kafka(json!({})), LISTENING);
+    let after = template(&cluster, LISTENING);
+    for same in [
+        "/spec/containers/0/args",
+        "/spec/initContainers",
+        "/metadata/annotations/dmq.io~1config-hash",
+    ] {
+        assert_eq!(before.pointer(same).unwrap(), after.pointer(same).unwrap());
+    }
+    let added = |list: &str| {
+        let [old, new] = [&before, &after].map(|it| it.pointer(list).unwrap().as_array().unwrap());
+        new.iter()
+            .filter(|item| !old.contains(item))
+            .cloned()
+            .collect::<Value>()
+    };
+    let file = "/etc/dmq-kafka-sizes/sasl-password-file";
+    let variables = json!([
+        {"name": "DMQ_KAFKA_SIZES_LISTENER", "value": "BROKER"},
+        {"name": "DMQ_KAFKA_SIZES_SASL_USER", "value": "dmq"},
+        {"name": "DMQ_KAFKA_SIZES_SASL_PASSWORD_FILE", "value": file},
+    ]);
+    assert_eq!(added("/spec/containers/0/env"), variables);
+    let mount =
+        json!({"name": "kafka-sizes", "mountPath": "/etc/dmq-kafka-sizes", "readOnly": true});
+    assert_eq!(added("/spec/containers/0/volumeMounts"), json!([mount]));
+    let items = json!([{"key": "password", "path": "sasl-password-file"}]);
+    let sources = json!([{"secret": {"name": "login", "items": items, "optional": true}}]);
+    assert_eq!(added("/spec/volumes")[0]["projected"]["sources"], sources);
+
+    let off = Protection::default();
+    let without = template(&with_kafka(json!({})), off);
+    assert_eq!(template(&cluster, off), without);
+}
+
+#[test]
+fn sizes_that_would_stop_a_node_or_have_no_effect_are_rejected() {
+    let (tls, plain) = (json!({}), json!({"tls": {"mode": "Disabled"}}));
+    for (kafka, keys, part) in [
+        (&tls, "interval-ms=1000", "listener] is not set"),
+        (&tls, "listener=kafka:9092", "brokers' listeners"),
+        (&tls, "listener=A listner=B", "unknown"),
+        (&tls, "listener=A interval-ms=1s", "whole number"),
+        (&tls, "listener=A security-protocol=TLS", "PLAINTEXT or SSL"),
+        (&tls, "listener=A sasl-user=a", "password-file] is not set"),
+        (&tls, "listener=A ca-file=/etc/dmq-token/token", "a Secret"),
+        (&tls, "listener=A key-file=a/b", "certificate-file] is not"),
+        (
+            &plain,
+            "listener=A security-protocol=SSL",
+            "ca-file] is not",
+        ),
+    ] {
+        let found = invalid(&with_sizes(kafka.clone(), keys), &settings());
+        assert!(found.len() == 1 && found[0].contains(part), "{found:?}");
+    }
+    let mut cluster = with_sizes(tls, "listener=A");
+    assert_eq!(invalid(&cluster, &settings()), [""; 0]);
+    cluster.spec.kafka = None;
+    assert!(invalid(&cluster, &settings())[0].contains("spec.kafka is not set"));
+}

@@ -1,0 +1,119 @@
+//! The `kafka.sizes.*` keys of `spec.config`, where the value of a file is `SECRET/KEY`.
+
+use dmq_crd::DmqMetadataCluster;
+use dmq_settings::sizes::{self, Conflict, ListenerTls};
+use dmq_settings::{Setting, table};
+use k8s_openapi::api::core::v1::{
+    KeyToPath, ProjectedVolumeSource, SecretProjection, Volume, VolumeMount, VolumeProjection,
+};
+
+use super::format::{is_domain, is_label_value};
+use super::volumes::{SECRET_MODE, mount_read_only};
+
+const VOLUME: &str = "kafka-sizes";
+const DIR: &str = "/etc/dmq-kafka-sizes";
+
+/// Returns the node's settings, with the paths at which the files are mounted.
+pub(super) fn settings(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, String)> {
+    given(cluster).map(|(setting, value)| {
+        if is_file(setting) {
+            (setting, format!("{DIR}/{}", file_name(setting)))
+        } else {
+            (setting, value.to_owned())
+        }
+    })
+}
+
+/// Returns the volume with the files. They are optional, because a node must start without sizes.
+pub(super) fn volume(cluster: &DmqMetadataCluster) -> Option<(Volume, VolumeMount)> {
+    let source = |(setting, value): (Setting, &str)| {
+        let (name, key) = secret_key(value).filter(|_| is_file(setting))?;
+        let item = KeyToPath {
+            key: key.to_owned(),
+            path: file_name(setting).to_owned(),
+            mode: None,
+        };
+        Some(VolumeProjection {
+            secret: Some(SecretProjection {
+                name: name.to_owned(),
+                items: Some(vec![item]),
+                optional: Some(true),
+            }),
+            ..VolumeProjection::default()
+        })
+    };
+    let sources: Vec<_> = given(cluster).filter_map(source).collect();
+    if sources.is_empty() {
+        return None;
+    }
+    let volume = Volume {
+        name: VOLUME.to_owned(),
+        projected: Some(ProjectedVolumeSource {
+            default_mode: Some(SECRET_MODE),
+            sources: Some(sources),
+        }),
+        ..Volume::default()
+    };
+    Some((volume, mount_read_only(VOLUME, DIR)))
+}
+
+/// Returns each setting that is missing or wrong in a way that its kind does not show, with a
+/// description of a valid value.
+pub(super) fn violations(cluster: &DmqMetadataCluster) -> Vec<(Setting, String)> {
+    if given(cluster).next().is_none() {
+        return Vec::new();
+    }
+    let value = |setting: &Setting| cluster.spec.config.get(setting.path).map(String::as_str);
+    let listener = table::KAFKA_SIZES_LISTENER;
+    let Some(kafka) = &cluster.spec.kafka else {
+        let rule = |(setting, _)| (setting, "unset, because spec.kafka is not set".to_owned());
+        return given(cluster).map(rule).collect();
+    };
+    let mut found = Vec::new();
+    if !value(&listener).is_some_and(|name| !name.is_empty() && is_label_value(name)) {
+        let rule = "the name of one of the brokers' listeners, such as PLAINTEXT or BROKER";
+        found.push((listener, rule.to_owned()));
+    }
+    for file in sizes::FILES {
+        if value(&file).is_some_and(|text| secret_key(text).is_none()) {
+            let rule = "the name of a Secret and one of its keys, such as kafka-tls/ca.crt";
+            found.push((file, rule.to_owned()));
+        }
+    }
+    let own = if kafka.has_tls() {
+        ListenerTls::WithCa
+    } else {
+        ListenerTls::Disabled
+    };
+    let protocol = table::KAFKA_SIZES_SECURITY_PROTOCOL;
+    match sizes::protocol(value(&protocol), |it| value(it).is_some(), own) {
+        Ok(_) => {}
+        Err(Conflict::Protocol(rule)) => found.push((protocol, rule)),
+        Err(Conflict::Missing(setting, rule)) => found.push((setting, rule.to_owned())),
+    }
+    found
+}
+
+/// Returns all settings that the keys may name.
+pub(super) fn all() -> impl Iterator<Item = &'static Setting> {
+    (table::SETTINGS.iter()).filter(|it| it.path.starts_with(sizes::PREFIX))
+}
+
+fn given(cluster: &DmqMetadataCluster) -> impl Iterator<Item = (Setting, &str)> {
+    all().filter_map(|it| Some((*it, cluster.spec.config.get(it.path)?.as_str())))
+}
+
+fn is_file(setting: Setting) -> bool {
+    sizes::FILES.iter().any(|file| file.path == setting.path)
+}
+
+fn file_name(setting: Setting) -> &'static str {
+    setting.path.trim_start_matches(sizes::PREFIX)
+}
+
+fn secret_key(value: &str) -> Option<(&str, &str)> {
+    let (name, key) = value.split_once('/')?;
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+    let is_key = !key.is_empty() && key.chars().all(is_allowed);
+    (is_domain(name) && is_key).then_some((name, key))
+}
