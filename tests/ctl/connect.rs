@@ -81,6 +81,29 @@ async fn watch_resynchronises_when_its_position_is_compacted() -> anyhow::Result
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
+async fn backup_to_standard_output_is_complete_or_fails() -> anyhow::Result<()> {
+    let (_quorum, shell) = sample_quorum(1).await?;
+    let summary = shell.out("dmqctl backup - -o json 2>summary | cat >file; cat summary")?;
+    let saved: Value = serde_json::from_str(&summary)?;
+    assert_eq!(saved["sha256"], shell.out("sha256sum file")?[..64]);
+    shell.out("dmqctl backup - >file; dmq-metadata snapshot dump file")?;
+    for (code, line, cause) in [
+        (1, "dmqctl backup - >/dev/full", "No space left"),
+        (
+            1,
+            "exec 3> >(true); wait $!; dmqctl backup - >&3",
+            "Broken pipe",
+        ),
+        (1, "script -qec 'dmqctl backup -' /dev/null", "terminal"),
+        (2, "dmq-metadata backup --url $DMQ_URL -", "dmqctl backup -"),
+    ] {
+        has(&shell.exits(code, line)?, &[cause]);
+    }
+    shell.out("test ! -e ./-").map(drop)
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
 async fn backup_is_private_fresh_and_restorable() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
     has(&shell.out("dmqctl backup file")?, &["file: cluster dmq"]);

@@ -1,9 +1,10 @@
 //! Saves a downloaded snapshot as a backup file.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use tempfile::NamedTempFile;
 
@@ -74,22 +75,43 @@ impl BackupFile {
     /// Writes and verifies the download, and calls `on_chunk` with the size of each chunk.
     pub async fn fill(
         self,
-        mut download: SnapshotDownload,
+        download: SnapshotDownload,
         on_chunk: impl Fn(u64),
     ) -> Result<VerifiedBackup, BackupError> {
-        let head = download.head().ok_or(BackupError::NoChecksum)?;
+        let file = self.part.as_file();
+        let head = download.copy_to(file, &self.path, on_chunk).await?;
+        file.sync_all().map_err(cannot_write(&self.path))?;
+        Ok(VerifiedBackup { file: self, head })
+    }
+}
+
+impl SnapshotDownload {
+    /// Writes the download to `output`, which errors call `name`, and calls `on_chunk` with the
+    /// size of each chunk. The last one is written only if the checksum matches, so a reader that
+    /// misses the error still never gets a damaged file of the full length.
+    pub async fn copy_to(
+        mut self,
+        mut output: impl Write,
+        name: &Path,
+        on_chunk: impl Fn(u64),
+    ) -> Result<SnapshotHead, BackupError> {
+        let head = self.head().ok_or(BackupError::NoChecksum)?;
         let interrupted = |error: ClientError| BackupError::Interrupted(root_cause(&error));
-        let (mut file, mut hash) = (self.part.as_file(), Sha256::new());
-        while let Some(chunk) = download.next().await.map_err(interrupted)? {
+        let (mut last, mut hash) = (Bytes::new(), Sha256::new());
+        while let Some(chunk) = self.next().await.map_err(interrupted)? {
             hash.update(&chunk);
-            file.write_all(&chunk).map_err(cannot_write(&self.path))?;
             on_chunk(chunk.len() as u64);
+            if !chunk.is_empty() {
+                output.write_all(&last).map_err(cannot_write(name))?;
+                last = chunk;
+            }
         }
         if hex::encode(hash.finalize()) != head.sha256 {
             return Err(BackupError::ChecksumMismatch);
         }
-        file.sync_all().map_err(cannot_write(&self.path))?;
-        Ok(VerifiedBackup { file: self, head })
+        let written = output.write_all(&last).and_then(|()| output.flush());
+        written.map_err(cannot_write(name))?;
+        Ok(head)
     }
 }
 
@@ -173,6 +195,16 @@ mod tests {
         assert_eq!(fs::read_to_string(&path).unwrap(), "whole");
         assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, 0o600);
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+    }
+
+    #[tokio::test]
+    async fn damaged_download_is_never_copied_in_full() {
+        for (sent, expected) in [("whole", "whole"), ("wh0le", "")] {
+            let mut output = Vec::new();
+            let copy = download(sent).copy_to(&mut output, Path::new("-"), drop);
+            assert_eq!(copy.await.is_ok(), sent == expected);
+            assert_eq!(output, expected.as_bytes());
+        }
     }
 
     #[tokio::test]

@@ -1,5 +1,8 @@
-//! The `backup` subcommand: saves a fresh snapshot to a file for `dmq-metadata restore`.
+//! The `backup` subcommand: saves a fresh snapshot for `dmq-metadata restore`.
 
+use std::fs::File;
+use std::io::{self, IsTerminal as _};
+use std::os::fd::AsFd as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -10,12 +13,12 @@ use serde_json::json;
 
 use crate::address_check::is_same_quorum;
 use crate::connect::Connection;
-use crate::output::{Format, line, or_dash};
+use crate::output::{Format, line, or_dash, print_stderr, yaml};
 use crate::signals::until_signal;
 
 #[derive(clap::Args)]
 pub(crate) struct Command {
-    /// Backup file to write. Only its owner can read it.
+    /// Backup file to write, which only its owner can read, or `-` for standard output.
     file: PathBuf,
     /// Overwrite the file if it exists.
     #[arg(long)]
@@ -25,11 +28,24 @@ pub(crate) struct Command {
 impl Command {
     /// Runs the command. Handles SIGTERM and SIGINT so that the temporary file is deleted on exit.
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        until_signal(Box::pin(self.save(connection, format))).await
+        let save = Box::pin(self.save(connection, format));
+        if self.is_stdout() {
+            // There is no temporary file, and a handler would not run while a pipe is full.
+            return save.await;
+        }
+        until_signal(save).await
+    }
+
+    fn is_stdout(&self) -> bool {
+        self.file == Path::new("-")
     }
 
     async fn save(&self, connection: &Connection, format: Format) -> anyhow::Result<()> {
-        let (source, head) = download(connection, &self.file, self.force).await?;
+        let (source, head) = if self.is_stdout() {
+            Box::pin(stream(connection)).await?
+        } else {
+            Box::pin(download(connection, &self.file, self.force)).await?
+        };
         let name = self.file.display().to_string();
         let incarnation = incarnation(connection, source).await;
         let saved = json!({
@@ -41,18 +57,24 @@ impl Command {
             "bytes": head.bytes,
             "sha256": head.sha256,
         });
-        format.one(&saved, &name, || {
-            line(&format!(
-                "{name}: cluster {}, up to index {} (term {}), bytes: {}, SHA-256: {}, \
-                 incarnation: {}",
-                head.cluster_id,
-                head.index,
-                head.term,
-                head.bytes,
-                head.sha256,
-                or_dash(incarnation.as_ref())
-            ))
-        })
+        let summary = format!(
+            "{name}: cluster {}, up to index {} (term {}), bytes: {}, SHA-256: {}, incarnation: {}",
+            head.cluster_id,
+            head.index,
+            head.term,
+            head.bytes,
+            head.sha256,
+            or_dash(incarnation.as_ref())
+        );
+        if !self.is_stdout() {
+            return format.one(&saved, &name, || line(&summary));
+        }
+        print_stderr(&match format {
+            Format::Json => serde_json::to_string_pretty(&saved)?,
+            Format::Yaml => yaml(&saved)?,
+            Format::Table | Format::Wide | Format::Name => summary,
+        });
+        Ok(())
     }
 }
 
@@ -64,12 +86,35 @@ pub(crate) async fn download(
 ) -> anyhow::Result<(String, SnapshotHead)> {
     let file = BackupFile::create(file, overwrite)?;
     let (source, download) = request(connection).await?;
-    let style = ProgressStyle::with_template("downloading {wide_bar} {bytes} of {total_bytes}")?;
-    let bar = ProgressBar::new(download.head().map_or(0, |head| head.bytes))
-        .with_style(style)
-        .with_finish(ProgressFinish::AndClear);
+    let bar = progress_bar(&download)?;
     let verified = file.fill(download, |bytes| bar.inc(bytes)).await?;
     Ok((source, verified.persist()?))
+}
+
+/// Like [`download`], but to standard output. It needs no temporary file, which a container may
+/// have no place for. A closed pipe is an error, because the reader has only part of the backup.
+async fn stream(connection: &Connection) -> anyhow::Result<(String, SnapshotHead)> {
+    ensure!(
+        !io::stdout().is_terminal(),
+        "a backup is binary, so it is not written to a terminal; redirect standard output, and \
+         run `kubectl exec` without -t"
+    );
+    let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let (source, download) = request(connection).await?;
+    let bar = progress_bar(&download)?;
+    let name = Path::new("to standard output");
+    let copy = download.copy_to(&output, name, |bytes| bar.inc(bytes));
+    let head = copy.await?;
+    if output.metadata()?.is_file() {
+        output.sync_all().context("cannot sync standard output")?;
+    }
+    Ok((source, head))
+}
+
+fn progress_bar(download: &SnapshotDownload) -> anyhow::Result<ProgressBar> {
+    let style = ProgressStyle::with_template("downloading {wide_bar} {bytes} of {total_bytes}")?;
+    let bar = ProgressBar::new(download.head().map_or(0, |head| head.bytes));
+    Ok(bar.with_style(style).with_finish(ProgressFinish::AndClear))
 }
 
 /// Returns the incarnation of a fresh snapshot from `source`. That is the quorum's incarnation from

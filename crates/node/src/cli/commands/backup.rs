@@ -14,6 +14,12 @@ use crate::cli::{BackupArgs, progress};
 
 /// Downloads a snapshot to a temporary file, verifies it, and only then renames it into place.
 pub async fn backup(args: &BackupArgs) -> Result<(), Failure> {
+    if args.file == Path::new("-") {
+        return Err(usage(
+            "this command decodes the backup, so it needs a file; to write to standard output, \
+             run `dmqctl backup -`",
+        ));
+    }
     let (client, url) = client(args)?;
     let not_saved = |error: BackupError| match error {
         BackupError::Exists(_) | BackupError::NotAFile(_) => usage(error),
