@@ -16,6 +16,8 @@ pub mod plans;
 pub mod progress;
 pub mod query;
 pub mod quorum;
+pub mod replica_ranges;
+pub mod scram;
 pub mod security;
 pub mod sizes;
 pub mod summary;

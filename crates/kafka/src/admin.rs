@@ -42,6 +42,7 @@ pub(crate) use self::alter_configs::{
 pub(crate) use self::cluster::{describe_cluster, describe_quorum, unregister_broker};
 pub(crate) use self::create_topics::create_topics;
 pub(crate) use self::credentials::alter_user_scram_credentials;
+pub use self::credentials::derive_scram_credential;
 pub(crate) use self::delete_topics::delete_topics;
 pub(crate) use self::describe_configs::describe_configs;
 pub(crate) use self::elections::elect_leaders;

@@ -29,7 +29,7 @@ pub mod snapshot;
 pub mod token_bucket;
 pub mod x500_name;
 
-pub use admin::check_acl_host;
+pub use admin::{check_acl_host, derive_scram_credential};
 pub use api::{
     Body, Call, Footprint, HEADER_BYTES, Header, Request, Requires, Responder, SaslMessage,
 };

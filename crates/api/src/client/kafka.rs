@@ -1,4 +1,5 @@
-//! Typed methods that change Kafka's ACLs and client quotas. They require the admin role.
+//! Typed methods that change Kafka's ACLs, client quotas and SCRAM credentials. They require the
+//! admin role.
 
 use http::Method;
 
@@ -6,6 +7,7 @@ use super::{Answer, Client, ClientError};
 use crate::rest::kafka::{
     AlterAclsRequest, AlterAclsResponse, AlterQuotasRequest, AlterQuotasResponse,
 };
+use crate::rest::scram::{AlterScramRequest, AlterScramResponse};
 
 impl Client {
     /// Creates and deletes Kafka ACLs atomically. With `validate_only`, nothing is changed.
@@ -26,6 +28,16 @@ impl Client {
         validate_only: bool,
     ) -> Result<Answer<AlterQuotasResponse>, ClientError> {
         let path = format!("/kafka/quotas?validateOnly={validate_only}");
+        self.write(Method::PATCH, &path, Some(request)).await
+    }
+
+    /// Sets and deletes SCRAM credentials atomically. With `validate_only`, nothing is changed.
+    pub async fn alter_scram(
+        &self,
+        request: &AlterScramRequest,
+        validate_only: bool,
+    ) -> Result<Answer<AlterScramResponse>, ClientError> {
+        let path = format!("/kafka/scram-credentials?validateOnly={validate_only}");
         self.write(Method::PATCH, &path, Some(request)).await
     }
 }

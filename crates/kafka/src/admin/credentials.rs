@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use dmq_metadata::kafka::{ScramCredential, ScramMechanism, ScramUser};
-use dmq_metadata::{AlterScramCredentials, Command, Image, SCRAM_CHANGES_MAX};
+use dmq_metadata::{AlterScramCredentials, Command, Image, Rejection, SCRAM_CHANGES_MAX};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_user_scram_credentials_request::{
     ScramCredentialDeletion, ScramCredentialUpsertion,
@@ -101,8 +101,6 @@ fn deletion(item: &ScramCredentialDeletion, image: &Image) -> Result<Edit, Failu
     Ok(Edit::Delete(user))
 }
 
-/// Derives the keys as in section 3 of RFC 5802. The salted password is not stored, because it is
-/// enough to log in.
 fn upsertion(item: &ScramCredentialUpsertion) -> Result<Edit, Failure> {
     let user = user(&item.name, item.mechanism)?;
     if item.salted_password.is_empty() {
@@ -112,20 +110,35 @@ fn upsertion(item: &ScramCredentialUpsertion) -> Result<Edit, Failure> {
         let count = item.iterations;
         unacceptable(format!("iteration count {count}: must not be negative"))
     })?;
+    derive_scram_credential(user, &item.salt, &item.salted_password, iterations)
+        .map(Edit::Upsert)
+        .map_err(|rejection| unacceptable(Failure::from(rejection).message))
+}
+
+/// Derives the keys as in section 3 of RFC 5802. The salted password is not stored, because it is
+/// enough to log in.
+///
+/// # Errors
+/// Fails if [`ScramCredential::check`] does.
+pub fn derive_scram_credential(
+    user: ScramUser,
+    salt: &[u8],
+    salted_password: &[u8],
+    iterations: u32,
+) -> Result<ScramCredential, Rejection> {
     let algorithm = hmac_algorithm(user.mechanism);
-    let key = hmac::Key::new(algorithm, &item.salted_password);
+    let key = hmac::Key::new(algorithm, salted_password);
     let client_key = hmac::sign(&key, b"Client Key");
     let stored_key = digest::digest(algorithm.digest_algorithm(), client_key.as_ref());
     let credential = ScramCredential {
         user,
-        salt: item.salt.to_vec(),
+        salt: salt.to_vec(),
         stored_key: stored_key.as_ref().to_vec(),
         server_key: hmac::sign(&key, b"Server Key").as_ref().to_vec(),
         iterations,
     };
-    let checked = credential.check();
-    checked.map_err(|rejection| unacceptable(Failure::from(rejection).message))?;
-    Ok(Edit::Upsert(credential))
+    credential.check()?;
+    Ok(credential)
 }
 
 fn user(name: &str, mechanism: i8) -> Result<ScramUser, Failure> {

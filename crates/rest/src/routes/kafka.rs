@@ -2,6 +2,7 @@
 
 mod alter;
 mod lists;
+mod scram;
 
 use std::collections::BTreeSet;
 
@@ -27,7 +28,11 @@ use crate::state::{App, Routes};
 const CONFIG_PROBLEMS_MAX: usize = 100;
 
 pub(crate) fn routes() -> Vec<Routes> {
-    let mut all = vec![routes!(get_kafka), routes!(confirm_recovery)];
+    let mut all = vec![
+        routes!(get_kafka),
+        routes!(confirm_recovery),
+        scram::routes(),
+    ];
     all.extend(lists::routes());
     all
 }

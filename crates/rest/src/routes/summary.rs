@@ -1,4 +1,5 @@
-//! Routes that scan all partitions: the summary, the partition list and the reassignment list.
+//! Routes that scan all partitions: the summary, the replica ranges, and the lists of partitions
+//! and reassignments.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use dmq_api::rest::health::{
     self, ClusterSummary, ClusterSummaryQuery, PartitionStatus, PartitionStatusList,
     PartitionStatusQuery, TopicOrder, TopicStatus,
 };
+use dmq_api::rest::replica_ranges::{ReplicaRange, ReplicaRanges, ReplicaRangesQuery};
 use dmq_api::rest::summary::{TOPICS_MAX, TopicHealth, TopicPartition};
 use dmq_api::status::Code;
 use dmq_metadata::{BrokerId, Image, Partition, PartitionState, Rejection, TopicName};
@@ -35,6 +37,7 @@ static SCAN_PERMIT: Semaphore = Semaphore::const_new(1);
 pub(crate) fn routes() -> Vec<Routes> {
     vec![
         routes!(get_summary),
+        routes!(list_replica_ranges),
         routes!(list_partitions),
         routes!(list_reassignments),
     ]
@@ -58,6 +61,22 @@ async fn get_summary(
         summary(image, &query, limit, state_budget)
     })
     .await
+}
+
+/// Lists the topics whose partitions differ in their number of replicas.
+#[utoipa::path(
+    get, path = "/replica-ranges", tag = "topics", operation_id = "listReplicaRanges",
+    params(ReplicaRangesQuery),
+    responses((status = 200, description = "The ranges", body = ReplicaRanges), ValidationFailed, ReadErrors)
+)]
+async fn list_replica_ranges(
+    State(handle): State<Handle>,
+    Params(query): Params<ReplicaRangesQuery>,
+) -> Result<Response, ApiError> {
+    let freshness = read_request(query.consistency, query.min_index, query.timeout_ms)?;
+    let prefix = query.prefix.unwrap_or_default();
+    let view = handle.read(freshness).await?;
+    scan(view, move |image| replica_ranges(image, &prefix)).await
 }
 
 /// Lists partitions across all topics, one page at a time.
@@ -174,6 +193,23 @@ fn summary(
     });
     summary.topics = topics.collect();
     summary
+}
+
+fn replica_ranges(image: &Image, prefix: &str) -> ReplicaRanges {
+    let mut ranges = ReplicaRanges::default();
+    for topic in image.topics_with_prefix(prefix, None) {
+        let counts = image.partitions_of(topic.id).flat_map(|row| {
+            let adding = row.reassignment.as_ref().map_or(0, |it| it.adding().len());
+            [
+                row.replicas.len().saturating_sub(adding),
+                row.target().len(),
+            ]
+        });
+        if let Some(range) = ReplicaRange::of_counts(counts) {
+            ranges.topics.insert(topic.name.to_string(), range);
+        }
+    }
+    ranges
 }
 
 fn page(

@@ -19,13 +19,15 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 31] = [
+const CHANGES: [(&str, &str); 33] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("PATCH /configs/{type}/{name}", "writer"),
     ("PATCH /configs/users/{name}", "admin"),
     ("PATCH /kafka/acls", "admin"),
     ("PATCH /kafka/quotas", "admin"),
+    ("GET /kafka/scram-credentials", "admin"),
+    ("PATCH /kafka/scram-credentials", "admin"),
     ("POST /elections", "writer"),
     ("POST /partitions:alter", "broker"),
     ("POST /producer-ids", "broker"),

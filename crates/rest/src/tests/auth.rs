@@ -61,6 +61,8 @@ fn admin_routes_match_the_expected_list() {
             "PUT /features",
             "PATCH /kafka/acls",
             "PATCH /kafka/quotas",
+            "GET /kafka/scram-credentials",
+            "PATCH /kafka/scram-credentials",
             "POST /kafka:confirm-recovery",
             "POST /quorum/leader:transfer",
             "POST /quorum/observers",

@@ -1,4 +1,5 @@
-//! Tests the routes for Kafka's ACLs and quotas, and the config messages of a cluster with Kafka.
+//! Tests the routes for Kafka's ACLs, quotas and credentials, and the config messages of a cluster
+//! with Kafka.
 
 use dmq_metadata::kafka::{
     Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
@@ -236,6 +237,57 @@ async fn kafka_quota_rejection_names_the_field() {
         let got = patch(&server, "/kafka/quotas", &body).await;
         let problem = got.assert_problem(422, "INVALID_REQUEST");
         assert_eq!(problem.field.as_deref(), Some(field), "{body}");
+    }
+    assert!(server.member.proposed.lock().unwrap().is_empty());
+}
+
+const CREDENTIALS: &str = "/kafka/scram-credentials";
+
+/// Returns a valid credential, with one field replaced.
+fn credential_with(field: &str, value: impl Into<Value>) -> Value {
+    let mut credential = json!({
+        "user": "ann", "mechanism": "scram_sha_256", "iterations": 4096, "salt": "abababab",
+        "saltedPassword": "ab".repeat(32),
+    });
+    credential[field] = value.into();
+    credential
+}
+
+#[tokio::test]
+async fn kafka_credentials_are_set_listed_without_secrets_and_deleted() {
+    let server = serving();
+    let set = ["anna", "ann"].map(|user| credential_with("user", user));
+    let got = patch(&server, CREDENTIALS, &json!({ "set": set })).await;
+    assert_eq!(got.json(), json!({ "changed": 2 }));
+    let listed = ["ann", "anna"]
+        .map(|user| json!({ "user": user, "mechanism": "SCRAM-SHA-256", "iterations": 4096 }));
+    let got = server.get(CREDENTIALS).await;
+    assert_eq!(got.json(), json!({ "credentials": listed }));
+    let delete = ["SCRAM-SHA-256", "SCRAM-SHA-512"]
+        .map(|mechanism| json!({ "user": "ann", "mechanism": mechanism }));
+    let got = patch(&server, CREDENTIALS, &json!({ "delete": delete })).await;
+    assert_eq!(got.json(), json!({ "changed": 1 }));
+    let got = server.get(CREDENTIALS).await;
+    assert_eq!(got.json(), json!({ "credentials": [listed[1]] }));
+}
+
+#[tokio::test]
+async fn kafka_credential_rejection_names_the_field_and_no_secret() {
+    let server = serving();
+    for (field, value) in [
+        ("user", json!("")),
+        ("mechanism", json!("PLAIN")),
+        ("iterations", json!(4095)),
+        ("salt", json!("")),
+        ("salt", json!("ab".repeat(1025))),
+        ("saltedPassword", json!("abababab, not hashed")),
+        ("saltedPassword", json!("ab".repeat(64))),
+    ] {
+        let body = json!({ "set": [credential_with(field, value)] });
+        let got = patch(&server, CREDENTIALS, &body).await;
+        let problem = got.assert_problem(422, "INVALID_REQUEST");
+        assert_eq!(problem.field, Some(format!("set[0].{field}")));
+        assert!(!got.text.contains("abababab"), "{got:?}");
     }
     assert!(server.member.proposed.lock().unwrap().is_empty());
 }

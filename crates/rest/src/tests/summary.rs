@@ -146,3 +146,32 @@ async fn invalid_parameter_is_named_in_the_error() {
         );
     }
 }
+
+#[tokio::test]
+async fn replica_ranges_list_only_topics_whose_counts_differ_or_are_changing() {
+    let server = TestServer::new();
+    for id in 1..=3 {
+        server.member.broker(id);
+    }
+    for (name, assignments, replicas) in [
+        ("growing", json!([[1]]), json!([1, 2, 3])),
+        ("moving", json!([[1, 2], [2, 1]]), json!([1, 3])),
+        ("shrunk", json!([[1, 2], [2, 1]]), json!([1])),
+    ] {
+        let topic = json!({"topicName": name, "assignments": assignments});
+        server.json("POST", "/topics", &topic.to_string()).await;
+        let first = json!({"topicName": name, "partitionId": 0, "replicas": replicas});
+        let body = json!({"partitions": [first]}).to_string();
+        let moved = server.json("PUT", "/reassignments", &body).await;
+        assert_eq!(moved.json()["failed"], 0);
+    }
+    let shrunk = json!({"min": 1, "max": 2});
+    assert_eq!(
+        server.get("/replica-ranges").await.json(),
+        json!({"topics": {"growing": {"min": 1, "max": 3}, "shrunk": shrunk}})
+    );
+    assert_eq!(
+        server.get("/replica-ranges?prefix=s").await.json(),
+        json!({"topics": {"shrunk": shrunk}})
+    );
+}

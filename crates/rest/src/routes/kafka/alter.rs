@@ -44,8 +44,8 @@ pub(super) async fn alter_acls(
     write: Write<TryWriteQuery, AlterAclsRequest>,
 ) -> Result<Response, ApiError> {
     let alter = AlterAcls {
-        create: parse_acls("create", write.body.create.as_deref())?,
-        delete: parse_acls("delete", write.body.delete.as_deref())?,
+        create: parse_each("create", write.body.create.as_deref(), parse_acl)?,
+        delete: parse_each("delete", write.body.delete.as_deref(), parse_acl)?,
     };
     let latest = Some(Consistency::Linearizable);
     let freshness = read_request(latest, None, write.query.timeout_ms)?;
@@ -102,9 +102,14 @@ pub(super) fn one_of<T: Copy + Display>(field: &str, text: &str, all: &[T]) -> R
     })
 }
 
-fn parse_acls(field: &str, acls: Option<&[KafkaAcl]>) -> Result<Vec<Acl>, ApiError> {
-    let all = acls.unwrap_or_default().iter().enumerate();
-    all.map(|(at, acl)| parse_acl(acl).map_err(|error| error.within(&format!("{field}[{at}]"))))
+/// Parses the items of a list, and adds the position to an error.
+pub(super) fn parse_each<T, U>(
+    field: &str,
+    items: Option<&[T]>,
+    parse: impl Fn(&T) -> Result<U, ApiError>,
+) -> Result<Vec<U>, ApiError> {
+    let all = items.unwrap_or_default().iter().enumerate();
+    all.map(|(at, item)| parse(item).map_err(|error| error.within(&format!("{field}[{at}]"))))
         .collect()
 }
 

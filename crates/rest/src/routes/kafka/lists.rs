@@ -1,4 +1,4 @@
-//! Routes that list Kafka's ACLs and client quotas. SCRAM credentials have no route.
+//! Routes that list Kafka's ACLs and client quotas.
 
 use axum::extract::State;
 use axum::response::Response;
