@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{has, sample_quorum, url};
 
 /// Starts a single node that serves Kafka.
-async fn kafka_quorum(super_users: Option<&str>) -> anyhow::Result<(Quorum, Shell)> {
+pub(super) async fn kafka_quorum(super_users: Option<&str>) -> anyhow::Result<(Quorum, Shell)> {
     let mut options = QuorumOptions::of(1);
     if let Some(principals) = super_users {
         options = options.with("kafka.super-users", principals);
@@ -20,7 +20,7 @@ async fn kafka_quorum(super_users: Option<&str>) -> anyhow::Result<(Quorum, Shel
 }
 
 /// Runs `dmqctl`, and returns the rows below the headings with single spaces between their cells.
-fn rows(shell: &Shell, arguments: &str) -> anyhow::Result<Vec<String>> {
+pub(super) fn rows(shell: &Shell, arguments: &str) -> anyhow::Result<Vec<String>> {
     let printed = shell.out(&format!("dmqctl {arguments}"))?;
     let row = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
     Ok(printed.lines().skip(1).map(row).collect())
@@ -32,7 +32,7 @@ fn names(shell: &Shell, arguments: &str) -> anyhow::Result<Vec<String>> {
 }
 
 /// Runs `dmqctl` once per case, and checks its exit code and a part of its output.
-fn check(shell: &Shell, cases: &[(i32, &str, &str)]) -> anyhow::Result<()> {
+pub(super) fn check(shell: &Shell, cases: &[(i32, &str, &str)]) -> anyhow::Result<()> {
     for &(status, arguments, part) in cases {
         let printed = shell.exits(status, &format!("dmqctl {arguments}"))?;
         anyhow::ensure!(
@@ -280,7 +280,7 @@ async fn topics_alter_adds_partitions_and_changes_the_replication_factor() -> an
     )?;
     assert_eq!(
         rows(&shell, "partitions list --topic audit")?,
-        ["audit 0 InSync 101 101,102 101,102"]
+        ["audit 0 InSync 101 101,102 101,102 -"]
     );
     check(
         &shell,
@@ -331,7 +331,7 @@ async fn partitions_are_filtered_by_broker_and_state() -> anyhow::Result<()> {
     }
     let moving = rows(&shell, "partitions list --moving")?.concat();
     assert!(
-        moving.starts_with("sessions 0 Reassigning 101 ") && moving.ends_with(" 101 102 101"),
+        moving.starts_with("sessions 0 Reassigning 101 ") && moving.ends_with(" 101 102 101 -"),
         "{moving}"
     );
     check(
@@ -440,7 +440,10 @@ async fn unclean_election_with_kafka_needs_only_the_flag() -> anyhow::Result<()>
             (1, "partitions elect --unclean --all", "sessions:1"),
         ],
     )?;
-    assert_eq!(rows(&shell, list)?, ["risky 0 UnderMinIsr 101 103,101 101"]);
+    assert_eq!(
+        rows(&shell, list)?,
+        ["risky 0 UnderMinIsr 101 103,101 101 -"]
+    );
     assert!(rows(&shell, "configs get topics risky --overrides")?.is_empty());
     Ok(())
 }
@@ -552,9 +555,15 @@ async fn quotas_reject_bad_input() -> anyhow::Result<()> {
             ),
             (
                 1,
-                "quotas set --user ann producer_byte_rate=1MB",
+                "quotas set --user ann producer_byte_rate=lots",
                 "greater than 0",
             ),
+            (
+                1,
+                "quotas set --user ann request_percentage=1MB",
+                "greater than 0",
+            ),
+            (1, "quotas set --user ann producer_byte_rate=1Mb", "bits"),
             (
                 1,
                 "quotas set --ip localhost connection_creation_rate=1",
@@ -638,6 +647,35 @@ async fn acls_are_added_listed_and_removed() -> anyhow::Result<()> {
     assert!(
         last.contains("Removed 1") && !last.contains("warning"),
         "{last}"
+    );
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn acls_of_a_principal_are_removed_together() -> anyhow::Result<()> {
+    let (_quorum, shell) = kafka_quorum(Some("User:broker")).await?;
+    shell.out(
+        "dmqctl acls add --allow-principal User:ann,User:anna --consumer --topic a --group g
+         dmqctl acls add --deny-principal User:ann --deny-host 127.0.0.1 --topic b \
+         --pattern prefixed",
+    )?;
+    let remove = |flags: &str| format!("acls remove --principal User:ann {flags}");
+    check(
+        &shell,
+        &[
+            (2, &remove("--operation read"), "cannot be used with"),
+            (0, "acls remove --principal ann", "no ACL matched"),
+            (0, &remove("--dry-run"), "Would remove 4"),
+            (0, &remove("--group g"), "Removed 1"),
+            (0, &remove(""), "without its DENY ACLs"),
+            (0, &remove("-o json"), "no ACL matched"),
+        ],
+    )?;
+    let left = rows(&shell, "acls list")?;
+    assert!(
+        left.len() == 3 && left.iter().all(|row| row.contains("User:anna")),
+        "{left:?}"
     );
     Ok(())
 }

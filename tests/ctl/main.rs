@@ -6,6 +6,8 @@ mod health;
 mod members;
 mod moves;
 mod restarts;
+mod topics;
+mod users;
 
 use std::fs;
 
@@ -117,7 +119,7 @@ async fn topics_are_created_and_deleted_through_a_follower() -> anyhow::Result<(
     );
     assert_eq!(
         shell.out("dmqctl topics list --prefix 0")?,
-        "NAME  PARTITIONS  REPLICAS\n007   2           3\n"
+        "NAME  PARTITIONS  REPLICAS  SIZE\n007   2           3         -\n"
     );
 
     has(
@@ -204,7 +206,7 @@ async fn lists_are_complete_and_adapt_to_terminal_or_pipe() -> anyhow::Result<()
 
     let long = "z".repeat(200);
     shell.out(&format!("dmqctl topics create {long} -p 10000 -r 1"))?;
-    let narrow = shell.on_terminal(40, "dmqctl topics list")?;
+    let narrow = shell.on_terminal(40, "dmqctl topics list 2>/dev/null")?;
     assert!(
         narrow.lines().all(|line| line.chars().count() <= 40) && narrow.contains("z…  10000"),
         "{narrow}"
@@ -295,6 +297,8 @@ async fn dmqctl_reports_and_tolerates_node_failures() -> anyhow::Result<()> {
     has(&shell.on_terminal(100, waits)?, &["Waiting for the quorum"]);
     assert!(!shell.exits(0, waits)?.contains("Waiting"));
     has(&shell.out("dmqctl topics list --local")?, &["orders"]);
+    let stale = shell.on_terminal(100, "dmqctl brokers list --local --timeout 3600")?;
+    has(&stale, &["101  Online", "Sizes are unknown"]);
     quorum.node(3)?.kill()?;
     wait_for_check(&shell, &["--url or DMQ_URL"]).await
 }

@@ -70,6 +70,8 @@ public class Driver {
             case "connect" -> admin = Admin.create(client("bootstrap.servers", brokers = words[1]));
             case "tool" -> { return tool(words[1]); }
             case "produce" -> Clients.produce(words[1], words[2]);
+            case "produce-as" ->
+                Clients.produceAs(words[1], words[2], words[3], words[4], words[5]);
             case "consume" -> { return Clients.consume(words[1], words[2]); }
             case "consume-in-group" -> { return Clients.consumeInGroup(words[1], words[2]); }
             case "consume-shared" -> { return Clients.consumeShared(words[1]); }
@@ -192,6 +194,18 @@ public class Driver {
                 Stream<String> all = Arrays.stream(values.split(" "));
                 var sent = all.map(it -> producer.send(new ProducerRecord<>(topic, it, it)));
                 for (var result : sent.toList()) result.get();
+            }
+        }
+
+        /** Logs in with SCRAM, and produces the value "sent". */
+        static void produceAs(String address, String mechanism, String user, String password,
+                String topic) throws Exception {
+            String login = "org.apache.kafka.common.security.scram.ScramLoginModule required "
+                + "username=\"" + user + "\" password=\"" + password + "\";";
+            try (var producer = new KafkaProducer<String, String>(client(
+                    "bootstrap.servers", address, "security.protocol", "SASL_PLAINTEXT",
+                    "sasl.mechanism", mechanism, "sasl.jaas.config", login))) {
+                producer.send(new ProducerRecord<>(topic, "sent", "sent")).get();
             }
         }
 

@@ -25,3 +25,4 @@ mod restore;
 mod secure;
 mod sizes;
 mod soak;
+mod users;

@@ -2,10 +2,11 @@
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::progress::Progress;
-use dmq_api::rest::sizes::{BrokerSizes, TopicSizes};
+use dmq_api::rest::sizes::{BrokerSizes, ByteSize, TopicSizes};
 use dmq_harness::kafka::{Broker, Distribution};
 use dmq_harness::local::{Quorum, QuorumOptions, free_port};
-use serde_json::json;
+use dmq_harness::terminal::Shell;
+use serde_json::{Value, json};
 
 use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
 use crate::secure;
@@ -51,6 +52,7 @@ async fn sizes_match_the_files_on_every_node_and_after_a_failover() -> anyhow::R
         for node in [1, 2, 3] {
             expect_files(cluster, node).await?;
         }
+        expect_listings(cluster)?;
         fail_over(cluster).await?;
         follow_a_move(cluster).await
     };
@@ -104,6 +106,28 @@ async fn expect_files(cluster: &mut Cluster, node: u32) -> anyhow::Result<()> {
     };
     let waited = cluster.until("the sizes match the files", matches).await;
     waited.context(last)
+}
+
+fn expect_listings(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("comparing dmqctl's listings with the files");
+    let shell = Shell::new(&format!("127.0.0.1:{}", cluster.quorum.node(1)?.rest_port))?;
+    let size = |prefix| on_disk(&cluster.brokers[0], prefix);
+    for (command, row, bytes) in [
+        ("brokers list", "/0", size("orders-")? + size("jobs-")?),
+        ("brokers get 1", "", size("orders-")?),
+        ("topics list", "/1", size("orders-")?),
+        ("topics get jobs", "", size("jobs-")?),
+        ("partitions list", "/2", size("orders-1")?),
+        ("partitions list --topic orders", "/0", size("orders-0")?),
+    ] {
+        let json: Value = serde_json::from_str(&shell.out(&format!("dmqctl {command} -o json"))?)?;
+        let listed = json.pointer(&format!("{row}/size/bytes"));
+        ensure!(listed == Some(&json!(bytes)), "{command}: {json}");
+        let table = shell.out(&format!("dmqctl {command}"))?;
+        let cell = format!("  {}", ByteSize(bytes).to_string().replace(' ', ""));
+        ensure!(table.contains(&cell), "{command}: no {cell} in\n{table}");
+    }
+    Ok(())
 }
 
 async fn fail_over(cluster: &mut Cluster) -> anyhow::Result<()> {

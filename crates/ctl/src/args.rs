@@ -4,7 +4,7 @@ use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
     acls, backup, brokers, check, configs, features, kafka, partitions, quorum, quotas,
-    reassignments, rebalance, topics, watch,
+    reassignments, rebalance, topics, users, watch,
 };
 use crate::connect::Connection;
 use crate::contexts;
@@ -36,7 +36,7 @@ enum Command {
     /// Inspect the listener for Apache Kafka brokers, or confirm a recovery.
     #[command(subcommand)]
     Kafka(kafka::Command),
-    /// Save a verified backup of the metadata to a file. Requires the admin role.
+    /// Save a verified backup of the metadata. Requires the admin role.
     Backup(backup::Command),
     /// Stream changes to the controller, brokers and topics.
     Watch,
@@ -78,6 +78,9 @@ pub(crate) enum Metadata {
     /// List, add and remove Kafka ACLs.
     #[command(subcommand, alias = "acl")]
     Acls(Box<acls::Command>),
+    /// List, create, change and delete Kafka's SCRAM users. Requires the admin role.
+    #[command(subcommand, alias = "user")]
+    Users(users::Command),
 }
 
 impl Args {
@@ -119,6 +122,17 @@ impl Args {
 }
 
 impl Metadata {
+    /// Whether the command needs the admin token even if the quorum has no accounts.
+    pub(crate) fn needs_admin(&self) -> bool {
+        match self {
+            Self::Users(_) => true,
+            Self::Acls(command) => !matches!(**command, acls::Command::List { .. }),
+            Self::Quotas(command) => !matches!(command, quotas::Command::List(_)),
+            Self::Configs(command) => command.changes_an_account(),
+            _ => false,
+        }
+    }
+
     pub(crate) async fn run(self, connection: Connection, format: Format) -> anyhow::Result<()> {
         match self {
             Self::Topics(command) => command.run(connection, format).await,
@@ -126,6 +140,7 @@ impl Metadata {
             Self::Configs(command) => command.run(&connection, format).await,
             Self::Quotas(command) => command.run(&connection, format).await,
             Self::Acls(command) => command.run(&connection, format).await,
+            Self::Users(command) => command.run(&connection, format).await,
             Self::Brokers(command) => command.run(&connection, format).await,
             Self::Rebalance(command) => command.run(&connection, format).await,
             Self::Reassignments(command) => command.run(&connection, format).await,
@@ -136,6 +151,25 @@ impl Metadata {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn plugin_asks_for_the_admin_token_only_where_a_node_requires_it() {
+        for (line, expected) in [
+            ("users list", true),
+            ("acls remove --principal User:a", true),
+            ("quotas unset --user a producer_byte_rate", true),
+            ("configs set users a controller_mutation_rate=1", true),
+            ("acls list", false),
+            ("quotas list", false),
+            ("configs get users a", false),
+            ("configs set topics a flush.ms=1", false),
+            ("topics delete a", false),
+        ] {
+            let args = Args::try_parse_from(format!("dmqctl {line}").split(' ')).unwrap();
+            let needs_admin = matches!(args.command, Command::Metadata(it) if it.needs_admin());
+            assert_eq!(needs_admin, expected, "{line}");
+        }
+    }
 
     #[test]
     fn manual_documents_every_command() {

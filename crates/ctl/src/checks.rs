@@ -7,7 +7,7 @@ use std::io::{self, IsTerminal as _, Write as _};
 
 use anyhow::ensure;
 
-use crate::output::print_stderr;
+use crate::output::{print_stderr, suppress_notice};
 
 /// The options of every command that has checks.
 #[derive(clap::Args, Clone, Copy, Default)]
@@ -40,6 +40,7 @@ impl Flags {
         if checks.is_empty() || !self.asks() {
             return Ok(());
         }
+        suppress_notice();
         let _ = write!(io::stderr(), "Proceed? [y/N] ");
         // Standard input blocks, and `kubectl dmq` must still react to Ctrl-C.
         let answer = tokio::task::spawn_blocking(|| io::stdin().lines().next()).await?;

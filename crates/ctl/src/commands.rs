@@ -17,5 +17,6 @@ pub(crate) mod rebalance;
 mod rejoin;
 pub(crate) mod topic_lookup;
 pub(crate) mod topics;
+pub(crate) mod users;
 mod wait;
 pub(crate) mod watch;

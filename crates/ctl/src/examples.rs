@@ -15,12 +15,18 @@ topics get orders
 topics create orders --partitions 6 --replication-factor 3
 # Create a compacted topic, unless it exists
 topics create customers --config cleanup.policy=compact --if-not-exists
+# Create a topic that keeps a week of records in segments of 1 GiB
+topics create events --config retention.ms=7d --config segment.bytes=1GiB
+# Create two partitions on chosen brokers, led by brokers 1 and 2
+topics create audit --replica-assignment 1:2:3,2:3:1
 # Grow a topic to twelve partitions
 topics alter orders --partitions 12
 # Keep four replicas, copying at most 50 MB per second per broker
 topics alter orders --replication-factor 4 --throttle 50MB
 # Delete a topic
 topics delete orders
+# In a script, fail instead of deleting one of Kafka's internal topics
+topics delete orders --strict
 # List the partitions that have no leader or too few in-sync replicas
 partitions list --offline --under-min-isr
 # List the partitions that have a replica on broker 4
@@ -80,7 +86,7 @@ configs get topics orders
 # Show the configs that are set for all brokers
 configs get brokers default --overrides
 # Keep a topic's records for one day
-configs set topics orders retention.ms=86400000
+configs set topics orders retention.ms=1d
 # Change a default for the whole cluster
 configs set brokers default min.insync.replicas=2
 # Return to the default retention
@@ -90,9 +96,9 @@ quotas list
 # List the quotas of one user
 quotas list --user shop
 # Limit a user to producing 1 MiB per second to each broker
-quotas set --user shop producer_byte_rate=1048576
+quotas set --user shop producer_byte_rate=1MiB
 # Limit every client ID that has no quota of its own
-quotas set --client-defaults consumer_byte_rate=10485760
+quotas set --client-defaults consumer_byte_rate=10MB
 # Remove a user's limit
 quotas unset --user shop producer_byte_rate
 # List a user's ACLs
@@ -105,6 +111,16 @@ acls add --allow-principal User:shop --producer --topic orders
 acls add --allow-principal User:billing --consumer --topic orders --group billing
 # Stop a user from producing to a topic
 acls remove --allow-principal User:shop --producer --topic orders
+# Remove all ACLs of a user
+acls remove --principal User:shop
+# List the SCRAM users
+users list
+# Create a user or change its password, which is asked for
+users set shop
+# Read the password from a file, and allow only one mechanism for a new user
+users set shop --password-file shop.password --mechanism SCRAM-SHA-512
+# Delete a user
+users delete shop
 # Show the controller and how many failures the quorum tolerates
 quorum status
 # Show each member's lag, version and certificate expiry
@@ -141,6 +157,8 @@ kafka confirm-recovery --broker-copy broker-0
 kafka confirm-recovery --force-cluster-id prod
 # Back up the metadata
 backup quorum.backup --token-file admin-token
+# Write the backup to standard output
+backup - > quorum.backup
 # Follow changes until you press Ctrl-C
 watch
 # Follow changes as JSON

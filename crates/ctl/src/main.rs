@@ -18,6 +18,7 @@ mod options;
 mod output;
 mod plugin;
 mod signals;
+mod sizes;
 mod table;
 mod units;
 

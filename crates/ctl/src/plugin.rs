@@ -137,7 +137,8 @@ impl Args {
             Command::Status(_) => with_notice(options.timeout, status::run(&forwarder)).await,
             Command::Metadata(command) => {
                 let run = async {
-                    let (connection, _forward) = forwarder.to_controller(false).await?;
+                    let as_admin = command.needs_admin();
+                    let (connection, _forward) = forwarder.to_controller(as_admin).await?;
                     command.run(connection, options.output).await
                 };
                 with_notice(options.timeout, Box::pin(run)).await

@@ -46,6 +46,20 @@ impl Table {
         }
     }
 
+    /// Adds a last column to a table that has no wide-only ones.
+    pub(crate) fn with_column(
+        mut self,
+        heading: &str,
+        cells: impl Iterator<Item = String>,
+    ) -> Self {
+        let column = std::iter::once(heading.to_owned()).chain(cells);
+        for (row, cell) in self.rows.iter_mut().zip(column) {
+            row.push(printable(&cell));
+        }
+        self.default_columns += 1;
+        self
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.rows.len() == 1
     }

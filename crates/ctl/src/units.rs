@@ -1,5 +1,7 @@
 //! Parses durations, sizes and rates that are written with units.
 
+pub(crate) mod values;
+
 use std::time::Duration;
 
 /// A lower rate is almost certainly a number whose unit was forgotten.
@@ -122,8 +124,8 @@ impl Decimal {
     fn exactly(self, factor: u64) -> Result<u64, &'static str> {
         let product = self.digits.saturating_mul(factor.into());
         let whole = u64::try_from(product / self.scale).map_err(|_| Self::TOO_LARGE)?;
-        let whole = Some(whole).filter(|_| product % self.scale == 0);
-        whole.ok_or("the value is not a whole number of the smallest unit")
+        let whole = Some(whole).filter(|_| product.is_multiple_of(self.scale));
+        whole.ok_or("the value is not a whole number of the unit in which it is stored")
     }
 }
 

@@ -223,9 +223,15 @@ expect_acls() {
   expect_printed User:billing
 }
 
+expect_only_billing() {
+  expect "the ACLs" 3 "$(dmqctl acls list -o json | jq length)"
+  expect "the users" billing "$(dmqctl users list -o name)"
+}
+
 stop_kafka_quorum() {
   expect "the quotas" 0 "$(dmqctl quotas list -o json | jq length)"
-  expect "the ACLs" 3 "$(dmqctl acls list -o json | jq length)"
+  expect "the ACLs" 0 "$(dmqctl acls list -o json | jq length)"
+  expect "the users" 0 "$(dmqctl users list -o json | jq length)"
   unset DMQ_URL
   stop_service kafka KILL
 }

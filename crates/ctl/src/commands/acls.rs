@@ -15,6 +15,12 @@ use crate::connect::{Connection, Freshness};
 use crate::output::{Format, counted, print_stderr};
 use crate::table::Table;
 
+const EXACT_MATCH: &str = "The operation, host and pattern type must match too, and default to \
+                           ALL, * and literal; see `acls list`. To remove all ACLs of a principal, \
+                           use --principal.";
+const EXACT_PRINCIPAL: &str = "A principal is case-sensitive and has a type, as in User:alice; see \
+                               `acls list`.";
+
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// List Kafka ACLs, optionally only those of some resources or principals.
@@ -27,10 +33,13 @@ pub(crate) enum Command {
     },
     /// Add Kafka ACLs. The first one requires kafka.super-users on the nodes.
     Add(Change),
-    /// Remove Kafka ACLs. Use the flags with which they were added.
+    /// Remove Kafka ACLs. Use the flags with which they were added, or --principal.
     Remove {
         #[command(flatten)]
         change: Change,
+        /// Remove all ACLs of this principal, on the given resources or on any. May be repeated.
+        #[arg(long, value_parser = lists::principals, conflicts_with_all = entries::FLAGS)]
+        principal: Vec<Names>,
         /// Allow removing all ACLs of a resource, or the last ACL if that turns the authorizer off.
         #[arg(long)]
         force: bool,
@@ -55,16 +64,16 @@ impl Command {
                 resources,
                 principal,
             } => {
-                let is_selected = resources.filter();
-                let acls = read(connection, Freshness::AsRequested, |acl| {
-                    let is_theirs = |name: &str| name == acl.principal;
-                    is_selected(acl)
-                        && (principal.is_empty() || lists::all(&principal).any(is_theirs))
-                });
+                let is_selected = filter(&resources, &principal);
+                let acls = read(connection, Freshness::AsRequested, is_selected);
                 show(&acls.await?, format)
             }
             Self::Add(change) => change.add(connection, format).await,
-            Self::Remove { change, force } => change.remove(connection, force, format).await,
+            Self::Remove {
+                change,
+                principal,
+                force,
+            } => change.remove(connection, &principal, force, format).await,
         }
     }
 }
@@ -91,22 +100,33 @@ impl Change {
     async fn remove(
         &self,
         connection: &Connection,
+        principals: &[Names],
         force: bool,
         format: Format,
     ) -> anyhow::Result<()> {
-        let is_selected = self.entries.to_remove(&self.resources)?;
-        let acls = read(connection, Freshness::Latest, is_selected).await?;
+        let (acls, hint) = if principals.is_empty() {
+            let is_selected = self.entries.to_remove(&self.resources)?;
+            (
+                read(connection, Freshness::Latest, is_selected).await?,
+                EXACT_MATCH,
+            )
+        } else {
+            let is_selected = filter(&self.resources, principals);
+            (
+                read(connection, Freshness::Latest, is_selected).await?,
+                EXACT_PRINCIPAL,
+            )
+        };
         if acls.is_empty() {
             show(&acls, format)?;
-            print_stderr(
-                "Nothing was removed. The operation, host and pattern type must match too, and \
-                 default to ALL, * and literal; see `acls list`.",
-            );
+            print_stderr(&format!(
+                "Nothing was removed, because no ACL matched. {hint}"
+            ));
             return Ok(());
         }
         let is_checked = !force && !self.dry_run;
         ensure!(
-            !is_checked || self.entries.has_principal(),
+            !is_checked || self.entries.has_principal() || !principals.is_empty(),
             "nothing was changed: without a principal, this removes every ACL of the \
              resources ({} in total). Add --dry-run to list them, or --force to remove them",
             acls.len()
@@ -133,10 +153,22 @@ impl Change {
             "Removed"
         };
         print_stderr(&format!("{verb} {}.", counted(response.changed, "ACL")));
+        if !principals.is_empty() && acls.iter().any(|acl| acl.permission == "DENY") {
+            print_stderr("warning: without its DENY ACLs, a principal has the rights of User:*.");
+        }
         if !response.authorizer_enabled {
             print_stderr("warning: without ACLs, the authorizer is off and allows everything.");
         }
         Ok(())
+    }
+}
+
+/// Selects ACLs by resource and principal. Giving none of either selects all.
+fn filter(resources: &Resources, principals: &[Names]) -> impl Fn(&KafkaAcl) -> bool {
+    let is_selected = resources.filter();
+    move |acl: &KafkaAcl| {
+        let is_theirs = |name: &str| name == acl.principal;
+        is_selected(acl) && (principals.is_empty() || lists::all(principals).any(is_theirs))
     }
 }
 

@@ -8,6 +8,7 @@ use clap::Subcommand;
 use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
 use dmq_api::rest::planning::Goal;
 use dmq_api::rest::plans::{BrokerLoad, LoadResponse};
+use dmq_api::rest::sizes::BrokerSize;
 use serde::Serialize;
 use serde_json::json;
 
@@ -15,13 +16,14 @@ use crate::connect::Connection;
 use crate::moves;
 use crate::moves::api::Api;
 use crate::output::{Format, counted, line, or_dash, print_stderr, time};
+use crate::sizes::{OfBrokers, age_cell, bytes_cell, note};
 use crate::table::Table;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    /// List registered brokers, with their replicas and leaders.
+    /// List registered brokers, with their replicas, leaders and disk usage.
     List,
-    /// Describe a broker, with its listeners, replicas and leaders.
+    /// Describe a broker, with its listeners, replicas, leaders and disk usage.
     Get {
         /// Broker ID.
         id: u32,
@@ -71,6 +73,7 @@ struct Row {
     /// Omitted if the node does not report it.
     #[serde(flatten)]
     usage: Option<Usage>,
+    size: BrokerSize,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -86,12 +89,7 @@ struct Usage {
 impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         match self {
-            Self::List => {
-                let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
-                let load = load(connection).await;
-                let rows: Vec<Row> = brokers.into_iter().map(|it| Row::new(it, &load)).collect();
-                format.list(&rows, &table(&rows, format), "brokers")
-            }
+            Self::List => Box::pin(list(connection, format)).await,
             Self::Get { id } => Box::pin(get(connection, id, format)).await,
             Self::Wait(command) => Box::pin(command.run(connection, format)).await,
             Self::Drain { brokers, flags } => {
@@ -110,7 +108,7 @@ impl Command {
 }
 
 impl Row {
-    fn new(broker: BrokerResponse, load: &[BrokerLoad]) -> Self {
+    fn new(broker: BrokerResponse, load: &[BrokerLoad], sizes: &OfBrokers) -> Self {
         let own = load.iter().find(|load| load.id == broker.id);
         let usage = own.map(|load| Usage {
             cordoned: load.cordoned,
@@ -119,7 +117,12 @@ impl Row {
             preferred_leaders: load.preferred_leaders,
             only_copies: load.only_copies,
         });
-        Self { broker, usage }
+        let size = sizes.of(broker.id);
+        Self {
+            broker,
+            usage,
+            size,
+        }
     }
 }
 
@@ -129,15 +132,46 @@ async fn load(connection: &Connection) -> Vec<BrokerLoad> {
     load.unwrap_or_default().brokers
 }
 
+async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
+    let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
+    let load = load(connection).await;
+    let sizes = OfBrokers::read(connection, format).await;
+    let rows = brokers.into_iter().map(|it| Row::new(it, &load, &sizes));
+    let rows: Vec<Row> = rows.collect();
+    format.list(&rows, &table(&rows, format), "brokers")?;
+    explain_sizes(&rows, &sizes, format);
+    Ok(())
+}
+
 async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result<()> {
     let broker = connection.read(&format!("/brokers/{id}")).await?;
-    let row = Row::new(broker, &load(connection).await);
+    let sizes = OfBrokers::read(connection, format).await;
+    let row = Row::new(broker, &load(connection).await, &sizes);
     format.list(&row, &table(std::slice::from_ref(&row), format), "brokers")?;
     if matches!(format, Format::Table | Format::Wide) && !row.broker.listeners.is_empty() {
         line("")?;
         format.table(&listeners(&row.broker.listeners))?;
     }
+    explain_sizes(&[row], &sizes, format);
     Ok(())
+}
+
+fn explain_sizes(rows: &[Row], sizes: &OfBrokers, format: Format) {
+    if rows.is_empty() || sizes.explain(format) {
+        return;
+    }
+    for Row { size, .. } in rows {
+        if let Some(error) = &size.error {
+            let state = size.age_ms.map_or_else(
+                || "unknown".to_owned(),
+                |age| format!("{} old", age_cell(Some(age))),
+            );
+            note(
+                format,
+                &format!("The size of broker {} is {state}: {error}", size.id),
+            );
+        }
+    }
 }
 
 async fn cordon(api: Api<'_>, id: u32, is_cordoned: bool, format: Format) -> anyhow::Result<()> {
@@ -190,7 +224,12 @@ async fn unregister(
 
 fn table(rows: &[Row], format: Format) -> Table {
     let is_wide = format == Format::Wide;
-    let rows = rows.iter().map(|Row { broker, usage }| {
+    let rows = rows.iter().map(|row| {
+        let Row {
+            broker,
+            usage,
+            size,
+        } = row;
         let state = match (broker.fenced, broker.shutting_down) {
             (true, _) => "Fenced",
             (false, true) => "Stopping",
@@ -209,13 +248,17 @@ fn table(rows: &[Row], format: Format) -> Table {
             or_dash(usage.map(|it| if it.cordoned { "yes" } else { "no" })),
             or_dash(usage.map(|it| it.replicas)),
             or_dash(usage.map(|it| it.leaders)),
+            bytes_cell(size.bytes),
+            bytes_cell(size.free_bytes),
+            bytes_cell(size.capacity_bytes),
+            age_cell(size.age_ms),
         ]);
         cells
     });
     // Scripts may rely on the positions of the wide columns, so they precede the newer ones.
     let wide = if is_wide { "EPOCH REGISTERED" } else { "" };
-    let columns = format!("ID STATE ADDRESS RACK {wide} CORDONED REPLICAS LEADERS");
-    Table::new(&columns, "", rows)
+    let columns = format!("ID STATE ADDRESS RACK {wide} CORDONED REPLICAS LEADERS SIZE FREE");
+    Table::new(&columns, "CAPACITY SIZE-AGE", rows)
 }
 
 fn listeners(listeners: &[ListenerBody]) -> Table {

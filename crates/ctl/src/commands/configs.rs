@@ -21,6 +21,7 @@ use self::resource::{Kind, Resource};
 use crate::connect::{Connection, Freshness};
 use crate::output::{Format, counted, joined, line, print_stderr};
 use crate::table::Table;
+use crate::units::values::{Unit, stored};
 
 /// The size limit of a request, which no value can exceed.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -43,7 +44,7 @@ pub(crate) enum Command {
     Set {
         #[command(flatten)]
         resource: Resource,
-        /// A config, such as retention.ms=86400000. The value may contain commas and equals signs.
+        /// A config, such as retention.ms=7d. The value may contain commas and equals signs.
         #[arg(value_name = "KEY=VALUE", value_parser = setting, required_unless_present = "from_file")]
         settings: Vec<(String, String)>,
         /// Read a value, such as a password, from a file, or from standard input if FILE is `-`.
@@ -79,6 +80,15 @@ pub(crate) struct AlterFlags {
 type Edit = (String, Option<String>);
 
 impl Command {
+    pub(crate) fn changes_an_account(&self) -> bool {
+        match self {
+            Self::Get { .. } => false,
+            Self::Set { resource, .. } | Self::Unset { resource, .. } => {
+                resource.kind == Kind::User
+            }
+        }
+    }
+
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let (resource, edits, flags) = match self {
             Self::Get {
@@ -194,7 +204,7 @@ fn values(
 }
 
 /// Reads a value without what editors add: a byte order mark, CRLF and a final newline.
-fn read_value(source: impl Read) -> anyhow::Result<String> {
+pub(super) fn read_value(source: impl Read) -> anyhow::Result<String> {
     let (mut limited, mut bytes) = (source.take(FILE_BYTES_MAX + 1), Vec::new());
     limited.read_to_end(&mut bytes)?;
     ensure!(
@@ -269,6 +279,7 @@ fn request(known: &[ConfigResponse], edits: Vec<Edit>) -> anyhow::Result<AlterCo
             request.delete.get_or_insert_default().push(name.to_owned());
             continue;
         };
+        let value = stored(name, config.and_then(unit), value)?;
         // `kafka-configs` wants a list in brackets.
         let items = value.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
         let items = items.filter(|_| config.is_some_and(|config| config.kind == "LIST"));
@@ -279,11 +290,18 @@ fn request(known: &[ConfigResponse], edits: Vec<Edit>) -> anyhow::Result<AlterCo
     Ok(request)
 }
 
+/// The node has no numeric type for a plugin's config, nor for one of Kafka's that is a `double`.
+fn unit(config: &ConfigResponse) -> Option<Unit> {
+    let is_number = matches!(config.kind.as_str(), "INT" | "LONG")
+        || config.name == "log.cleaner.io.max.bytes.per.second";
+    Unit::of_builtin(&config.name).filter(|_| is_number)
+}
+
 /// Returns a line to append to the error about an unknown config, or nothing.
 fn hint(resource: &Resource, known: &[ConfigResponse], key: &str) -> String {
     let is_user = resource.kind == Kind::User;
     if is_user && key.to_ascii_lowercase().starts_with("scram") {
-        return "\nSet SCRAM credentials with kafka-configs.sh.".to_owned();
+        return "\nSet SCRAM credentials with `users set`.".to_owned();
     }
     match names::suggest(known, key) {
         Some(name) => format!("\nDid you mean {name} instead of {key}?"),

@@ -9,12 +9,14 @@ use dmq_api::client::ClientError;
 use dmq_api::rest::health::{PartitionState, PartitionStatus, PartitionStatusList};
 use dmq_api::rest::summary::TopicPartition;
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
+use serde::Serialize;
 
 use self::elect::Elect;
 use crate::commands::rejoin::Rejoin;
 use crate::commands::topic_lookup;
 use crate::connect::{Connection, Freshness};
 use crate::output::{Format, joined, or_dash};
+use crate::sizes::{OfTopics, Scope, age_cell, bytes_cell};
 use crate::table::Table;
 
 #[derive(Subcommand)]
@@ -52,13 +54,27 @@ pub(crate) struct Filter {
     reassigning: bool,
 }
 
+/// A partition in the JSON and YAML output.
+#[derive(Serialize)]
+struct Row<'a> {
+    #[serde(flatten)]
+    status: &'a PartitionStatus,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    size: Option<Size>,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Size {
+    bytes: u64,
+    /// The age of the topic's oldest figure.
+    age_ms: u64,
+}
+
 impl Command {
     pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         match self {
-            Self::List(filter) => {
-                let partitions = filter.read(connection).await?;
-                format.list(&partitions, &table(&partitions, format), "partitions")
-            }
+            Self::List(filter) => show(connection, &filter.read(connection).await?, format).await,
             Self::Elect(elect) => elect.run(connection, format).await,
             Self::Rejoin(rejoin) => rejoin.run(connection, format).await,
         }
@@ -110,6 +126,37 @@ impl Filter {
             || (self.under_replicated && partition.is_under_replicated())
             || (self.reassigning && is_moving(partition))
     }
+}
+
+async fn show(
+    connection: &Connection,
+    partitions: &[PartitionStatus],
+    format: Format,
+) -> anyhow::Result<()> {
+    let (Some(first), Some(last)) = (partitions.first(), partitions.last()) else {
+        return format.list(&partitions, &table(partitions, format), "partitions");
+    };
+    let scope = if first.row.topic_name == last.row.topic_name {
+        Scope::PartitionsOf(&first.row.topic_name)
+    } else {
+        Scope::AllPartitions
+    };
+    let sizes = OfTopics::read(connection, scope, format).await;
+    let rows = partitions.iter().map(|status| Row {
+        status,
+        size: size(status, &sizes),
+    });
+    let table = sized_table(partitions, &sizes, format);
+    format.list(&rows.collect::<Vec<_>>(), &table, "partitions")?;
+    sizes.explain(format);
+    Ok(())
+}
+
+fn size(PartitionStatus { row, .. }: &PartitionStatus, sizes: &OfTopics) -> Option<Size> {
+    Some(Size {
+        bytes: sizes.of_partition(&row.topic_name, row.partition.partition_id)?,
+        age_ms: sizes.of(&row.topic_name)?.age_ms,
+    })
 }
 
 fn is_moving(partition: &PartitionResponse) -> bool {
@@ -210,8 +257,8 @@ fn with_inferred_states(rows: &[TopicPartition]) -> anyhow::Result<Vec<Partition
     Ok(serde_json::from_slice(&serde_json::to_vec(rows)?)?)
 }
 
-/// Builds the table for `format`. The columns of a reassignment come last, so that scripts find
-/// the others in place, and the default format has them only if a partition is moving.
+/// Builds the table for `format`. The columns of a reassignment follow the others, which scripts
+/// must find in place, and the default format has them only if a partition is moving.
 pub(crate) fn table(partitions: &[PartitionStatus], format: Format) -> Table {
     let is_wide = format == Format::Wide;
     let is_any_moving = partitions.iter().any(|it| is_moving(&it.row.partition));
@@ -247,4 +294,20 @@ pub(crate) fn table(partitions: &[PartitionStatus], format: Format) -> Table {
     };
     let headings = format!("TOPIC PARTITION STATE LEADER REPLICAS ISR {more}");
     Table::new(&headings, "", rows).named_by(2)
+}
+
+/// Like [`table`], followed by the sizes.
+pub(crate) fn sized_table(
+    partitions: &[PartitionStatus],
+    sizes: &OfTopics,
+    format: Format,
+) -> Table {
+    let sizes = || partitions.iter().map(|status| size(status, sizes));
+    let bytes = sizes().map(|size| bytes_cell(size.map(|it| it.bytes)));
+    let table = table(partitions, format).with_column("SIZE", bytes);
+    if format != Format::Wide {
+        return table;
+    }
+    let ages = sizes().map(|size| age_cell(size.map(|it| it.age_ms)));
+    table.with_column("SIZE-AGE", ages)
 }

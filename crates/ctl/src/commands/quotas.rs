@@ -11,6 +11,7 @@ use crate::commands::configs::{changed, setting};
 use crate::connect::{Connection, Freshness};
 use crate::output::{Format, line, print_stderr};
 use crate::table::Table;
+use crate::units::values::{Unit, stored};
 
 /// Kafka's names for the parts of an entity, in the order of the table's columns.
 const PARTS: [&str; 3] = ["user", "client-id", "ip"];
@@ -28,7 +29,7 @@ pub(crate) enum Command {
     Set {
         #[command(flatten)]
         entity: Entity,
-        /// A quota and its limit, such as `producer_byte_rate=1048576`.
+        /// A quota and its limit, such as `producer_byte_rate=10MB`.
         #[arg(value_name = "QUOTA=VALUE", value_parser = limit, value_delimiter = ',', required = true)]
         limits: Vec<(String, String)>,
         /// Validate the change without making it.
@@ -169,6 +170,7 @@ fn distinct(limits: Vec<(String, String)>) -> anyhow::Result<BTreeMap<String, Co
             !all.contains_key(&name),
             "quota {name} is given more than once"
         );
+        let value = stored(&name, Unit::of_builtin(&name), value)?;
         all.insert(name, ConfigValue::Text(value));
     }
     Ok(all)

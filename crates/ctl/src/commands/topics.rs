@@ -1,20 +1,39 @@
 //! The `topics` subcommand.
 
 mod alter;
+mod assignment;
+mod show;
 
 use clap::Subcommand;
 use dmq_api::client::ClientError;
-use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest, TopicList};
+use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest};
 use http::HeaderValue;
 use serde_json::json;
 
 use self::alter::Alter;
+use self::assignment::ReplicaLists;
+use crate::checks;
 use crate::commands::configs::setting;
-use crate::commands::partitions;
-use crate::commands::topic_lookup::{get, name};
-use crate::connect::{Connection, Freshness};
-use crate::output::{Format, key_values, line, time};
-use crate::table::Table;
+use crate::commands::topic_lookup::{get, latest, name};
+use crate::connect::Connection;
+use crate::hints::has_code;
+use crate::output::{Format, line};
+use crate::units::values::{Unit, stored};
+
+/// Kafka's internal topics, and what is lost with each.
+const INTERNAL_TOPICS: [(&str, &str); 4] = [
+    (
+        "__consumer_offsets",
+        "the committed offsets of all consumer groups",
+    ),
+    ("__transaction_state", "the state of all transactions"),
+    ("__share_group_state", "the progress of all share groups"),
+    (
+        "__remote_log_metadata",
+        "the locations of all records in tiered storage",
+    ),
+];
+const UNKNOWN_TOPIC: [&str; 2] = ["UNKNOWN_TOPIC_OR_PARTITION", "UNKNOWN_TOPIC_ID"];
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
@@ -42,6 +61,8 @@ pub(crate) enum Command {
         /// Do not fail if the topic does not exist.
         #[arg(long)]
         if_exists: bool,
+        #[command(flatten)]
+        checks: checks::Flags,
     },
 }
 
@@ -55,7 +76,11 @@ pub(crate) struct Create {
     /// Number of replicas per partition.
     #[arg(short, long, value_name = "N", default_value_t = 3)]
     replication_factor: u32,
-    /// Topic config, such as retention.ms=86400000. May be repeated.
+    /// The brokers of each partition, preferred leader first: 1:2:3,2:3:1 makes two partitions.
+    #[arg(long, value_name = "LISTS", value_parser = assignment::parse)]
+    #[arg(conflicts_with_all = ["partitions", "replication_factor"])]
+    replica_assignment: Option<ReplicaLists>,
+    /// Topic config, such as retention.ms=7d. May be repeated.
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = setting)]
     config: Vec<(String, String)>,
     /// Do not fail if the topic already exists.
@@ -82,73 +107,39 @@ fn key(text: &str) -> Result<HeaderValue, &'static str> {
 impl Command {
     pub(crate) async fn run(self, connection: Connection, format: Format) -> anyhow::Result<()> {
         match self {
-            Self::List { prefix } => list(&connection, &prefix.unwrap_or_default(), format).await,
-            Self::Get { name } => show(&connection, &name, format).await,
+            Self::List { prefix } => {
+                show::list(&connection, &prefix.unwrap_or_default(), format).await
+            }
+            Self::Get { name } => show::get(&connection, &name, format).await,
             Self::Create(args) => create(connection, args, format).await,
             Self::Alter(alter) => alter.run(&connection, format).await,
-            Self::Delete { write, if_exists } => delete(connection, write, if_exists, format).await,
+            Self::Delete {
+                write,
+                if_exists,
+                checks,
+            } => {
+                checks
+                    .confirm(&deletion_checks(&connection, &write.name).await?)
+                    .await?;
+                delete(connection, write, if_exists, format).await
+            }
         }
     }
 }
 
-async fn list(connection: &Connection, prefix: &str, format: Format) -> anyhow::Result<()> {
-    let path = format!("/topics?limit=1000&prefix={prefix}");
-    let mut topics = Vec::new();
-    let take = |page: TopicList| {
-        topics.extend(page.topics);
-        page.next
-    };
-    connection
-        .read_pages(&path, Freshness::AsRequested, take)
-        .await?;
-    let rows = topics.iter().map(|topic| {
-        vec![
-            topic.topic_name.clone(),
-            topic.num_partitions.to_string(),
-            topic.replication_factor.to_string(),
-            topic.topic_id.to_string(),
-        ]
-    });
-    format.list(
-        &topics,
-        &Table::new("NAME PARTITIONS REPLICAS", "ID", rows),
-        "topics",
-    )
-}
-
-async fn show(connection: &Connection, name: &str, format: Format) -> anyhow::Result<()> {
-    let topic = get(connection, name).await?;
-    let statuses = match format {
-        Format::Table | Format::Wide => partitions::of_topic(connection, &topic).await?,
-        Format::Json | Format::Yaml | Format::Name => Vec::new(),
-    };
-    format.one(&topic, &topic.topic_name, || {
-        let mut known = vec![
-            ("Name", topic.topic_name.clone()),
-            ("Id", topic.topic_id.to_string()),
-            ("Created", time(topic.created_at)),
-        ];
-        known.extend(
-            topic
-                .configs
-                .iter()
-                .map(|(key, value)| ("Config", format!("{key}={value}"))),
-        );
-        key_values(&known)?;
-        line("")?;
-        format.table(&partitions::table(&statuses, format))
-    })
-}
-
 async fn create(mut connection: Connection, args: Create, format: Format) -> anyhow::Result<()> {
     let name = args.write.name;
-    let configs = args.config.into_iter();
-    let configs = configs.map(|(key, value)| (key, ConfigValue::Text(value)));
+    let configs = args.config.into_iter().map(|(key, value)| {
+        let value = stored(&key, Unit::of_topic_config(&key), value)?;
+        anyhow::Ok((key, ConfigValue::Text(value)))
+    });
+    let assignments = args.replica_assignment.map(|lists| lists.0);
     let request = CreateTopicRequest {
         topic_name: Some(name.clone()),
-        num_partitions: Some(args.partitions),
-        replication_factor: Some(args.replication_factor),
-        configs: Some(configs.collect()),
+        num_partitions: assignments.is_none().then_some(args.partitions),
+        replication_factor: assignments.is_none().then_some(args.replication_factor),
+        assignments,
+        configs: Some(configs.collect::<Result<_, _>>()?),
         ..CreateTopicRequest::default()
     };
     connection.client = connection.client.with_key(args.write.idempotency_key);
@@ -160,6 +151,25 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
         Err(error) => return Err(failed_write(error, &name)),
     };
     format.one(&topic, &name, || line(&format!("topic {name} {done}")))
+}
+
+/// Warns about one of Kafka's internal topics. `topic` is a name or an ID.
+async fn deletion_checks(connection: &Connection, topic: &str) -> anyhow::Result<Vec<String>> {
+    let internal = |name: &str| INTERNAL_TOPICS.into_iter().find(|(it, _)| *it == name);
+    if internal(topic).is_none() && !topic.starts_with("id:") {
+        return Ok(Vec::new());
+    }
+    let name = match latest(connection, topic).await {
+        // The deletion reports this, or repeats the response for its idempotency key.
+        Err(error) if UNKNOWN_TOPIC.iter().any(|code| has_code(&error, code)) => {
+            return Ok(Vec::new());
+        }
+        found => found?.topic_name,
+    };
+    let check = |(_, loss): (&str, &str)| {
+        format!("{name} is one of Kafka's internal topics, and deleting it loses {loss}")
+    };
+    Ok(internal(&name).into_iter().map(check).collect())
 }
 
 async fn delete(
@@ -176,10 +186,7 @@ async fn delete(
         .await
     {
         Ok(_) => (true, "deleted"),
-        Err(error)
-            if if_exists
-                && (is(&error, "UNKNOWN_TOPIC_OR_PARTITION") || is(&error, "UNKNOWN_TOPIC_ID")) =>
-        {
+        Err(error) if if_exists && UNKNOWN_TOPIC.iter().any(|code| is(&error, code)) => {
             (false, "does not exist")
         }
         Err(error) => return Err(failed_write(error, &name)),

@@ -255,7 +255,10 @@ mod tests {
         let mut progress = reported(&[(0, 100, 0)]);
         progress.moving_partitions = 3;
         (progress.copy.bytes, progress.copy.copied_bytes) = (Some(700), Some(70));
-        assert_eq!(text(&mut meter, &progress, 0).unwrap(), "70 B of 700 B, 10 B/s, 63s left");
+        assert_eq!(
+            text(&mut meter, &progress, 0).unwrap(),
+            "70 B of 700 B, 10 B/s, 63s left"
+        );
     }
 
     proptest! {

@@ -28,6 +28,18 @@ const OPERATIONS: [(&str, &str); 6] = [
     ("USER", "CREATE_TOKENS DESCRIBE_TOKENS"),
 ];
 
+/// The IDs of the flags in [`Entries`].
+pub(super) const FLAGS: [&str; 8] = [
+    "allow_principal",
+    "deny_principal",
+    "allow_host",
+    "deny_host",
+    "operation",
+    "producer",
+    "idempotent",
+    "consumer",
+];
+
 #[derive(clap::Args)]
 pub(super) struct Entries {
     /// A principal to allow, such as User:alice or `User:*`. May be repeated.
@@ -104,6 +116,11 @@ impl Entries {
         &self,
         resources: &Resources,
     ) -> anyhow::Result<impl Fn(&KafkaAcl) -> bool> {
+        ensure!(
+            !resources.all().is_empty(),
+            "no resource was given; add --topic, --group, --cluster or --transactional-id, or use \
+             --principal to remove all ACLs of a principal"
+        );
         let (rights, subjects) = (self.rights(resources)?, self.subjects());
         let has_operations = !self.operation.is_empty() || self.producer || self.consumer;
         ensure!(

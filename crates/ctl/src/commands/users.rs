@@ -1,0 +1,256 @@
+//! The `users` subcommand, for the SCRAM credentials of Kafka's users.
+
+mod password;
+
+use std::num::NonZeroU32;
+use std::path::PathBuf;
+
+use anyhow::{Context as _, ensure};
+use clap::{Subcommand, ValueEnum, value_parser};
+use dmq_api::rest::scram::{
+    AlterScramRequest, NewScramCredential, ScramCredentialInfo, ScramCredentialKey,
+    ScramCredentialList,
+};
+use ring::rand::{SystemRandom, generate};
+use ring::{digest, pbkdf2};
+
+use crate::connect::{Connection, Freshness};
+use crate::output::{Format, counted, line, print_stderr};
+use crate::table::Table;
+
+const PATH: &str = "/kafka/scram-credentials";
+/// The default of Kafka's tools.
+const ITERATIONS_DEFAULT: u32 = 4_096;
+
+#[derive(Subcommand)]
+pub(crate) enum Command {
+    /// List the SCRAM users, with a row for each of their mechanisms.
+    #[command(alias = "describe")]
+    List,
+    /// Create a SCRAM user, or change its password.
+    #[command(alias = "create")]
+    Set(Set),
+    /// Delete a SCRAM user. Its ACLs, quotas and open connections remain.
+    Delete(Delete),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Set {
+    /// User name, without the `User:` prefix.
+    name: String,
+    /// Read the password from this file, instead of a prompt or standard input.
+    #[arg(long, value_name = "FILE")]
+    password_file: Option<PathBuf>,
+    /// Set only this mechanism [default: those that the user has, or both for a new user].
+    #[arg(long, ignore_case = true)]
+    mechanism: Option<Mechanism>,
+    /// Number of hash iterations [default: the user's current number, or 4096].
+    #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(4_096..=16_384))]
+    iterations: Option<u32>,
+    /// Validate the change without making it.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Delete {
+    /// User name, without the `User:` prefix.
+    name: String,
+    /// Delete only the credential for this mechanism.
+    #[arg(long, ignore_case = true)]
+    mechanism: Option<Mechanism>,
+    /// Do not fail if there is nothing to delete.
+    #[arg(long)]
+    if_exists: bool,
+    /// Validate the change without making it.
+    #[arg(long)]
+    dry_run: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Mechanism {
+    #[value(name = "SCRAM-SHA-256", alias = "sha-256", alias = "sha256")]
+    Sha256,
+    #[value(name = "SCRAM-SHA-512", alias = "sha-512", alias = "sha512")]
+    Sha512,
+}
+
+impl Command {
+    pub(crate) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        match self {
+            Self::List => list(connection, format).await,
+            Self::Set(set) => Box::pin(set.run(connection, format)).await,
+            Self::Delete(delete) => delete.run(connection, format).await,
+        }
+    }
+}
+
+async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
+    let list: ScramCredentialList = connection.read(PATH).await?;
+    let mut credentials = list.credentials;
+    if format == Format::Name {
+        credentials.dedup_by(|a, b| a.user == b.user);
+    }
+    let rows = credentials.iter().cloned();
+    let rows = rows.map(|it| vec![it.user, it.mechanism, it.iterations.to_string()]);
+    let table = Table::new("USER MECHANISM ITERATIONS", "", rows);
+    format.list(&credentials, &table, "users")
+}
+
+impl Set {
+    async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let name = &self.name;
+        // This read also rejects a missing admin token before the user types a password.
+        let list: ScramCredentialList = connection.read_at(PATH, Freshness::Latest).await?;
+        let mut current = list.credentials;
+        current.retain(|it| it.user == *name);
+        if name.starts_with("User:") {
+            print_stderr("warning: unlike a principal, a user's name has no User: prefix.");
+        }
+        let password = password::read(self.password_file.as_deref()).await?;
+        let (mut credentials, mut mechanisms) = (Vec::new(), Vec::new());
+        for (mechanism, iterations) in self.targets(&current) {
+            let salt = random_salt()?;
+            credentials.push(mechanism.credential(name, &password, &salt, iterations)?);
+            mechanisms.push(mechanism.name());
+        }
+        let mut request = AlterScramRequest::default();
+        request.set = Some(credentials);
+        let sent = connection.client.alter_scram(&request, self.dry_run);
+        let response = sent.await?.body;
+        let is_kept = |it: &&ScramCredentialInfo| !mechanisms.contains(&it.mechanism.as_str());
+        if let Some(kept) = current.iter().find(is_kept) {
+            print_stderr(&format!(
+                "warning: {name} can still log in with its previous password for {}. Omit \
+                 --mechanism to change both.",
+                kept.mechanism
+            ));
+        }
+        let verb = if self.dry_run { "would be set" } else { "set" };
+        let done = format!(
+            "user {name}: password {verb} for {}",
+            mechanisms.join(" and ")
+        );
+        format.one(&response, name, || line(&done))
+    }
+
+    /// Returns the mechanisms to set, and their iterations. By default, the old password stops
+    /// working everywhere, and the user gains no mechanism.
+    fn targets(&self, current: &[ScramCredentialInfo]) -> Vec<(Mechanism, u32)> {
+        let targets = Mechanism::ALL.into_iter().filter_map(|mechanism| {
+            let existing = current.iter().find(|it| it.mechanism == mechanism.name());
+            let is_default = existing.is_some() || current.is_empty();
+            let iterations = self.iterations.or(existing.map(|it| it.iterations));
+            let is_wanted = self.mechanism.map_or(is_default, |it| it == mechanism);
+            is_wanted.then(|| (mechanism, iterations.unwrap_or(ITERATIONS_DEFAULT)))
+        });
+        targets.collect()
+    }
+}
+
+impl Delete {
+    async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let name = &self.name;
+        let is_wanted = |it: &Mechanism| self.mechanism.is_none_or(|wanted| wanted == *it);
+        let keys = Mechanism::ALL.into_iter().filter(is_wanted).map(|it| {
+            let mut key = ScramCredentialKey::default();
+            key.user.clone_from(name);
+            key.mechanism = it.name().into();
+            key
+        });
+        let mut request = AlterScramRequest::default();
+        request.delete = Some(keys.collect());
+        let sent = connection.client.alter_scram(&request, self.dry_run);
+        let response = sent.await?.body;
+        ensure!(
+            response.changed > 0 || self.if_exists,
+            "user {name} has no {} credential; see `users list`",
+            self.mechanism.map_or("SCRAM", Mechanism::name)
+        );
+        let verb = if self.dry_run {
+            "would be deleted"
+        } else {
+            "deleted"
+        };
+        let count = counted(response.changed, "credential");
+        format.one(&response, name, || {
+            line(&format!("user {name}: {count} {verb}"))
+        })
+    }
+}
+
+impl Mechanism {
+    const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Sha256 => "SCRAM-SHA-256",
+            Self::Sha512 => "SCRAM-SHA-512",
+        }
+    }
+
+    /// Hashes the password as in RFC 5802, but like Kafka without normalising it.
+    fn credential(
+        self,
+        user: &str,
+        password: &str,
+        salt: &[u8],
+        iterations: u32,
+    ) -> anyhow::Result<NewScramCredential> {
+        let (algorithm, length) = match self {
+            Self::Sha256 => (pbkdf2::PBKDF2_HMAC_SHA256, digest::SHA256_OUTPUT_LEN),
+            Self::Sha512 => (pbkdf2::PBKDF2_HMAC_SHA512, digest::SHA512_OUTPUT_LEN),
+        };
+        let rounds = NonZeroU32::new(iterations).context("--iterations cannot be 0")?;
+        let mut hash = vec![0; length];
+        pbkdf2::derive(algorithm, rounds, salt, password.as_bytes(), &mut hash);
+        let mut credential = NewScramCredential::default();
+        credential.user = user.into();
+        credential.mechanism = self.name().into();
+        credential.iterations = iterations;
+        credential.salt = hex::encode(salt);
+        credential.salted_password = hex::encode(hash);
+        Ok(credential)
+    }
+}
+
+/// Returns a random number in base 36, as Kafka's tools do. The Kafka listener invents such salts
+/// for unknown users, so any other form would reveal that a user exists.
+fn random_salt() -> anyhow::Result<Vec<u8>> {
+    let random = generate::<[u8; 16]>(&SystemRandom::new()).ok();
+    let mut rest = u128::from_be_bytes(random.context("failed to generate a salt")?.expose());
+    let mut salt = Vec::new();
+    while rest > 0 {
+        let digit = u8::try_from(rest % 36)?;
+        salt.insert(0, digit + if digit < 10 { b'0' } else { b'a' - 10 });
+        rest /= 36;
+    }
+    Ok(salt)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The well-known test vector for PBKDF2-HMAC-SHA256.
+    #[test]
+    fn request_has_the_hash_instead_of_the_password() {
+        let credential = Mechanism::Sha256.credential("ann", "password", b"salt", 4_096);
+        let credential = credential.unwrap();
+        assert_eq!(
+            credential.salted_password,
+            "c5e478d59288c841aa530db6845c4c8d962893a001ce4e11a4963873aa98134a"
+        );
+        assert_eq!(credential.salt, "73616c74");
+        assert!(!format!("{credential:?}").contains("c5e478"));
+    }
+
+    #[test]
+    fn salts_are_distinct_numbers_in_base_36() {
+        let number = || {
+            let text = String::from_utf8(random_salt().unwrap()).unwrap();
+            u128::from_str_radix(&text, 36).unwrap()
+        };
+        assert_ne!(number(), number());
+    }
+}
