@@ -6,17 +6,20 @@ use dmq_api::rest::sizes::{BrokerSizes, ByteSize, TopicSizes};
 use dmq_harness::kafka::{Broker, Distribution};
 use dmq_harness::local::{Quorum, QuorumOptions, free_port};
 use dmq_harness::terminal::Shell;
+use reqwest::Method;
 use serde_json::{Value, json};
 
 use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
 use crate::secure;
 
 const PASSWORD: &str = "secret-of-sizes";
-/// The listeners of the secured broker, besides the plaintext one.
-const LISTENERS: [(&str, &str); 3] = [
-    ("MUTUAL", "SSL"),
-    ("OPEN", "SASL_PLAINTEXT"),
-    ("USERS", "SASL_SSL"),
+/// The listeners of the secured broker, besides the plaintext one. Its certificate covers only the
+/// IP address.
+const LISTENERS: [(&str, &str, &str); 4] = [
+    ("MUTUAL", "127.0.0.1", "SSL"),
+    ("NAMED", "localhost", "SSL"),
+    ("OPEN", "127.0.0.1", "SASL_PLAINTEXT"),
+    ("USERS", "127.0.0.1", "SASL_SSL"),
 ];
 const KEYS: [&str; 9] = [
     "listener",
@@ -178,15 +181,17 @@ async fn follow_a_move(cluster: &mut Cluster) -> anyhow::Result<()> {
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow::Result<()> {
     let options = QuorumOptions::of(1).with_kafka().with_long_sessions();
+    let options = options.with("kafka.super-users", "User:ANONYMOUS");
     let cluster = Cluster::new(Quorum::start(&options).await?)?;
     let steps = async |cluster: &mut Cluster| {
         start_secured_broker(cluster).await?;
         let mutual = "listener=mutual ca-file=@ca.pem";
+        let named = "listener=named ca-file=@ca.pem";
         let identity = "certificate-file=@client.pem key-file=@client.key";
         let open = "listener=open security-protocol=SASL_PLAINTEXT sasl-mechanism=PLAIN";
         let users = "listener=users ca-file=@ca.pem";
         let (dmq, wrong) = (login("dmq", "password"), login("dmq", "wrong"));
-        let cases: [(&[&str], Option<&str>); 14] = [
+        let cases: [(&[&str], Option<&str>); _] = [
             (&[mutual, identity], None),
             (&[open, &dmq], None),
             (&[users, &dmq, "sasl-mechanism=SCRAM-SHA-256"], None),
@@ -206,7 +211,8 @@ async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow:
             (&[open, &login("mallory", "password")], Some("DESCRIBE on")),
             (&[open, &login("dmq", "missing")], Some("password-file")),
             (&[users, &dmq], None),
-            (&[users, &dmq, "verify-hostname=false"], None),
+            (&[named], Some("does not cover this host")),
+            (&[named, "verify-hostname=false"], None),
         ];
         for (keys, error) in cases {
             expect(cluster, &keys.join(" "), error).await?;
@@ -237,8 +243,8 @@ async fn start_secured_broker(cluster: &mut Cluster) -> anyhow::Result<()> {
     let broker = &mut cluster.brokers[0];
     let mut listeners = vec![format!("PLAINTEXT://{}", broker.address())];
     let mut protocols = vec!["CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT".to_owned()];
-    for (name, protocol) in LISTENERS {
-        listeners.push(format!("{name}://127.0.0.1:{}", free_port()?));
+    for (name, host, protocol) in LISTENERS {
+        listeners.push(format!("{name}://{host}:{}", free_port()?));
         protocols.push(format!("{name}:{protocol}"));
     }
     let path = |file: &str| dir.join(file).display().to_string();
@@ -312,6 +318,9 @@ async fn expect(cluster: &mut Cluster, keys: &str, error: Option<&str>) -> anyho
         .until("the outcome is as expected", is_expected)
         .await;
     waited.with_context(|| format!("{last:?}"))?;
+    let metrics = rest.send(Method::GET, "/metrics", None, &[]).await?.text;
+    let line = format!("dmq_kafka_size_errors {}\n", u8::from(error.is_some()));
+    ensure!(metrics.contains(&line), "the metrics lack {line}");
     cluster.step(last.unknown_reason.as_deref().unwrap_or("sizes are known"));
     Ok(())
 }
