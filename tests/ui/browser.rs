@@ -1,58 +1,18 @@
 //! Opens the web UI in a real browser and compares what it shows with the REST API.
-#![allow(
-    clippy::unwrap_used,
-    clippy::print_stdout,
-    reason = "test code that prints its measurements"
-)]
 
 use std::path::Path;
 use std::process::Command;
 use std::time::Instant;
 
-use dmq_api::client::Client;
 use dmq_harness::browser::{Browser, ENTER, ESCAPE, TAB};
 use dmq_harness::local::{Quorum, QuorumOptions, READER_TOKEN, Rest, reader_account, wait_until};
 use dmq_harness::terminal::save_picture;
 use serde_json::{Value, json};
 
-const MARKUP: &str = r#"<img src=x onerror="document.title='run'">&amp;</td>"#;
-
-async fn wait_for_text(browser: &Browser, selector: &str, part: &str) -> anyhow::Result<()> {
-    browser
-        .wait(selector, |texts| texts.concat().contains(part))
-        .await
-}
-
-async fn wait_for_rows(browser: &Browser, card: &str, rows: &[&str]) -> anyhow::Result<()> {
-    browser
-        .wait(&format!("{card} tbody tr"), |shown| shown == rows)
-        .await
-}
-
-/// Waits until a card's table starts with the given rows.
-async fn wait_for_first_rows(browser: &Browser, card: &str, rows: &[&str]) -> anyhow::Result<()> {
-    browser
-        .wait(&format!("{card} tbody tr"), |shown| {
-            shown.get(..rows.len()).is_some_and(|first| first == rows)
-        })
-        .await
-}
-
-async fn navigate(browser: &Browser, hash: &str) -> anyhow::Result<()> {
-    let script = format!("location.hash = {hash:?}");
-    browser.value(&script).await.map(drop)
-}
-
-/// Follows a link with the keyboard.
-async fn follow(browser: &Browser, selector: &str, text: &str) -> anyhow::Result<()> {
-    browser
-        .wait(selector, |links| links.iter().any(|link| link == text))
-        .await?;
-    let links = format!("[...document.querySelectorAll({selector:?})]");
-    let focus = format!("{links}.find(link => link.innerText === {text:?}).focus()");
-    browser.value(&focus).await?;
-    browser.press(&ENTER.to_string()).await
-}
+use crate::steps::{
+    MARKUP, add_broker, assert_is_text_and_fits, cordon, follow, navigate, reassign,
+    wait_for_first_rows, wait_for_rows, wait_for_text,
+};
 
 async fn focused(browser: &Browser) -> anyhow::Result<Value> {
     browser.value("document.activeElement.innerText").await
@@ -142,38 +102,6 @@ async fn assert_shows_version_and_expiry(browser: &Browser, rest: &Rest) -> anyh
         Ok((complete == 3).then_some(()))
     })
     .await
-}
-
-/// Registers a broker and unfences it.
-async fn add_broker(quorum: &Quorum, id: u32) -> anyhow::Result<()> {
-    let host = format!("kafka-{id}");
-    let listener = json!({"name": "TLS", "host": host, "port": 9093, "securityProtocol": "SSL"});
-    let broker = json!({"id": id, "host": host, "port": 9092, "listeners": [listener]});
-    let epoch = &quorum.post("/brokers", &broker).await?["brokerEpoch"];
-    let (path, heartbeat) = (
-        format!("/brokers/{id}/heartbeat"),
-        json!({"brokerEpoch": epoch}),
-    );
-    wait_until("the broker is unfenced", async || {
-        let response = quorum.post(&path, &heartbeat).await?;
-        Ok((response["isFenced"] == false).then_some(()))
-    })
-    .await
-}
-
-async fn cordon(quorum: &mut Quorum, id: u32) -> anyhow::Result<()> {
-    let controller = quorum.controller().await?;
-    let url = format!("http://127.0.0.1:{}", quorum.node(controller)?.rest_port);
-    Client::new([url])?.cordon_broker(id).await?;
-    Ok(())
-}
-
-async fn reassign(rest: &Rest, topic: &str, replicas: &[u32]) -> anyhow::Result<()> {
-    let item = json!({"topicName": topic, "partitionId": 0, "replicas": replicas});
-    let body = json!({"partitions": [item]});
-    let response = rest.put("/reassignments", &body).await?.success()?;
-    anyhow::ensure!(response.number("failed")? == 0, "{}", response.json);
-    Ok(())
 }
 
 /// Grows the sample data into the cluster of the screenshots, in which broker 108 is being drained.
@@ -277,10 +205,8 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
     .await?;
 
     follow(&browser, "#tabs a", "Reassignments").await?;
-    let row = |progress: &str| format!("audit\t0\t{progress}\t101, 102\t103, 104\treassigning");
-    let started = row("0 of 2\tbroker 103, broker 104");
-    wait_for_rows(&browser, "#reassignments", &[&started]).await?;
-    wait_for_text(&browser, "#reassignments h2", "Reassignments (1)").await?;
+    let awaited = "#reassignments td:nth-child(2)";
+    wait_for_text(&browser, awaited, "broker 103, broker 104").await?;
     let path = "/topics/audit/partitions/0";
     let partition = rest.get(path).await?.json;
     let update = json!({
@@ -292,11 +218,15 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
     });
     rest.patch(path, &update).await?.success()?;
     quorum.fence_broker().await?;
-    let stuck = row("1 of 2\tbroker 103 fenced");
-    wait_for_rows(&browser, "#reassignments", &[&stuck]).await?;
+    browser
+        .wait(awaited, |shown| shown == ["broker 103 fenced"])
+        .await?;
+    navigate(&browser, "topic=audit").await?;
+    let marked = "103 new, down, 104 new, 101 leaving, 102 leaving";
+    wait_for_text(&browser, "#partitions td:nth-child(4)", marked).await?;
 
     for (hash, card) in [
-        ("view=reassignments&after=audit:0", "#reassignments"),
+        ("view=reassignments&page=2", "#reassignments"),
         ("view=partitions&filter=offline&after=z:0", "#partitions"),
         ("view=topics&page=2", "#topics"),
         ("view=brokers&page=2", "#brokers"),
@@ -438,9 +368,7 @@ async fn web_ui_handles_10000_topics_on_a_small_screen_by_keyboard() -> anyhow::
     ] {
         navigate(&browser, hash).await?;
         wait_for_text(&browser, selector, part).await?;
-        assert_eq!(browser.value("document.images.length").await?, 0, "{hash}");
-        let width = browser.value("document.documentElement.scrollWidth");
-        assert_eq!(width.await?, 375, "{hash}");
+        assert_is_text_and_fits(&browser).await?;
     }
     let same_origin =
         "performance.getEntriesByType('resource').every(file => file.name.startsWith(origin))";
@@ -514,7 +442,7 @@ async fn assert_keeps_the_users_place(browser: &Browser, quorum: &Quorum) -> any
     create("mission").await?;
     assert_eq!(browser.value("String(getSelection())").await?, "sessions");
     browser.press(&ENTER.to_string()).await?;
-    let partitions = ["0\tin sync\t101\t101\t101", "1\toffline\t–\t103\t103"];
+    let partitions = ["0\tin sync\t101\t101\t101", "1\toffline\t–\t103 down\t103"];
     wait_for_rows(browser, "#partitions", &partitions).await?;
     browser.press(&ESCAPE.to_string()).await?;
     browser.wait("#topic", <[String]>::is_empty).await?;

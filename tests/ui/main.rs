@@ -1,3 +1,12 @@
 //! The web UI.
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    reason = "test code that prints its measurements"
+)]
 
+mod access;
 mod browser;
+mod moves;
+mod sizes;
+mod steps;

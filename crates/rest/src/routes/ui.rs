@@ -19,7 +19,7 @@ macro_rules! script {
 }
 
 /// Path, media type and content.
-const FILES: [(&str, &str, &str); 23] = [
+const FILES: [(&str, &str, &str); 28] = [
     (
         "/",
         "text/html; charset=utf-8",
@@ -31,6 +31,7 @@ const FILES: [(&str, &str, &str); 23] = [
         include_str!("ui/style.css"),
     ),
     script!("api.js"),
+    script!("background.js"),
     script!("chart.js"),
     script!("dom.js"),
     script!("format.js"),
@@ -40,16 +41,20 @@ const FILES: [(&str, &str, &str); 23] = [
     script!("pager.js"),
     script!("poll.js"),
     script!("route.js"),
+    script!("sizes.js"),
     script!("states.js"),
     script!("verdict.js"),
+    script!("views/access.js"),
     script!("views/brokers.js"),
     script!("views/events.js"),
     script!("views/members.js"),
     script!("views/overview.js"),
     script!("views/partitions.js"),
+    script!("views/preview.js"),
     script!("views/reassignments.js"),
     script!("views/settings.js"),
     script!("views/topics.js"),
+    script!("views/unfinished.js"),
     script!("widgets.js"),
 ];
 

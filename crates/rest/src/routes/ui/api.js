@@ -28,22 +28,44 @@ export function encode(query) {
   return new URLSearchParams(present.map(([name, value]) => [name, String(value)])).toString();
 }
 
+/** @param {unknown} error */
+export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
+
+/**
+ * @param {string} path
+ * @param {Query} query
+ */
+const urlOf = (path, query) => [path, encode(query)].filter(Boolean).join("?");
+
 /**
  * @param {string} url
+ * @param {RequestInit} options
  * @returns {Promise<Reply>}
  */
-async function request(url) {
+async function request(url, options = {}) {
   const headers = new Headers({ Accept: "application/vnd.dmq.v1+json" });
   if (sessionStorage.token) headers.set("Authorization", `Bearer ${sessionStorage.token}`);
+  if (options.body) headers.set("Content-Type", "application/json");
   const signal = AbortSignal.timeout(TIMEOUT_MS);
-  const response = await fetch(`api/v1/metadata/${url}`, { headers, signal });
+  const response = await fetch(`api/v1/metadata/${url}`, { headers, signal, ...options });
   const body = await response.json();
   if (!response.ok) throw new ApiError(response.status, body.detail ?? response.statusText);
   return { body, index: response.headers.get("X-Metadata-Index") };
 }
 
-/** @param {string} path */
-export const get = async (path) => (await request(path)).body;
+/** @type {Read} */
+export const get = async (path, query = {}) => (await request(urlOf(path, query))).body;
+
+/**
+ * Sends a read that has a body. The UI never writes.
+ * @param {string} path
+ * @param {object} body
+ * @param {number} timeoutMs
+ */
+export async function post(path, body, timeoutMs) {
+  const signal = AbortSignal.timeout(timeoutMs);
+  return (await request(path, { method: "POST", body: JSON.stringify(body), signal })).body;
+}
 
 /**
  * The responses that the previous refresh used.
@@ -61,7 +83,7 @@ export function metadataReader(quorum) {
   const [previous, current] = [recent, new Map()];
   recent = current;
   return async (path, query = {}) => {
-    const url = [path, encode(query)].filter(Boolean).join("?");
+    const url = urlOf(path, query);
     const key = `${quorum.incarnation} ${url}`;
     const known = previous.get(key);
     const reply = known?.index === String(quorum.appliedIndex) ? known : await request(url);

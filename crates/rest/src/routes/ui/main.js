@@ -1,16 +1,18 @@
 // Keeps the verdict and the current view up to date. They are polled separately, so that a slow
 // scan of the partitions never delays the verdict.
 
-import { ApiError, get, metadataReader } from "./api.js";
+import { ApiError, get, messageOf, metadataReader } from "./api.js";
 import { byId, fill } from "./dom.js";
 import { admit, askForToken, handleLogin, isSigningIn } from "./login.js";
 import { arrive, handleNavigation } from "./navigation.js";
 import { poll } from "./poll.js";
 import { currentRoute, hashOf, viewOf } from "./route.js";
 import { showVerdict, verdictOf } from "./verdict.js";
+import { aclsView, quotasView } from "./views/access.js";
 import { brokerView, brokersView } from "./views/brokers.js";
 import { overview, readSummary } from "./views/overview.js";
 import { partitionsView } from "./views/partitions.js";
+import { handlePreview } from "./views/preview.js";
 import { reassignmentsView } from "./views/reassignments.js";
 import { settingsView } from "./views/settings.js";
 import { topicView, topicsView } from "./views/topics.js";
@@ -37,6 +39,8 @@ const VIEWS = new Map(
     topic: topicView,
     partitions: partitionsView,
     reassignments: reassignmentsView,
+    acls: aclsView,
+    quotas: quotasView,
     settings: settingsView,
   }),
 );
@@ -115,7 +119,7 @@ async function refreshView() {
     [renderedHash, viewFailure] = [hash, ""];
   } catch (error) {
     if (isUnauthenticated(error)) return wakeStatus();
-    viewFailure = `Failed to load this view: ${error instanceof Error ? error.message : error}`;
+    viewFailure = `Failed to load this view: ${messageOf(error)}`;
     // The last known state is useful, but not under another view's address.
     if (hash !== renderedHash) fill("view");
   }
@@ -126,4 +130,5 @@ const wakeView = poll(refreshView, 4);
 const wakeStatus = poll(refreshStatus, 0);
 handleLogin(wakeStatus);
 handleNavigation(wakeView);
+handlePreview(wakeView);
 addEventListener("visibilitychange", wakeStatus);

@@ -1,12 +1,22 @@
 // The tabs, the search box and the keyboard, and where the focus goes when the view changes.
 
 import { byId, element, fill } from "./dom.js";
-import { capitalised } from "./format.js";
 import { currentRoute, hashOf, isDetail, sectionOf, viewOf } from "./route.js";
 
 /** @import { Route } from "./route.js" */
 
-const TABS = ["overview", "brokers", "topics", "partitions", "reassignments", "settings"];
+const TABS = {
+  overview: "Overview",
+  brokers: "Brokers",
+  topics: "Topics",
+  partitions: "Partitions",
+  reassignments: "Reassignments",
+  acls: "ACLs",
+  quotas: "Quotas",
+  settings: "Settings",
+};
+/** The lists that have a search of their own. Everywhere else, the box searches topics. */
+const SEARCHED = ["brokers", "acls", "quotas"];
 const search = /** @type {HTMLInputElement} */ (byId("search"));
 
 /**
@@ -21,7 +31,7 @@ let shown;
 let opener;
 
 /** @param {Route} route */
-const searchedBy = (route) => (sectionOf(route) === "brokers" ? "brokers" : "topics");
+const searchedBy = (route) => SEARCHED.find((view) => view === sectionOf(route)) ?? "topics";
 
 /**
  * Returns the route that closes a detail view.
@@ -32,12 +42,12 @@ export const parentOf = (route) => opener ?? { view: sectionOf(route) };
 
 function showToolbar() {
   const route = currentRoute();
-  const tabs = TABS.map((view) => {
+  const tabs = Object.entries(TABS).map(([view, title]) => {
     const current = view === sectionOf(route) ? "page" : undefined;
-    return element("a", { href: hashOf({ view }), "aria-current": current }, capitalised(view));
+    return element("a", { href: hashOf({ view }), "aria-current": current }, title);
   });
   fill("tabs", ...tabs);
-  search.ariaLabel = `Search ${searchedBy(route)}`;
+  search.ariaLabel = `Search ${searchedBy(route).replace("acl", "ACL")}`;
   search.placeholder = `${search.ariaLabel} ( / )`;
   if (search.value.trim() !== (route.search ?? "")) search.value = route.search ?? "";
 }

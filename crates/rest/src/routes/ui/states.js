@@ -43,10 +43,27 @@ export const PARTITION_STATES = [
   },
 ];
 
-/** @param {Partition} partition */
+/** @param {{state: string}} partition */
 export function partitionState({ state }) {
   const known = PARTITION_STATES.find((entry) => entry.state === state);
   return known ? badge(known.tone, known.label) : state === "IN_SYNC" ? "in sync" : state;
+}
+
+/**
+ * Lists the replicas, and names what is unusual about each.
+ * @param {Partition} partition
+ * @param {Set<number>} online The brokers that are registered and not fenced.
+ */
+export function replicaStates({ replicas, addingReplicas, removingReplicas }, online) {
+  const marked = replicas.map((id) => {
+    const [isNew, isLeaving] = [addingReplicas, removingReplicas].map((ids) => ids?.includes(id));
+    const marks = [isNew && "new", isLeaving && "leaving", !online.has(id) && "down"];
+    const text = marks.filter(Boolean).join(", ");
+    if (!text) return String(id);
+    const tone = !online.has(id) ? "bad" : isNew ? "info" : "warn";
+    return badge(tone, `${id} ${text}`);
+  });
+  return joined(marked, ", ");
 }
 
 /** @param {Counts} topic */

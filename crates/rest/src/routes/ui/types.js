@@ -51,7 +51,16 @@
  */
 
 /**
- * @typedef {Counts & {topicName: string, numPartitions: number, replicationFactor: number}} Topic
+ * @typedef {object} TopicFields
+ * @property {string} topicName
+ * @property {string} topicId
+ * @property {number} numPartitions
+ * @property {number} replicationFactor
+ * @property {{min: number, max: number}} [range] From `GET /replica-ranges`.
+ */
+
+/**
+ * @typedef {Counts & TopicFields} Topic
  * @typedef {{totalTopics: number, totalPartitions: number, matchingTopics: number}} Totals
  * @typedef {Counts & Totals & {topics: Topic[]}} Summary
  */
@@ -94,7 +103,100 @@
  * @property {{name: string, host: string, port: number, securityProtocol?: string}[]} [listeners]
  */
 
-/** @typedef {Load & Partial<Registration>} Broker */
+/** @typedef {Load & Partial<Registration> & {size?: BrokerSize}} Broker */
+
+/**
+ * @typedef {object} BrokerSize A broker in `GET /sizes`.
+ * @property {number} id
+ * @property {number | null} bytes
+ * @property {number | null} capacityBytes
+ * @property {number | null} freeBytes
+ * @property {number | null} ageMs
+ * @property {string | null} error
+ */
+
+/**
+ * @typedef {object} TopicSize A topic in `GET /sizes/topics`.
+ * @property {string} topicName
+ * @property {number} bytes
+ * @property {number} replicaBytes
+ * @property {number} ageMs
+ * @property {(number | null)[]} partitionBytes
+ */
+
+/**
+ * @typedef {object} Copy How far new replicas have caught up.
+ * @property {number | null} bytes
+ * @property {number | null} copiedBytes
+ * @property {number | null} bytesPerSecond
+ * @property {number | null} remainingMs
+ */
+
+/**
+ * @typedef {object} MoveState
+ * @property {string} topicName
+ * @property {number} partitionId
+ * @property {number[]} addingReplicas
+ * @property {number[]} removingReplicas
+ * @property {number[]} downBrokers
+ * @property {number} ageMs
+ * @typedef {MoveState & Copy} Move
+ */
+
+/**
+ * @typedef {{id: number, replicas: number, leavingReplicas: number, bytes: number | null}}
+ *   CordonedBroker
+ */
+
+/**
+ * @typedef {object} ProgressLists
+ * @property {string | null} unknownReason
+ * @property {number} movingPartitions
+ * @property {Move[]} moves
+ * @property {CordonedBroker[]} cordonedBrokers
+ * @typedef {ProgressLists & Copy} Progress From `GET /reassignments/progress`.
+ */
+
+/**
+ * @typedef {object} Throttles From `GET /reassignments/throttles`.
+ * @property {{id: number, leaderRate: number | null, followerRate: number | null}[]} brokers
+ * @property {unknown[]} topics
+ */
+
+/**
+ * @typedef {object} Plan From `POST /reassignments:plan`.
+ * @property {unknown[]} moves
+ * @property {BrokerChange[]} brokers
+ * @property {number} skipped
+ * @property {string[]} warnings
+ * @property {string[]} checks
+ * @property {number | null} bytes
+ * @property {number | null} sizesAgeMs
+ * @property {string | null} unknownReason
+ */
+
+/**
+ * @typedef {object} BrokerChange
+ * @property {number} id
+ * @property {{replicas: number, leaders: number}} before
+ * @property {{replicas: number, leaders: number}} after
+ * @property {number | null} bytesBefore
+ * @property {number | null} bytesAfter
+ * @property {number | null} diskPercentAfter
+ */
+
+/**
+ * @typedef {object} Acl
+ * @property {string} resourceType
+ * @property {string} patternType
+ * @property {string} resourceName
+ * @property {string} principal
+ * @property {string} host
+ * @property {string} operation
+ * @property {string} permission
+ */
+
+/** @typedef {{entity: Record<string, string | null>, name: string, value: number}} Quota */
 
 /** @typedef {{name: string, value: string | null, source: string, sensitive: boolean}} Config */
 

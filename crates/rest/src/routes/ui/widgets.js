@@ -28,8 +28,29 @@ export const link = (route, text) => element("a", { href: hashOf(route) }, Strin
  */
 export const badge = (tone, text) => element("span", { class: `badge ${tone}` }, text);
 
-/** @param {string} text */
-export const note = (text) => element("p", { class: "note" }, text);
+/** @param {Child[]} content */
+export const note = (...content) => element("p", { class: "note" }, ...content);
+
+/**
+ * Shows what a message from the server has in backticks as code.
+ * @param {string} text
+ */
+export const message = (text) =>
+  text.split(/`([^`]+)`/).map((part, at) => (at % 2 ? element("code", {}, part) : part));
+
+/** @param {string} args */
+export const command = (args) => element("code", {}, `dmqctl ${args}`);
+
+/**
+ * @param {number} value
+ * @param {number} max
+ * @param {string} text Says the same to screen readers.
+ */
+export function bar(value, max, text) {
+  const style = `width: ${(100 * Math.min(1, max ? value / max : 0)).toFixed(1)}%`;
+  const track = element("span", { class: "bar" }, element("span", { style }));
+  return element("span", {}, track, text);
+}
 
 /**
  * Joins items with a separator.
@@ -54,10 +75,10 @@ export function card({ id, title, isWide, tools = [] }, ...content) {
   );
 }
 
-/** @param {Record<string, Child>} values */
+/** @param {Record<string, Child | null | undefined>} values Those without a value are left out. */
 export function facts(values) {
   const pairs = Object.entries(values).map(([name, value]) =>
-    element("div", {}, element("dt", {}, name), element("dd", {}, value)),
+    value ? element("div", {}, element("dt", {}, name), element("dd", {}, value)) : "",
   );
   return element("dl", { class: "facts" }, ...pairs);
 }

@@ -1,11 +1,13 @@
 // The list of brokers, and one broker's details.
 
 import { loadChart } from "../chart.js";
-import { dateTime, number } from "../format.js";
+import { element } from "../dom.js";
+import { bytes, dateTime, duration, number } from "../format.js";
 import { parentOf } from "../navigation.js";
 import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
+import { brokerSizes } from "../sizes.js";
 import { brokerConditions, brokerState } from "../states.js";
-import { card, facts, link, note, table } from "../widgets.js";
+import { badge, bar, card, facts, link, message, note, table } from "../widgets.js";
 import { partitionsCard } from "./partitions.js";
 import { settingsCard } from "./settings.js";
 
@@ -14,15 +16,50 @@ import { settingsCard } from "./settings.js";
 /** @import { Broker, Load, Registration } from "../types.js" */
 /** @import { Column } from "../widgets.js" */
 
-/** @type {Column<Broker>[]} */
-const COLUMNS = [
+/**
+ * @param {Broker[]} brokers
+ * @returns {Column<Broker>[]}
+ */
+const columnsFor = (brokers) => [
   { title: "Broker", sort: "id", cell: ({ id }) => link({ broker: String(id) }, id) },
   { title: "State", sort: "state", cell: brokerState },
   { title: "Replicas", sort: "replicas", style: "number", cell: (row) => number(row.replicas) },
   { title: "Leaders", sort: "leaders", style: "number", cell: (row) => number(row.leaders) },
+  ...(brokers.some(({ size }) => size) ? sizeColumns(brokers) : []),
   { title: "Address", cell: ({ address }) => address },
   { title: "Rack", sort: "rack", cell: ({ rack }) => rack },
 ];
+
+/**
+ * @param {Broker[]} brokers
+ * @returns {Column<Broker>[]}
+ */
+function sizeColumns(brokers) {
+  const most = Math.max(...brokers.map(({ size }) => size?.bytes ?? 0));
+  const used = (/** @type {Broker} */ { size }) => {
+    const text = bytes(size?.bytes);
+    return text && bar(size?.bytes ?? 0, most, text);
+  };
+  return [
+    { title: "Size", sort: "size", cell: used },
+    { title: "Free disk", sort: "free", style: "number", cell: freeDisk },
+    { title: "Measured", style: "number", cell: measured },
+  ];
+}
+
+/** @param {Broker} broker */
+function freeDisk({ size }) {
+  const [free, capacity] = [bytes(size?.freeBytes), bytes(size?.capacityBytes)];
+  return free && capacity ? `${free} of ${capacity}` : free;
+}
+
+/** @param {Broker} broker */
+function measured({ size }) {
+  if (!size) return null;
+  const age = size.ageMs === null ? "never" : `${duration(size.ageMs)} ago`;
+  if (!size.error) return age;
+  return element("span", { title: size.error }, badge("warn", `${age}, failing`));
+}
 
 /** @param {Broker} broker */
 const urgency = (broker) =>
@@ -34,24 +71,29 @@ const ORDERS = new Map([
   ["state", (a, b) => urgency(b) - urgency(a)],
   ["replicas", (a, b) => a.replicas - b.replicas],
   ["leaders", (a, b) => a.leaders - b.leaders],
+  ["size", (a, b) => (a.size?.bytes ?? -1) - (b.size?.bytes ?? -1)],
+  ["free", (a, b) => (a.size?.freeBytes ?? -1) - (b.size?.freeBytes ?? -1)],
   ["rack", (a, b) => (a.rack ?? "").localeCompare(b.rack ?? "")],
 ]);
 
 /**
  * @param {Read} read
- * @returns {Promise<Broker[]>}
+ * @returns {Promise<{brokers: Broker[], unknown: string}>} With the reason if sizes are unknown.
  */
 async function readBrokers(read) {
+  const sizes = brokerSizes();
   /** @type {[{brokers: Load[]}, Registration[]]} */
   const [load, registrations] = await Promise.all([read("load"), read("brokers")]);
   const byId = new Map(registrations.map((broker) => [broker.id, broker]));
-  return load.brokers.map((broker) => ({ ...byId.get(broker.id), ...broker }));
+  const { known, unknown } = await sizes;
+  const brokers = load.brokers.map((it) => ({ ...byId.get(it.id), ...it, size: known.get(it.id) }));
+  return { brokers, unknown };
 }
 
 /** @type {View} */
 export async function brokersView(requested, read) {
   const route = { ...requested, sort: ORDERS.has(requested.sort ?? "") ? requested.sort : "state" };
-  const brokers = await readBrokers(read);
+  const { brokers, unknown } = await readBrokers(read);
   const search = (route.search ?? "").toLowerCase();
   const matching = brokers
     .filter(({ id, address, rack }) => [id, address, rack].join(" ").toLowerCase().includes(search))
@@ -61,9 +103,11 @@ export async function brokersView(requested, read) {
   const none = brokers.length ? "No matching brokers." : "No brokers are registered.";
   const empty = emptyPage(route, none);
   const tools = [numberedPager(route, matching.length)];
+  const columns = columnsFor(brokers);
   const list = card(
     { id: "brokers", title: "Brokers", isWide: true, tools },
-    table({ label: "Brokers", columns: COLUMNS, rows, key: ({ id }) => id, empty, route }),
+    table({ label: "Brokers", columns, rows, key: ({ id }) => id, empty, route }),
+    note(...message(unknown)),
   );
   if (!matching.length) return [list];
   return [card({ id: "load", title: "Broker load", isWide: true }, loadChart(matching)), list];
@@ -71,7 +115,7 @@ export async function brokersView(requested, read) {
 
 /** @type {View} */
 export async function brokerView(route, read) {
-  const broker = (await readBrokers(read)).find(({ id }) => String(id) === route.broker);
+  const broker = (await readBrokers(read)).brokers.find(({ id }) => String(id) === route.broker);
   const tools = [link(parentOf(route), "Close")];
   const top = { id: "broker", title: `Broker ${route.broker}`, isWide: true, tools };
   if (!broker) return [card(top, note("This broker does not exist."))];
@@ -82,6 +126,9 @@ export async function brokerView(route, read) {
     "Leaders": number(broker.leaders),
     "Preferred leaders": number(broker.preferredLeaders),
     "Only copies": number(broker.onlyCopies),
+    "Size": bytes(broker.size?.bytes),
+    "Free disk": freeDisk(broker),
+    "Measured": measured(broker),
     "Address": broker.address ?? "–",
     "Registered": broker.registeredAt ? dateTime(broker.registeredAt) : "–",
   });
@@ -89,7 +136,8 @@ export async function brokerView(route, read) {
     partitionsCard(route, read),
     settingsCard(read, `brokers/${broker.id}`, "Settings"),
   ]);
-  return [card(top, details, listeners(broker)), ...cards];
+  const error = broker.size?.error ? `Failed to measure this broker: ${broker.size.error}` : "";
+  return [card(top, details, note(error), listeners(broker)), ...cards];
 }
 
 /** @param {Broker} broker */

@@ -3,13 +3,14 @@
 import { ApiError } from "../api.js";
 import { loadChart } from "../chart.js";
 import { element } from "../dom.js";
-import { capitalised, gibibytes, number } from "../format.js";
+import { bytes, capitalised, number } from "../format.js";
 import { hashOf } from "../route.js";
 import { PARTITION_STATES } from "../states.js";
 import { badge, card, facts, link, note } from "../widgets.js";
 import { eventsCard } from "./events.js";
 import { membersCard } from "./members.js";
 import { topicTable } from "./topics.js";
+import { unfinishedNotice } from "./unfinished.js";
 
 /** @import { Read } from "../api.js" */
 /** @import { View } from "../main.js" */
@@ -28,6 +29,7 @@ export async function overview(_route, read, { quorum, health }, summary) {
   const { brokers } = load;
   const more = (/** @type {string} */ view) => [link({ view }, `All ${view}`)];
   return [
+    await unfinishedNotice(read, summary.reassigningPartitions, more("reassignments")[0]),
     tiles(summary, brokers),
     members,
     events,
@@ -99,7 +101,7 @@ function nodeCard({ nodeId, commitIndex, appliedIndex, projection, disk, alarms 
       "SQL index": number(projection.index),
       "SQL projection": projection.healthy ? "healthy" : badge("warn", "unhealthy"),
       "Alarms": alarms.length ? element("span", { class: "bad" }, alarms.join(", ")) : "none",
-      "Free disk": disk ? `${gibibytes(disk.availableBytes)} of ${gibibytes(disk.sizeBytes)}` : "–",
+      "Free disk": disk ? `${bytes(disk.availableBytes)} of ${bytes(disk.sizeBytes)}` : "–",
     }),
     note(projection.error ?? ""),
   );

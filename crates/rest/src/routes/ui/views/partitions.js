@@ -1,35 +1,46 @@
 // The partitions of the cluster, of a topic or of a broker.
 
 import { element } from "../dom.js";
-import { capitalised } from "../format.js";
+import { bytes, capitalised } from "../format.js";
 import { PAGE_SIZE, cursorPager, emptyPage, numberedPager, offsetOf } from "../pager.js";
 import { hashOf, isDetail } from "../route.js";
-import { PARTITION_STATES, partitionState } from "../states.js";
+import { sizesNote, topicSizes } from "../sizes.js";
+import { PARTITION_STATES, partitionState, replicaStates } from "../states.js";
 import { card, link, table } from "../widgets.js";
 
 /** @import { Read } from "../api.js" */
 /** @import { View } from "../main.js" */
 /** @import { Route } from "../route.js" */
-/** @import { Partition, PartitionList } from "../types.js" */
+/** @import { Partition, PartitionList, Registration, TopicSize } from "../types.js" */
 /** @import { Column } from "../widgets.js" */
 
 /** @type {Column<Partition>} */
-export const TOPIC_COLUMN = {
+const TOPIC_COLUMN = {
   title: "Topic",
   style: "name",
   cell: ({ topicName: topic }) => link({ topic }, topic),
 };
 
-/** @type {Column<Partition>[]} */
-const COLUMNS = [
-  { title: "Partition", cell: ({ partitionId }) => partitionId },
-  { title: "State", cell: partitionState },
-  { title: "Leader", cell: ({ leaderId }) => leaderId },
-  { title: "Replicas", cell: ({ replicas }) => replicas.join(", ") },
-  { title: "In sync", cell: inSync },
-];
+/**
+ * @param {Registration[]} brokers
+ * @param {Map<string, TopicSize>} sizes
+ */
+function columnsFor(brokers, sizes) {
+  const online = new Set(brokers.filter(({ fenced }) => !fenced).map(({ id }) => id));
+  /** @type {Column<Partition>[]} */
+  const columns = [
+    { title: "Partition", cell: ({ partitionId }) => partitionId },
+    { title: "State", cell: partitionState },
+    { title: "Leader", cell: ({ leaderId }) => leaderId },
+    { title: "Replicas", cell: (row) => replicaStates(row, online) },
+    { title: "In sync", cell: inSync },
+  ];
+  const size = (/** @type {Partition} */ { topicName, partitionId }) =>
+    bytes(sizes.get(topicName)?.partitionBytes[partitionId]);
+  return sizes.size ? [...columns, { title: "Size", style: "number", cell: size }] : columns;
+}
 
-/** @param {Partition} partition */
+/** @param {{topicName: string, partitionId: number}} partition */
 export const partitionKey = ({ topicName, partitionId }) => `${topicName}:${partitionId}`;
 
 /** @param {Partition} partition */
@@ -59,13 +70,15 @@ export async function partitionsCard(route, read, count) {
     limit: PAGE_SIZE,
   });
   const tools = [isNumbered ? numberedPager(route, count) : cursorPager(route, next)];
-  const columns = topic ? COLUMNS : [TOPIC_COLUMN, ...COLUMNS];
+  const [brokers, sizes] = await Promise.all([read("brokers"), topicSizes(rows, true)]);
+  const columns = [...(topic ? [] : [TOPIC_COLUMN]), ...columnsFor(brokers, sizes.known)];
   const none = state ? `No partitions are ${state.label}.` : "There are no partitions.";
   const empty = emptyPage(route, none);
   return card(
     { id: "partitions", title: "Partitions", isWide: !isDetail(route), tools },
     filters(route, state?.filter),
     table({ label: "Partitions", columns, rows, key: partitionKey, empty }),
+    sizesNote(sizes),
   );
 }
 

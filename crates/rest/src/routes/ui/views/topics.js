@@ -1,17 +1,18 @@
 // The list of topics, and one topic's details.
 
-import { number } from "../format.js";
+import { bytes, number } from "../format.js";
 import { parentOf } from "../navigation.js";
 import { PAGE_SIZE, emptyPage, numberedPager, offsetOf } from "../pager.js";
+import { sizesNote, topicSizes } from "../sizes.js";
 import { topicState } from "../states.js";
-import { card, facts, link, note, table } from "../widgets.js";
+import { badge, card, facts, link, note, table } from "../widgets.js";
 import { partitionsCard } from "./partitions.js";
 import { settingsCard } from "./settings.js";
 
 /** @import { Read } from "../api.js" */
 /** @import { View } from "../main.js" */
 /** @import { Route } from "../route.js" */
-/** @import { Summary, Topic } from "../types.js" */
+/** @import { Summary, Topic, TopicSize } from "../types.js" */
 /** @import { Column } from "../widgets.js" */
 
 /** @type {Column<Topic>[]} */
@@ -33,18 +34,49 @@ const COLUMNS = [
     title: "Replicas",
     sort: "replicationFactor",
     style: "number",
-    cell: (row) => row.replicationFactor,
+    cell: replicas,
   },
 ];
+
+/** @param {Topic} topic */
+function replicas({ replicationFactor, range }) {
+  return range ? badge("warn", `${range.min}–${range.max}`) : number(replicationFactor);
+}
+
+/**
+ * Adds the range of replica counts to the topics whose partitions differ in it.
+ * @param {Read} read
+ * @param {Topic[]} topics
+ * @param {string} [prefix] With which all their names start.
+ * @returns {Promise<Topic[]>}
+ */
+async function withRanges(read, topics, prefix) {
+  const ranges = new Map(Object.entries((await read("replica-ranges", { prefix })).topics));
+  return topics.map((topic) => ({ ...topic, range: ranges.get(topic.topicName) }));
+}
+
+/**
+ * @param {Map<string, TopicSize>} sizes
+ * @returns {Column<Topic>[]}
+ */
+function sizeColumns(sizes) {
+  if (!sizes.size) return [];
+  const of = (/** @type {Topic} */ { topicName }) => sizes.get(topicName);
+  return [
+    { title: "Size", style: "number", cell: (row) => bytes(of(row)?.bytes) },
+    { title: "With replicas", style: "number", cell: (row) => bytes(of(row)?.replicaBytes) },
+  ];
+}
 
 /**
  * @param {Summary} summary
  * @param {Route | undefined} route Without one, the table has only names and states.
+ * @param {Map<string, TopicSize>} sizes
  */
-export function topicTable({ topics, totalTopics }, route) {
+export function topicTable({ topics, totalTopics }, route, sizes = new Map()) {
   const none = totalTopics ? "No matching topics." : "There are no topics.";
   const empty = route ? emptyPage(route, none) : none;
-  const columns = route ? COLUMNS : COLUMNS.slice(0, 2);
+  const columns = route ? [...COLUMNS, ...sizeColumns(sizes)] : COLUMNS.slice(0, 2);
   return table({
     label: "Topics",
     columns,
@@ -68,7 +100,12 @@ export async function topicsView(requested, read) {
     limit: PAGE_SIZE,
   });
   const tools = [numberedPager(route, summary.matchingTopics)];
-  return [card({ id: "topics", title: "Topics", isWide: true, tools }, topicTable(summary, route))];
+  const [topics, sizes] = await Promise.all([
+    withRanges(read, summary.topics),
+    topicSizes(summary.topics, false),
+  ]);
+  const top = { id: "topics", title: "Topics", isWide: true, tools };
+  return [card(top, topicTable({ ...summary, topics }, route, sizes.known), sizesNote(sizes))];
 }
 
 /** @type {View} */
@@ -77,9 +114,14 @@ export async function topicView(route, read) {
   const tools = [link(parentOf(route), "Close")];
   const top = { id: "topic", title: `Topic ${route.topic}`, isWide: true, tools };
   if (!topic) return [card(top, note("This topic does not exist."))];
+  const size = (await topicSizes([topic], true)).known.get(topic.topicName);
+  const total = (/** @type {number | undefined} */ value) =>
+    size?.partitionBytes.includes(null) ? `at least ${bytes(value)}` : bytes(value);
   const details = facts({
     "Partitions": number(topic.numPartitions),
-    "Replication factor": number(topic.replicationFactor),
+    "Replication factor": replicas(topic),
+    "Size": total(size?.bytes),
+    "With replicas": total(size?.replicaBytes),
     "ID": topic.topicId,
   });
   const cards = await Promise.all([
@@ -93,9 +135,9 @@ export async function topicView(route, read) {
  * Looks the topic up in the list, because `GET /topics/{topic}` returns all its partitions.
  * @param {Read} read
  * @param {string} name
- * @returns {Promise<Topic & {topicId: string} | null>}
+ * @returns {Promise<Topic | null>}
  */
 async function findTopic(read, name) {
   const [first] = (await read("topics", { prefix: name, limit: 1 })).topics;
-  return first?.topicName === name ? first : null;
+  return first?.topicName === name ? (await withRanges(read, [first], name))[0] : null;
 }

@@ -1,0 +1,75 @@
+// What an interrupted drain or rebalance leaves behind, and the command that deals with it. This
+// comes from the metadata alone, so it shows even when sizes cannot be loaded.
+
+import { element } from "../dom.js";
+import { byteRate, counted } from "../format.js";
+import { command } from "../widgets.js";
+
+/** @import { Read } from "../api.js" */
+/** @import { Child } from "../dom.js" */
+/** @import { Load, Throttles } from "../types.js" */
+
+/**
+ * @param {Read} read
+ * @param {number} moving The number of partitions that are moving.
+ * @param {Child} more
+ * @returns {Promise<Child>} Empty if there is nothing to report.
+ */
+export async function unfinishedNotice(read, moving, more = "") {
+  /** @type {[{brokers: Load[]}, Throttles]} */
+  const [load, throttles] = await Promise.all([read("load"), read("reassignments/throttles")]);
+  const cordoned = load.brokers.filter(({ cordoned, replicas }) => cordoned && replicas);
+  const lines = [];
+  if (cordoned.length) lines.push(drainLine(cordoned, moving));
+  if (!moving && throttleOf(throttles)) lines.push(throttleLine(throttles));
+  if (!lines.length) return "";
+  const tone = moving ? "info" : "warn";
+  const attributes = { id: "unfinished", "data-key": "unfinished", class: `wide notice ${tone}` };
+  return element("section", attributes, element("div", {}, ...lines), more);
+}
+
+/**
+ * @param {Load[]} brokers
+ * @param {number} moving
+ */
+function drainLine(brokers, moving) {
+  const ids = brokers.map(({ id }) => id);
+  const left = brokers.reduce((sum, { replicas }) => sum + replicas, 0);
+  const [noun, verb] = ids.length > 1 ? ["brokers", "have"] : ["broker", "has"];
+  const held = `Cordoned ${noun} ${ids.join(", ")} still ${verb} ${counted(left, "replica")}`;
+  return line(
+    moving ? `${held}.` : `${held}, and nothing is moving.`,
+    moving ? " If no drain is running, continue with " : " To drain, run ",
+    command(`brokers drain ${ids.join(" ")}`),
+  );
+}
+
+/** @param {Throttles} throttles */
+function throttleLine(throttles) {
+  return line(
+    `A throttle is set although nothing is moving: ${throttleOf(throttles)}.`,
+    " If dmqctl set it, a resumed command keeps it. To remove it, run ",
+    command("reassignments wait"),
+  );
+}
+
+/**
+ * @param {string} headline
+ * @param {Child[]} advice
+ */
+const line = (headline, ...advice) => element("p", {}, element("b", {}, headline), ...advice);
+
+/**
+ * Describes the replication throttles, or returns an empty string if there are none.
+ * @param {Throttles} throttles
+ */
+export function throttleOf({ brokers, topics }) {
+  const rates = brokers
+    .flatMap(({ leaderRate, followerRate }) => [leaderRate, followerRate])
+    .filter((rate) => rate !== null);
+  const lists = counted(topics.length, "topic");
+  if (!rates.length) return topics.length ? `${lists}, with no rate on any broker` : "";
+  const range = new Set([Math.min(...rates), Math.max(...rates)].map(byteRate));
+  const scope = `${counted(brokers.length, "broker")} and ${lists}`;
+  return `${[...range].join(" to ")} per broker, on ${scope}`;
+}
