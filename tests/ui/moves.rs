@@ -4,7 +4,7 @@ use dmq_api::rest::planning::Plan;
 use dmq_api::rest::plans::PlanResponse;
 use dmq_api::rest::progress::Progress;
 use dmq_harness::browser::Browser;
-use dmq_harness::local::{Quorum, QuorumOptions};
+use dmq_harness::local::{Quorum, QuorumOptions, Rest};
 use serde_json::json;
 
 use crate::steps::{
@@ -16,20 +16,27 @@ const PROGRESS: &str = "/reassignments/progress";
 
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test ui"]
-async fn web_ui_shows_what_a_drain_has_left_with_and_without_sizes() -> anyhow::Result<()> {
+async fn web_ui_previews_a_rebalance_and_follows_a_drain() -> anyhow::Result<()> {
     let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let rest = quorum.rest(1)?;
     add_broker(&quorum, 104).await?;
-    cordon(&mut quorum, 101).await?;
+    let browser = Browser::start().await?;
+    browser.emulate_screen(375, 700, "light").await?;
+    browser.open(quorum.node(1)?.rest_port).await?;
+    assert_previews_a_rebalance(&browser, &rest).await?;
+    assert_follows_a_drain(&browser, &mut quorum).await
+}
+
+async fn assert_follows_a_drain(browser: &Browser, quorum: &mut Quorum) -> anyhow::Result<()> {
+    let rest = quorum.rest(1)?;
+    cordon(quorum, 101).await?;
     let rate = json!({"set": {"leader.replication.throttled.rate": 50_000_000}});
     rest.patch("/configs/brokers/101", &rate).await?.success()?;
     let list = json!({"set": {"leader.replication.throttled.replicas": "0:101"}});
     rest.patch("/configs/topics/audit", &list)
         .await?
         .success()?;
-    let browser = Browser::start().await?;
-    browser.emulate_screen(375, 700, "light").await?;
-    browser.open(quorum.node(1)?.rest_port).await?;
+    navigate(browser, "view=overview").await?;
     let throttle = "50.0 MB/s per broker, on 1 broker and 1 topic";
     for part in [
         "Cordoned broker 101 still has 4 replicas, and nothing is moving.",
@@ -37,45 +44,45 @@ async fn web_ui_shows_what_a_drain_has_left_with_and_without_sizes() -> anyhow::
         &format!("A throttle is set although nothing is moving: {throttle}."),
         "dmqctl reassignments wait",
     ] {
-        wait_for_text(&browser, "#unfinished.warn", part).await?;
+        wait_for_text(browser, "#unfinished.warn", part).await?;
     }
-    follow(&browser, "#unfinished a", "All reassignments").await?;
-    wait_for_rows(&browser, "#cordoned", &["101\t4\t0\t4"]).await?;
+    follow(browser, "#unfinished a", "All reassignments").await?;
+    wait_for_rows(browser, "#cordoned", &["101\t4\t0\t4"]).await?;
 
     reassign(&rest, "audit", &[104, 102]).await?;
     reassign(&rest, "sessions", &[103]).await?;
     quorum.fence_broker().await?;
     let (moving, throttle) = ("Moving: 2 partitions", format!("Throttle: {throttle}"));
     let facts = [moving, "Not started: 2 replicas", "Stuck: 1", &throttle];
-    wait_for_facts(&browser, "#reassignments", &facts).await?;
+    wait_for_facts(browser, "#reassignments", &facts).await?;
     let names = "#reassignments td:first-child";
     browser
         .wait(names, |shown| shown == ["sessions:0 stuck", "audit:0"])
         .await?;
-    wait_for_text(&browser, "#reassignments td:nth-child(3)", " s").await?;
-    wait_for_text(&browser, "#reassignments .note", "Sizes are unknown").await?;
-    wait_for_text(&browser, "#reassignments code", "cancel --broker 103").await?;
+    wait_for_text(browser, "#reassignments td:nth-child(3)", " s").await?;
+    wait_for_text(browser, "#reassignments .note", "Sizes are unknown").await?;
+    wait_for_text(browser, "#reassignments code", "cancel --broker 103").await?;
     assert!(browser.texts(".bar").await?.is_empty());
 
-    assert_shows_bytes(&browser, &throttle).await?;
+    assert_shows_bytes(browser, &throttle).await?;
 
-    intercept(&browser, PROGRESS, "Promise.reject(new Error('no route'))").await?;
+    intercept(browser, PROGRESS, "Promise.reject(new Error('no route'))").await?;
     let rows = [
         "audit:0\tbroker 104\t–\t101\t104",
         "sessions:0\tbroker 103 fenced\t–\t101\t103",
     ];
-    wait_for_rows(&browser, "#reassignments", &rows).await?;
-    wait_for_text(&browser, "#reassignments .note", "no route").await?;
-    wait_for_text(&browser, "#unfinished.info", "still has 4 replicas.").await?;
+    wait_for_rows(browser, "#reassignments", &rows).await?;
+    wait_for_text(browser, "#reassignments .note", "no route").await?;
+    wait_for_text(browser, "#unfinished.info", "still has 4 replicas.").await?;
 
     reassign(&rest, "orders", &[101, 102, 104]).await?;
-    navigate(&browser, "view=topics&sort=name").await?;
+    navigate(browser, "view=topics&sort=name").await?;
     let factors = "#topics td:nth-child(4)";
     browser
         .wait(factors, |shown| shown == ["2", "2–3", "1"])
         .await?;
-    follow(&browser, "#topics a", "orders").await?;
-    wait_for_text(&browser, "#topic", "Replication factor\n2–3").await
+    follow(browser, "#topics a", "orders").await?;
+    wait_for_text(browser, "#topic", "Replication factor\n2–3").await
 }
 
 async fn assert_shows_bytes(browser: &Browser, throttle: &str) -> anyhow::Result<()> {
@@ -116,26 +123,19 @@ async fn assert_shows_bytes(browser: &Browser, throttle: &str) -> anyhow::Result
     assert_is_text_and_fits(browser).await
 }
 
-#[tokio::test]
-#[ignore = "needs a server and Chromium: cargo xtask test ui"]
-async fn web_ui_previews_a_rebalance_on_request_and_moves_nothing() -> anyhow::Result<()> {
-    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
-    let (rest, path) = (quorum.rest(1)?, "/reassignments:plan");
-    add_broker(&quorum, 104).await?;
-    let browser = Browser::start().await?;
-    browser.emulate_screen(375, 700, "light").await?;
-    browser.open(quorum.node(1)?.rest_port).await?;
-    navigate(&browser, "view=reassignments").await?;
-    wait_for_text(&browser, "#preview", "A preview moves nothing.").await?;
+async fn assert_previews_a_rebalance(browser: &Browser, rest: &Rest) -> anyhow::Result<()> {
+    let path = "/reassignments:plan";
+    navigate(browser, "view=reassignments").await?;
+    wait_for_text(browser, "#preview", "A preview moves nothing.").await?;
     assert!(browser.texts("#unfinished").await?.is_empty());
 
-    follow(&browser, "button", "Plan a rebalance").await?;
+    follow(browser, "button", "Plan a rebalance").await?;
     let mut plan = rest.post(path, &json!({"goal": "REBALANCE"})).await?.json;
     let moves = plan["moves"].as_array().unwrap().len();
     let facts = format!("Partitions to move\n{moves}\nTo copy\nunknown");
-    wait_for_text(&browser, "#preview", &facts).await?;
+    wait_for_text(browser, "#preview", &facts).await?;
     let gained = format!("104\t0 → {}\t", plan["brokers"][3]["after"]["replicas"]);
-    wait_for_text(&browser, "#preview tbody", &gained).await?;
+    wait_for_text(browser, "#preview tbody", &gained).await?;
     assert_eq!(
         rest.get("/reassignments").await?.json["partitions"],
         json!([])
@@ -144,9 +144,9 @@ async fn web_ui_previews_a_rebalance_on_request_and_moves_nothing() -> anyhow::R
     // During an upgrade, the controller may be older than the node that serves the page.
     let mut released = plan.clone();
     released["warnings"] = json!(["from 0.2.0"]);
-    respond::<PlanResponse>(&browser, path, released).await?;
-    follow(&browser, "button", "Plan again").await?;
-    wait_for_text(&browser, "#preview", "From 0.2.0").await?;
+    respond::<PlanResponse>(browser, path, released).await?;
+    follow(browser, "button", "Plan again").await?;
+    wait_for_text(browser, "#preview", "From 0.2.0").await?;
 
     plan["bytes"] = json!(77_000_000);
     plan["checks"] = json!([MARKUP]);
@@ -157,21 +157,21 @@ async fn web_ui_previews_a_rebalance_on_request_and_moves_nothing() -> anyhow::R
     ] {
         plan["brokers"][3][field] = json!(value);
     }
-    respond::<Plan>(&browser, path, plan).await?;
-    follow(&browser, "button", "Plan again").await?;
+    respond::<Plan>(browser, path, plan).await?;
+    follow(browser, "button", "Plan again").await?;
     for part in ["To copy\n77.0 MB", "0 B → 77.0 MB\t31 %", MARKUP] {
-        wait_for_text(&browser, "#preview", part).await?;
+        wait_for_text(browser, "#preview", part).await?;
     }
-    assert_is_text_and_fits(&browser).await?;
+    assert_is_text_and_fits(browser).await?;
 
     intercept(
-        &browser,
+        browser,
         path,
         "Response.json({detail: 'busy'}, {status: 503})",
     )
     .await?;
-    follow(&browser, "button", "Plan again").await?;
-    wait_for_text(&browser, "#preview", "Failed to plan: busy").await?;
+    follow(browser, "button", "Plan again").await?;
+    wait_for_text(browser, "#preview", "Failed to plan: busy").await?;
     assert!(browser.texts("#preview table").await?.is_empty());
-    wait_for_text(&browser, "#verdict.good", "tolerates no failures.").await
+    wait_for_text(browser, "#verdict.good", "tolerates no failures.").await
 }

@@ -13,54 +13,57 @@ use crate::steps::{
 
 #[tokio::test]
 #[ignore = "needs a server and Chromium: cargo xtask test ui"]
-async fn web_ui_works_while_sizes_are_off_failing_or_hanging() -> anyhow::Result<()> {
+async fn web_ui_shows_sizes_and_works_while_they_are_off_failing_or_hanging() -> anyhow::Result<()>
+{
     let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
     let (browser, port) = (Browser::start().await?, quorum.node(1)?.rest_port);
+    browser.emulate_screen(375, 700, "dark").await?;
+    browser.open(port).await?;
     let off = quorum.rest(1)?.get("/sizes").await?.json;
     let off = off["unknownReason"].as_str().unwrap().replace('`', "");
+    assert_works_without_sizes(&browser, &off, &off).await?;
+
+    browser.open(port).await?;
+    assert_shows_sizes(&browser).await?;
+    assert_formats_bytes_as_dmqctl_does(&browser).await?;
+    assert_asks_for_long_names_in_short_urls(&browser).await?;
+
+    browser.open(port).await?;
     let failing = "Response.json({detail: 'out of order'}, {status: 500})";
-    for (response, reason) in [
-        (None, off.as_str()),
-        (Some(failing), "Failed to load sizes: out of order"),
-        (Some("new Promise(() => {})"), "Loading sizes…"),
-    ] {
-        browser.open(port).await?;
-        if let Some(response) = response {
-            intercept(&browser, "/sizes", response).await?;
-            intercept(&browser, "/sizes/topics", response).await?;
-        }
-        for (hash, card, row) in [
-            (
-                "view=brokers",
-                "#brokers",
-                "101\tonline\t4\t3\t127.0.0.1:9092\t–",
-            ),
-            (
-                "topic=audit",
-                "#partitions",
-                "0\tin sync\t101\t101, 102\t101, 102",
-            ),
-            ("view=topics&sort=name", "#topics", "audit\tin sync\t1\t2"),
-        ] {
-            navigate(&browser, hash).await?;
-            wait_for_first_rows(&browser, card, &[row]).await?;
-            let is_said_once = |shown: &[String]| shown.concat().matches(reason).count() == 1;
-            browser.wait("main", is_said_once).await?;
-            wait_for_text(&browser, "#verdict.good", "tolerates no failures.").await?;
-        }
-    }
+    intercept(&browser, "/sizes", failing).await?;
+    intercept(&browser, "/sizes/topics", "new Promise(() => {})").await?;
+    assert_works_without_sizes(&browser, "load sizes: out of order", "Loading sizes…").await?;
     quorum.fence_broker().await?;
     wait_for_text(&browser, "#verdict.bad", "Offline partitions: 1").await?;
     wait_for_text(&browser, "#topics", "1 offline").await
 }
 
-#[tokio::test]
-#[ignore = "needs a server and Chromium: cargo xtask test ui"]
-async fn web_ui_shows_sizes_with_their_age() -> anyhow::Result<()> {
-    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
-    let browser = Browser::start().await?;
-    browser.emulate_screen(375, 700, "dark").await?;
-    browser.open(quorum.node(1)?.rest_port).await?;
+/// Expects each view to give its reason once, and ends on the topic list.
+async fn assert_works_without_sizes(
+    browser: &Browser,
+    of_brokers: &str,
+    of_topics: &str,
+) -> anyhow::Result<()> {
+    let (broker, partition) = (
+        "101\tonline\t4\t3\t127.0.0.1:9092\t–",
+        "0\tin sync\t101\t101, 102\t101, 102",
+    );
+    let topic = "audit\tin sync\t1\t2";
+    for (hash, card, row, reason) in [
+        ("view=brokers", "#brokers", broker, of_brokers),
+        ("topic=audit", "#partitions", partition, of_topics),
+        ("view=topics&sort=name", "#topics", topic, of_topics),
+    ] {
+        navigate(browser, hash).await?;
+        wait_for_first_rows(browser, card, &[row]).await?;
+        let is_said_once = |shown: &[String]| shown.concat().matches(reason).count() == 1;
+        browser.wait("main", is_said_once).await?;
+        wait_for_text(browser, "#verdict.good", "tolerates no failures.").await?;
+    }
+    Ok(())
+}
+
+async fn assert_shows_sizes(browser: &Browser) -> anyhow::Result<()> {
     // The page adds the time for which it has held a response, which these ages are too coarse for.
     let (day, gigabyte) = (86_400_000, 1_000_000_000_u64);
     let brokers = json!({"brokers": [
@@ -68,34 +71,34 @@ async fn web_ui_shows_sizes_with_their_age() -> anyhow::Result<()> {
         {"id": 102, "bytes": 115_400_000, "ageMs": 2 * day, "error": MARKUP},
         {"id": 103, "error": "connection refused"},
     ]});
-    respond::<BrokerSizes>(&browser, "/sizes", brokers).await?;
+    respond::<BrokerSizes>(browser, "/sizes", brokers).await?;
     let topics = json!({"topics": [{
         "topicName": "orders", "bytes": 2_500, "replicaBytes": 5_000, "ageMs": day,
         "partitionBytes": [2_500, null, 0],
     }]});
-    respond::<TopicSizes>(&browser, "/sizes/topics", topics).await?;
+    respond::<TopicSizes>(browser, "/sizes/topics", topics).await?;
 
-    navigate(&browser, "view=brokers&sort=size&order=desc").await?;
+    navigate(browser, "view=brokers&sort=size&order=desc").await?;
     let rows = [
         "102\tonline\t3\t1\t115 MB\t–\t2 d 0 h ago, failing\t127.0.0.1:9092\t–",
         "101\tonline\t4\t3\t0 B\t1.00 GB of 9.00 GB\t1 d 0 h ago\t127.0.0.1:9092\t–",
         "103\tonline\t3\t2\t–\t–\tnever, failing\t127.0.0.1:9092\t–",
     ];
-    wait_for_rows(&browser, "#brokers", &rows).await?;
-    follow(&browser, "#brokers a", "102").await?;
-    wait_for_text(&browser, "#broker", "Size\n115 MB").await?;
-    wait_for_text(&browser, "#broker .note", MARKUP).await?;
-    assert_is_text_and_fits(&browser).await?;
-    navigate(&browser, "view=topics&sort=name").await?;
+    wait_for_rows(browser, "#brokers", &rows).await?;
+    follow(browser, "#brokers a", "102").await?;
+    wait_for_text(browser, "#broker", "Size\n115 MB").await?;
+    wait_for_text(browser, "#broker .note", MARKUP).await?;
+    assert_is_text_and_fits(browser).await?;
+    navigate(browser, "view=topics&sort=name").await?;
     let rows = [
         "audit\tin sync\t1\t2\t–\t–",
         "orders\tin sync\t3\t2\t2.50 kB\t5.00 kB",
     ];
-    wait_for_first_rows(&browser, "#topics", &rows).await?;
-    wait_for_text(&browser, "#topics .note", "Sizes are up to 1 d 0 h old.").await?;
-    follow(&browser, "#topics a", "orders").await?;
+    wait_for_first_rows(browser, "#topics", &rows).await?;
+    wait_for_text(browser, "#topics .note", "Sizes are up to 1 d 0 h old.").await?;
+    follow(browser, "#topics a", "orders").await?;
     wait_for_text(
-        &browser,
+        browser,
         "#topic",
         "Size\nat least 2.50 kB\nWith replicas\nat least 5.00 kB",
     )
@@ -103,10 +106,7 @@ async fn web_ui_shows_sizes_with_their_age() -> anyhow::Result<()> {
     let sizes = "#partitions td:last-child";
     browser
         .wait(sizes, |shown| shown == ["2.50 kB", "–", "0 B"])
-        .await?;
-
-    assert_formats_bytes_as_dmqctl_does(&browser).await?;
-    assert_asks_for_long_names_in_short_urls(&browser).await
+        .await
 }
 
 async fn assert_formats_bytes_as_dmqctl_does(browser: &Browser) -> anyhow::Result<()> {
