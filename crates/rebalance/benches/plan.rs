@@ -9,9 +9,8 @@
 use std::time::Instant;
 
 use dmq_ids::Rng;
-use dmq_rebalance::{Broker, Cluster, Goal, Load, Partition, plan};
+use dmq_rebalance::{Broker, Cluster, Goal, Load, Partition, Plan, plan};
 
-const TOPIC_PARTITIONS: u32 = 100;
 const REPLICATION_FACTOR: usize = 3;
 
 /// How the replicas are placed before the plan.
@@ -23,6 +22,10 @@ enum Start {
     Sorted,
     /// On all brokers, regardless of racks.
     IgnoringRacks,
+    /// On all brokers, with larger partitions on a tenth of them.
+    Heavy,
+    /// On 90% of the brokers, in topics that are large enough to be spread.
+    LargeTopics,
 }
 
 fn main() {
@@ -58,31 +61,35 @@ fn main() {
             Start::IgnoringRacks,
             Goal::Rebalance,
         ),
+        (
+            "Rebalance, skewed disks",
+            even,
+            Start::Heavy,
+            Goal::Rebalance,
+        ),
+        (
+            "Rebalance, large topics",
+            even,
+            Start::LargeTopics,
+            Goal::Rebalance,
+        ),
         ("Replication factor 3 to 4", even, Start::On(100), factor(4)),
         ("Replication factor 3 to 2", even, Start::On(100), factor(2)),
     ];
     println!("{partitions} partitions, {brokers} brokers\n");
-    println!("| Plan | Time | Partitions changed | Replicas per broker | Leaders per broker |");
-    println!("|---|--:|--:|--:|--:|");
+    println!("| Plan | Without sizes | With sizes | Bytes copied | Replicas | Leaders | Bytes |");
+    println!("|---|--:|--:|--:|--:|--:|--:|");
     for (name, racks, start, goal) in cases {
-        let cluster = build(partitions, brokers, racks, start);
-        let started = Instant::now();
-        let plan = plan(&cluster, &goal).unwrap();
-        let seconds = started.elapsed().as_secs_f64();
-        let range = |field: fn(Load) -> u64| {
-            let used = plan
-                .brokers
-                .iter()
-                .filter(|broker| broker.after.replicas > 0);
-            let values = used.map(|broker| field(broker.after));
-            let (least, most) = (values.clone().min(), values.max());
-            format!("{} to {}", least.unwrap_or(0), most.unwrap_or(0))
+        let run = |has_sizes| {
+            let cluster = build(partitions, brokers, racks, start, has_sizes);
+            let started = Instant::now();
+            let plan = plan(&cluster, &goal).unwrap();
+            (started.elapsed().as_secs_f64(), plan)
         };
-        let (replicas, leaders) = (range(|load| load.replicas), range(|load| load.leaders));
-        println!(
-            "| {name} | {seconds:.2} s | {} | {replicas} | {leaders} |",
-            plan.moves.len()
-        );
+        let (without_sizes, _) = run(false);
+        let (seconds, plan) = run(true);
+        let outcome = outcome(&plan);
+        println!("| {name} | {without_sizes:.2} s | {seconds:.2} s | {outcome} |");
     }
     // Only Linux has this file.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -94,24 +101,50 @@ fn main() {
     }
 }
 
+/// Formats the share of all bytes that a plan copies, and the range of the brokers' loads after it.
+fn outcome(plan: &Plan) -> String {
+    let loads = plan.brokers.iter().map(|broker| broker.after);
+    let loads: Vec<Load> = loads.filter(|load| load.replicas > 0).collect();
+    let total: u64 = loads.iter().map(|load| load.bytes).sum();
+    let copied: u64 = plan.moves.iter().filter_map(|step| step.bytes).sum();
+    let range = |field: &dyn Fn(&Load) -> u64| {
+        let (least, most) = (loads.iter().map(field).min(), loads.iter().map(field).max());
+        format!("{} to {}", least.unwrap_or(0), most.unwrap_or(0))
+    };
+    format!(
+        "{}% | {} | {} | {}% of the mean",
+        copied / (total / 100),
+        range(&|load| load.replicas),
+        range(&|load| load.leaders),
+        range(&|load| load.bytes / (total / 100 / loads.len() as u64)),
+    )
+}
+
 /// Builds a cluster whose brokers are assigned to `racks` round-robin.
-fn build(partitions: u32, brokers: u32, racks: &[u32], start: Start) -> Cluster {
+fn build(partitions: u32, brokers: u32, racks: &[u32], start: Start, has_sizes: bool) -> Cluster {
     let rack = |id: u32| racks[id as usize % racks.len()];
     let broker = |id| Broker {
         id,
         rack: Some(rack(id).to_string()),
         is_online: true,
         is_cordoned: false,
+        headroom: has_sizes.then_some(i64::MAX),
     };
     let mut cluster = Cluster::new((0..brokers).map(broker).collect());
     let mut rng = Rng::new(1);
     let used = match start {
         Start::On(percent) => brokers * percent / 100,
-        Start::Sorted | Start::IgnoringRacks => brokers,
+        Start::LargeTopics => brokers * 90 / 100,
+        Start::Sorted | Start::IgnoringRacks | Start::Heavy => brokers,
     };
+    let topic_partitions = match start {
+        Start::LargeTopics => 1_000,
+        _ => 100,
+    };
+    let (mut sizes, mut typical) = (rng.split(), 0);
     let conflict = |a: u32, b: u32| match start {
         Start::IgnoringRacks => a == b,
-        Start::On(_) | Start::Sorted => rack(a) == rack(b),
+        _ => rack(a) == rack(b),
     };
     for partition in 0..partitions {
         let mut replicas = Vec::new();
@@ -124,8 +157,17 @@ fn build(partitions: u32, brokers: u32, racks: &[u32], start: Start) -> Cluster 
         if matches!(start, Start::Sorted) {
             replicas.sort_unstable();
         }
+        if partition % topic_partitions == 0 {
+            typical = 100_000 << sizes.below(17);
+        }
+        let mut bytes =
+            sizes.between(typical / 2, typical * 2) << (3 * u32::from(sizes.once_in(20)));
+        if matches!(start, Start::Heavy) && replicas[0] < brokers / 10 {
+            bytes *= 5;
+        }
         cluster.push(Partition {
-            topic: partition / TOPIC_PARTITIONS,
+            topic: partition / topic_partitions,
+            bytes: has_sizes.then_some(bytes),
             replicas: &replicas,
             isr: &replicas,
             leader: Some(replicas[0]),

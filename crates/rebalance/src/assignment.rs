@@ -1,10 +1,10 @@
-//! The solver's state: which brokers each partition has chosen, and which moves remain possible.
+//! The flow solver's state: which brokers each partition has chosen, and which moves remain possible.
 
 use std::cmp::Ordering;
 
 use crate::brokers::{Brokers, Slot};
 use crate::graph::{Cost, Edge, Graph, Scope};
-use crate::partitions::{Choice, Handle, Parts, filter_for};
+use crate::partitions::{Choice, Handle, Parts, filter_for, holds};
 use crate::spread::{Spread, scattered};
 
 /// How many more partitions to examine for a better topic spread, once one that can move is found.
@@ -77,10 +77,7 @@ impl<'a> Assignment<'a> {
 
     /// Makes every partition's first choice: the cheapest one with the best rack spread.
     pub(crate) fn start(&mut self) {
-        let open = self.brokers.iter().filter(|(_, info)| info.is_open);
-        let mut open_racks = vec![Vec::new(); self.brokers.racks];
-        open.for_each(|(slot, info)| open_racks[info.rack].push(slot));
-        open_racks.retain(|rack| !rack.is_empty());
+        let open_racks = self.brokers.open_racks();
         let order = scattered(self.added.len()).map(|index| self.added[index].1);
         for handle in order.collect::<Vec<_>>() {
             let part = self.parts.get(handle);
@@ -186,8 +183,7 @@ impl<'a> Assignment<'a> {
         ((part.is_open && brokers.get(to).is_open) || holds(options, to))
             && !holds(members, to)
             && Cost::of(holds(part.homes, from), holds(part.homes, to)) == cost
-            && (brokers.get(from).rack == brokers.get(to).rack
-                || brokers.in_rack_of(from, members) == brokers.in_rack_of(to, members) + 1)
+            && brokers.keeps_spread(members, from, to)
     }
 
     /// Returns the position in `movable` of a part that can move along the edge. Each search
@@ -265,14 +261,4 @@ impl<'a> Assignment<'a> {
         let added = self.added.iter();
         added.map(|(partition, handle)| (*partition, self.parts.get(*handle).members))
     }
-}
-
-/// Like `contains`, which is tuned for long slices and is not inlined.
-fn holds(slots: &[Slot], slot: Slot) -> bool {
-    for other in slots {
-        if *other == slot {
-            return true;
-        }
-    }
-    false
 }

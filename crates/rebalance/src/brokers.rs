@@ -15,11 +15,14 @@ pub(crate) type Slot = u16;
 pub(crate) struct Info {
     pub(crate) id: u32,
     pub(crate) rack: usize,
+    pub(crate) has_rack: bool,
     pub(crate) is_registered: bool,
     pub(crate) is_online: bool,
     pub(crate) is_drained: bool,
-    /// Whether the broker may get new replicas.
+    pub(crate) is_demoted: bool,
+    /// Whether the broker may get new replicas and leaders.
     pub(crate) is_open: bool,
+    pub(crate) headroom: Option<i64>,
 }
 
 /// Every broker that is registered or holds a replica, sorted by ID.
@@ -29,7 +32,11 @@ pub(crate) struct Brokers {
 }
 
 impl Brokers {
-    pub(crate) fn new(cluster: &Cluster, drained: &[u32]) -> Result<Self, PlanError> {
+    pub(crate) fn new(
+        cluster: &Cluster,
+        drained: &[u32],
+        demoted: &[u32],
+    ) -> Result<Self, PlanError> {
         let registered = cluster.brokers.iter();
         let mut by_id: BTreeMap<u32, Option<&Broker>> =
             registered.map(|broker| (broker.id, Some(broker))).collect();
@@ -44,14 +51,18 @@ impl Brokers {
         for (id, broker) in by_id {
             let next = racks.len();
             let rack = broker.and_then(|broker| broker.rack.as_deref());
-            let is_drained = drained.contains(&id);
+            let (is_drained, is_demoted) = (drained.contains(&id), demoted.contains(&id));
             all.push(Info {
                 id,
                 rack: *racks.entry(rack).or_insert(next),
+                has_rack: rack.is_some(),
                 is_registered: broker.is_some(),
                 is_online: broker.is_some_and(|broker| broker.is_online),
                 is_drained,
+                is_demoted,
+                headroom: broker.and_then(|broker| broker.headroom),
                 is_open: !is_drained
+                    && !is_demoted
                     && broker.is_some_and(|broker| broker.is_online && !broker.is_cordoned),
             });
         }
@@ -69,6 +80,27 @@ impl Brokers {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Slot, &Info)> {
         (0..=Slot::MAX).zip(&self.all)
+    }
+
+    pub(crate) fn open(&self) -> impl Iterator<Item = Slot> {
+        let open = self.iter().filter(|(_, info)| info.is_open);
+        open.map(|(slot, _)| slot)
+    }
+
+    /// Returns the open brokers of each rack that has any.
+    pub(crate) fn open_racks(&self) -> Vec<Vec<Slot>> {
+        let mut racks = vec![Vec::new(); self.racks];
+        for slot in self.open() {
+            racks[self.get(slot).rack].push(slot);
+        }
+        racks.retain(|rack| !rack.is_empty());
+        racks
+    }
+
+    /// Whether replacing the member `from` with `to` leaves the rack spread as it is.
+    pub(crate) fn keeps_spread(&self, members: &[Slot], from: Slot, to: Slot) -> bool {
+        self.get(from).rack == self.get(to).rack
+            || self.in_rack_of(from, members) == self.in_rack_of(to, members) + 1
     }
 
     /// Returns the slot of a broker that is registered or holds a replica.

@@ -10,6 +10,9 @@ pub struct Broker {
     /// False if the broker is fenced or shutting down.
     pub is_online: bool,
     pub is_cordoned: bool,
+    /// How many bytes a plan may copy to the broker. If it is negative, the broker does not even
+    /// get an empty partition. `None` means no limit.
+    pub headroom: Option<i64>,
 }
 
 /// The state of one partition.
@@ -23,6 +26,8 @@ pub struct Partition<'a> {
     pub isr: &'a [u32],
     pub leader: Option<u32>,
     pub min_insync: u32,
+    /// The size of one replica. An unknown size counts as zero.
+    pub bytes: Option<u64>,
     /// An unselected partition counts as load but never moves.
     pub is_selected: bool,
 }
@@ -36,6 +41,7 @@ pub struct Cluster {
     pub(crate) isrs: Lists<u32>,
     /// The number of partitions in each topic.
     pub(crate) topic_sizes: Vec<usize>,
+    pub(crate) names_topics: bool,
     last_topic: Option<u32>,
 }
 
@@ -46,6 +52,7 @@ pub(crate) struct Row {
     pub(crate) topic: usize,
     pub(crate) leader: Option<u32>,
     pub(crate) min_insync: u32,
+    pub(crate) bytes: Option<u64>,
     pub(crate) is_selected: bool,
 }
 
@@ -58,8 +65,15 @@ impl Cluster {
             replicas: Lists::new(),
             isrs: Lists::new(),
             topic_sizes: Vec::new(),
+            names_topics: false,
             last_topic: None,
         }
+    }
+
+    /// Records that the user asked for the selected topics. A rebalance then spreads them whatever
+    /// their size, even if that leaves the brokers' totals uneven.
+    pub fn name_selected_topics(&mut self) {
+        self.names_topics = true;
     }
 
     /// Adds a partition. Plans refer to partitions by the order of these calls, starting at 0. The
@@ -74,6 +88,7 @@ impl Cluster {
             topic,
             leader: partition.leader,
             min_insync: partition.min_insync,
+            bytes: partition.bytes,
             is_selected: partition.is_selected,
         });
         self.replicas.push(partition.replicas.iter().copied());

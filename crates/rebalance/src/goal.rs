@@ -5,16 +5,21 @@ use crate::cluster::Row;
 use crate::partitions::Choice;
 use crate::{PlanError, SkipReason};
 
-/// What a plan should achieve. No goal adds a replica to an offline, cordoned or drained broker.
+/// What a plan should achieve. No goal adds a replica to an offline, cordoned or drained broker. A
+/// cordoned broker becomes a preferred leader only if the old one must go and no open broker can.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Goal {
     /// Moves every replica off these brokers, and no other replica. They need not be registered. An
     /// ID without replicas is not an error, so that a finished drain can be repeated.
     Drain(Vec<u32>),
-    /// Repairs rack spread, and evens out replicas and preferred leaders.
+    /// Repairs rack spread, and evens out replicas, topics, bytes and preferred leaders.
     Rebalance,
     /// Only adds or only removes replicas, until each partition has this many.
     ReplicationFactor(u32),
+    /// Evens out preferred leaders among the in-sync replicas, and copies nothing.
+    RebalanceLeaders,
+    /// Puts these brokers last in their partitions' replicas, and copies nothing.
+    Demote(Vec<u32>),
 }
 
 /// A selected partition.
@@ -23,6 +28,23 @@ pub(crate) struct Subject<'a> {
     pub(crate) row: Row,
     pub(crate) replicas: &'a [Slot],
     pub(crate) isr: &'a [u32],
+}
+
+impl Subject<'_> {
+    /// Whether a replica could take over from a demoted broker right now.
+    fn can_succeed(&self, brokers: &Brokers, slot: Slot) -> bool {
+        let broker = brokers.get(slot);
+        broker.is_online && !broker.is_demoted && self.isr.contains(&broker.id)
+    }
+
+    /// Whether a demoted broker leads or would lead, unless the preferred leader changes.
+    fn needs_successor(&self, brokers: &Brokers) -> bool {
+        let mut demoted = self.replicas.iter().map(|slot| brokers.get(*slot));
+        let leads = demoted.any(|it| it.is_demoted && self.row.leader == Some(it.id));
+        self.replicas.first().is_some_and(|first| {
+            brokers.get(*first).is_demoted || (leads && !self.can_succeed(brokers, *first))
+        })
+    }
 }
 
 /// Whether a partition takes part in a plan.
@@ -44,16 +66,31 @@ impl Goal {
     pub(crate) fn drained(&self) -> &[u32] {
         match self {
             Self::Drain(ids) => ids,
-            Self::Rebalance | Self::ReplicationFactor(_) => &[],
+            _ => &[],
         }
     }
 
-    /// Writes the partition's freedom under this goal to `choice`.
+    pub(crate) fn demoted(&self) -> &[u32] {
+        match self {
+            Self::Demote(ids) => ids,
+            _ => &[],
+        }
+    }
+
+    pub(crate) fn only_reorders(&self) -> bool {
+        matches!(self, Self::RebalanceLeaders | Self::Demote(_))
+    }
+
+    pub(crate) fn rebalances(&self) -> bool {
+        matches!(self, Self::Rebalance | Self::RebalanceLeaders)
+    }
+
+    /// Writes the partition's choice of replicas under this goal to `choice`.
     pub(crate) fn describe(&self, brokers: &Brokers, subject: &Subject<'_>, choice: &mut Choice) {
         let replicas = subject.replicas;
         choice.reset(match self {
             Self::ReplicationFactor(factor) => *factor as usize,
-            Self::Drain(_) | Self::Rebalance => replicas.len(),
+            _ => replicas.len(),
         });
         if *self == Self::Rebalance {
             choice.options.extend(replicas);
@@ -77,6 +114,9 @@ impl Goal {
         choice: &Choice,
     ) -> Result<Verdict, PlanError> {
         let (partition, min_insync) = (subject.index, subject.row.min_insync);
+        if self.only_reorders() {
+            return Ok(self.judge_reordering(brokers, subject));
+        }
         if choice.size == subject.replicas.len() && choice.fixed.len() == choice.size {
             return Ok(Verdict::Unaffected);
         }
@@ -117,6 +157,59 @@ impl Goal {
         Ok(offline.map_or(Verdict::Choose, |broker| {
             Verdict::Skip(SkipReason::OfflineBroker(broker.id))
         }))
+    }
+
+    /// A reordering takes effect at once, so an offline follower does not hold it up.
+    fn judge_reordering(&self, brokers: &Brokers, subject: &Subject<'_>) -> Verdict {
+        let replicas = || subject.replicas.iter().map(|slot| brokers.get(*slot));
+        let needs_successor = subject.needs_successor(brokers);
+        let is_affected = match self {
+            Self::Demote(_) => needs_successor || !replicas().is_sorted_by_key(|it| it.is_demoted),
+            _ => subject.replicas.len() > 1,
+        };
+        let can_succeed = |slot: &Slot| subject.can_succeed(brokers, *slot);
+        let offline = replicas().next().filter(|first| !first.is_online);
+        if !is_affected {
+            Verdict::Unaffected
+        } else if subject.row.leader.is_none() {
+            Verdict::Skip(SkipReason::NoLeader)
+        } else if let Some(broker) = replicas().find(|broker| !broker.is_registered) {
+            Verdict::Skip(SkipReason::UnregisteredBroker(broker.id))
+        } else if needs_successor && !subject.replicas.iter().any(can_succeed) {
+            Verdict::Skip(SkipReason::NoSuccessor)
+        } else if let Some(broker) = offline.filter(|_| self.rebalances()) {
+            Verdict::Skip(SkipReason::OfflineBroker(broker.id))
+        } else {
+            Verdict::Choose
+        }
+    }
+
+    /// Lists the brokers that may become the preferred leader of `target`, in its order. The list
+    /// stays empty if there is nothing to choose.
+    pub(crate) fn list_leaders(
+        &self,
+        brokers: &Brokers,
+        subject: &Subject<'_>,
+        target: &[Slot],
+        options: &mut Vec<Slot>,
+    ) {
+        let kept = (target.first()).filter(|first| subject.replicas.first() == Some(first));
+        if kept.is_some() && !self.rebalances() && !subject.needs_successor(brokers) {
+            return;
+        }
+        let is_fit = |slot: &&Slot| {
+            if self.only_reorders() {
+                subject.can_succeed(brokers, **slot)
+            } else {
+                brokers.get(**slot).is_online
+            }
+        };
+        let may_stay = kept.filter(|_| self.rebalances());
+        let is_open = |slot: &&Slot| brokers.get(**slot).is_open && is_fit(slot);
+        options.extend((target.iter()).filter(|slot| may_stay == Some(slot) || is_open(slot)));
+        if options.is_empty() {
+            options.extend(target.iter().filter(is_fit));
+        }
     }
 }
 

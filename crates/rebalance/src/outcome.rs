@@ -20,6 +20,13 @@ pub struct Plan {
     /// Moved partitions that keep a replica on an offline broker. Their reassignment may not
     /// complete until that broker returns.
     pub waiting: Vec<usize>,
+    /// Partitions that must get a replica on a broker with more than its share, because brokers
+    /// with and without a rack are mixed.
+    pub mixed_racks: Vec<usize>,
+    /// A broker whose headroom keeps a rebalance from going further.
+    pub full_broker: Option<u32>,
+    /// Whether enough sizes are known to even out bytes.
+    pub evens_bytes: bool,
 }
 
 /// A new assignment for one partition.
@@ -28,6 +35,8 @@ pub struct Move {
     pub partition: usize,
     /// The target replicas, with the preferred leader first.
     pub replicas: Vec<u32>,
+    /// The bytes that all new replicas copy together, if that is known.
+    pub bytes: Option<u64>,
 }
 
 /// A broker's load before and after a plan.
@@ -43,6 +52,10 @@ pub struct Load {
     pub replicas: u64,
     /// The number of partitions whose preferred leader is this broker.
     pub leaders: u64,
+    /// The total size of the replicas whose size is known.
+    pub bytes: u64,
+    /// The number of replicas whose size is unknown.
+    pub unmeasured: u64,
 }
 
 /// A partition that cannot move.
@@ -60,6 +73,10 @@ pub enum SkipReason {
     UnregisteredBroker(u32),
     /// A replica is on this offline broker. Only a rebalance skips such partitions.
     OfflineBroker(u32),
+    /// No broker that gives the best rack spread has the headroom for a new replica.
+    NoRoom,
+    /// No in-sync replica can take over from a demoted broker.
+    NoSuccessor,
 }
 
 impl fmt::Display for SkipReason {
@@ -77,6 +94,14 @@ impl fmt::Display for SkipReason {
             Self::OfflineBroker(id) => write!(
                 f,
                 "a replica is on broker {id}, which is offline; start that broker, or drain it"
+            ),
+            Self::NoRoom => f.write_str(
+                "no broker in a suitable rack has enough disk space; add a broker, or free some \
+                 space",
+            ),
+            Self::NoSuccessor => f.write_str(
+                "no other in-sync replica can take over as the leader; wait for a replica to \
+                 catch up, or add one",
             ),
         }
     }

@@ -89,6 +89,19 @@ impl Parts {
         }
     }
 
+    /// Stores the parts again in the order of `handles`, so that visiting them in it is fast.
+    pub(crate) fn reorder<'a>(&mut self, handles: impl Iterator<Item = &'a mut Handle>) {
+        let mut data = Vec::with_capacity(self.0.len());
+        for handle in handles {
+            let part = self.get(*handle);
+            let len = HEADER + part.members.len() + part.options.len();
+            let start = std::mem::replace(&mut handle.start, data.len());
+            data.extend_from_slice(&self.0[start..start + len]);
+        }
+        self.0 = data;
+    }
+
+    #[inline]
     pub(crate) fn get(&self, handle: Handle) -> Part<'_> {
         let (header, rest) = self.0[handle.start..].split_at(HEADER);
         let (members, rest) = rest.split_at(usize::from(header[0]));
@@ -105,4 +118,14 @@ impl Parts {
         let size = usize::from(self.0[handle.start]);
         &mut self.0[handle.start + HEADER..][..size]
     }
+}
+
+/// Like `contains`, which is tuned for long slices and is not inlined.
+pub(crate) fn holds(slots: &[Slot], slot: Slot) -> bool {
+    for other in slots {
+        if *other == slot {
+            return true;
+        }
+    }
+    false
 }

@@ -2,179 +2,155 @@
 
 use crate::assignment::Assignment;
 use crate::brokers::{Brokers, Slot};
-use crate::goal::{Subject, Verdict};
 use crate::lists::Lists;
 use crate::partitions::Choice;
-use crate::{BrokerChange, Cluster, Goal, Load, Move, Plan, PlanError, Skipped, even_load};
+use crate::problem::Problem;
+use crate::tally::Tally;
+use crate::{
+    BrokerChange, Cluster, Goal, Move, Plan, PlanError, SkipReason, even_load, leaders, search,
+};
 
 /// Returns the moves that take `cluster` to `goal`.
 pub fn plan(cluster: &Cluster, goal: &Goal) -> Result<Plan, PlanError> {
-    goal.check()?;
-    let brokers = Brokers::new(cluster, goal.drained())?;
-    let mut before = Lists::new();
-    for replicas in cluster.replicas.iter() {
-        before.push(replicas.iter().map(|id| brokers.slot(*id)));
-    }
-    let mut planner = Planner {
-        cluster,
-        goal,
-        brokers,
-        before,
-        after: Lists::new(),
-        takes_part: Vec::new(),
+    let mut problem = Problem::new(cluster, goal)?;
+    let mut full_broker = None;
+    let mut after = if goal.only_reorders() {
+        demoted_last(&problem)
+    } else if problem.has_sizes || (goal.rebalances() && Tally::new(&problem).spreads_any()) {
+        let (layout, full) = search::solve(&problem);
+        full_broker = full.map(|slot| problem.brokers.get(slot).id);
+        let after = arrange(&problem, layout.chosen());
+        for partition in layout.into_unplaced() {
+            problem.skip(partition, SkipReason::NoRoom);
+        }
+        after
+    } else {
+        by_count(&problem)
     };
-    let skipped = planner.select()?;
-    planner.choose_replicas();
-    planner.choose_leaders();
-    Ok(planner.finish(skipped))
+    leaders::choose(&problem, &mut after);
+    Ok(Plan {
+        full_broker,
+        ..describe(problem, &after)
+    })
 }
 
-struct Planner<'a> {
-    cluster: &'a Cluster,
-    goal: &'a Goal,
-    brokers: Brokers,
-    before: Lists<Slot>,
-    after: Lists<Slot>,
-    takes_part: Vec<bool>,
+fn demoted_last(problem: &Problem<'_>) -> Lists<Slot> {
+    let mut after = problem.before.clone();
+    for index in (0..problem.takes_part.len()).filter(|index| problem.takes_part[*index]) {
+        let replicas = after.get_mut(index);
+        replicas.sort_by_key(|slot| problem.brokers.get(*slot).is_demoted);
+    }
+    after
 }
 
-impl Planner<'_> {
-    fn subject(&self, index: usize) -> Subject<'_> {
-        Subject {
-            index,
-            row: self.cluster.rows[index],
-            replicas: self.before.get(index),
-            isr: self.cluster.isrs.get(index),
+fn by_count(problem: &Problem<'_>) -> Lists<Slot> {
+    let mut assignment = Assignment::new(&problem.brokers, &problem.cluster.topic_sizes);
+    let mut choice = Choice::default();
+    for (index, takes_part) in problem.takes_part.iter().enumerate() {
+        let subject = problem.subject(index);
+        if *takes_part {
+            (problem.goal).describe(&problem.brokers, &subject, &mut choice);
+            assignment.add(index, subject.row.topic, &choice);
+        } else {
+            assignment.pin(subject.row.topic, subject.replicas);
         }
     }
+    even_load::solve(&mut assignment);
+    arrange(problem, assignment.chosen())
+}
 
-    /// Decides which partitions take part, and reserves room for their targets.
-    fn select(&mut self) -> Result<Vec<Skipped>, PlanError> {
-        let open = self.brokers.iter().filter(|(_, info)| info.is_open).count();
-        let (mut choice, mut skipped) = (Choice::default(), Vec::new());
-        for (partition, row) in self.cluster.rows.iter().enumerate() {
-            let mut verdict = Verdict::Unaffected;
-            if row.is_selected {
-                let subject = self.subject(partition);
-                self.goal.describe(&self.brokers, &subject, &mut choice);
-                verdict = self.goal.judge(&self.brokers, open, &subject, &choice)?;
-            }
-            if let Verdict::Skip(reason) = verdict {
-                skipped.push(Skipped { partition, reason });
-            }
-            let takes_part = matches!(verdict, Verdict::Choose);
-            self.takes_part.push(takes_part);
-            if takes_part {
-                self.after.push(std::iter::repeat_n(Slot::MAX, choice.size));
-            } else {
-                self.after.push(self.before.get(partition).iter().copied());
-            }
-        }
-        Ok(skipped)
+/// Orders the chosen replicas. A new one takes the position of one that leaves, or else goes last.
+fn arrange<'a>(
+    problem: &Problem<'_>,
+    chosen: impl Iterator<Item = (usize, &'a [Slot])>,
+) -> Lists<Slot> {
+    let mut choices: Vec<&[Slot]> = problem.before.iter().collect();
+    for (index, slots) in chosen {
+        choices[index] = slots;
     }
-
-    fn choose_replicas(&mut self) {
-        let mut assignment = Assignment::new(&self.brokers, &self.cluster.topic_sizes);
-        let mut choice = Choice::default();
-        for index in 0..self.takes_part.len() {
-            let subject = self.subject(index);
-            if self.takes_part[index] {
-                self.goal.describe(&self.brokers, &subject, &mut choice);
-                assignment.add(index, subject.row.topic, &choice);
-            } else {
-                assignment.pin(subject.row.topic, subject.replicas);
-            }
+    let (mut after, mut target) = (Lists::new(), Vec::new());
+    for (old, chosen) in problem.before.iter().zip(choices) {
+        let mut added = chosen.iter().filter(|slot| !old.contains(slot));
+        for slot in old {
+            let stays = chosen.contains(slot);
+            target.extend(if stays { Some(slot) } else { added.next() });
         }
-        even_load::solve(&mut assignment);
-        for (index, chosen) in assignment.chosen() {
-            // A new replica takes the position of one that leaves. Any others go last.
-            let old = self.before.get(index);
-            let mut added = chosen.iter().filter(|slot| !old.contains(slot));
-            let mut target = self.after.get_mut(index).iter_mut();
-            let kept = old.iter().filter_map(|slot| {
-                if chosen.contains(slot) {
-                    Some(slot)
-                } else {
-                    added.next()
-                }
-            });
-            kept.zip(&mut target)
-                .for_each(|(slot, place)| *place = *slot);
-            added.zip(target).for_each(|(slot, place)| *place = *slot);
-        }
+        target.extend(added);
+        after.push(target.drain(..));
     }
+    after
+}
 
-    /// Only a rebalance replaces a preferred leader that is still a replica.
-    fn choose_leaders(&mut self) {
-        let mut assignment = Assignment::new(&self.brokers, &self.cluster.topic_sizes);
-        let mut choice = Choice::default();
-        for index in 0..self.takes_part.len() {
-            let (topic, replicas) = (self.cluster.rows[index].topic, self.after.get(index));
-            let Some(first) = replicas.first() else {
-                continue;
-            };
-            let is_kept = self.before.get(index).first() == Some(first);
-            choice.reset(1);
-            if self.takes_part[index] && (!is_kept || *self.goal == Goal::Rebalance) {
-                let is_online = |slot: &&Slot| self.brokers.get(**slot).is_online;
-                choice.options.extend(replicas.iter().filter(is_online));
-                choice.homes = usize::from(is_kept);
-            }
-            if choice.options.is_empty() {
-                assignment.pin(topic, &[*first]);
-            } else {
-                assignment.add(index, topic, &choice);
-            }
+fn describe(mut problem: Problem<'_>, after: &Lists<Slot>) -> Plan {
+    let mut plan = Plan {
+        skipped: std::mem::take(&mut problem.skipped),
+        evens_bytes: problem.evens_bytes,
+        ..Plan::default()
+    };
+    plan.skipped.sort_by_key(|row| row.partition);
+    let brokers = &problem.brokers;
+    let mixed_racks = MixedRacks::new(brokers);
+    for (partition, (old, new)) in problem.before.iter().zip(after.iter()).enumerate() {
+        if old == new {
+            continue;
         }
-        even_load::solve(&mut assignment);
-        for (index, chosen) in assignment.chosen() {
-            let replicas = self.after.get_mut(index);
-            if let Some(position) = replicas.iter().position(|slot| chosen.contains(slot)) {
-                replicas[..=position].rotate_right(1);
-            }
+        if brokers.racks_of(new) < brokers.racks_of(old).min(new.len()) {
+            plan.fewer_racks.push(partition);
         }
-    }
-
-    fn finish(&self, skipped: Vec<Skipped>) -> Plan {
-        let brokers = &self.brokers;
-        let mut plan = Plan {
-            skipped,
-            ..Plan::default()
+        if !problem.goal.only_reorders() && new.iter().any(|slot| !brokers.get(*slot).is_online) {
+            plan.waiting.push(partition);
+        }
+        if (mixed_racks.as_ref()).is_some_and(|racks| racks.overload(old, new)) {
+            plan.mixed_racks.push(partition);
+        }
+        let bytes = match new.iter().filter(|slot| !old.contains(slot)).count() {
+            0 => Some(0),
+            copies => (problem.cluster.rows[partition].bytes)
+                .map(|bytes| bytes.saturating_mul(copies as u64)),
         };
-        for (partition, (old, new)) in self.before.iter().zip(self.after.iter()).enumerate() {
-            if old == new {
-                continue;
-            }
-            if brokers.racks_of(new) < brokers.racks_of(old).min(new.len()) {
-                plan.fewer_racks.push(partition);
-            }
-            if new.iter().any(|slot| !brokers.get(*slot).is_online) {
-                plan.waiting.push(partition);
-            }
-            let replicas = new.iter().map(|slot| brokers.get(*slot).id).collect();
-            plan.moves.push(Move {
-                partition,
-                replicas,
-            });
-        }
-        let loads = self
-            .loads(&self.before)
-            .into_iter()
-            .zip(self.loads(&self.after));
-        for ((_, info), (before, after)) in brokers.iter().zip(loads) {
-            let id = info.id;
-            plan.brokers.push(BrokerChange { id, before, after });
-        }
-        plan
+        plan.moves.push(Move {
+            partition,
+            replicas: new.iter().map(|slot| brokers.get(*slot).id).collect(),
+            bytes,
+        });
+    }
+    let loads = (problem.loads(&problem.before).into_iter()).zip(problem.loads(after));
+    for ((_, info), (before, after)) in brokers.iter().zip(loads) {
+        let id = info.id;
+        plan.brokers.push(BrokerChange { id, before, after });
+    }
+    plan
+}
+
+/// The open brokers of a cluster in which only some have a rack.
+struct MixedRacks<'a> {
+    brokers: &'a Brokers,
+    open: Vec<Slot>,
+    racks: usize,
+}
+
+impl<'a> MixedRacks<'a> {
+    fn new(brokers: &'a Brokers) -> Option<Self> {
+        let any = |has_rack| (brokers.open()).any(|slot| brokers.get(slot).has_rack == has_rack);
+        (any(true) && any(false)).then(|| Self {
+            brokers,
+            open: brokers.open().collect(),
+            racks: brokers.open_racks().len(),
+        })
     }
 
-    fn loads(&self, partitions: &Lists<Slot>) -> Vec<Load> {
-        let mut loads = vec![Load::default(); self.brokers.len()];
-        for (position, slot) in partitions.iter().flat_map(|list| list.iter().enumerate()) {
-            let load = &mut loads[usize::from(*slot)];
-            load.replicas += 1;
-            load.leaders += u64::from(position == 0);
-        }
-        loads
+    /// Whether the partition needs a replica in every rack, and so gets one in a rack that has too
+    /// few brokers for that. Either that rack or the partition's crowded one is the unnamed one.
+    fn overload(&self, old: &[Slot], new: &[Slot]) -> bool {
+        let brokers = self.brokers;
+        let is_rackless = |slot: &&Slot| !brokers.get(**slot).has_rack;
+        let was_crowded = old.iter().filter(is_rackless).count() > 1;
+        let mut added = new.iter().filter(|slot| !old.contains(slot));
+        self.racks <= new.len()
+            && added.any(|slot| {
+                (was_crowded || is_rackless(&slot))
+                    && brokers.in_rack_of(*slot, old) == 0
+                    && brokers.in_rack_of(*slot, &self.open) * new.len() < self.open.len()
+            })
     }
 }

@@ -1,4 +1,4 @@
-//! The tie-break that spreads each topic over the brokers.
+//! The flow solver's tie-break, which spreads each topic over the brokers.
 
 use crate::brokers::{Brokers, Slot};
 

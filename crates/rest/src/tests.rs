@@ -20,6 +20,7 @@ mod kafka_state;
 mod key_limits;
 mod members;
 mod openapi;
+mod plan_options;
 mod plans;
 mod probes;
 mod registration;

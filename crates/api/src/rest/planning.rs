@@ -9,6 +9,7 @@ use super::plans::{PlannedLoad, PlannedMove};
 /// What a plan should achieve.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[schema(as = PlanGoal)]
 #[non_exhaustive]
 pub enum Goal {
     /// Moves every replica off `brokers`.
@@ -27,6 +28,7 @@ pub enum Goal {
 /// Request body of `POST /reassignments:plan`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schema(as = PlanRequest)]
 #[non_exhaustive]
 pub struct PlanSpec {
     /// What the plan should achieve.
@@ -74,6 +76,7 @@ pub fn matches(pattern: &str, name: &str) -> bool {
 /// Response to `POST /reassignments:plan`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = PlanResponse)]
 #[non_exhaustive]
 pub struct Plan {
     /// The reassignments that achieve the goal. Empty if there is nothing left to start.
@@ -86,19 +89,21 @@ pub struct Plan {
     pub skipped: u64,
     /// Conditions that can delay the moves or limit the result.
     pub warnings: Vec<String>,
-    /// Effects of the plan that are probably unintended. Confirm them before you execute it.
+    /// Effects of the plan that are probably unintended. Confirm them before you execute it. Each
+    /// is also in `warnings`, for clients that know only those, so show it once.
     #[serde(default)]
     pub checks: Vec<String>,
     /// How many bytes the moves copy. Null if sizes are unknown.
     pub bytes: Option<u64>,
     /// Age of the oldest size that the plan used, in milliseconds. Null if sizes are unknown.
     pub sizes_age_ms: Option<u64>,
-    /// Why sizes are unknown, so that the plan only counts replicas.
+    /// Why sizes are unknown. Null if the plan knew enough to even out disk usage and sum `bytes`.
     pub unknown_reason: Option<String>,
 }
 
 /// The planned reassignment of one partition, with its size.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = SizedMove)]
 #[non_exhaustive]
 pub struct Move {
     /// The partition and its replicas.
@@ -109,6 +114,7 @@ pub struct Move {
 }
 
 impl Move {
+    /// Adds a size to a planned move.
     pub fn new(step: PlannedMove, bytes: Option<u64>) -> Self {
         Self { step, bytes }
     }
@@ -117,6 +123,7 @@ impl Move {
 /// The effect of a plan on one broker, with its disk usage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = SizedLoad)]
 #[non_exhaustive]
 pub struct BrokerChange {
     /// The broker's replicas and leaders.

@@ -1,6 +1,6 @@
 //! Plans for specific clusters.
 
-use super::Model;
+use super::{MB, Model};
 use crate::{Goal, MAX_BROKERS, Plan, PlanError, SkipReason, Skipped};
 
 fn replicas(plan: &Plan) -> Vec<u64> {
@@ -90,16 +90,68 @@ fn rebalance_gives_a_new_broker_its_share_of_each_topic() {
             model = model.with(topic, 1, &[first, (first + 1) % 3]);
         }
     }
-    let after = model.apply(&model.plan(&Goal::Rebalance).unwrap());
+    let plan = model.plan(&Goal::Rebalance).unwrap();
+    assert_eq!(model.copies(&plan), 120);
+    let after = model.apply(&plan);
     for (topic, size) in (0..).zip(sizes) {
-        for id in 0..4 {
-            let rows = after.rows.iter().filter(|row| row.topic == topic);
-            let held = rows.filter(|row| row.replicas.contains(&id)).count();
-            assert!(
-                held.abs_diff(size / 2) <= 2,
-                "broker {id} has {held} of topic {topic}"
-            );
+        let (replicas, leaders) = after.spread(topic);
+        let is_fair = |held: &usize| held.abs_diff(size / 2) <= size / 20;
+        assert!(replicas.iter().all(is_fair), "{topic}: {replicas:?}");
+        assert_eq!(leaders, [size / 4; 4]);
+    }
+}
+
+#[test]
+fn rebalance_of_one_topic_does_not_pile_it_on_a_new_broker() {
+    for (hot, each) in [(24, (12, 6)), (2, (1, 1))] {
+        let mut model = Model::new("----");
+        for (topic, size) in [(0, hot), (1, 300)] {
+            for first in (0..3).cycle().take(size) {
+                model = model.with(topic, 1, &[first, (first + 1) % 3]);
+            }
         }
+        let model = model.naming(0);
+        let plan = model.plan(&Goal::Rebalance).unwrap();
+        let after = model.apply(&plan);
+        let (replicas, leaders) = after.spread(0);
+        assert_eq!(replicas, [each.0; 4]);
+        assert_eq!(leaders.iter().max(), Some(&each.1));
+        assert_eq!(model.copies(&plan), each.0);
+        assert_eq!(after.plan(&Goal::Rebalance).unwrap().moves, []);
+    }
+}
+
+#[test]
+fn rebalance_spreads_a_topic_although_the_totals_are_even() {
+    for bytes in [None, Some(50 * MB)] {
+        let mut model = Model::new("abcabc");
+        for (topic, base) in [(0, 0), (1, 3)] {
+            for first in (0..3).cycle().take(12) {
+                let replicas = [0, 1, 2].map(|offset| base + (first + offset) % 3);
+                model = model.with(topic, 1, &replicas);
+            }
+        }
+        model.rows.iter_mut().for_each(|row| row.bytes = bytes);
+        let plan = model.plan(&Goal::Rebalance).unwrap();
+        assert_eq!(model.copies(&plan), 36);
+        for topic in [0, 1] {
+            assert_eq!(model.apply(&plan).spread(topic), (vec![6; 6], vec![2; 6]));
+        }
+    }
+}
+
+#[test]
+fn plan_reports_a_broker_that_is_loaded_because_racks_are_mixed() {
+    for (racks, replicas, reported) in [
+        ("aabb-", [0, 1, 2], 6),
+        ("----a", [0, 1, 2], 6),
+        ("aabbc", [0, 1, 2], 0),
+        ("abc-", [0, 1, 2], 0),
+        ("aabb--", [0, 1, 2], 0),
+    ] {
+        let model = Model::new(racks).with(0, 6, &replicas);
+        let plan = model.plan(&Goal::Rebalance).unwrap();
+        assert_eq!(plan.mixed_racks.len(), reported, "{racks}");
     }
 }
 

@@ -4,166 +4,9 @@ use std::collections::BTreeMap;
 
 use dmq_ids::Rng;
 
-use super::{Model, Row};
-use crate::{Goal, Plan, PlanError};
-
-/// Returns a random cluster and goal. Half of the clusters have faults of every kind.
-fn draw(seed: u64, brokers: u32, partitions: usize) -> (Model, Goal) {
-    let rng = &mut Rng::new(seed);
-    let faults = if rng.once_in(2) { 100 } else { 0 };
-    let (count, racks) = (2 + rng.scaled(brokers - 1), 1 + rng.below(5));
-    let names: String = (0..count)
-        .map(|_| ['-', 'a', 'b', 'c', 'd'][rng.below(racks)])
-        .collect();
-    let mut model = Model::new(&names);
-    for broker in &mut model.brokers {
-        broker.is_online = !rng.chance(faults);
-        broker.is_cordoned = rng.chance(2 * faults);
-    }
-    model.brokers.retain(|_| !rng.chance(faults / 2));
-    let (used, mut topic) = (1 + rng.scaled(count), 0);
-    for _ in 0..=rng.below(partitions) {
-        topic += u32::from(rng.once_in(5));
-        let mut unused: Vec<u32> = (0..if rng.once_in(3) { count } else { used }).collect();
-        let size = (1 + rng.below(4)).min(unused.len());
-        let replicas: Vec<_> = (0..size)
-            .map(|_| unused.remove(rng.below(unused.len())))
-            .collect();
-        let mut isr = replicas.clone();
-        isr.retain(|id| model.is_online(*id) && !rng.chance(faults));
-        model.rows.push(Row {
-            topic,
-            replicas,
-            leader: rng.pick(&isr).copied(),
-            isr,
-            min_insync: 1 + u32::from(rng.chance(faults / 2)),
-            is_selected: !rng.chance(faults),
-        });
-    }
-    let goal = match rng.below(4) {
-        0 => Goal::Drain((0..=rng.below(2)).map(|_| rng.scaled(count)).collect()),
-        1 => Goal::ReplicationFactor(1 + rng.scaled(4)),
-        _ => Goal::Rebalance,
-    };
-    (model, goal)
-}
-
-/// Runs `check` on every drawn case that has a plan.
-fn for_plans(seeds: u64, brokers: u32, partitions: usize, check: impl Fn(&Case<'_>)) {
-    let mut with_moves = 0;
-    for seed in 0..seeds {
-        let (model, goal) = &draw(seed, brokers, partitions);
-        if let Ok(plan) = &model.plan(goal) {
-            with_moves += u64::from(!plan.moves.is_empty());
-            let after = &model.apply(plan);
-            check(&Case {
-                seed,
-                model,
-                goal,
-                plan,
-                after,
-            });
-        }
-    }
-    assert!(with_moves > seeds / 3, "only {with_moves} plans had moves");
-}
-
-struct Case<'a> {
-    seed: u64,
-    model: &'a Model,
-    goal: &'a Goal,
-    plan: &'a Plan,
-    after: &'a Model,
-}
-
-impl Case<'_> {
-    fn is_frozen(&self, index: usize) -> bool {
-        let is_skipped = self.plan.skipped.iter().any(|row| row.partition == index);
-        is_skipped || !self.model.rows[index].is_selected
-    }
-
-    /// Returns the replica sets that a partition may end up with.
-    fn best_targets(&self, index: usize) -> Vec<Vec<u32>> {
-        let row = &self.model.rows[index];
-        if self.is_frozen(index) {
-            return vec![row.replicas.clone()];
-        }
-        let mut targets = legal_targets(self.model, self.goal, row);
-        let best = targets.iter().map(|ids| crowding(self.model, ids)).min();
-        targets.retain(|ids| Some(crowding(self.model, ids)) == best);
-        targets
-    }
-}
-
-/// States the rules of each goal independently of the planner.
-fn is_legal(model: &Model, goal: &Goal, row: &Row, target: &[u32]) -> bool {
-    let added: Vec<_> = target
-        .iter()
-        .filter(|id| !row.replicas.contains(id))
-        .collect();
-    let removed: Vec<_> = row
-        .replicas
-        .iter()
-        .filter(|id| !target.contains(id))
-        .collect();
-    let accepts = |id: &&u32| {
-        model
-            .broker(**id)
-            .is_some_and(|it| it.is_online && !it.is_cordoned)
-    };
-    let worth = |id: &u32| {
-        let (leads, is_registered) = (row.leader == Some(*id), model.broker(*id).is_some());
-        (
-            leads,
-            row.isr.contains(id),
-            model.is_online(*id),
-            is_registered,
-        )
-    };
-    added.iter().all(accepts)
-        && match goal {
-            Goal::Rebalance => added.len() == removed.len(),
-            Goal::Drain(ids) => {
-                added.len() == removed.len()
-                    && removed.iter().all(|id| ids.contains(id))
-                    && !target.iter().any(|id| ids.contains(id))
-            }
-            Goal::ReplicationFactor(factor) => {
-                target.len() == *factor as usize
-                    && (added.is_empty() || removed.is_empty())
-                    && removed
-                        .iter()
-                        .all(|id| target.iter().all(|kept| worth(kept) >= worth(id)))
-            }
-        }
-}
-
-/// The number of brokers in clusters that are searched exhaustively.
-const SMALL: u32 = 6;
-
-fn legal_targets(model: &Model, goal: &Goal, row: &Row) -> Vec<Vec<u32>> {
-    let members = |set: u32| {
-        (0..SMALL)
-            .filter(|id| (set >> id) & 1 == 1)
-            .collect::<Vec<_>>()
-    };
-    let subsets = (0..1 << SMALL).map(members);
-    subsets
-        .filter(|target| is_legal(model, goal, row, target))
-        .collect()
-}
-
-/// Counts the ordered pairs of replicas that share a rack.
-fn crowding(model: &Model, ids: &[u32]) -> usize {
-    let racks = || {
-        ids.iter()
-            .filter_map(|id| model.broker(*id))
-            .map(|broker| &broker.rack)
-    };
-    racks()
-        .map(|rack| racks().filter(|other| *other == rack).count())
-        .sum()
-}
+use super::Model;
+use super::cases::{Case, Kind, SMALL, crowding, draw, for_plans, is_legal, legal_targets};
+use crate::{Goal, PlanError, SkipReason};
 
 /// Picks one alternative for each partition in every possible way. Returns the lowest sum of
 /// squared loads, and the fewest picked brokers that are not in `old` for that sum.
@@ -194,7 +37,7 @@ fn optimum(old: &[&[u32]], alternatives: impl Fn(usize) -> Vec<Vec<u32>>) -> (us
 
 #[test]
 fn replicas_match_an_exhaustive_search() {
-    for_plans(2_000, SMALL, 7, |case| {
+    for_plans(Kind::CountsOnly, 2_000, SMALL, 7, |case| {
         let old: Vec<_> = case
             .model
             .rows
@@ -222,7 +65,7 @@ fn replicas_match_an_exhaustive_search() {
 
 #[test]
 fn leaders_match_an_exhaustive_search() {
-    for_plans(2_000, SMALL, 9, |case| {
+    for_plans(Kind::CountsOnly, 2_000, SMALL, 9, |case| {
         let old: Vec<_> = case
             .model
             .rows
@@ -236,8 +79,12 @@ fn leaders_match_an_exhaustive_search() {
             if is_kept || case.is_frozen(index) {
                 return vec![old[index].to_vec()];
             }
-            let online = replicas.iter().filter(|id| case.model.is_online(**id));
-            online.map(|id| vec![*id]).collect()
+            let mut ids = replicas.clone();
+            ids.retain(|id| case.model.is_open(*id) || *id == old[index][0]);
+            if ids.is_empty() {
+                ids.extend(replicas.iter().filter(|id| case.model.is_online(**id)));
+            }
+            ids.into_iter().map(|id| vec![id]).collect()
         });
         assert_eq!(optimum(&old, chosen), best, "seed {}", case.seed);
     });
@@ -247,7 +94,7 @@ fn leaders_match_an_exhaustive_search() {
 fn too_few_brokers_is_reported_only_without_a_legal_target() {
     let mut rejected = 0;
     for seed in 0..2_000 {
-        let (model, goal) = draw(seed, SMALL, 7);
+        let (model, goal) = draw(Kind::Any, seed, SMALL, 7);
         if let Err(PlanError::TooFewBrokers { partition, .. }) = model.plan(&goal) {
             rejected += 1;
             assert!(
@@ -261,7 +108,7 @@ fn too_few_brokers_is_reported_only_without_a_legal_target() {
 
 #[test]
 fn every_partition_follows_the_rules_or_is_reported() {
-    for_plans(400, 30, 200, |case| {
+    for_plans(Kind::Any, 400, 30, 200, |case| {
         let Case {
             seed, model, goal, ..
         } = *case;
@@ -300,13 +147,16 @@ fn every_partition_follows_the_rules_or_is_reported() {
 #[test]
 fn skipped_partitions_have_a_fault() {
     for_plans(
+        Kind::Any,
         1_000,
         12,
         50,
         |Case {
              seed, model, plan, ..
          }| {
-            for row in plan.skipped.iter().map(|row| &model.rows[row.partition]) {
+            let skipped = plan.skipped.iter();
+            let skipped = skipped.filter(|row| row.reason != SkipReason::NoRoom);
+            for row in skipped.map(|row| &model.rows[row.partition]) {
                 let is_healthy = row.replicas.iter().all(|id| model.is_online(*id));
                 assert!(
                     row.is_selected && (row.leader.is_none() || !is_healthy),
@@ -319,9 +169,12 @@ fn skipped_partitions_have_a_fault() {
 
 #[test]
 fn second_plan_is_empty_and_starts_from_the_promised_loads() {
-    for_plans(400, 30, 200, |case| {
+    for_plans(Kind::Any, 400, 30, 200, |case| {
         let second = case.after.plan(case.goal).unwrap();
-        assert_eq!(second.moves, [], "seed {}", case.seed);
+        let lacks_room = (case.plan.skipped.iter()).any(|row| row.reason == SkipReason::NoRoom);
+        if !lacks_room && case.plan.full_broker.is_none() {
+            assert_eq!(second.moves, [], "seed {}", case.seed);
+        }
         for broker in second.brokers {
             let first = case.plan.brokers.iter().find(|first| first.id == broker.id);
             assert_eq!(first.unwrap().after, broker.before, "seed {}", case.seed);
@@ -330,8 +183,70 @@ fn second_plan_is_empty_and_starts_from_the_promised_loads() {
 }
 
 #[test]
+fn copies_fit_even_if_no_space_is_freed_first() {
+    let limited = std::cell::Cell::new(0);
+    for_plans(Kind::Any, 1_000, 10, 60, |case| {
+        limited.set(limited.get() + u32::from(case.plan.full_broker.is_some()));
+        for broker in &case.model.brokers {
+            let rows = case.model.rows.iter().zip(&case.after.rows);
+            let added = rows.filter(|(old, new)| {
+                new.replicas.contains(&broker.id) && !old.replicas.contains(&broker.id)
+            });
+            let sizes = added.map(|(old, _)| i64::try_from(old.bytes.unwrap_or(0)).unwrap());
+            if let (Some(copied), Some(room)) = (sizes.reduce(|a, b| a + b), broker.headroom) {
+                assert!(copied <= room, "seed {}", case.seed);
+            }
+        }
+    });
+    assert!(limited.get() > 20);
+}
+
+#[test]
+fn rack_spread_is_the_best_whatever_the_sizes_and_disks() {
+    for_plans(Kind::Any, 1_000, SMALL, 20, |case| {
+        for (index, row) in case.after.rows.iter().enumerate() {
+            let best = crowding(case.model, &case.best_targets(index)[0]);
+            let planned = crowding(case.model, &row.replicas);
+            assert_eq!(planned, best, "seed {}", case.seed);
+        }
+    });
+}
+
+#[test]
+fn planning_again_midway_converges() {
+    for_plans(Kind::Any, 150, 12, 100, |case| {
+        let (mut model, rng) = (case.model.clone(), &mut Rng::new(case.seed));
+        let converges = (0..40).any(|_| {
+            let mut plan = model.plan(case.goal).unwrap();
+            let Some(first) = plan.moves.first().map(|step| step.partition) else {
+                return true;
+            };
+            (plan.moves).retain(|step| step.partition == first || rng.once_in(2));
+            model = model.apply(&plan);
+            false
+        });
+        assert!(converges, "seed {}", case.seed);
+    });
+}
+
+#[test]
+fn cordoned_broker_gets_a_leader_only_as_the_last_resort() {
+    for_plans(Kind::Any, 600, 12, 100, |case| {
+        for step in &case.plan.moves {
+            let (old, new) = (&case.model.rows[step.partition].replicas, &step.replicas);
+            let had_choice = new.contains(&old[0]) || new.iter().any(|id| case.model.is_open(*id));
+            assert!(
+                new[0] == old[0] || case.model.is_open(new[0]) || !had_choice,
+                "seed {}",
+                case.seed
+            );
+        }
+    });
+}
+
+#[test]
 fn plan_does_not_depend_on_the_order_of_brokers() {
-    for_plans(100, 30, 200, |case| {
+    for_plans(Kind::Any, 100, 30, 200, |case| {
         let mut model = case.model.clone();
         model.brokers.reverse();
         assert_eq!(
@@ -353,6 +268,11 @@ fn rebalance_without_racks_is_even_and_meets_the_lower_bound() {
             let first = rng.scaled(used - 2);
             model = model.with(topic, 1 + rng.below(30), &[first, first + 1, first + 2]);
         }
+        // Spreading topics takes more copies than the counts alone.
+        let spreads_topics = seed % 2 == 0;
+        if !spreads_topics {
+            model = model.without_topics();
+        }
         let plan = model.plan(&Goal::Rebalance).unwrap();
         let (partitions, brokers) = (model.rows.len() as u64, model.brokers.len() as u64);
         let mut loads: Vec<_> = plan.brokers.iter().map(|it| it.before.replicas).collect();
@@ -363,7 +283,10 @@ fn rebalance_without_racks_is_even_and_meets_the_lower_bound() {
             .zip(fair)
             .map(|(had, fair)| had.saturating_sub(fair))
             .sum();
-        assert_eq!(model.copies(&plan) as u64, excess, "seed {seed}");
+        assert!(
+            spreads_topics || model.copies(&plan) as u64 == excess,
+            "seed {seed}"
+        );
         for load in plan.brokers.iter().map(|broker| broker.after) {
             assert!(
                 (load.replicas * brokers).abs_diff(3 * partitions) < brokers,

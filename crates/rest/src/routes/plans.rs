@@ -1,5 +1,7 @@
 //! `POST /reassignments:plan`, which plans reassignments without starting them.
 
+mod disks;
+mod selection;
 mod translate;
 
 use std::time::Duration;
@@ -7,11 +9,10 @@ use std::time::Duration;
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::PREFIX;
-use dmq_api::rest::plans::{PlanGoal, PlanRequest, PlanResponse};
+use dmq_api::rest::planning::{Goal as PlanGoal, Plan, PlanSpec};
 use dmq_api::status::Code;
 use dmq_rebalance::Goal;
 use dmq_replica::ReadRequest;
-use dmq_runtime::handle::Handle;
 use http::{HeaderMap, Method};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -22,7 +23,7 @@ use crate::error::{ApiError, required};
 use crate::extract::{Json, Params, timeout};
 use crate::http::respond;
 use crate::http::streaming::{self, ChunkWriter, Disconnected, around};
-use crate::state::Routes;
+use crate::state::{App, Routes};
 
 const PLAN: &str = "/reassignments:plan";
 
@@ -50,27 +51,27 @@ struct PlanQuery {
     timeout_ms: Option<u64>,
 }
 
-/// Plans a drain, a rebalance or a change of replication factor.
+/// Plans a drain, a rebalance, a demotion or a change of replication factor.
 ///
 /// This request changes nothing and needs only the reader role. Any node serves it, from a
 /// linearizable read. The response is streamed, so discard it if the transfer is interrupted.
 #[utoipa::path(
     post, path = PLAN, tag = "partitions", operation_id = "planReassignments",
-    request_body = PlanRequest,
+    request_body = PlanSpec,
     params(PlanQuery),
     responses(
-        (status = 200, description = "The plan", body = PlanResponse),
-        (status = 404, description = "No such topic or broker"),
+        (status = 200, description = "The plan", body = Plan),
+        (status = 404, description = "No such topic or broker, or a pattern matches no topic"),
         (status = 422, description = "The request is invalid, or too few brokers accept replicas"),
         (status = 503, description = "This node cannot reach the controller, or is busy with other plans. \
              Retry, or try another node"),
     )
 )]
 async fn plan_reassignments(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     headers: HeaderMap,
     Params(query): Params<PlanQuery>,
-    Json(request): Json<PlanRequest>,
+    Json(request): Json<PlanSpec>,
 ) -> Result<Response, ApiError> {
     let goal = to_goal(&request)?;
     let read = ReadRequest {
@@ -80,11 +81,13 @@ async fn plan_reassignments(
     };
     // Read only after the wait, so that the plan is current and waiting requests hold no old state.
     let permit = wait_for_turn().await?;
-    let view = handle.read(read).await?;
+    let view = app.handle.read(read).await?;
+    // Measure after the read, so that the sizes include every move that the state shows as done.
+    let sizes = app.sizes.fresh().await;
     let (index, term) = (view.last.index, view.last.term);
     // The thread holds the permit until it finishes, even if the client disconnects.
     let task = tokio::task::spawn_blocking(move || {
-        let planned = PlanWithState::new(view, &goal, request.topics.as_deref());
+        let planned = PlanWithState::new(view, sizes, &goal, &request);
         (planned, permit)
     });
     let (planned, permit) = task
@@ -117,9 +120,10 @@ async fn write(
 }
 
 /// Performs the validation that does not depend on the metadata.
-fn to_goal(request: &PlanRequest) -> Result<Goal, ApiError> {
-    if let (Some(brokers), false) = (&request.brokers, request.goal == PlanGoal::Drain) {
-        let rule = "this field is only allowed with the goal DRAIN";
+fn to_goal(request: &PlanSpec) -> Result<Goal, ApiError> {
+    let takes_brokers = matches!(request.goal, PlanGoal::Drain | PlanGoal::Demote);
+    if let (Some(brokers), false) = (&request.brokers, takes_brokers) {
+        let rule = "this field is only allowed with the goals DRAIN and DEMOTE";
         return Err(ApiError::invalid("brokers", format!("{brokers:?}"), rule));
     }
     let changes_factor = request.goal == PlanGoal::ReplicationFactor;
@@ -130,22 +134,34 @@ fn to_goal(request: &PlanRequest) -> Result<Goal, ApiError> {
     if request.topics.as_ref().is_some_and(Vec::is_empty) {
         return Err(ApiError::invalid("topics", "[]", "list at least one topic"));
     }
+    if let Some(percent) = (request.max_disk_percent).filter(|it| !(1..=100).contains(it)) {
+        let rule = "the percentage must be between 1 and 100";
+        return Err(ApiError::invalid("maxDiskPercent", percent, rule));
+    }
     match request.goal {
         PlanGoal::Rebalance => Ok(Goal::Rebalance),
-        PlanGoal::Drain => {
-            let mut brokers = required(request.brokers.clone(), "brokers")?;
-            if brokers.is_empty() {
-                let rule = "list at least one broker";
-                return Err(ApiError::invalid("brokers", "[]", rule));
-            }
-            brokers.sort_unstable();
-            brokers.dedup();
-            Ok(Goal::Drain(brokers))
-        }
+        PlanGoal::RebalanceLeaders => Ok(Goal::RebalanceLeaders),
+        PlanGoal::Drain => brokers(request).map(Goal::Drain),
+        PlanGoal::Demote => brokers(request).map(Goal::Demote),
         PlanGoal::ReplicationFactor => {
             required(request.topics.as_ref(), "topics")?;
             let factor = required(request.replication_factor, "replicationFactor")?;
             Ok(Goal::ReplicationFactor(factor))
         }
+        other => {
+            let rule = "this node cannot plan that goal";
+            Err(ApiError::invalid("goal", format!("{other:?}"), rule))
+        }
     }
+}
+
+fn brokers(request: &PlanSpec) -> Result<Vec<u32>, ApiError> {
+    let mut brokers = required(request.brokers.clone(), "brokers")?;
+    if brokers.is_empty() {
+        let rule = "list at least one broker";
+        return Err(ApiError::invalid("brokers", "[]", rule));
+    }
+    brokers.sort_unstable();
+    brokers.dedup();
+    Ok(brokers)
 }

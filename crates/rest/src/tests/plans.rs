@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::fake::{TestResponse, TestServer};
 
-const PLAN: &str = "/reassignments:plan";
+pub(super) const PLAN: &str = "/reassignments:plan";
 
 /// Creates a cluster with brokers 1 to 3, of which broker 3 has no replicas.
 async fn cluster() -> TestServer {
@@ -23,7 +23,12 @@ async fn cluster() -> TestServer {
     server
 }
 
-async fn expect(server: &TestServer, method: &str, path: &str, body: &Value) -> TestResponse {
+pub(super) async fn expect(
+    server: &TestServer,
+    method: &str,
+    path: &str,
+    body: &Value,
+) -> TestResponse {
     let got = server.json(method, path, &body.to_string()).await;
     assert!(got.status.is_success(), "{method} {path}: {got:?}");
     got
@@ -233,6 +238,21 @@ async fn invalid_plan_request_names_the_field() {
             rebalance("replicationFactor", json!(2)),
             422,
             "replicationFactor",
+        ),
+        (json!({"goal": "DEMOTE"}), 422, "brokers"),
+        (json!({"goal": "DEMOTE", "brokers": [9]}), 404, "brokers"),
+        (rebalance("maxDiskPercent", json!(0)), 422, "maxDiskPercent"),
+        (
+            rebalance("maxDiskPercent", json!(101)),
+            422,
+            "maxDiskPercent",
+        ),
+        (rebalance("topics", json!(vec!["*"; 101])), 422, "topics"),
+        (rebalance("topics", json!(["*".repeat(256)])), 422, "topics"),
+        (
+            rebalance("excludedTopics", json!(["x"])),
+            404,
+            "excludedTopics",
         ),
         (without("topics"), 422, "topics"),
         (without("replicationFactor"), 422, "replicationFactor"),

@@ -1,17 +1,20 @@
 //! Runs the planner on an image, and translates its result for the REST API.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use dmq_api::rest::plans::{Load, PlanResponse, PlannedLoad, PlannedMove};
+use dmq_api::rest::planning::{self, BrokerChange, PlanSpec};
+use dmq_api::rest::plans::{Load, PlannedLoad, PlannedMove};
 use dmq_api::status::Code;
 use dmq_metadata::{BrokerId, Image, PartitionId, Topic, TopicId, min_isr};
 use dmq_rebalance::{Broker, Cluster, Goal, Move, Partition, Plan, PlanError, SkipReason};
 use dmq_replica::View;
+use dmq_runtime::sizes::Snapshot;
 
+use super::disks::Disks;
+use super::selection;
 use crate::error::ApiError;
 use crate::routes::load::rack_of;
-use crate::routes::topics::topic_ref;
 
 /// The most partitions that a warning lists by name.
 const NAMED_MAX: usize = 5;
@@ -23,6 +26,9 @@ pub(super) struct PlanWithState {
     view: Arc<View>,
     numbering: Numbering,
     plan: Plan,
+    disks: Disks,
+    /// The partitions whose size is unknown, unless all sizes are.
+    unmeasured: Vec<usize>,
     /// The moves that would block writes with `acks=all` unless the minimum ISR is lowered.
     blocking: Vec<usize>,
 }
@@ -32,19 +38,24 @@ pub(super) struct PlanWithState {
 struct Numbering(Vec<(usize, Arc<Topic>)>);
 
 impl PlanWithState {
-    /// Plans for the named topics, or for all topics. This can take seconds.
+    /// This can take seconds.
     pub(super) fn new(
         view: Arc<View>,
+        sizes: Snapshot,
         goal: &Goal,
-        topics: Option<&[String]>,
+        request: &PlanSpec,
     ) -> Result<Self, ApiError> {
         let image = &view.image;
-        if let Goal::Drain(brokers) = goal {
+        if let Goal::Drain(brokers) | Goal::Demote(brokers) = goal {
             brokers.iter().try_for_each(|id| check_known(image, *id))?;
         }
-        let selected = topics.map(|names| select(image, names)).transpose()?;
+        let selected = selection::select(image, request)?;
+        let disks = Disks::new(image, sizes, request.max_disk_percent);
         let lowerings = min_isr::lowerings(image);
-        let (cluster, numbering) = input(image, &lowerings, selected.as_ref());
+        let (mut cluster, numbering, unmeasured) = input(image, &lowerings, &disks, &selected);
+        if request.topics.is_some() {
+            cluster.name_selected_topics();
+        }
         let plan = dmq_rebalance::plan(&cluster, goal)
             .map_err(|error| to_error(error, goal, &numbering))?;
         let blocking = plan.moves.iter();
@@ -54,6 +65,8 @@ impl PlanWithState {
             view,
             numbering,
             plan,
+            disks,
+            unmeasured,
             blocking,
         })
     }
@@ -67,23 +80,71 @@ impl PlanWithState {
     }
 
     /// Returns the response with an empty list of moves, because those are streamed.
-    pub(super) fn without_moves(&self) -> PlanResponse {
-        let load = |load: dmq_rebalance::Load| Load {
+    pub(super) fn without_moves(&self) -> planning::Plan {
+        let mut response = planning::Plan::default();
+        let brokers = self.plan.brokers.iter();
+        response.brokers = brokers.map(|broker| self.to_change(broker)).collect();
+        response.skipped = self.plan.skipped.len() as u64;
+        response.checks = self.checks();
+        response.warnings = self.warnings();
+        response.warnings.extend(response.checks.iter().cloned());
+        let sizes = &self.disks.sizes;
+        if let Some(reason) = sizes.unknown_reason() {
+            response.unknown_reason = Some(reason.to_owned());
+            return response;
+        }
+        let mut moves = self.plan.moves.iter();
+        response.bytes = moves.try_fold(0, |sum: u64, row| Some(sum.saturating_add(row.bytes?)));
+        response.sizes_age_ms = (sizes.age()).and_then(|age| age.as_millis().try_into().ok());
+        if response.bytes.is_none() || !self.plan.evens_bytes {
+            let partitions = self.numbering.describe(&self.unmeasured);
+            response.unknown_reason = Some(format!("no broker has reported {partitions}"));
+        }
+        response
+    }
+
+    fn to_change(&self, broker: &dmq_rebalance::BrokerChange) -> BrokerChange {
+        let counts = |load: dmq_rebalance::Load| Load {
             replicas: load.replicas,
             leaders: load.leaders,
         };
-        let brokers = self.plan.brokers.iter().map(|broker| PlannedLoad {
+        let mut change = BrokerChange::from(PlannedLoad {
             id: broker.id,
             rack: rack_of(&self.view.image, BrokerId(broker.id)),
-            before: load(broker.before),
-            after: load(broker.after),
+            before: counts(broker.before),
+            after: counts(broker.after),
         });
-        PlanResponse {
-            moves: Vec::new(),
-            brokers: brokers.collect(),
-            skipped: self.plan.skipped.len() as u64,
-            warnings: self.warnings(),
+        let bytes = |load: dmq_rebalance::Load| {
+            (self.disks.has_sizes() && load.unmeasured == 0).then_some(load.bytes)
+        };
+        (change.bytes_before, change.bytes_after) = (bytes(broker.before), bytes(broker.after));
+        change.disk_percent_after = self.disks.percent_after(broker);
+        change
+    }
+
+    /// Describes the effects that cost durability or balance, and that the goal did not ask for.
+    fn checks(&self) -> Vec<String> {
+        let mut checks = Vec::new();
+        if !self.plan.fewer_racks.is_empty() {
+            checks.push(format!(
+                "{} will span fewer racks, because no other rack has a broker that accepts the \
+                 replica",
+                self.numbering.describe(&self.plan.fewer_racks)
+            ));
         }
+        if !self.plan.mixed_racks.is_empty() {
+            let image = &self.view.image;
+            let rackless = image.brokers().filter(|it| rack_of(image, it.id).is_none());
+            let ids: Vec<String> = rackless.map(|broker| broker.id.to_string()).collect();
+            checks.push(format!(
+                "{} will get a replica on a broker that takes more than its share, because the \
+                 brokers without a rack ({}) count as a rack of their own; set broker.rack on \
+                 every broker",
+                self.numbering.describe(&self.plan.mixed_racks),
+                ids.join(", ")
+            ));
+        }
+        checks
     }
 
     fn warnings(&self) -> Vec<String> {
@@ -98,12 +159,12 @@ impl PlanWithState {
             }
         };
         for (reason, partitions) in &skipped {
-            warn(partitions, &format!("cannot move, because {reason}"));
+            let mut text = format!("cannot move, because {reason}");
+            if *reason == SkipReason::NoRoom {
+                text = format!("{text}. {}", self.disks.describe_limit());
+            }
+            warn(partitions, &text);
         }
-        warn(
-            &self.plan.fewer_racks,
-            "will span fewer racks, because no other rack has a broker that accepts the replica",
-        );
         warn(
             &self.plan.waiting,
             "will keep a replica on an offline broker, and may not finish moving until it returns",
@@ -114,6 +175,14 @@ impl PlanWithState {
              exceeds the number of replicas; dmqctl 0.3 and later therefore lowers it for the \
              whole topic until the copy ends",
         );
+        let effect = if self.plan.evens_bytes {
+            "will count as empty, because no broker has reported a size"
+        } else {
+            "will count as empty, because no broker has reported a size; the plan therefore does \
+             not even out disk usage"
+        };
+        warn(&self.unmeasured, effect);
+        warnings.extend(self.disks.warnings(&self.plan));
         let moving = self.view.image.counts().moving_partitions;
         if moving > 0 {
             warnings.push(format!(
@@ -123,16 +192,18 @@ impl PlanWithState {
         warnings
     }
 
-    fn to_move(&self, planned: &Move) -> Option<PlannedMove> {
+    fn to_move(&self, planned: &Move) -> Option<planning::Move> {
         let (topic, id) = self.numbering.find(planned.partition)?;
         let partition = self.view.image.partition(topic.id, id)?;
-        Some(PlannedMove {
+        let step = PlannedMove {
             topic_name: topic.name.to_string(),
             topic_id: topic.id.0,
             partition_id: id.0,
             from: partition.target().iter().map(|id| id.0).collect(),
             to: planned.replicas.clone(),
-        })
+        };
+        let bytes = planned.bytes.filter(|_| self.disks.has_sizes());
+        Some(planning::Move::new(step, bytes))
     }
 }
 
@@ -143,9 +214,9 @@ pub(super) struct Moves<'a> {
 }
 
 impl Iterator for Moves<'_> {
-    type Item = PlannedMove;
+    type Item = planning::Move;
 
-    fn next(&mut self) -> Option<PlannedMove> {
+    fn next(&mut self) -> Option<planning::Move> {
         self.moves.find_map(|row| self.planned.to_move(row))
     }
 }
@@ -206,52 +277,51 @@ fn check_known(image: &Image, id: u32) -> Result<(), ApiError> {
     Err(ApiError::of_field(code, "brokers", &id.to_string(), rule))
 }
 
-fn select(image: &Image, names: &[String]) -> Result<BTreeSet<TopicId>, ApiError> {
-    let find = |name: &String| {
-        let topic = topic_ref(name).ok().and_then(|topic| image.topic(&topic));
-        let code = Code::UnknownTopicOrPartition;
-        let unknown = || ApiError::of_field(code, "topics", name, "no such topic");
-        topic.map(|topic| topic.id).ok_or_else(unknown)
-    };
-    names.iter().map(find).collect()
-}
-
-/// Builds the planner's input in one pass, without an allocation per partition.
+/// Builds the planner's input in one pass, without an allocation per partition. Also lists the
+/// partitions whose size is unknown.
 fn input(
     image: &Image,
     lowerings: &Lowerings,
-    selected: Option<&BTreeSet<TopicId>>,
-) -> (Cluster, Numbering) {
+    disks: &Disks,
+    selected: &selection::Selection,
+) -> (Cluster, Numbering, Vec<usize>) {
     let brokers = image.brokers().map(|broker| Broker {
         id: broker.id.0,
         rack: rack_of(image, broker.id),
         is_online: broker.is_active(),
         is_cordoned: !image.accepts_replicas(broker.id),
+        headroom: disks.headroom(broker.id),
     });
     let mut cluster = Cluster::new(brokers.collect());
     let mut topics = Vec::with_capacity(image.counts().topics);
+    let mut unmeasured = Vec::new();
     let (mut pushed, mut replicas, mut isr) = (0, Vec::new(), Vec::new());
     for (number, topic) in (0..=u32::MAX).zip(image.topics_by_name(None)) {
         topics.push((pushed, Arc::clone(topic)));
         let min_insync = min_isr::configured(image, topic, lowerings.get(&topic.id));
-        let is_selected = selected.is_none_or(|ids| ids.contains(&topic.id));
+        let is_selected = selected.contains(topic.id);
         for row in image.partitions_of(topic.id) {
             replicas.clear();
             replicas.extend(row.target().iter().map(|id| id.0));
             isr.clear();
             isr.extend(row.isr.iter().map(|id| id.0));
+            let bytes = disks.sizes.partition_bytes(row);
+            if bytes.is_none() && disks.has_sizes() {
+                unmeasured.push(pushed);
+            }
             cluster.push(Partition {
                 topic: number,
                 replicas: &replicas,
                 isr: &isr,
                 leader: row.leader.map(|id| id.0),
                 min_insync,
+                bytes,
                 is_selected,
             });
             pushed += 1;
         }
     }
-    (cluster, Numbering(topics))
+    (cluster, Numbering(topics), unmeasured)
 }
 
 fn to_error(error: PlanError, goal: &Goal, numbering: &Numbering) -> ApiError {
@@ -261,7 +331,10 @@ fn to_error(error: PlanError, goal: &Goal, numbering: &Numbering) -> ApiError {
         None => error.to_string(),
     };
     match goal {
-        Goal::Drain(brokers) => ApiError::invalid("brokers", format!("{brokers:?}"), &rule),
+        Goal::Drain(brokers) | Goal::Demote(brokers) => {
+            ApiError::invalid("brokers", format!("{brokers:?}"), &rule)
+        }
+        Goal::RebalanceLeaders => ApiError::invalid("goal", "REBALANCE_LEADERS", &rule),
         Goal::Rebalance => ApiError::invalid("goal", "REBALANCE", &rule),
         Goal::ReplicationFactor(factor) => {
             let (code, value) = (Code::InvalidReplicationFactor, factor.to_string());
