@@ -56,8 +56,8 @@ async fn sizes_match_the_files_on_every_node_and_after_a_failover() -> anyhow::R
             expect_files(cluster, node).await?;
         }
         expect_listings(cluster)?;
-        fail_over(cluster).await?;
-        follow_a_move(cluster).await
+        follow_a_move(cluster).await?;
+        fail_over(cluster).await
     };
     cluster.test(steps).await
 }
@@ -68,7 +68,9 @@ fn on_disk(broker: &Broker, prefix: &str) -> anyhow::Result<u64> {
     for dir in broker.log_dirs() {
         for log in std::fs::read_dir(dir)? {
             let log = log?;
-            if !log.file_name().to_string_lossy().starts_with(prefix) {
+            let name = log.file_name().to_string_lossy().into_owned();
+            // A broker renames a replica that has moved away, and deletes it later.
+            if !name.starts_with(prefix) || name.ends_with("-delete") {
                 continue;
             }
             for file in std::fs::read_dir(log.path())? {
@@ -141,14 +143,14 @@ async fn fail_over(cluster: &mut Cluster) -> anyhow::Result<()> {
     let new = cluster.quorum.controller_among(&others).await?;
     let follower = others.into_iter().find(|id| *id != new);
     let rest = cluster.quorum.rest(follower.context("no follower")?)?;
-    let drain = json!({"goal": "DRAIN", "brokers": [0], "topics": ["jobs"]});
+    let drain = json!({"goal": "DRAIN", "brokers": [1], "topics": ["jobs"]});
     for value in ["g", "h"] {
         cluster.run(&["produce", "jobs", value]).await?;
         let plan = rest.post("/reassignments:plan", &drain).await?.success()?;
-        let bytes = on_disk(&cluster.brokers[0], "jobs-")?;
+        let bytes = on_disk(&cluster.brokers[1], "jobs-")?;
         ensure!(plan.json["bytes"] == bytes, "{bytes}: {}", plan.json);
     }
-    cluster.quorum.node(old)?.start()
+    Ok(())
 }
 
 async fn follow_a_move(cluster: &mut Cluster) -> anyhow::Result<()> {
@@ -195,11 +197,11 @@ async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow:
             (&[mutual, identity], None),
             (&[open, &dmq], None),
             (&[users, &dmq, "sasl-mechanism=SCRAM-SHA-256"], None),
-            (&["listener=other"], Some("one of PLAINTEXT, MUTUAL")),
+            (&["listener=other"], Some("one of MUTUAL, NAMED")),
             (&[users, &dmq, "listener=open"], Some("expect SASL_SSL")),
             (&[mutual], Some("kafka.sizes.certificate-file")),
             (
-                &[mutual, "ca-file=@other/ca.pem"],
+                &[mutual, "ca-file=@client.pem"],
                 Some("is not from a CA in"),
             ),
             (
@@ -231,8 +233,6 @@ fn login(user: &str, file: &str) -> String {
 /// Only `User:dmq` and `User:CN=client` may describe the cluster.
 async fn start_secured_broker(cluster: &mut Cluster) -> anyhow::Result<()> {
     let dir = cluster.quorum.dir();
-    std::fs::create_dir(dir.join("other"))?;
-    secure::make_certificates(&dir.join("other"))?;
     secure::make_certificates(&dir)?;
     let read = |file: &str| std::fs::read_to_string(dir.join(file));
     std::fs::write(dir.join("store"), read("node.key")? + &read("node.pem")?)?;
