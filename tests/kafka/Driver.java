@@ -86,6 +86,7 @@ public class Driver {
             case "migration-login" -> Migration.login(words[1]);
             case "start-reassignment" -> Tools.startReassignment(admin, words[1], words[2]);
             case "load-start" -> load = new Load(words[1]);
+            case "load-fill" -> load.fill(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
             case "load-progress" -> load.awaitProgress();
             case "load-verify" -> { return load.verify(); }
             case "load-finish" -> { return load.finish(); }
@@ -227,10 +228,12 @@ public class Driver {
         /** Returns a consumer at the start of a topic. It fails if a log is truncated under it. */
         static KafkaConsumer<String, String> assigned(String topic, String isolation)
                 throws Exception {
+            // Keys are only padding, which would fill the heap. Checksums still cover them.
             var consumer = new KafkaConsumer<String, String>(client(
                 "isolation.level", isolation,
                 "auto.offset.reset", "none",
-                "allow.auto.create.topics", "false"));
+                "allow.auto.create.topics", "false"),
+                (name, key) -> null, new StringDeserializer());
             List<TopicPartition> all = new ArrayList<>();
             await("the partitions of " + topic, true, () -> all.addAll(partitions(topic).stream()
                 .map(info -> new TopicPartition(topic, info.partition())).toList()));
@@ -626,6 +629,9 @@ public class Driver {
     static class Load {
         record Position(int partition, long offset) {}
 
+        /** Four fill a fetch. The rest of a fetch is discarded, but counts against a throttle. */
+        static final String PADDING = "x".repeat(256_000);
+
         final String topic;
         final int partitions;
         final Map<Position, String> acknowledged = new ConcurrentHashMap<>();
@@ -634,6 +640,8 @@ public class Driver {
         final AtomicLong next = new AtomicLong();
         final AtomicLongArray lastAcknowledged;
         final AtomicLongArray lastConsumed;
+        /** How many more records of each partition get the padding as their key. */
+        final AtomicLongArray toPad;
         final Queue<String> problems = new ConcurrentLinkedQueue<>();
         final List<Future<?>> workers;
         volatile boolean running = true;
@@ -644,6 +652,7 @@ public class Driver {
             partitions = consumer.assignment().size();
             lastAcknowledged = new AtomicLongArray(partitions);
             lastConsumed = new AtomicLongArray(partitions);
+            toPad = new AtomicLongArray(partitions);
             ExecutorService threads = Executors.newCachedThreadPool();
             workers = List.of(
                 threads.submit(this::produce), threads.submit(() -> follow(consumer)));
@@ -656,8 +665,10 @@ public class Driver {
                     "max.block.ms", "3600000"))) {
                 while (running) {
                     long number = next.getAndIncrement();
+                    int partition = (int) (number % partitions);
+                    boolean isPadded = toPad.getAndUpdate(partition, it -> Math.max(0, it - 1)) > 0;
                     var record = new ProducerRecord<String, String>(
-                        topic, (int) (number % partitions), null, String.valueOf(number));
+                        topic, partition, isPadded ? PADDING : null, String.valueOf(number));
                     producer.send(record, (written, error) -> acknowledge(number, written, error));
                     if (number % partitions == 0) Thread.sleep(100);
                 }
@@ -697,6 +708,14 @@ public class Driver {
                 if (worker.isDone()) worker.get();
             }
             check(problems.isEmpty(), problems.peek());
+        }
+
+        /** Adds this many bytes to each of the first `count` partitions. */
+        void fill(int count, int bytes) throws Exception {
+            IntStream.range(0, count).forEach(it -> toPad.set(it, bytes / PADDING.length()));
+            await("the records left to pad", 0L,
+                () -> IntStream.range(0, count).mapToLong(toPad::get).sum());
+            awaitProgress();
         }
 
         /** Waits until every partition has acknowledged and delivered records sent from now on. */

@@ -23,6 +23,7 @@ mod quotas;
 mod rebuild;
 mod restore;
 mod secure;
+mod sized_moves;
 mod sizes;
 mod soak;
 mod users;

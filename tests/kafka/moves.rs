@@ -217,19 +217,19 @@ async fn expect_load(cluster: &mut Cluster, loads: [(usize, usize); 3]) -> anyho
 }
 
 /// Returns the numbers of replicas and leaders on a broker.
-fn load_of(partitions: &[Partition], broker: u32) -> (usize, usize) {
+pub(crate) fn load_of(partitions: &[Partition], broker: u32) -> (usize, usize) {
     let held = partitions.iter().filter(|it| it.replicas.contains(&broker));
     let led = partitions.iter().filter(|it| it.leader == Some(broker));
     (held.count(), led.count())
 }
 
-async fn controller(cluster: &mut Cluster) -> anyhow::Result<(Client, String)> {
+pub(crate) async fn controller(cluster: &mut Cluster) -> anyhow::Result<(Client, String)> {
     let id = cluster.quorum.controller().await?;
     let url = format!("http://127.0.0.1:{}", cluster.quorum.node(id)?.rest_port);
     Ok((Client::new([&url])?, url))
 }
 
-fn shell(cluster: &mut Cluster) -> anyhow::Result<Shell> {
+pub(crate) fn shell(cluster: &mut Cluster) -> anyhow::Result<Shell> {
     Shell::new(&format!("127.0.0.1:{}", cluster.quorum.node(1)?.rest_port))
 }
 

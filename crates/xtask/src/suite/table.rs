@@ -202,7 +202,7 @@ pub(super) const SUITES: [Suite; 26] = [
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form {
             needs: &[Need::KafkaTests],
-            ..Form::whole(1600)
+            ..Form::whole(1800)
         },
         short: Some(Form {
             arguments: &[
