@@ -62,8 +62,9 @@ fn follow_guide(cluster: &mut Cluster) -> anyhow::Result<()> {
     ensure!(printed.contains("ReplicationFactor: 3"), "{printed}");
     sizes_are_known(&cluster.quorum)?;
     let printed = cluster.run_guide("sizes")?;
-    let has_size = |line: &&str| [" B", " kB", " MB"].iter().any(|unit| line.contains(unit));
-    ensure!(printed.lines().filter(has_size).count() >= 3, "{printed}");
+    // Each broker has a size and its free space.
+    let sizes = printed.split_whitespace().filter(|it| it.ends_with('B'));
+    ensure!(sizes.count() == 6, "{printed}");
     Ok(())
 }
 
