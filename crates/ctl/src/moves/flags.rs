@@ -6,9 +6,8 @@ use std::time::Duration;
 use clap::value_parser;
 use dmq_api::rest::planning::{Goal, PlanSpec};
 
-use super::api::{Api, found};
+use super::api::Api;
 use crate::commands::topic_lookup;
-use crate::output::print_stderr;
 use crate::{checks, units};
 
 const WAVE_SIZE: u16 = 50;
@@ -87,14 +86,9 @@ impl Topics {
     /// Returns a goal for these topics. Moves in progress are listed by name, so IDs are resolved.
     pub(crate) async fn spec(self, api: Api<'_>, goal: Goal) -> anyhow::Result<PlanSpec> {
         let (mut included, mut excluded) = (self.included, self.excluded);
-        for name in included.iter_mut().filter(|it| !is_pattern(it)) {
+        let names = included.iter_mut().chain(&mut excluded);
+        for name in names.filter(|it| !is_pattern(it)) {
             *name = api.topic(name).await?.topic_name;
-        }
-        for name in excluded.iter_mut().filter(|it| !is_pattern(it)) {
-            match found(api.topic(name).await)? {
-                Some(topic) => *name = topic.topic_name,
-                None => print_stderr(&format!("warning: there is no topic {name} to exclude")),
-            }
         }
         let mut spec = PlanSpec::default();
         spec.goal = goal;
