@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::ValueEnum;
+use indicatif::HumanDuration;
 use serde::Serialize;
 
 use crate::escape::printable;
@@ -152,6 +153,11 @@ pub(crate) fn listed(items: impl IntoIterator<Item = String>) -> String {
 pub(crate) fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();
     format!("{count} {noun}{}", if count == "1" { "" } else { "s" })
+}
+
+/// Formats milliseconds in one unit, as in `40s` or `3h`.
+pub(crate) fn period(milliseconds: u64) -> String {
+    format!("{:#}", HumanDuration(Duration::from_millis(milliseconds)))
 }
 
 /// Formats a Unix timestamp in milliseconds as UTC.

@@ -7,11 +7,11 @@ use dmq_api::client::{Answer, ClientError};
 use dmq_api::rest::sizes::{BrokerSize, ByteSize, TopicSize};
 
 use crate::connect::Connection;
-use crate::moves::meter::period;
-use crate::output::{Format, or_dash, print_stderr};
+use crate::output::{Format, or_dash, period, print_stderr};
 
 /// Longer than the 3 seconds for which the controller waits for a slow broker.
 const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const TOO_OLD: &str = "the node is older than 0.3.0; upgrade it";
 
 /// The sizes that a node has reported, by broker ID or topic name.
 pub(crate) struct Sizes<K, V> {
@@ -90,10 +90,14 @@ impl<K, V> Sizes<K, V> {
     /// Explains why no size is known, if that is so. Returns whether it is.
     pub(crate) fn explain(&self, format: Format) -> bool {
         if let Some(reason) = &self.unknown_reason {
-            note(format, &format!("Sizes are unknown: {reason}"));
+            note(format, &sizes_unknown(reason));
         }
         self.unknown_reason.is_some()
     }
+}
+
+pub(crate) fn sizes_unknown(reason: &str) -> String {
+    format!("Sizes are unknown: {reason}")
 }
 
 /// Prints a remark about a table, but only to a person: cron mails whatever a script prints.
@@ -113,7 +117,6 @@ pub(crate) fn age_cell(age_ms: Option<u64>) -> String {
     or_dash(age_ms.map(period))
 }
 
-/// Returns the response, or the reason why there is none.
 async fn fetch<T: Default>(
     format: Format,
     request: impl Future<Output = Result<Answer<T>, ClientError>>,
@@ -121,16 +124,24 @@ async fn fetch<T: Default>(
     if format == Format::Name {
         return Ok(T::default());
     }
+    observe(request).await
+}
+
+/// Returns the response, or the reason why there is none.
+pub(crate) async fn observe<T>(
+    request: impl Future<Output = Result<Answer<T>, ClientError>>,
+) -> Result<T, String> {
     let response = tokio::time::timeout(TIMEOUT, request).await;
     let response = response.map_err(|_| format!("no node reported them within {TIMEOUT:?}"))?;
-    response
-        .map(|it| it.body)
-        .map_err(|error| match error.problem() {
-            Some(problem) if problem.code == "NOT_FOUND" => {
-                "the node is older than 0.3.0; upgrade it".to_owned()
-            }
-            _ => format!("{:#}", anyhow::Error::new(error)),
-        })
+    response.map(|it| it.body).map_err(reason)
+}
+
+/// Explains why a request for sizes failed.
+pub(crate) fn reason(error: ClientError) -> String {
+    match error.problem() {
+        Some(problem) if problem.code == "NOT_FOUND" => TOO_OLD.to_owned(),
+        _ => format!("{:#}", anyhow::Error::new(error)),
+    }
 }
 
 #[cfg(test)]

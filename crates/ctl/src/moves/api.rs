@@ -4,7 +4,6 @@
 mod throttles;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use dmq_api::client::ClientError;
@@ -27,7 +26,6 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use http::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::blockers::Brokers;
@@ -37,13 +35,11 @@ use super::resolve::sizes::Sizes;
 use super::wave::BATCH_MAX;
 use crate::connect::{Connection, Freshness};
 use crate::hints::has_code;
+use crate::sizes;
 
 const CONCURRENT_READS: usize = 16;
 /// Asks the controller to lower `min.insync.replicas` for as long as a copy would block writes.
 const KEEP_WRITABLE: &str = "keepWritable";
-const TOO_OLD_FOR_SIZES: &str = "the nodes are too old to report them; upgrade the quorum";
-/// Sizes are optional, so a command must not wait long for a controller that could report them.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) type Partitions = BTreeMap<Key, PartitionResponse>;
 
@@ -87,7 +83,7 @@ impl<'a> Api<'a> {
         }
         let mut plan = outcome.context("failed to plan the moves")?.body;
         if plan.bytes.is_none() && plan.unknown_reason.is_none() {
-            plan.unknown_reason = Some(TOO_OLD_FOR_SIZES.to_owned());
+            plan.unknown_reason = Some(sizes::TOO_OLD.to_owned());
         }
         Ok(plan)
     }
@@ -120,23 +116,17 @@ impl<'a> Api<'a> {
     /// Returns the size of every partition and broker, or the reason why they are unknown.
     pub(super) async fn sizes(self) -> Result<Sizes, String> {
         let client = &self.connection.client;
-        Ok(Sizes {
-            topics: observed(Box::pin(client.topic_sizes(true)).await)?.body,
-            brokers: observed(Box::pin(client.broker_sizes()).await)?.body,
-        })
+        // A check depends on them, so this waits longer than a listing does.
+        let topics = Box::pin(client.topic_sizes(true)).await;
+        let topics = topics.map_err(sizes::reason)?.body;
+        let brokers = Box::pin(client.broker_sizes()).await;
+        let brokers = brokers.map_err(sizes::reason)?.body;
+        Ok(Sizes { topics, brokers })
     }
 
     /// Returns the progress of all moves, or the reason why it is unknown.
     pub(super) async fn progress(self) -> Result<Progress, String> {
-        match timeout(
-            PROGRESS_TIMEOUT,
-            Box::pin(self.connection.client.progress()),
-        )
-        .await
-        {
-            Ok(outcome) => Ok(observed(outcome)?.body),
-            Err(_) => Err("the controller did not respond in time".to_owned()),
-        }
+        sizes::observe(Box::pin(self.connection.client.progress())).await
     }
 
     pub(super) async fn cluster(self) -> anyhow::Result<CompactClusterResponse> {
@@ -335,14 +325,6 @@ pub(crate) fn found<T>(outcome: Result<T, impl Into<anyhow::Error>>) -> anyhow::
     match outcome.map_err(Into::into) {
         Err(error) if is_missing(&error) => Ok(None),
         other => other.map(Some),
-    }
-}
-
-/// Turns the failure to read sizes into a reason, because every command works without them.
-fn observed<T>(outcome: Result<T, ClientError>) -> Result<T, String> {
-    match found(outcome) {
-        Ok(value) => value.ok_or_else(|| TOO_OLD_FOR_SIZES.to_owned()),
-        Err(error) => Err(format!("the request failed ({})", error.root_cause())),
     }
 }
 

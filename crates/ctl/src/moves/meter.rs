@@ -6,9 +6,9 @@ use std::time::Duration;
 use dmq_api::rest::planning::Plan;
 use dmq_api::rest::progress::{CopyProgress, Progress};
 use dmq_api::rest::sizes::ByteSize;
-use indicatif::HumanDuration;
 
 use super::replicas::{Key, copies, key};
+use crate::output::period;
 
 /// The period over which the rate is averaged.
 const WINDOW: Duration = Duration::from_mins(2);
@@ -155,17 +155,8 @@ pub(crate) fn describe(copy: &CopyProgress) -> Option<String> {
     Some(parts.join(", "))
 }
 
-pub(crate) fn sizes_unknown(reason: &str) -> String {
-    format!("Sizes are unknown: {reason}")
-}
-
 pub(super) fn per_second(rate: u64) -> String {
     format!("{}/s", ByteSize(rate))
-}
-
-/// Formats milliseconds in one unit, as in `40s` or `3h`.
-pub(crate) fn period(milliseconds: u64) -> String {
-    format!("{:#}", HumanDuration(Duration::from_millis(milliseconds)))
 }
 
 fn scale(value: u64, factor: u128, divisor: u128) -> Option<u64> {

@@ -12,9 +12,10 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 use super::api::Api;
 use super::blockers::{self, Brokers, JAVA_HINT, Reason, Wait};
-use super::meter::{self, Meter, sizes_unknown};
+use super::meter::{self, Meter};
 use super::replicas::Key;
 use crate::output::{listed, print_stderr};
+use crate::sizes::sizes_unknown;
 
 const TEMPLATE: &str = "{spinner} {bar:20} {prefix} ({elapsed}) {wide_msg}";
 const POLL_MIN: Duration = Duration::from_millis(50);

@@ -10,10 +10,10 @@ use serde::Serialize;
 
 use super::PlanFlags;
 use super::file::{self, Assignment};
-use super::meter::{period, sizes_unknown};
 use super::replicas::{added, key};
 use super::source::Source;
-use crate::output::{Format, counted, joined, line, or_dash, print_stderr, write};
+use crate::output::{Format, counted, joined, line, or_dash, period, print_stderr, write};
+use crate::sizes::{bytes_cell, sizes_unknown};
 use crate::table::Table;
 
 /// With more brokers than this, the table omits those whose load does not change.
@@ -164,7 +164,7 @@ fn loads(plan: &Plan, is_wide: bool) -> Table {
             format!("{} -> {}", load.before.leaders, load.after.leaders),
         ];
         if has_sizes {
-            let [before, after] = [broker.bytes_before, broker.bytes_after].map(size);
+            let [before, after] = [broker.bytes_before, broker.bytes_after].map(bytes_cell);
             let disk = broker.disk_percent_after.map(|it| format!("{it}%"));
             cells.extend([format!("{before} -> {after}"), or_dash(disk)]);
         }
@@ -184,15 +184,11 @@ fn moves(plan: &Plan) -> Table {
             joined(&step.from),
             joined(&step.to),
         ];
-        cells.extend(has_sizes.then(|| size(planned.bytes)));
+        cells.extend(has_sizes.then(|| bytes_cell(planned.bytes)));
         cells
     });
     let sizes = if has_sizes { "SIZE" } else { "" };
     Table::new(&format!("TOPIC PARTITION FROM TO {sizes}"), "", rows).named_by(2)
-}
-
-fn size(bytes: Option<u64>) -> String {
-    or_dash(bytes.map(ByteSize))
 }
 
 #[cfg(test)]
@@ -247,8 +243,8 @@ mod tests {
         (plan.moves[0].bytes, plan.bytes, plan.sizes_age_ms) = (bytes, bytes, Some(4000));
         assert_eq!(
             text(&plan),
-            "TOPIC PARTITION FROM TO SIZE t1 0 1 7 115 MB BROKER RACK REPLICAS LEADERS SIZE \
-             DISK-AFTER 7 - 0 -> 1 0 -> 0 0 B -> 115 MB 12% 1 partition to reassign, 1 replica to \
+            "TOPIC PARTITION FROM TO SIZE t1 0 1 7 115MB BROKER RACK REPLICAS LEADERS SIZE \
+             DISK-AFTER 7 - 0 -> 1 0 -> 0 0B -> 115MB 12% 1 partition to reassign, 1 replica to \
              copy (115 MB, measured 4s ago)."
         );
     }

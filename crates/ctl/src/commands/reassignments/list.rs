@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::health::PartitionStatus;
 use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress};
-use dmq_api::rest::sizes::ByteSize;
 use serde::Serialize;
 
 use crate::commands::partitions;
 use crate::connect::Connection;
 use crate::moves::blockers::{self, Brokers, JAVA_HINT, Wait};
 use crate::moves::leftovers;
-use crate::moves::meter::{self, period, sizes_unknown};
+use crate::moves::meter;
 use crate::moves::replicas::{target, without};
 use crate::output::{Format, counted, joined, or_dash, print_stderr};
+use crate::sizes::{age_cell, bytes_cell, sizes_unknown};
 use crate::table::Table;
 
 /// A moving partition in the JSON and YAML output.
@@ -90,8 +90,8 @@ fn table(rows: &[Row], format: Format) -> Table {
             let leader = or_dash(partition.leader_id);
             cells.extend([leader, joined(target(partition)), joined(&partition.isr)]);
         }
-        cells.extend([row.copy.bytes, row.copy.copied_bytes].map(|it| or_dash(it.map(ByteSize))));
-        cells.push(or_dash(row.age_ms.map(period)));
+        cells.extend([row.copy.bytes, row.copy.copied_bytes].map(bytes_cell));
+        cells.push(age_cell(row.age_ms));
         cells
     });
     // Scripts may rely on the positions of the wide columns, so they precede the newer ones.
