@@ -1,6 +1,10 @@
 //! Drains, rebalances and plan files. The brokers are fakes, so a move completes only when a test
 //! reports its new replicas as in sync.
 
+mod checks;
+mod selection;
+mod throttles;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::process::ExitStatus;
@@ -54,28 +58,49 @@ async fn catch_up(
     let exited = wait_until("the moves complete", async || {
         let rows = moving(rest).await?;
         assert!(rows.len() <= wave_size, "{rows:?}");
-        for TopicPartition {
-            topic_name,
-            partition,
-        } in rows
-        {
-            let leader = partition.leader_id.context("no leader")?;
-            let broker = rest.get(&format!("/brokers/{leader}")).await?;
-            let added = partition.adding_replicas.iter();
-            let isr: BTreeSet<&u32> = added.chain(&partition.isr).collect();
-            let report = json!({
-                "brokerId": leader, "brokerEpoch": broker.number("brokerEpoch")?,
-                "leaderEpoch": partition.leader_epoch, "partitionEpoch": partition.partition_epoch,
-                "isr": isr,
-            });
-            let path = format!("/topics/{topic_name}/partitions/{}", partition.partition_id);
+        for row in &rows {
             // A report that is rejected is repeated in the next round.
-            rest.patch(&path, &report).await?;
+            report_in_sync(rest, row).await?;
         }
         process.exit_status()
     })
     .await;
     exited.with_context(|| process.output())
+}
+
+/// Completes the moves of one topic that are in progress.
+async fn complete(rest: &Rest, topic: &str) -> anyhow::Result<()> {
+    for row in moving(rest).await? {
+        if row.topic_name == topic {
+            assert!(report_in_sync(rest, &row).await?, "{row:?}");
+        }
+    }
+    Ok(())
+}
+
+/// Reports the new replicas as in sync, as the leader would. Returns whether that was accepted.
+async fn report_in_sync(rest: &Rest, row: &TopicPartition) -> anyhow::Result<bool> {
+    let partition = &row.partition;
+    let leader = partition.leader_id.context("no leader")?;
+    let broker = rest.get(&format!("/brokers/{leader}")).await?;
+    let added = partition.adding_replicas.iter();
+    let isr: BTreeSet<&u32> = added.chain(&partition.isr).collect();
+    let report = json!({
+        "brokerId": leader, "brokerEpoch": broker.number("brokerEpoch")?,
+        "leaderEpoch": partition.leader_epoch, "partitionEpoch": partition.partition_epoch,
+        "isr": isr,
+    });
+    let path = format!(
+        "/topics/{}/partitions/{}",
+        row.topic_name, partition.partition_id
+    );
+    Ok(rest.patch(&path, &report).await?.success().is_ok())
+}
+
+async fn replicas(rest: &Rest, topic: &str, partition: u32) -> anyhow::Result<Vec<u32>> {
+    let path = format!("/topics/{topic}/partitions/{partition}");
+    let replicas = rest.get(&path).await?.json["replicas"].take();
+    Ok(serde_json::from_value(replicas)?)
 }
 
 /// Writes a plan file that assigns each `(topic, partition, replicas)`.
