@@ -10,8 +10,6 @@ use crate::brokers::Slot;
 use crate::partitions::holds;
 use crate::spread::scattered;
 
-/// How many of a rack's emptiest brokers to consider for each replica.
-const SINKS_PER_RACK: usize = 8;
 /// How many searches for a swap may fail for one topic in one round.
 const FAILED_SWAPS_MAX: usize = 32;
 
@@ -71,6 +69,17 @@ enum Price {
     Due,
     /// Anything, smallest first.
     Any,
+}
+
+impl Price {
+    /// Returns how many of a rack's emptiest brokers to consider for each replica.
+    fn sinks_per_rack(self) -> usize {
+        match self {
+            // Few bytes are due towards the end, so most of these offers fail.
+            Self::Due => 2,
+            Self::Nothing | Self::Any => 8,
+        }
+    }
 }
 
 /// The items that a broker could give up, in ascending order of size.
@@ -243,7 +252,9 @@ impl Search<'_> {
             let sinks = rack.iter().copied();
             let sinks =
                 sinks.take_while(|(rank, to)| is_better(*rank) && self.helps(scope, from, *to));
-            let mut sinks = sinks.filter(|(_, to)| can_move(*to)).take(SINKS_PER_RACK);
+            let mut sinks = sinks
+                .filter(|(_, to)| can_move(*to))
+                .take(price.sinks_per_rack());
             best = (sinks.find_map(|(rank, to)| Some((rank, step(to)?)))).or(best);
         }
         best.map(|(_, step)| step)
