@@ -66,11 +66,14 @@ async fn dev_keeps_messages_flowing_when_the_controller_is_killed() -> anyhow::R
     writeln!(input, "before")?;
     assert!(consumed(1)?.lines().any(|line| line == "before"));
     let list = printed(&mut dev, " brokers list").await?;
-    wait_until("dmqctl lists the size and free space of every broker", async || {
-        let table = run(&list)?;
-        let sizes = table.split_whitespace().filter(|it| it.ends_with('B'));
-        Ok((sizes.count() == 6).then_some(()))
-    })
+    wait_until(
+        "dmqctl lists the size and free space of every broker",
+        async || {
+            let table = run(&list)?;
+            let sizes = table.split_whitespace().filter(|it| it.ends_with('B'));
+            Ok((sizes.count() == 6).then_some(()))
+        },
+    )
     .await?;
     run(&printed(&mut dev, "    kill -9 ").await?)?;
     writeln!(input, "after")?;

@@ -143,7 +143,7 @@ async fn fail_over(cluster: &mut Cluster) -> anyhow::Result<()> {
     let new = cluster.quorum.controller_among(&others).await?;
     let follower = others.into_iter().find(|id| *id != new);
     let rest = cluster.quorum.rest(follower.context("no follower")?)?;
-    let drain = json!({"goal": "DRAIN", "brokers": [1], "topics": ["jobs"]});
+    let drain = json!({"goal": "DRAIN", "brokers": [1], "topics": ["jobs"], "maxDiskPercent": 100});
     for value in ["g", "h"] {
         cluster.run(&["produce", "jobs", value]).await?;
         let plan = rest.post("/reassignments:plan", &drain).await?.success()?;

@@ -40,6 +40,8 @@ const LISTING_WAIT: Duration = Duration::from_secs(3);
 /// A report expires after this many intervals, but not before `EXPIRY_MIN`.
 const EXPIRY_INTERVALS: u32 = 3;
 const EXPIRY_MIN: Duration = Duration::from_mins(1);
+/// Progress carries no age, so a sample of the moves expires after this many periods.
+const SAMPLE_EXPIRY_PERIODS: u32 = 5;
 
 /// The sizes and moves that this node knows. Clones share them. By default, sizes are off.
 #[derive(Clone, Default)]
@@ -62,8 +64,7 @@ impl Sizes {
         let origin = config.map_or(Origin::Off, |config| {
             let handle = handle.clone();
             let image = move || (handle.status().is_leader()).then(|| handle.view().image.clone());
-            let expiry = EXPIRY_MIN.max(config.interval * EXPIRY_INTERVALS);
-            let collector = Collector::new(Arc::new(Client::new(config)), Box::new(image), expiry);
+            let collector = Collector::new(Arc::new(Client::new(config)), Box::new(image));
             Origin::Brokers(Arc::new(collector), config.interval)
         });
         Self {
@@ -151,13 +152,14 @@ impl Sizes {
             let view = Arc::clone(&view);
             let wanted = blocking(move || moves::wanted(&view.image)).await?;
             collector.refresh_moving(wanted, PERIOD_MIN).await;
-            sizes = Some(collector.snapshot(Scope::Moving));
+            sizes = Some(self.snapshot(Scope::Moving));
         }
         let moves = Arc::clone(&self.moves);
         blocking(move || {
             let next = (moves.load()).observe(&view.image, sizes.as_ref(), Instant::now());
+            let count = next.count();
             moves.store(Arc::new(next));
-            view.image.moving_partitions().count()
+            count
         })
         .await
     }
@@ -173,7 +175,13 @@ impl Sizes {
         match &self.origin {
             Origin::Off => Snapshot::unknown(OFF),
             Origin::Fixed(snapshot) => snapshot.clone(),
-            Origin::Brokers(collector, _) => collector.snapshot(scope),
+            Origin::Brokers(collector, interval) => {
+                let expiry = match scope {
+                    Scope::All => EXPIRY_MIN.max(*interval * EXPIRY_INTERVALS),
+                    Scope::Moving => period(self.moves.load().count()) * SAMPLE_EXPIRY_PERIODS,
+                };
+                collector.snapshot(scope, expiry)
+            }
         }
     }
 }

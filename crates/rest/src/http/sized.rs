@@ -14,11 +14,20 @@ use http::StatusCode;
 use super::controller_port;
 use super::forward::{BufferedRequest, ForwardOutcome};
 use crate::error::ApiError;
+use crate::extract::body;
 use crate::routes::confirm;
 use crate::state::App;
 
 /// Longer than the controller waits for the brokers, and shorter than `dmqctl` waits for a node.
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The controller's responses to a caller that this node has admitted, but cannot vouch for. That
+/// needs a node URI in this node's certificate if the caller used a client certificate.
+const NOT_ADMITTED: [StatusCode; 2] = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN];
+
+/// Marks a plan that this node computes although it is not the controller.
+#[derive(Clone)]
+struct WithoutSizes;
 
 /// Adds forwarding to the handlers of `path` if they need sizes. The caller is authorised before.
 pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> MethodRouter<App> {
@@ -34,19 +43,30 @@ pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> Method
     }
 }
 
-/// A plan without sizes can make a cluster worse, so it waits for a controller or fails.
+/// A plan without sizes can make a cluster worse, so it waits for a controller or fails. Only a
+/// caller that cannot be forwarded gets one, which says that sizes are unknown.
 async fn by_controller(
     State(app): State<App>,
     request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    controller_port::by_controller(&app, request, &next).await
+    let (parts, content) = request.into_parts();
+    let body = body::read(&parts.headers, content).await?;
+    let mut request = BufferedRequest { parts, body };
+    let response = controller_port::by_controller(&app, request.request(), &next).await?;
+    if !NOT_ADMITTED.contains(&response.status()) {
+        return Ok(response);
+    }
+    request.parts.extensions.insert(WithoutSizes);
+    Ok(next.run(request.request()).await)
 }
 
 async fn require_controller(State(app): State<App>, request: Request, next: Next) -> Response {
     match confirm::require_leader(&app.handle.status()) {
-        Ok(()) => next.run(request).await,
-        Err(error) => ApiError::from(error).into_response(),
+        Err(error) if request.extensions().get::<WithoutSizes>().is_none() => {
+            ApiError::from(error).into_response()
+        }
+        _ => next.run(request).await,
     }
 }
 
@@ -72,10 +92,9 @@ async fn prefer_controller(State(app): State<App>, request: Request, next: Next)
     };
     // A controller of an earlier release does not have the route.
     let unserved = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::NOT_FOUND];
+    let is_served = |status| !unserved.contains(&status) && !NOT_ADMITTED.contains(&status);
     match sent {
-        Some(ForwardOutcome::Answered(response)) if !unserved.contains(&response.status()) => {
-            response
-        }
+        Some(ForwardOutcome::Answered(response)) if is_served(response.status()) => response,
         _ => next.run(request.request()).await,
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use dmq_metadata::{BrokerId, PartitionId, TopicId};
+use dmq_runtime::accounts::Accounts;
 use dmq_runtime::sizes::{Report, Sizes, Snapshot, Space};
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -11,6 +12,7 @@ use super::controller_port::follows;
 use super::events::served_as;
 use super::fake::TestServer;
 use crate::Surface;
+use crate::auth::hash;
 
 const READS: [&str; 3] = ["/sizes", "/sizes/topics", "/reassignments/progress"];
 const PLAN: &str = r#"{"goal":"REBALANCE"}"#;
@@ -212,4 +214,27 @@ async fn follower_uses_the_controller_and_never_plans_without_it() {
         let plan = follower.json("POST", "/reassignments:plan", PLAN).await;
         assert_eq!(plan.status, 503, "{leader:?}: {plan:?}");
     }
+}
+
+#[tokio::test]
+async fn caller_that_only_the_follower_admits_is_served_without_sizes() {
+    let (file, token) = (tempfile::NamedTempFile::new().unwrap(), hash("token"));
+    let accounts = format!("accounts: [{{name: a, role: reader, tokens: ['{token}']}}]");
+    std::fs::write(&file, accounts).unwrap();
+    let controller = TestServer::with_settings(&[], |settings| {
+        settings.sizes = sizes();
+        settings.accounts = Accounts::load(Some(file.path())).unwrap();
+    });
+    assert_eq!(controller.get("/sizes").await.status, 401);
+    let (url, _stop) = served_as(&controller, Surface::Full).await;
+    let follower = TestServer::with_settings(&[&url], |settings| {
+        settings.sizes = Sizes::fixed(Snapshot::unknown("not forwarded"));
+    });
+    follower.member.broker(1);
+    follows(&follower, Some(2));
+    for path in READS {
+        assert_eq!(get(&follower, path).await["unknownReason"], "not forwarded");
+    }
+    let plan = follower.json("POST", "/reassignments:plan", PLAN).await;
+    assert_eq!(plan.json()["unknownReason"], "not forwarded", "{plan:?}");
 }

@@ -34,8 +34,30 @@ const PASSWORD_BYTES_MAX: u32 = 16 << 10;
 /// Asks brokers on the configured listener.
 pub(super) struct Client {
     config: Arc<SizesConfig>,
-    /// Decoding uses one core, however many brokers respond at once.
-    decoder: Semaphore,
+    core: OneCore,
+}
+
+/// Runs logins and decoding one at a time. After a failover, all brokers need them at once, and
+/// would otherwise take every core from Raft.
+struct OneCore(Arc<Semaphore>);
+
+impl OneCore {
+    fn new() -> Self {
+        Self(Arc::new(Semaphore::new(1)))
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let permit = Arc::clone(&self.0).acquire_owned().await;
+        blocking(move || {
+            // Hold the permit until the work is done, even if the request times out.
+            let _permit = permit;
+            work()
+        })
+        .await
+    }
 }
 
 enum Failure {
@@ -81,12 +103,11 @@ impl Source for Client {
             let address = authority(without_brackets(listener.host.as_str()), listener.port);
             format!("{address}: {}", self.explain(failure))
         })?;
-        let _turn = self.decoder.acquire().await;
         let decode = move || {
             let read = log_dirs::read(version, &response, &question.image, question.broker.id);
             read.map(Report::from).map_err(|error| error.to_string())
         };
-        blocking(decode).await?
+        self.core.run(decode).await?
     }
 }
 
@@ -94,7 +115,7 @@ impl Client {
     pub(super) fn new(config: &SizesConfig) -> Self {
         Self {
             config: Arc::new(config.clone()),
-            decoder: Semaphore::new(1),
+            core: OneCore::new(),
         }
     }
 
@@ -126,7 +147,7 @@ impl Client {
 
     async fn connect(&self, listener: &Listener) -> Result<Connection, Failure> {
         let config = Arc::clone(&self.config);
-        let (tls, login) = blocking(move || read_files(&config)).await??;
+        let (tls, login) = self.core.run(move || read_files(&config)).await??;
         let host = without_brackets(listener.host.as_str());
         let socket = TcpStream::connect((host, listener.port)).await;
         let socket = socket.map_err(|error| {
@@ -148,7 +169,7 @@ impl Client {
                 Step::Ready(version) => return Ok(Connection { stream, version }),
             };
             let response = exchange(&mut stream, &request, OPENING_BYTES_MAX).await?;
-            step = blocking(move || opening.receive(&response)).await??;
+            step = self.core.run(move || opening.receive(&response)).await??;
         }
     }
 
@@ -283,6 +304,17 @@ mod tests {
         assert!(matches!(receive(b"\0\0\0\x02a").await, Err(Failure::Io(_))));
         let large = receive(b"\0\0\0\x03abc").await;
         assert!(matches!(large, Err(Failure::Other(text)) if text.ends_with("the limit is 2")));
+    }
+
+    #[tokio::test]
+    async fn abandoned_work_keeps_the_core_until_it_is_done() {
+        let (core, (finish, finished)) = (OneCore::new(), std::sync::mpsc::channel::<()>());
+        let mut first = Box::pin(core.run(move || finished.recv()));
+        assert!(futures::poll!(&mut first).is_pending());
+        drop(first);
+        assert_eq!(core.0.available_permits(), 0);
+        drop(finish);
+        assert_eq!(core.run(|| 7).await, Ok(7));
     }
 
     #[test]

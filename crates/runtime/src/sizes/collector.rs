@@ -16,7 +16,8 @@ use super::report::Report;
 use super::snapshot::Snapshot;
 use super::source::{Connection, Question, Source};
 
-const NOT_CONTROLLER: &str = "only the controller has them, and this node cannot reach one";
+const NOT_CONTROLLER: &str =
+    "only the controller has them, and this node could not forward the request to it";
 const NO_BROKER: &str = "no Kafka broker is online";
 const FENCED: &str = "the broker is fenced";
 const NOT_KAFKA: &str = "the broker is not a Kafka broker";
@@ -32,11 +33,15 @@ pub(super) enum Scope {
     Moving,
 }
 
+impl Scope {
+    fn of(only: Option<&[PartitionKey]>) -> Self {
+        only.map_or(Self::All, |_| Self::Moving)
+    }
+}
+
 pub(super) struct Collector {
     source: Arc<dyn Source>,
     image: ControllerImage,
-    /// The age at which a report is discarded.
-    expiry: Duration,
     slots: Mutex<Slots>,
 }
 
@@ -52,21 +57,26 @@ struct Slot {
 
 #[derive(Default)]
 struct State {
-    all: Option<Arc<Report>>,
-    moving: Option<Arc<Report>>,
+    all: Latest,
+    moving: Latest,
     /// When the latest completed request for all partitions was sent, even if it failed.
     asked_at: Option<Instant>,
     in_flight_since: Option<Instant>,
+}
+
+/// The outcome of one kind of request. A small one can succeed while the full one keeps failing.
+#[derive(Default)]
+struct Latest {
+    report: Option<Arc<Report>>,
     /// Why the latest request failed, and how long that took.
     failure: Option<(String, Duration)>,
 }
 
 impl Collector {
-    pub(super) fn new(source: Arc<dyn Source>, image: ControllerImage, expiry: Duration) -> Self {
+    pub(super) fn new(source: Arc<dyn Source>, image: ControllerImage) -> Self {
         Self {
             source,
             image,
-            expiry,
             slots: Mutex::default(),
         }
     }
@@ -96,20 +106,21 @@ impl Collector {
         for (id, slot) in &slots {
             match wanted.remove(id) {
                 Some(only) => requests.push(self.ask(slot, Some(only), wait, &always)),
-                None => lock(&slot.state).moving = None,
+                None => lock(&slot.state).moving = Latest::default(),
             }
         }
         let _ = tokio::time::timeout(wait, join_all(requests)).await;
     }
 
-    pub(super) fn snapshot(&self, scope: Scope) -> Snapshot {
+    /// Leaves out the reports that have reached the age `expiry`.
+    pub(super) fn snapshot(&self, scope: Scope, expiry: Duration) -> Snapshot {
         let (Some(image), slots) = self.sync() else {
             return Snapshot::unknown(NOT_CONTROLLER);
         };
         let mut snapshot = Snapshot::unknown(NO_BROKER);
         for broker in image.brokers() {
             let (report, error) = match slots.get(&broker.id) {
-                Some(slot) => slot.latest(scope, self.expiry),
+                Some(slot) => slot.latest(scope, expiry),
                 None if broker.fenced => (None, Some(FENCED.to_owned())),
                 None => (None, Some(NOT_KAFKA.to_owned())),
             };
@@ -124,7 +135,7 @@ impl Collector {
 
     pub(super) fn failing_brokers(&self) -> usize {
         let (_, slots) = self.sync();
-        let has_failed = |slot: &&Arc<Slot>| lock(&slot.state).failure.is_some();
+        let has_failed = |slot: &&Arc<Slot>| lock(&slot.state).error().is_some();
         slots.values().filter(has_failed).count()
     }
 
@@ -155,7 +166,7 @@ impl Collector {
         wait: Duration,
         is_due: &(dyn Fn(&Slot) -> bool + Sync),
     ) {
-        let is_slow = lock(&slot.state).delay() >= wait;
+        let is_slow = lock(&slot.state).delay(Scope::of(only.as_deref())) >= wait;
         let connection = Arc::clone(&slot.connection);
         let turn = if is_slow {
             connection.try_lock_owned().ok()
@@ -176,7 +187,7 @@ impl Collector {
         only: Option<Vec<PartitionKey>>,
     ) -> Option<JoinHandle<()>> {
         let (slot, source) = (Arc::clone(slot), Arc::clone(&self.source));
-        let scope = only.as_ref().map_or(Scope::All, |_| Scope::Moving);
+        let scope = Scope::of(only.as_deref());
         let (started, image) = (Instant::now(), (self.image)()?);
         let broker = Arc::clone(&slot.broker);
         lock(&slot.state).in_flight_since = Some(started);
@@ -203,49 +214,53 @@ impl Slot {
 
     fn latest(&self, scope: Scope, expiry: Duration) -> (Option<Arc<Report>>, Option<String>) {
         let mut state = lock(&self.state);
-        let report = state.report(scope).clone().filter(|it| it.age() < expiry);
-        let error = state.failure.as_ref().map(|(error, _)| error.clone());
+        let report = state.latest(scope).report.clone();
+        let report = report.filter(|it| it.age() < expiry);
+        let error = state.error().map(str::to_owned);
         let error = error.or_else(|| report.is_none().then(|| NO_RESPONSE.to_owned()));
         (report, error)
     }
 
     fn record(&self, scope: Scope, started: Instant, outcome: Result<Report, String>) {
         let (broker, mut state) = (self.broker.id.0, lock(&self.state));
-        let before = state.failure.take().map(|(error, _)| error);
+        let before = state.error().map(str::to_owned);
         state.in_flight_since = None;
         if matches!(scope, Scope::All) {
             state.asked_at = Some(started);
         }
+        let latest = state.latest(scope);
         match outcome {
             Ok(mut report) => {
                 report.asked_at = started;
-                *state.report(scope) = Some(Arc::new(report));
-                if before.is_some() {
-                    tracing::info!(broker, "a Kafka broker reports its sizes again");
-                }
+                (latest.report, latest.failure) = (Some(Arc::new(report)), None);
             }
-            Err(error) => {
-                if before.as_ref() != Some(&error) {
-                    tracing::warn!(broker, error, "failed to get sizes from a Kafka broker");
-                }
-                state.failure = Some((error, started.elapsed()));
-            }
+            Err(error) => latest.failure = Some((error, started.elapsed())),
+        }
+        match state.error() {
+            same if same == before.as_deref() => {}
+            Some(error) => tracing::warn!(broker, error, "failed to get sizes from a Kafka broker"),
+            None => tracing::info!(broker, "a Kafka broker reports its sizes again"),
         }
     }
 }
 
 impl State {
-    fn report(&mut self, scope: Scope) -> &mut Option<Arc<Report>> {
+    fn latest(&mut self, scope: Scope) -> &mut Latest {
         match scope {
             Scope::All => &mut self.all,
             Scope::Moving => &mut self.moving,
         }
     }
 
+    fn error(&self) -> Option<&str> {
+        let failure = self.all.failure.as_ref().or(self.moving.failure.as_ref());
+        failure.map(|(error, _)| error.as_str())
+    }
+
     /// Returns for how long the broker has been, or last was, unresponsive.
-    fn delay(&self) -> Duration {
+    fn delay(&mut self, scope: Scope) -> Duration {
         let waiting = self.in_flight_since.map(|since| since.elapsed());
-        let failed = self.failure.as_ref().map(|(_, took)| *took);
+        let failed = self.latest(scope).failure.as_ref().map(|(_, took)| *took);
         waiting.max(failed).unwrap_or_default()
     }
 }

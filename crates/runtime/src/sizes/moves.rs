@@ -105,9 +105,10 @@ impl Copies {
         progress
     }
 
+    /// Without a recent sample, the size comes from the last round, and the copy is unknown.
     fn measure(&self, partition: &Partition) -> (Option<u64>, Option<u64>) {
         match measure(&self.moving, partition) {
-            (_, None) => measure(&self.sizes, partition),
+            (None, _) => (measure(&self.sizes, partition).0, None),
             known => known,
         }
     }
@@ -161,6 +162,10 @@ impl Moves {
             },
             running: moves,
         }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.running.len()
     }
 
     /// A move that got other new replicas is a new move.

@@ -34,6 +34,7 @@ struct Test {
     brokers: Arc<Brokers>,
     cluster: Arc<Mutex<Option<Cluster>>>,
     collector: Collector,
+    expiry: Duration,
 }
 
 impl Test {
@@ -46,19 +47,20 @@ impl Test {
         let shared = Arc::clone(&cluster);
         let image = Box::new(move || lock(&shared).as_ref().map(|it| it.image.clone()));
         Self {
-            collector: Collector::new(brokers.clone(), image, expiry),
+            collector: Collector::new(brokers.clone(), image),
+            expiry,
             brokers,
             cluster,
         }
     }
 
     fn sizes(&self, scope: Scope) -> [Option<u64>; 4] {
-        let snapshot = self.collector.snapshot(scope);
+        let snapshot = self.collector.snapshot(scope, self.expiry);
         [1, 2, 3, 4].map(|id| snapshot.replica_bytes(BrokerId(id), key(0)))
     }
 
     fn reason(&self) -> String {
-        let snapshot = self.collector.snapshot(Scope::All);
+        let snapshot = self.collector.snapshot(Scope::All, self.expiry);
         snapshot.unknown_reason().unwrap().to_owned()
     }
 
@@ -98,7 +100,7 @@ async fn slow_broker_delays_no_other_and_its_waiters_share_one_request() {
 async fn broker_that_timed_out_is_asked_but_not_waited_for() {
     let test = Test::new(0, LONG);
     let (_, slots) = test.collector.sync();
-    lock(&slots[&BrokerId(1)].state).failure = Some(("timed out".to_owned(), LONG));
+    lock(&slots[&BrokerId(1)].state).all.failure = Some(("timed out".to_owned(), LONG));
     test.collector.refresh(Duration::ZERO, LONG).await;
     assert_eq!(test.collector.failing_brokers(), 1);
     test.brokers.gate.add_permits(1);
@@ -113,7 +115,7 @@ async fn failure_keeps_the_last_report_until_it_expires() {
         test.collector.refresh(Duration::ZERO, LONG).await;
         test.brokers.gate.close();
         test.collector.refresh(Duration::ZERO, LONG).await;
-        let snapshot = test.collector.snapshot(Scope::All);
+        let snapshot = test.collector.snapshot(Scope::All, test.expiry);
         assert_eq!(snapshot.error(BrokerId(1)), Some("denied"));
         assert_eq!(test.sizes(Scope::All)[0], size);
         let reason = size.is_none().then_some("broker 1: denied");
@@ -131,7 +133,7 @@ async fn reports_end_with_the_broker_instance_and_with_leadership() {
         cluster.register(2);
     }
     assert_eq!(test.sizes(Scope::All), [None, None, Some(1), Some(1)]);
-    let snapshot = test.collector.snapshot(Scope::All);
+    let snapshot = test.collector.snapshot(Scope::All, test.expiry);
     assert_eq!(snapshot.error(BrokerId(1)), Some(FENCED));
 
     let cluster = lock(&test.cluster).take();
@@ -152,4 +154,16 @@ async fn moving_partitions_are_kept_apart_and_only_while_they_move() {
     assert_eq!(test.sizes(Scope::All), [None; 4]);
     test.collector.refresh_moving(BTreeMap::new(), LONG).await;
     assert_eq!(test.sizes(Scope::Moving), [None; 4]);
+}
+
+#[tokio::test]
+async fn sample_of_a_move_does_not_clear_the_failure_of_a_full_request() {
+    let test = Test::new(10, LONG);
+    let (_, slots) = test.collector.sync();
+    slots[&BrokerId(1)].record(Scope::All, Instant::now(), Err("too large".to_owned()));
+    let wanted = [(BrokerId(1), vec![key(0)])].into();
+    test.collector.refresh_moving(wanted, LONG).await;
+    assert_eq!(test.sizes(Scope::Moving)[0], Some(1));
+    assert_eq!(test.reason(), "broker 1: too large");
+    assert_eq!(test.collector.failing_brokers(), 1);
 }

@@ -141,3 +141,15 @@ fn copy_on_a_broker_without_a_report_is_unknown() {
     let own = test.copies.of(test.cluster.partition(0));
     assert_eq!((own.copied_bytes, own.bytes_per_second), (None, None));
 }
+
+#[test]
+fn copy_is_unknown_once_its_sample_has_expired() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2]);
+    test.observe(0, 10 * MB, MB);
+    test.observe(0, 10 * MB, 2 * MB);
+    test.copies.moving = Snapshot::default();
+    let own = test.copies.of(test.cluster.partition(0));
+    assert_eq!((own.bytes, own.copied_bytes), (Some(10 * MB), None));
+    assert_eq!(test.copies.total(&test.cluster.image).remaining_ms, None);
+}

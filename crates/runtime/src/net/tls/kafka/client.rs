@@ -32,8 +32,8 @@ pub(crate) fn explain(error: &io::Error, tls: &BrokerTls) -> Option<String> {
     use CertificateError::{NotValidForName, NotValidForNameContext, UnknownIssuer};
     Some(match error.get_ref()?.downcast_ref::<Error>()? {
         Error::InvalidCertificate(UnknownIssuer) => format!(
-            "the broker's certificate is not from a CA in `{}`; put its CA in \
-             `kafka.sizes.ca-file`",
+            "the broker's certificate is not from a CA in `{}`; set `kafka.sizes.ca-file` \
+             to a file that has its CA",
             tls.authorities.setting
         ),
         Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. }) => {
