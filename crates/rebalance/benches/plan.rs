@@ -12,6 +12,8 @@ use dmq_ids::Rng;
 use dmq_rebalance::{Broker, Cluster, Goal, Load, Partition, Plan, plan};
 
 const REPLICATION_FACTOR: usize = 3;
+/// Roughly the mean of the sizes that `build` draws.
+const AVERAGE_BYTES: i64 = 1_300_000_000;
 
 /// How the replicas are placed before the plan.
 #[derive(Clone, Copy)]
@@ -26,16 +28,16 @@ enum Start {
     Heavy,
     /// On 90% of the brokers, in topics that are large enough to be spread.
     LargeTopics,
+    /// On 90% of the brokers, and every broker has room for only half of the mean.
+    Tight,
 }
 
-fn main() {
-    let mut numbers = std::env::args().filter_map(|argument| argument.parse::<u32>().ok());
-    let partitions = numbers.next().unwrap_or(1_000_000);
-    let brokers = numbers.next().unwrap_or(200).max(40);
+/// Lists each case's name, the racks of consecutive brokers, its start and its goal.
+fn cases(brokers: u32) -> Vec<(&'static str, &'static [u32], Start, Goal)> {
     let (even, uneven) = (&[0, 1, 2, 3][..], &[0, 1, 2, 3, 0, 0, 0, 0, 1, 1][..]);
     let drain = || Goal::Drain((0..brokers / 20).collect());
     let factor = Goal::ReplicationFactor;
-    let cases = [
+    vec![
         ("Drain 5% of the brokers", even, Start::On(100), drain()),
         (
             "Rebalance, 10% of the brokers new",
@@ -73,13 +75,25 @@ fn main() {
             Start::LargeTopics,
             Goal::Rebalance,
         ),
+        (
+            "Rebalance, limited disks",
+            even,
+            Start::Tight,
+            Goal::Rebalance,
+        ),
         ("Replication factor 3 to 4", even, Start::On(100), factor(4)),
         ("Replication factor 3 to 2", even, Start::On(100), factor(2)),
-    ];
+    ]
+}
+
+fn main() {
+    let mut numbers = std::env::args().filter_map(|argument| argument.parse::<u32>().ok());
+    let partitions = numbers.next().unwrap_or(1_000_000);
+    let brokers = numbers.next().unwrap_or(200).max(40);
     println!("{partitions} partitions, {brokers} brokers\n");
     println!("| Plan | Without sizes | With sizes | Bytes copied | Replicas | Leaders | Bytes |");
     println!("|---|--:|--:|--:|--:|--:|--:|");
-    for (name, racks, start, goal) in cases {
+    for (name, racks, start, goal) in cases(brokers) {
         let run = |has_sizes| {
             let cluster = build(partitions, brokers, racks, start, has_sizes);
             let started = Instant::now();
@@ -123,18 +137,22 @@ fn outcome(plan: &Plan) -> String {
 /// Builds a cluster whose brokers are assigned to `racks` round-robin.
 fn build(partitions: u32, brokers: u32, racks: &[u32], start: Start, has_sizes: bool) -> Cluster {
     let rack = |id: u32| racks[id as usize % racks.len()];
+    let headroom = match start {
+        Start::Tight => i64::from(partitions / brokers) * 3 * AVERAGE_BYTES / 2,
+        _ => i64::MAX,
+    };
     let broker = |id| Broker {
         id,
         rack: Some(rack(id).to_string()),
         is_online: true,
         is_cordoned: false,
-        headroom: has_sizes.then_some(i64::MAX),
+        headroom: has_sizes.then_some(headroom),
     };
     let mut cluster = Cluster::new((0..brokers).map(broker).collect());
     let mut rng = Rng::new(1);
     let used = match start {
         Start::On(percent) => brokers * percent / 100,
-        Start::LargeTopics => brokers * 90 / 100,
+        Start::LargeTopics | Start::Tight => brokers * 90 / 100,
         Start::Sorted | Start::IgnoringRacks | Start::Heavy => brokers,
     };
     let topic_partitions = match start {

@@ -45,6 +45,8 @@ pub struct BrokerChange {
     pub id: u32,
     pub before: Load,
     pub after: Load,
+    /// Whether the plan copies any replica to the broker.
+    pub receives: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

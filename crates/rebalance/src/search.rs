@@ -66,8 +66,7 @@ struct Search<'a> {
 
 impl<'a> Search<'a> {
     fn new(problem: &'a Problem<'a>) -> Self {
-        let mut layout = Layout::new(problem);
-        let has_placed = placement::place(&mut layout);
+        let (mut layout, has_placed) = placement::place(problem);
         layout.index_topics();
         let band = layout.band();
         Self {

@@ -90,6 +90,7 @@ fn describe(mut problem: Problem<'_>, after: &Lists<Slot>) -> Plan {
     plan.skipped.sort_by_key(|row| row.partition);
     let brokers = &problem.brokers;
     let mixed_racks = MixedRacks::new(brokers);
+    let mut receives = vec![false; brokers.len()];
     for (partition, (old, new)) in problem.before.iter().zip(after.iter()).enumerate() {
         if old == new {
             continue;
@@ -103,7 +104,9 @@ fn describe(mut problem: Problem<'_>, after: &Lists<Slot>) -> Plan {
         if (mixed_racks.as_ref()).is_some_and(|racks| racks.overload(old, new)) {
             plan.mixed_racks.push(partition);
         }
-        let bytes = match new.iter().filter(|slot| !old.contains(slot)).count() {
+        let added = || new.iter().filter(|slot| !old.contains(slot));
+        added().for_each(|slot| receives[usize::from(*slot)] = true);
+        let bytes = match added().count() {
             0 => Some(0),
             copies => (problem.cluster.rows[partition].bytes)
                 .map(|bytes| bytes.saturating_mul(copies as u64)),
@@ -115,9 +118,13 @@ fn describe(mut problem: Problem<'_>, after: &Lists<Slot>) -> Plan {
         });
     }
     let loads = (problem.loads(&problem.before).into_iter()).zip(problem.loads(after));
-    for ((_, info), (before, after)) in brokers.iter().zip(loads) {
-        let id = info.id;
-        plan.brokers.push(BrokerChange { id, before, after });
+    for ((slot, info), (before, after)) in brokers.iter().zip(loads) {
+        plan.brokers.push(BrokerChange {
+            id: info.id,
+            before,
+            after,
+            receives: receives[usize::from(slot)],
+        });
     }
     plan
 }

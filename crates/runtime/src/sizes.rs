@@ -86,9 +86,15 @@ impl Sizes {
         !matches!(self.origin, Origin::Off)
     }
 
-    /// Returns sizes for a plan. Those of every responsive broker are measured after this call.
+    /// Returns sizes for a plan. Those of every responsive broker are measured after this call,
+    /// and any other broker has an error.
     pub async fn fresh(&self) -> Snapshot {
-        self.not_older_than(Duration::ZERO, PLAN_WAIT).await
+        let started = Instant::now();
+        let mut snapshot = self.not_older_than(Duration::ZERO, PLAN_WAIT).await;
+        if matches!(self.origin, Origin::Brokers(..)) {
+            snapshot.flag_reports_before(started);
+        }
+        snapshot
     }
 
     /// Returns sizes for a listing, which clients may poll.

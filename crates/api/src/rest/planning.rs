@@ -47,7 +47,8 @@ pub struct PlanSpec {
     /// goals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication_factor: Option<u32>,
-    /// How full the plan may leave a broker's disks, in percent. Range: 1 to 100. Default: 85.
+    /// How full the plan may leave a broker's disks, in percent. Range: 1 to 100, where 100
+    /// means no limit. Default: 85.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_disk_percent: Option<u8>,
 }

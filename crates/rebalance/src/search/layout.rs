@@ -63,7 +63,7 @@ pub(crate) struct Layout<'a> {
     pub(super) by_broker: Vec<Vec<usize>>,
     pub(super) ignores_headroom: bool,
     /// The partitions that fit nowhere.
-    unplaced: Vec<usize>,
+    pub(super) unplaced: Vec<usize>,
 }
 
 impl<'a> Layout<'a> {
@@ -133,6 +133,10 @@ impl<'a> Layout<'a> {
 
     pub(super) fn part(&self, item: usize) -> Part<'_> {
         self.parts.get(self.items[item].handle)
+    }
+
+    pub(super) fn partition(&self, item: usize) -> usize {
+        self.items[item].partition
     }
 
     pub(super) fn size(&self, item: usize) -> i128 {

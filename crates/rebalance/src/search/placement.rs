@@ -5,24 +5,42 @@
 use super::layout::Layout;
 use crate::brokers::Slot;
 use crate::partitions::holds;
+use crate::problem::Problem;
 
-/// Places the largest partitions first, because the small ones fit into what they leave. Returns
-/// whether any replica was placed.
-pub(super) fn place(layout: &mut Layout<'_>) -> bool {
+/// Returns the layout, and whether any replica was placed. Another partition may have taken the
+/// only broker that suits one that is left over, so those go first in a second attempt.
+pub(super) fn place<'a>(problem: &'a Problem<'a>) -> (Layout<'a>, bool) {
+    let first = attempt(Layout::new(problem), &[]);
+    if first.0.unplaced.is_empty() {
+        return first;
+    }
+    let second = attempt(Layout::new(problem), &first.0.unplaced);
+    if second.0.unplaced.is_empty() {
+        second
+    } else {
+        first
+    }
+}
+
+/// Places the sorted `urgent` partitions, and then the others. The largest go first, because the
+/// small ones fit into what they leave.
+fn attempt<'a>(mut layout: Layout<'a>, urgent: &[usize]) -> (Layout<'a>, bool) {
     let total: i128 = (0..layout.len()).map(|item| layout.size(item)).sum();
     let placer = Placer {
         open_racks: layout.brokers.open_racks(),
         average: total / layout.len().max(1) as i128,
     };
     let mut has_placed = false;
-    for item in (0..layout.len()).rev() {
-        match placer.complete(layout, item) {
+    let mut order: Vec<usize> = (0..layout.len()).rev().collect();
+    order.sort_by_key(|item| urgent.binary_search(&layout.partition(*item)).is_err());
+    for item in order {
+        match placer.complete(&mut layout, item) {
             Some(has_changed) => has_placed |= has_changed,
             None => layout.give_up(item),
         }
     }
     layout.drop_items();
-    has_placed
+    (layout, has_placed)
 }
 
 struct Placer {

@@ -147,6 +147,17 @@ fn drain_skips_what_fits_nowhere_and_gives_a_full_disk_nothing() {
 }
 
 #[test]
+fn drain_leaves_room_for_a_partition_that_has_only_one_target() {
+    let model = Model::new("----").with_sizes(0, &[100], &[0, 3]);
+    let mut model = model.with_sizes(1, &[90], &[0, 2]);
+    for (broker, room) in model.brokers.iter_mut().zip([0, 100, 100, 0]) {
+        broker.headroom = Some(room * 1_000_000);
+    }
+    let plan = model.plan(&Goal::Drain(vec![0])).unwrap();
+    assert_eq!(megabytes(&plan), [0, 90, 190, 100]);
+}
+
+#[test]
 fn rebalance_reports_a_disk_that_holds_it_back() {
     let mut model = Model::new("---").with_sizes(0, &[10; 30], &[0]);
     model.brokers[2].headroom = Some(35_000_000);

@@ -18,6 +18,7 @@ use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa_axum::routes;
 
+use self::disks::Disks;
 use self::translate::PlanWithState;
 use crate::error::{ApiError, required};
 use crate::extract::{Json, Params, timeout};
@@ -87,7 +88,9 @@ async fn plan_reassignments(
     let (index, term) = (view.last.index, view.last.term);
     // The thread holds the permit until it finishes, even if the client disconnects.
     let task = tokio::task::spawn_blocking(move || {
-        let planned = PlanWithState::new(view, sizes, &goal, &request);
+        let is_configured = app.sizes.is_enabled();
+        let disks = Disks::new(&view.image, sizes, is_configured, request.max_disk_percent);
+        let planned = PlanWithState::new(view, disks, &goal, &request);
         (planned, permit)
     });
     let (planned, permit) = task
@@ -101,7 +104,7 @@ async fn plan_reassignments(
 async fn wait_for_turn() -> Result<SemaphorePermit<'static>, ApiError> {
     let waited = tokio::time::timeout(QUEUE_TIMEOUT, PLAN_PERMIT.acquire()).await;
     waited.ok().and_then(Result::ok).ok_or_else(|| {
-        let detail = "this node is busy with other reassignment plans; retry, or try another node";
+        let detail = "this node is busy with other reassignment plans; retry later";
         ApiError::new(Code::Overloaded, detail)
     })
 }

@@ -1,6 +1,7 @@
 //! Tests plans with sizes, checks, topic patterns and the goals for leaders.
 
 use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
 
 use dmq_api::rest::planning::{Plan, PlanSpec, matches};
 use dmq_api::rest::plans::PlanResponse;
@@ -8,7 +9,7 @@ use dmq_metadata::{
     BrokerEpoch, BrokerId, BrokerSession, Command, CreateTopic, PartitionId, TopicConfigs, TopicId,
     TopicLayout,
 };
-use dmq_runtime::sizes::{Report, Sizes, Space};
+use dmq_runtime::sizes::{Report, Sizes, Snapshot, Space};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Value, json};
@@ -23,6 +24,14 @@ const TOPIC: TopicId = TopicId(Uuid::from_u128(100));
 /// Creates brokers 1 and up, each with the used and total megabytes of its disk, and the topic `t`.
 /// Each partition has one replica, with its broker and megabytes.
 fn sized(disks: &[Option<(u64, u64)>], partitions: &[(u32, u64)]) -> TestServer {
+    sized_with(disks, partitions, |_| {})
+}
+
+fn sized_with(
+    disks: &[Option<(u64, u64)>],
+    partitions: &[(u32, u64)],
+    change: fn(&mut Snapshot),
+) -> TestServer {
     let reports = (1..).zip(disks).filter_map(|(id, disk)| {
         let (used, capacity) = (*disk)?;
         let held = (0..).zip(partitions).filter(|(_, (on, _))| *on == id);
@@ -33,7 +42,9 @@ fn sized(disks: &[Option<(u64, u64)>], partitions: &[(u32, u64)]) -> TestServer 
         };
         Some((BrokerId(id), Report::new(held.collect(), Some(space))))
     });
-    let sizes = Sizes::fixed(reports.collect());
+    let mut snapshot = reports.collect();
+    change(&mut snapshot);
+    let sizes = Sizes::fixed(snapshot);
     let server = TestServer::with_settings(&[], |settings| settings.sizes = sizes);
     for (id, _) in (1..).zip(disks) {
         server.member.broker(id);
@@ -75,6 +86,61 @@ async fn plan(server: &TestServer, request: &Value) -> Plan {
 
 fn warns(plan: &Plan, parts: &[&str]) -> bool {
     (plan.warnings.iter()).any(|text| parts.iter().all(|part| text.contains(part)))
+}
+
+fn checks(plan: &Plan, parts: &[&str]) -> bool {
+    let has_parts = |text: &String| parts.iter().all(|part| text.contains(part));
+    plan.checks.iter().any(has_parts) && warns(plan, parts)
+}
+
+#[tokio::test]
+async fn limit_of_100_percent_is_no_limit() {
+    let server = sized(&[Some((200, 1_000)), Some((0, 100))], &[(1, 200)]);
+    let drain = |percent: u8| json!({"goal": "DRAIN", "brokers": [1], "maxDiskPercent": percent});
+    assert!(warns(
+        &plan(&server, &drain(99)).await,
+        &["100 means no limit"]
+    ));
+    let unlimited = plan(&server, &drain(100)).await;
+    assert_eq!((unlimited.moves.len(), unlimited.skipped), (1, 0));
+    assert!(warns(&unlimited, &["2 (200%)"]));
+}
+
+#[tokio::test]
+async fn outdated_or_missing_reports_are_checks_if_the_plan_copies() {
+    let (disks, partitions) = ([Some((10, 1_000)); 2], [(1, 10)]);
+    let drain = json!({"goal": "DRAIN", "brokers": [1]});
+    let outdated = sized_with(&disks, &partitions, |sizes| {
+        sizes.flag_reports_before(Instant::now() + Duration::from_secs(1));
+    });
+    let risky = plan(&outdated, &drain).await;
+    assert!(checks(&risky, &["broker 2", "not responded in time"]));
+    assert_eq!(risky.checks.len(), 1);
+
+    let failing = sized_with(&disks, &partitions, |it| {
+        *it = Snapshot::unknown("wrong password");
+    });
+    let blind = plan(&failing, &drain).await;
+    assert!(checks(&blind, &["only counts replicas", "wrong password"]));
+    let leaders = plan(&failing, &json!({"goal": "REBALANCE_LEADERS"})).await;
+    assert!(leaders.warnings.is_empty());
+}
+
+#[tokio::test]
+async fn rebalance_reports_what_it_does_to_unequal_disks() {
+    let rebalance = json!({"goal": "REBALANCE"});
+    let partitions = [vec![(1, 100); 4], vec![(2, 100); 16]].concat();
+    let server = sized(&[Some((400, 1_000)), Some((1_600, 4_000))], &partitions);
+    let filling = plan(&server, &rebalance).await;
+    assert!(checks(
+        &filling,
+        &["broker 1 will be 80% full", "40% full now"]
+    ));
+
+    let server = sized(&[Some((95, 100)), Some((95, 1_000))], &[(1, 95), (2, 95)]);
+    let empty = plan(&server, &rebalance).await;
+    assert!(empty.moves.is_empty() && empty.checks.is_empty());
+    assert!(warns(&empty, &["more than 85% full: 1 (95%)"]));
 }
 
 #[tokio::test]
@@ -132,8 +198,9 @@ async fn plan_says_which_sizes_are_unknown() {
     let server = sized(&[Some((100, 1_000)), None], &[(1, 100), (2, 100)]);
     let known = plan(&server, &json!({"goal": "DRAIN", "brokers": [1]})).await;
     assert_eq!(known.bytes, Some(100 * MB));
-    assert!(warns(&known, &["broker 2", "free disk space is unknown"]));
-    assert!(warns(&known, &["partition t:1", "not even out disk usage"]));
+    assert!(checks(&known, &["broker 2", "free disk space is unknown"]));
+    assert!(checks(&known, &["not even out disk usage"]));
+    assert!(warns(&known, &["partition t:1 will count as empty"]));
     let unknown = plan(&server, &json!({"goal": "DRAIN", "brokers": [2]})).await;
     let target = &unknown.brokers[0];
     let figures = [unknown.bytes, target.bytes_after, target.disk_percent_after];

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use dmq_metadata::{BrokerId, Partition, PartitionKey};
 
@@ -23,6 +23,14 @@ impl Snapshot {
         Self {
             reason: reason.into(),
             ..Self::default()
+        }
+    }
+
+    /// Records an error for each broker whose report was requested before `time`.
+    pub fn flag_reports_before(&mut self, time: Instant) {
+        for (id, _) in self.reports.iter().filter(|(_, it)| it.asked_at < time) {
+            let error = || "it has not responded in time".to_owned();
+            self.errors.entry(*id).or_insert_with(error);
         }
     }
 

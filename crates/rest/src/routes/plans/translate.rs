@@ -9,7 +9,6 @@ use dmq_api::status::Code;
 use dmq_metadata::{BrokerId, Image, PartitionId, Topic, TopicId, min_isr};
 use dmq_rebalance::{Broker, Cluster, Goal, Move, Partition, Plan, PlanError, SkipReason};
 use dmq_replica::View;
-use dmq_runtime::sizes::Snapshot;
 
 use super::disks::Disks;
 use super::selection;
@@ -25,6 +24,7 @@ type Lowerings = BTreeMap<TopicId, min_isr::Lowering>;
 pub(super) struct PlanWithState {
     view: Arc<View>,
     numbering: Numbering,
+    goal: Goal,
     plan: Plan,
     disks: Disks,
     /// The partitions whose size is unknown, unless all sizes are.
@@ -41,7 +41,7 @@ impl PlanWithState {
     /// This can take seconds.
     pub(super) fn new(
         view: Arc<View>,
-        sizes: Snapshot,
+        disks: Disks,
         goal: &Goal,
         request: &PlanSpec,
     ) -> Result<Self, ApiError> {
@@ -50,7 +50,6 @@ impl PlanWithState {
             brokers.iter().try_for_each(|id| check_known(image, *id))?;
         }
         let selected = selection::select(image, request)?;
-        let disks = Disks::new(image, sizes, request.max_disk_percent);
         let lowerings = min_isr::lowerings(image);
         let (mut cluster, numbering, unmeasured) = input(image, &lowerings, &disks, &selected);
         if request.topics.is_some() {
@@ -64,6 +63,7 @@ impl PlanWithState {
         Ok(Self {
             view,
             numbering,
+            goal: goal.clone(),
             plan,
             disks,
             unmeasured,
@@ -144,6 +144,7 @@ impl PlanWithState {
                 ids.join(", ")
             ));
         }
+        checks.extend(self.disks.checks(&self.goal, &self.plan));
         checks
     }
 
@@ -175,13 +176,10 @@ impl PlanWithState {
              exceeds the number of replicas; dmqctl 0.3 and later therefore lowers it for the \
              whole topic until the copy ends",
         );
-        let effect = if self.plan.evens_bytes {
-            "will count as empty, because no broker has reported a size"
-        } else {
-            "will count as empty, because no broker has reported a size; the plan therefore does \
-             not even out disk usage"
-        };
-        warn(&self.unmeasured, effect);
+        warn(
+            &self.unmeasured,
+            "will count as empty, because no broker has reported a size",
+        );
         warnings.extend(self.disks.warnings(&self.plan));
         let moving = self.view.image.counts().moving_partitions;
         if moving > 0 {
