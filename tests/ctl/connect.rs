@@ -89,6 +89,9 @@ async fn backup_to_standard_output_is_complete_or_fails() -> anyhow::Result<()> 
     shell.out("dmqctl backup - >file; dmq-metadata snapshot dump file")?;
     for (code, line, cause) in [
         (1, "dmqctl backup - >/dev/full", "No space left"),
+        (1, "dmqctl backup - 2>&1 | cat", "remove 2>&1"),
+        (0, "dmqctl backup - >both 2>&1 || cat both", "remove 2>&1"),
+        (0, "dmqctl backup - >/dev/null 2>&1", ""),
         (
             1,
             "exec 3> >(true); wait $!; dmqctl backup - >&3",

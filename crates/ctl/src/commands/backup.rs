@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::{self, IsTerminal as _};
 use std::os::fd::AsFd as _;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
@@ -100,12 +101,19 @@ async fn stream(connection: &Connection) -> anyhow::Result<(String, SnapshotHead
          run `kubectl exec` without -t"
     );
     let output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
+    let errors = File::from(io::stderr().as_fd().try_clone_to_owned()?);
+    let (ours, theirs) = (output.metadata()?, errors.metadata()?);
+    ensure!(
+        (ours.dev(), ours.ino()) != (theirs.dev(), theirs.ino())
+            || ours.file_type().is_char_device(),
+        "standard error goes to the same place as the backup, and would corrupt it; remove 2>&1"
+    );
     let (source, download) = request(connection).await?;
     let bar = progress_bar(&download)?;
     let name = Path::new("to standard output");
     let copy = download.copy_to(&output, name, |bytes| bar.inc(bytes));
     let head = copy.await?;
-    if output.metadata()?.is_file() {
+    if ours.is_file() {
         output.sync_all().context("cannot sync standard output")?;
     }
     Ok((source, head))
