@@ -40,9 +40,12 @@ async fn assert_follows_a_drain(browser: &Browser, quorum: &mut Quorum) -> anyho
     let throttle = "50.0 MB/s per broker, on 1 broker and 1 topic";
     for part in [
         "Cordoned broker 101 still has 4 replicas, and nothing is moving.",
+        "If its drain was interrupted, repeat",
         "dmqctl brokers drain 101",
+        "dmqctl brokers uncordon 101",
         &format!("A throttle is set although nothing is moving: {throttle}."),
         "dmqctl reassignments wait",
+        "dmqctl configs unset",
     ] {
         wait_for_text(browser, "#unfinished.warn", part).await?;
     }
@@ -150,6 +153,7 @@ async fn assert_previews_a_rebalance(browser: &Browser, rest: &Rest) -> anyhow::
 
     plan["bytes"] = json!(77_000_000);
     plan["checks"] = json!([MARKUP]);
+    plan["warnings"] = json!([MARKUP]);
     for (field, value) in [
         ("bytesBefore", 0),
         ("bytesAfter", 77_000_000),
@@ -162,6 +166,7 @@ async fn assert_previews_a_rebalance(browser: &Browser, rest: &Rest) -> anyhow::
     for part in ["To copy\n77.0 MB", "0 B → 77.0 MB\t31 %", MARKUP] {
         wait_for_text(browser, "#preview", part).await?;
     }
+    assert_eq!(browser.texts("#preview .problems li").await?.len(), 1);
     assert_is_text_and_fits(browser).await?;
 
     intercept(

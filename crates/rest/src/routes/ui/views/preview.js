@@ -67,7 +67,7 @@ function details({ moves, brokers, skipped, warnings, checks, plannedAt, ...plan
       "Age of the sizes": plan.sizesAgeMs === null ? undefined : duration(plan.sizesAgeMs),
     }),
     note(...message(whyUnknown({ body: plan }))),
-    element("ul", { class: "warn problems" }, ...[...checks, ...warnings].map(item)),
+    element("ul", { class: "warn problems" }, ...[...new Set([...checks, ...warnings])].map(item)),
     table({ label: "Plan", columns, rows: brokers, key: ({ id }) => id, empty: "" }),
     moves ? note("To plan again and execute it, run ", command("rebalance --throttle RATE")) : "",
   ];

@@ -9,6 +9,9 @@ import { command } from "../widgets.js";
 /** @import { Child } from "../dom.js" */
 /** @import { Load, Throttles } from "../types.js" */
 
+/** More would push the rest of the page out of sight. */
+const BROKERS_MAX = 5;
+
 /**
  * @param {Read} read
  * @param {number} moving The number of partitions that are moving.
@@ -19,8 +22,9 @@ export async function unfinishedNotice(read, moving, more = "") {
   /** @type {[{brokers: Load[]}, Throttles]} */
   const [load, throttles] = await Promise.all([read("load"), read("reassignments/throttles")]);
   const cordoned = load.brokers.filter(({ cordoned, replicas }) => cordoned && replicas);
-  const lines = [];
-  if (cordoned.length) lines.push(drainLine(cordoned, moving));
+  const lines = cordoned.slice(0, BROKERS_MAX).map((broker) => cordonLine(broker, moving));
+  const unlisted = cordoned.length - lines.length;
+  if (unlisted) lines.push(line(`And ${counted(unlisted, "more cordoned broker")}.`));
   if (!moving && throttleOf(throttles)) lines.push(throttleLine(throttles));
   if (!lines.length) return "";
   const tone = moving ? "info" : "warn";
@@ -29,18 +33,18 @@ export async function unfinishedNotice(read, moving, more = "") {
 }
 
 /**
- * @param {Load[]} brokers
+ * A cordon does not tell whether the broker was drained, drained of some topics or only demoted.
+ * @param {Load} broker
  * @param {number} moving
  */
-function drainLine(brokers, moving) {
-  const ids = brokers.map(({ id }) => id);
-  const left = brokers.reduce((sum, { replicas }) => sum + replicas, 0);
-  const [noun, verb] = ids.length > 1 ? ["brokers", "have"] : ["broker", "has"];
-  const held = `Cordoned ${noun} ${ids.join(", ")} still ${verb} ${counted(left, "replica")}`;
+function cordonLine({ id, replicas }, moving) {
+  const held = `Cordoned broker ${id} still has ${counted(replicas, "replica")}`;
   return line(
     moving ? `${held}.` : `${held}, and nothing is moving.`,
-    moving ? " If no drain is running, continue with " : " To drain, run ",
-    command(`brokers drain ${ids.join(" ")}`),
+    " If its drain was interrupted, repeat ",
+    command(`brokers drain ${id}`),
+    " with the same flags. Otherwise, when it is ready for new replicas, run ",
+    command(`brokers uncordon ${id}`),
   );
 }
 
@@ -50,6 +54,8 @@ function throttleLine(throttles) {
     `A throttle is set although nothing is moving: ${throttleOf(throttles)}.`,
     " If dmqctl set it, a resumed command keeps it. To remove it, run ",
     command("reassignments wait"),
+    ". Remove any other with ",
+    command("configs unset"),
   );
 }
 
