@@ -207,7 +207,7 @@ const BELOW_LEVEL_6: [Case; 4] = [
     (1, "acls list", "upgrade"),
 ];
 
-const FROM_LEVEL_6: [Case; 11] = [
+const FROM_LEVEL_6: [Case; 12] = [
     (0, "quorum members", "0.2.0"),
     (0, "brokers cordon 101 --token-file admin.txt", "101"),
     (0, "brokers uncordon 101 --token-file admin.txt", "101"),
@@ -217,6 +217,7 @@ const FROM_LEVEL_6: [Case; 11] = [
     (1, "rebalance --dry-run --topic 'ord*'", "upgrade"),
     (1, "rebalance --dry-run --leaders-only", "upgrade"),
     (1, "rebalance --dry-run --max-disk-percent 90", "upgrade"),
+    (1, "rebalance --dry-run --strict", "upgrade"),
     (1, "brokers demote 101 --dry-run", "upgrade"),
     (0, "acls list", "No ACLs found"),
 ];

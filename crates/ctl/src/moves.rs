@@ -11,7 +11,7 @@ mod execution;
 pub(crate) mod file;
 pub(crate) mod flags;
 pub(crate) mod leftovers;
-mod limit;
+pub(crate) mod limit;
 pub(crate) mod meter;
 pub(crate) mod progress;
 pub(crate) mod replicas;
@@ -22,6 +22,7 @@ mod source;
 mod throttle;
 mod wave;
 
+use std::collections::BTreeSet;
 use std::path::{self, Path};
 
 use anyhow::ensure;
@@ -39,6 +40,7 @@ use self::source::Source;
 use crate::hints::has_code;
 use crate::output::{Format, counted, listed, print_stderr, suppress_notice};
 use crate::signals::until_signal;
+use crate::sizes::TOO_OLD;
 
 /// One invocation of a command that moves replicas.
 pub(crate) struct Job<'a> {
@@ -108,7 +110,12 @@ impl<'a> Job<'a> {
     async fn plan(&self, mut spec: PlanSpec) -> anyhow::Result<(Source, Plan)> {
         self.api.load().await?;
         spec.max_disk_percent = self.flags.max_disk_percent;
-        let plan = self.api.plan(&spec).await?;
+        let mut plan = self.api.plan(&spec).await?;
+        ensure!(
+            !self.flags.plan.checks.is_strict() || plan.unknown_reason.as_deref() != Some(TOO_OLD),
+            "the node is too old to report the checks that --strict needs; upgrade the quorum first"
+        );
+        plan.checks.extend(pattern_check(&spec, &plan));
         Ok((Source::Goal(spec), plan))
     }
 
@@ -234,6 +241,22 @@ impl<'a> Job<'a> {
         }
         Ok(())
     }
+}
+
+/// A pattern that is meant to raise the replication factor may match a topic that has a higher one.
+fn pattern_check(spec: &PlanSpec, plan: &Plan) -> Option<String> {
+    let pattern = spec
+        .topics
+        .iter()
+        .flatten()
+        .find(|it| flags::is_pattern(it))?;
+    let steps = plan.moves.iter().map(|it| &it.step);
+    let shrinking = steps.filter(|step| step.to.len() < step.from.len());
+    let topics: BTreeSet<&str> = shrinking.map(|step| step.topic_name.as_str()).collect();
+    let (first, count) = (topics.first()?, counted(topics.len(), "topic"));
+    Some(format!(
+        "'{pattern}' lowers the replication factor of {count}, such as {first}"
+    ))
 }
 
 #[cfg(test)]

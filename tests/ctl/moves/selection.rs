@@ -160,6 +160,9 @@ async fn patterns_and_exclusions_select_the_topics_that_move() -> anyhow::Result
         &shell.exits(1, "dmqctl topics alter 'logs-*' -p 4")?,
         &["not a pattern"],
     );
+    let lower = shell.exits(1, "dmqctl topics alter '*' -r 1 --strict")?;
+    has(&lower, &["'*' lowers the replication factor of 2 topics"]);
+    shell.out("dmqctl topics alter orders -r 1 --strict --dry-run")?;
     let typo = shell.exits(
         1,
         "dmqctl reassignments cancel --all --exclude-topic logs-olf",
@@ -177,5 +180,16 @@ async fn patterns_and_exclusions_select_the_topics_that_move() -> anyhow::Result
         ],
     );
     assert_eq!(load(&rest).await?[2].replicas, 6);
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn maximum_wait_stops_a_command_that_copies_nothing() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let topic = json!({"topicName": "many", "assignments": vec![[102, 101]; 260]});
+    quorum.rest(1)?.post("/topics", &topic).await?.success()?;
+    let overdue = shell.exits(1, "dmqctl brokers demote 102 --max-wait 0")?;
+    has(&overdue, &["250 moves done", "--max-wait"]);
     Ok(())
 }

@@ -54,6 +54,38 @@ async fn second_throttle_is_checked_reported_and_taken_back() -> anyhow::Result<
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
+async fn command_that_removes_a_throttle_names_its_rate() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    let drain = "brokers drain 103 --wave-size 1";
+    let throttled = format!("dmqctl {drain} --throttle 1500KB --max-wait 0");
+    let removed = ["Removed the throttle of 1.50 MB/s", "--throttle 1500KB"];
+    shell.exits(1, &throttled)?;
+    let mut resumed = start(&shell, "resumed", drain).await?;
+    resumed.signal(Signal::TERM)?;
+    resumed.wait().await?;
+    has(
+        &resumed.output(),
+        &["again to resume, with --throttle 1500KB."],
+    );
+    has(
+        &shell.exits(0, "dmqctl reassignments cancel --all")?,
+        &removed,
+    );
+    write_plan(&shell, "empty.json", &[])?;
+    for command in ["wait", "execute empty.json"] {
+        shell.exits(1, &throttled)?;
+        complete(&rest, "orders").await?;
+        has(
+            &shell.exits(0, &format!("dmqctl reassignments {command}"))?,
+            &removed,
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
 async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
     let rest = quorum.rest(1)?;
@@ -82,7 +114,7 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     has(&shell.exits(0, "dmqctl reassignments list")?, &left);
     assert_eq!(shell.out("dmqctl reassignments list")?, "");
     // A nearly full disk on the test host makes `check` fail.
-    has(&shell.exits(0, "dmqctl check || true")?, &left);
+    has(&shell.out("dmqctl check || true")?, &left);
     let check: Value = serde_json::from_str(&shell.out("dmqctl check -o json || true")?)?;
     has(&check["notes"].to_string(), &left);
     let reasons = check["reasons"].to_string();

@@ -58,12 +58,10 @@ pub(crate) async fn run(
             reasons
                 .iter()
                 .flat_map(|reason| reason.lines())
-                .try_for_each(|reason| line(&format!("  {reason}")))
+                .try_for_each(|reason| line(&format!("  {reason}")))?;
+            notes.iter().try_for_each(|note| line(note))
         },
     );
-    if !matches!(format, Format::Json | Format::Yaml) {
-        print_stderr(&notes.join("\n"));
-    }
     // Report an unhealthy cluster even if printing failed on a closed pipe.
     ensure!(healthy, Unhealthy);
     printed

@@ -12,6 +12,7 @@ use clap::Subcommand;
 use self::cancel::Cancel;
 use crate::connect::Connection;
 use crate::moves::api::{Api, Partitions};
+use crate::moves::limit::removal_note;
 use crate::moves::progress::Progress;
 use crate::moves::replicas::Key;
 use crate::moves::{Flags, Job, file};
@@ -89,7 +90,9 @@ async fn until_none_moves(
         let state = async { anyhow::Ok((api.moving().await?, api.brokers().await?)) };
         if let Some((moving, brokers)) = progress.tolerate(state.await)? {
             if moving.is_empty() {
-                api.release_throttles().await?;
+                if let Some(rate) = api.release_throttles().await? {
+                    progress.print(&removal_note(rate));
+                }
                 return Ok(seen);
             }
             seen.extend(moving.keys().cloned());

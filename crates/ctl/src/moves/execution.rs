@@ -18,7 +18,7 @@ use dmq_api::rest::topics::PartitionResponse;
 
 use super::Flags;
 use super::api::{Api, Partitions, by_id, found};
-use super::limit::Limit;
+use super::limit::{self, Limit};
 use super::progress::{Overdue, Progress};
 use super::replicas::{Key, is_moving, is_same_set, key, sources, steps, target};
 use super::source::Source;
@@ -123,7 +123,14 @@ impl<'a> Execution<'a> {
                           reverts them.";
             lines.push(settle.to_owned());
         }
-        lines.push("Run the same command again to resume.".to_owned());
+        let flag = self
+            .limit
+            .as_ref()
+            .map(|it| format!(", with {}", limit::flag(it.rate())));
+        lines.push(format!(
+            "Run the same command again to resume{}.",
+            flag.unwrap_or_default()
+        ));
         for id in self.source.brokers() {
             lines.push(format!(
                 "Broker {id} stays cordoned until you run `brokers uncordon {id}`."
@@ -139,7 +146,7 @@ impl<'a> Execution<'a> {
             if is_finished == Some(true) {
                 break;
             }
-            if is_finished.is_none() || !self.running.is_empty() {
+            if is_finished.is_none() || !self.running.is_empty() || !self.pending.is_empty() {
                 self.progress.ensure_within(self.flags.plan.max_wait)?;
             }
             self.progress.pause().await;
@@ -302,7 +309,7 @@ impl<'a> Execution<'a> {
         let plan = self.api.plan_again(request).await?;
         if !plan.moves.is_empty() {
             let mut checks = plan.checks.clone();
-            checks.retain(|check| !self.checks.contains(check));
+            checks.retain(|check| !self.checks.iter().any(|it| is_same_kind(it, check)));
             ensure!(
                 checks.is_empty() || !self.flags.plan.checks.is_enforced(),
                 "the cluster has changed, and the new plan has a check that was not confirmed:\n{}",
@@ -325,5 +332,30 @@ impl<'a> Execution<'a> {
         self.fruitless_plans += 1;
         (self.is_new_plan, self.is_outdated) = (true, false);
         Ok(())
+    }
+}
+
+/// Whether two checks differ only in the partitions and numbers that they name, as those of one
+/// plan and the next do.
+fn is_same_kind(first: &str, second: &str) -> bool {
+    let effect = |check: &str| {
+        let effect = check.split_once(" will ").map_or(check, |(_, it)| it);
+        effect.replace(|it: char| !it.is_alphabetic(), "")
+    };
+    effect(first) == effect(second)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn check_keeps_its_kind_when_the_plan_shrinks() {
+        let first = "12 partitions (a:0, b:1 and 10 more) will span fewer racks (1, 2)";
+        assert!(is_same_kind(
+            first,
+            "partition c:7 will span fewer racks (2)"
+        ));
+        assert!(!is_same_kind(first, "partition a:0 will get a replica"));
     }
 }

@@ -52,7 +52,7 @@ pub(crate) struct Flags {
     #[arg(long, value_name = "N", default_value_t = PER_BROKER)]
     #[arg(value_parser = value_parser!(u16).range(1..=500))]
     pub(super) per_broker: u16,
-    /// How full the moves may leave a broker's disks, in percent [default: 85].
+    /// How full the moves may leave a broker's disks, in percent. 100 means no limit [default: 85].
     #[arg(long, value_name = "PERCENT", value_parser = percent)]
     pub(super) max_disk_percent: Option<u8>,
 }

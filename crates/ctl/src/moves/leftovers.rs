@@ -54,8 +54,8 @@ fn of_broker(broker: &CordonedBroker) -> String {
     };
     format!(
         "Broker {id} is cordoned and still has {replicas}{}{leaving}. If its drain was \
-         interrupted, `brokers drain {id}` continues it. `brokers uncordon {id}` returns it to \
-         service.",
+         interrupted, repeat your `brokers drain {id}` command with the same flags. Otherwise run \
+         `brokers uncordon {id}` when it is ready for new replicas.",
         size.unwrap_or_default()
     )
 }

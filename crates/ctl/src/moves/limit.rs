@@ -2,7 +2,8 @@
 //!
 //! A broker has one rate for all its throttled replicas, so runs cannot each have their own. The
 //! latest `--throttle` holds for every run's moves, after a check. The other runs report the change
-//! and follow it. When the run that replaced a rate ends, it puts that rate back.
+//! and follow it. When the run that replaced a rate ends, it puts that rate back
+//! for the run that it may have taken it from.
 
 use std::collections::BTreeSet;
 
@@ -36,6 +37,7 @@ pub(super) struct Limit {
     /// The other rates that the user was told about. They are replaced once, so that two runs do
     /// not fight.
     replaceable: BTreeSet<u64>,
+    /// The rate to give back, if another run may still want it.
     replaced: Option<u64>,
     /// The other rate that the user knows to be in effect.
     reported: Option<u64>,
@@ -89,10 +91,36 @@ pub(super) fn decide(
                     ));
                 }
             }
-            decision.limit = Some(Limit::new(rate, rates));
+            // Adopted moves are probably this command's own, but a rebalance adopts everyone's. For
+            // those, only a rate that cannot lift a limit is given back.
+            let is_foreign = !throttled.iter().all(is_adopted);
+            let is_owed = |old: &u64| is_foreign || (!throttled.is_empty() && *old < rate);
+            let replaced = rates.first().copied().filter(is_owed);
+            decision.limit = Some(Limit {
+                replaced,
+                ..Limit::new(rate, rates)
+            });
         }
     }
     decision
+}
+
+/// Says that a throttle is gone, so that resuming no longer finds it.
+pub(crate) fn removal_note(rate: u64) -> String {
+    format!(
+        "Removed the throttle of {}. To resume an unfinished command at that rate, give it {}.",
+        per_second(rate),
+        flag(rate)
+    )
+}
+
+/// Returns the flag that sets exactly this rate.
+pub(super) fn flag(rate: u64) -> String {
+    let mut units = [(1_000_000, "MB"), (1_000, "KB")].into_iter();
+    let (factor, unit) = units
+        .find(|(it, _)| rate.is_multiple_of(*it))
+        .unwrap_or((1, ""));
+    format!("--throttle {}{unit}", rate / factor)
 }
 
 impl Decision {
@@ -102,6 +130,7 @@ impl Decision {
         (self.note, self.check) = (None, None);
         if let Some(limit) = &mut self.limit {
             limit.replaceable.clear();
+            limit.replaced = None;
         }
     }
 }
@@ -114,6 +143,10 @@ impl Limit {
             replaced: None,
             reported: None,
         }
+    }
+
+    pub(super) fn rate(&self) -> u64 {
+        self.rate
     }
 
     /// Returns how to throttle `moves` now.
@@ -142,7 +175,6 @@ impl Limit {
     ) -> Option<String> {
         self.replaceable.clear();
         let other = if request.replaces_rate {
-            self.replaced = self.replaced.or(self.other_rate(before));
             None
         } else {
             self.other_rate(before)
@@ -220,6 +252,34 @@ mod tests {
                 (it.note.is_some(), it.check.is_some()),
                 (has_note, has_check)
             );
+        }
+    }
+
+    #[test]
+    fn rate_is_given_back_only_to_a_run_that_may_want_it() {
+        for (rate, is_moving, is_adopted, expected) in [
+            (1000, false, false, None),
+            (9000, false, false, None),
+            (1000, true, true, None),
+            (9000, true, true, Some(5000)),
+            (1000, true, false, Some(5000)),
+        ] {
+            let mut state = throttled(&[step(1, 0, &[1], &[2])]);
+            let decision = decide(Choice::Rate(rate), &state, |_| is_moving, |_| is_adopted);
+            let mut limit = decision.limit.unwrap();
+            poll(&mut limit, &mut state, step(2, 0, &[1], &[2]));
+            assert_eq!(limit.hand_back(&state).map(|(rate, _)| rate), expected);
+        }
+    }
+
+    #[test]
+    fn removed_rate_is_named_exactly() {
+        for (rate, flag) in [
+            (50_000_000, "50MB"),
+            (1_500_000, "1500KB"),
+            (1 << 20, "1048576"),
+        ] {
+            assert!(removal_note(rate).contains(&format!("--throttle {flag}.")));
         }
     }
 

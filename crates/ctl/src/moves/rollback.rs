@@ -52,9 +52,11 @@ pub(super) fn judge(
         return Verdict::Undoes;
     }
     // A goal is planned again, and may then choose other partitions. An interrupted run leaves some
-    // of its partitions moved and others not, unlike a run that completed or never started.
+    // of its partitions moved and others not, unlike a run that completed or never started. A
+    // file that undoes none of the moves is no use to this plan, whichever run wrote it.
     let has_moved = |it: &Assignment| Some(target(partition(&it.key)?) != it.replicas);
     let is_resumed = source.spec().is_some()
+        && missing + different < plan.moves.len()
         && saved.iter().all(|it| source.covers(&it.key, &it.replicas))
         && [true, false]
             .iter()
@@ -118,6 +120,7 @@ mod tests {
             // An interrupted run.
             (&drain, &[0, 2], &[4], Verdict::Unrelated(1)),
             (&file, &[0, 2], &[2, 3], Verdict::Unrelated(1)),
+            (&all, &[0, 2], &[3, 4], Verdict::Unrelated(2)),
             (&all, &[0, 2], &[2, 3], Verdict::Lacks(1)),
             (&file, &[1, 2], &[1, 2], Verdict::Undoes),
         ] {
@@ -130,14 +133,15 @@ mod tests {
         #![proptest_config(seeded())]
 
         #[test]
-        fn rollback_of_an_interrupted_goal_fits_whatever_is_planned_next(
+        fn rollback_of_an_interrupted_goal_fits_any_next_plan_that_overlaps_it(
             (completed, running, pending) in (0..3_usize, 1..3_usize, 1..3_usize),
             chosen in prop::collection::vec(any::<bool>(), 9),
         ) {
             let mut state = [vec![on(2); completed], vec![moving(); running]].concat();
             state.resize(9, on(1));
             let saved: Vec<u32> = (0..).take(completed + running + pending).collect();
-            let planned: Vec<u32> = (0..9).filter(|it| chosen[*it as usize]).collect();
+            let is_chosen = |it: &u32| chosen[*it as usize] || saved.last() == Some(it);
+            let planned: Vec<u32> = (0..9).filter(is_chosen).collect();
             let expected = match planned.iter().filter(|it| !saved.contains(it)).count() {
                 0 => Verdict::Undoes,
                 count => Verdict::Lacks(count),

@@ -12,6 +12,7 @@ use crate::moves::Topics;
 use crate::moves::api::Api;
 use crate::moves::blockers::{self, Brokers};
 use crate::moves::flags::is_pattern;
+use crate::moves::limit::removal_note;
 use crate::moves::replicas::Key;
 use crate::output::{Format, counted, listed, print_stderr};
 
@@ -73,7 +74,9 @@ impl Cancel {
                 }
             }
         }
-        api.release_throttles().await?;
+        if let Some(rate) = api.release_throttles().await? {
+            print_stderr(&removal_note(rate));
+        }
         if leaving > 0 {
             print_stderr(&format!(
                 "Left {} away from the broker in progress. Use --topic or --all to cancel those.",

@@ -40,8 +40,9 @@ impl Api<'_> {
         changed.context("failed to set the replication throttle")
     }
 
-    /// Removes those of our throttles that no moving partition needs.
-    pub(crate) async fn release_throttles(self) -> anyhow::Result<()> {
+    /// Removes those of our throttles that no moving partition needs. Returns the rate if it is
+    /// now gone.
+    pub(crate) async fn release_throttles(self) -> anyhow::Result<Option<u64>> {
         self.lift_throttles(|_, _| false).await
     }
 
@@ -49,15 +50,20 @@ impl Api<'_> {
     pub(in crate::moves) async fn lift_throttles(
         self,
         selects: impl Fn(&Key, &PartitionResponse) -> bool,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<Option<u64>> {
         // In this order, a move that another run starts in between keeps its throttle.
         let current = self.throttles().await?;
         let moving = self.moving().await?;
         let keeps = |key: &Key| moving.get(key).is_some_and(|it| !selects(key, it));
-        let changed = self
-            .change_throttles(throttle::changes(&current, keeps, None))
-            .await;
-        changed.context("failed to remove the replication throttle")
+        let changes = throttle::changes(&current, keeps, None);
+        let removes_rate = changes
+            .iter()
+            .any(|it| matches!(it, Change::Broker(_, None)));
+        let changed = self.change_throttles(changes).await;
+        changed.context("failed to remove the replication throttle")?;
+        Ok(throttle::own_rates(&current)
+            .pop_first()
+            .filter(|_| removes_rate))
     }
 
     pub(in crate::moves) async fn change_throttles(

@@ -4,6 +4,7 @@ use dmq_api::rest::plans::{PlannedMove, ThrottlesResponse};
 
 use super::Execution;
 use crate::moves::api::Partitions;
+use crate::moves::limit::removal_note;
 use crate::moves::meter::per_second;
 use crate::moves::replicas::{copies, key, sources};
 use crate::moves::throttle;
@@ -58,7 +59,12 @@ impl Execution<'_> {
         if self.source.only_reorders() {
             return Ok(());
         }
-        self.api.release_throttles().await?;
+        // A run that has used the throttle names the rate in its advice, if it has work left.
+        if let Some(rate) = self.api.release_throttles().await?
+            && self.throttled.is_empty()
+        {
+            self.progress.print(&removal_note(rate));
+        }
         if let Some(limit) = self.limit.as_ref().filter(|_| self.running.is_empty())
             && let Some((rate, changes)) = limit.hand_back(&self.api.throttles().await?)
         {

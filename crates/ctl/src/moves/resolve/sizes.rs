@@ -1,12 +1,14 @@
 //! Adds sizes to the plan of a file, and checks that its moves fit on the disks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use dmq_api::rest::planning::{BrokerChange, Plan};
+use dmq_api::rest::planning::Plan;
 use dmq_api::rest::sizes::{BrokerSize, BrokerSizes, TopicSize, TopicSizes};
 use dmq_api::rest::topics::TopicResponse;
 
 use crate::moves::replicas::{added, copies, key, target, without};
+
+const NO_LIMIT: u8 = 100;
 
 /// What the brokers have reported.
 pub(crate) struct Sizes {
@@ -40,13 +42,13 @@ pub(crate) fn add(plan: &mut Plan, topics: &[TopicResponse], sizes: &Sizes, max_
             }
         }
     }
-    let (mut after, mut receivers) = (before.clone(), BTreeSet::new());
+    let (mut after, mut arriving) = (before.clone(), BTreeMap::<u32, u64>::new());
     for planned in &mut plan.moves {
         let step = &planned.step;
         let size = size_of(&step.topic_name, step.partition_id);
         for id in added(step) {
             after.entry(id).or_default().add(size);
-            receivers.insert(id);
+            *arriving.entry(id).or_default() += size.unwrap_or(0);
         }
         for id in without(&step.from, &step.to) {
             after.entry(id).or_default().remove(size);
@@ -60,34 +62,34 @@ pub(crate) fn add(plan: &mut Plan, topics: &[TopicResponse], sizes: &Sizes, max_
     plan.sizes_age_ms = by_name.values().map(|topic| topic.age_ms).max();
     for broker in &mut plan.brokers {
         let id = broker.load.id;
-        let totals = [&before, &after].map(|it| it.get(&id).copied().unwrap_or_default());
+        let [before, after] = [&before, &after].map(|it| it.get(&id).copied().unwrap_or_default());
+        (broker.bytes_before, broker.bytes_after) = (before.known(), after.known());
         let disk = sizes.brokers.brokers.iter().find(|it| it.id == id);
-        let percent = fill(broker, totals, disk).filter(|_| receivers.contains(&id));
-        if let Some(percent) = percent.filter(|it| *it > max_percent.into()) {
+        let percent = |bytes| percent_full(disk?, before.bytes, bytes);
+        broker.disk_percent_after =
+            percent(after.bytes).filter(|_| after.unknown <= before.unknown);
+        // A replica is deleted only after its move, so all arrivals may come before any departure.
+        let peak = arriving
+            .get(&id)
+            .and_then(|bytes| percent(before.bytes + bytes));
+        if let Some(peak) = peak.filter(|it| max_percent < NO_LIMIT && *it > max_percent.into()) {
             plan.checks.push(format!(
-                "the disks of broker {id} will be {percent}% full, which is above the limit of \
+                "the disks of broker {id} can get {peak}% full, which is above the limit of \
                  {max_percent}% (--max-disk-percent)"
             ));
         }
     }
 }
 
-/// Fills in a broker's sizes, and returns how full its disks will be at least, in percent.
-fn fill(
-    broker: &mut BrokerChange,
-    [before, after]: [Total; 2],
-    disk: Option<&BrokerSize>,
-) -> Option<u64> {
-    (broker.bytes_before, broker.bytes_after) = (before.known(), after.known());
-    let disk = disk?;
+/// Returns how full a broker's disks are once its replicas have gone from `before` to `after`
+/// bytes.
+fn percent_full(disk: &BrokerSize, before: u64, after: u64) -> Option<u64> {
     let capacity = disk.capacity_bytes.filter(|bytes| *bytes > 0)?;
     // The moves in progress have yet to copy this much.
-    let expected = before.bytes.saturating_sub(disk.bytes?);
+    let expected = before.saturating_sub(disk.bytes?);
     let used = capacity.saturating_sub(disk.free_bytes?) + expected;
-    let used = (used + after.bytes).saturating_sub(before.bytes);
-    let percent = u64::try_from((u128::from(used) * 100).div_ceil(capacity.into())).ok();
-    broker.disk_percent_after = percent.filter(|_| after.unknown <= before.unknown);
-    percent
+    let used = (used + after).saturating_sub(before);
+    u64::try_from((u128::from(used) * 100).div_ceil(capacity.into())).ok()
 }
 
 impl Total {
@@ -120,6 +122,14 @@ mod tests {
     /// Moves partition 0 from broker 1 to broker 3, which is still receiving partition 1. Each disk
     /// holds 1000 bytes, of which other files take 100.
     fn sized(partition_bytes: &Value, max_percent: u8) -> Plan {
+        with_sizes(
+            resolved(&[("t1", 0, &[2, 3])]).unwrap(),
+            partition_bytes,
+            max_percent,
+        )
+    }
+
+    fn with_sizes(mut plan: Plan, partition_bytes: &Value, max_percent: u8) -> Plan {
         let disk = |id: u32, bytes: u64| json!({"id": id, "bytes": bytes, "capacityBytes": 1000, "freeBytes": 900 - bytes});
         let topic = json!({
             "topicName": "t1", "bytes": 0, "replicaBytes": 0, "ageMs": 7,
@@ -130,7 +140,6 @@ mod tests {
             topics: serde_json::from_value(json!({"topics": [topic]})).unwrap(),
             brokers: serde_json::from_value(brokers).unwrap(),
         };
-        let mut plan = resolved(&[("t1", 0, &[2, 3])]).unwrap();
         add(&mut plan, &cluster().topics, &sizes, max_percent);
         plan
     }
@@ -144,8 +153,17 @@ mod tests {
         let expected = [[500, 0, 40], [800, 800, 90], [300, 800, 90]].map(|it| it.map(Some));
         assert_eq!(brokers.collect::<Vec<_>>(), expected);
         assert_eq!(plan.checks.len(), 1);
-        assert!(plan.checks[0].contains("broker 3 will be 90% full"));
+        assert!(plan.checks[0].contains("broker 3 can get 90% full"));
         assert!(sized(&json!([500, 300]), 90).checks.is_empty());
+    }
+
+    #[test]
+    fn sized_plan_does_not_count_on_departures_and_has_no_limit_at_100() {
+        let swap = resolved(&[("t1", 0, &[2, 3]), ("t1", 1, &[1, 2])]).unwrap();
+        let plan = with_sizes(swap.clone(), &json!([500, 300]), 99);
+        assert_eq!(plan.brokers[0].disk_percent_after, Some(70));
+        assert!(plan.checks[0].contains("broker 1 can get 120% full"));
+        assert!(with_sizes(swap, &json!([500, 300]), 100).checks.is_empty());
     }
 
     #[test]
