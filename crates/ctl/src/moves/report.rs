@@ -67,6 +67,7 @@ pub(super) fn warn(plan: &Plan, source: &Source) {
         .unknown_reason
         .as_ref()
         .filter(|_| !source.only_reorders())
+        .filter(|reason| !plan.checks.iter().any(|it| it.contains(reason.as_str())))
     {
         print_stderr(&sizes_unknown(reason));
     }
