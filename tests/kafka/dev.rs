@@ -52,6 +52,9 @@ async fn dev_keeps_messages_flowing_when_the_controller_is_killed() -> anyhow::R
     let mut dev = Process::start(&mut command, dir.path().join("log"))?;
     let create = printed(&mut dev, "kafka-topics.sh").await?;
     run(&create)?;
+    let acls = create.replace("kafka-topics.sh", "kafka-acls.sh");
+    let add = "--add --allow-principal User:alice --operation Read";
+    run(&acls.replace("--create --partitions 3", add))?;
 
     let produce = printed(&mut dev, "kafka-console-producer.sh").await?;
     let (_, produce) = produce.split_once(" | ").context("not a pipeline")?;

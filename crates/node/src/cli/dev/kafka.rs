@@ -203,6 +203,9 @@ fn properties(layout: &Layout, id: usize, port: u16) -> String {
          min.insync.replicas=2\n\
          # For topics that are created automatically. The controller has the default for others.\n\
          default.replication.factor={KAFKA_BROKERS}\n\
+         # So that ACLs can be managed. They restrict no client, because all are anonymous.\n\
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+         super.users=User:ANONYMOUS\n\
          # For a small heap and a fast start.\n\
          log.cleaner.dedupe.buffer.size=2097152\n\
          offsets.topic.num.partitions=3\n\

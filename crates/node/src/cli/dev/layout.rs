@@ -217,6 +217,7 @@ impl Layout {
         let kafka = kafka_port.map_or_else(String::new, |port| {
             format!(
                 "kafka:\n  port: {port}\n  initial-replication-factor: {KAFKA_BROKERS}\n  \
+                 super-users: User:ANONYMOUS\n  \
                  sizes:\n    listener: PLAINTEXT\n    interval-ms: {SIZES_INTERVAL_MS}\n"
             )
         });
