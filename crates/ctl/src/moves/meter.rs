@@ -130,8 +130,9 @@ impl Meter {
         if is_truncated && self.running.len() as u64 >= progress.moving_partitions {
             return progress.copy;
         }
-        if is_alone {
-            // Unlike the rates of the rows, this includes the moves that have just completed.
+        if is_alone && self.completed_bytes > 0 {
+            // Unlike the rates of the rows, this includes the moves that have just completed. Until
+            // one of this run has, those are an earlier run's.
             sum.bytes_per_second = progress.copy.bytes_per_second;
         }
         sum.bytes = self.running.values().map(|it| it.bytes).sum();
@@ -218,6 +219,16 @@ mod tests {
             text(&mut meter, &reported(&[]), 31).unwrap(),
             "300 B of 300 B"
         );
+    }
+
+    #[test]
+    fn meter_does_not_start_with_the_rate_of_an_earlier_run() {
+        let mut meter = planned(&[100]);
+        meter.start(&Key::new("t1", 0));
+        let mut progress = reported(&[(0, 100, 0)]);
+        progress.copy.bytes_per_second = Some(5_000_000);
+        let first = text(&mut meter, &progress, 0);
+        assert_eq!(first.unwrap(), "0 B of 100 B, 10 B/s, 10s left");
     }
 
     #[test]
