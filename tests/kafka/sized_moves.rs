@@ -26,6 +26,8 @@ const SPARE: u32 = 3;
 const RATE: u64 = 1_500_000;
 /// Kafka lets a broker copy this many seconds of its rate at once.
 const QUOTA_WINDOW_SECONDS: u64 = 11;
+/// The brokers share this machine's disk, which may be nearly full.
+const ANY_DISK: &str = "--max-disk-percent 100";
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
@@ -76,7 +78,7 @@ async fn start_skewed(cluster: &mut Cluster) -> anyhow::Result<()> {
 async fn rebalance_evens_out_disks(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.step("rebalancing by size");
     let before = stored_bytes(cluster);
-    dmqctl(cluster, 0, "rebalance --strict").await?;
+    dmqctl(cluster, 0, &format!("rebalance --strict {ANY_DISK}")).await?;
     let after = even_disks(cluster).await?;
     let [before, after] =
         [before, after].map(|all| all.iter().map(|it| it / MB).collect::<Vec<_>>());
@@ -86,7 +88,7 @@ async fn rebalance_evens_out_disks(cluster: &mut Cluster) -> anyhow::Result<()> 
     cluster.step("rebalancing again while the partitions grow");
     let replicas = replica_lists(cluster).await?;
     cluster.run(&["load-fill", "1", "1600000"]).await?;
-    dmqctl(cluster, 0, "rebalance --strict").await?;
+    dmqctl(cluster, 0, &format!("rebalance --strict {ANY_DISK}")).await?;
     let again = replica_lists(cluster).await?;
     ensure!(again == replicas, "{replicas:?} became {again:?}");
     Ok(())
@@ -99,7 +101,7 @@ async fn killed_drain_is_visible_and_resumes_throttled(
     cluster.step("killing the dmqctl of a drain");
     let drain = format!("brokers drain {SPARE}");
     let shell = shell(cluster)?;
-    let line = format!("exec dmqctl {drain} --throttle 10KB --wave-size 1");
+    let line = format!("exec dmqctl {drain} {ANY_DISK} --throttle 10KB --wave-size 1");
     let mut process = Process::start(&mut shell.command(&line), shell.dir().join("log"))?;
     let has_begun = async |it: &mut Cluster| Ok(large_moves(it).await?.len() == 1);
     let begun = cluster.until("a large partition moves", has_begun).await;
@@ -111,7 +113,7 @@ async fn killed_drain_is_visible_and_resumes_throttled(
     }
 
     cluster.step("resuming the drain without --throttle");
-    let printed = dmqctl(cluster, 1, &format!("{drain} --max-wait 5s")).await?;
+    let printed = dmqctl(cluster, 1, &format!("{drain} {ANY_DISK} --max-wait 5s")).await?;
     expect(&printed, &["Keeping the throttle of 10.0 kB/s"])?;
     let (moving, throttles) = (large_moves(cluster).await?, throttles(cluster).await?);
     ensure!(moving.len() == 2, "these partitions move: {moving:?}");
@@ -126,7 +128,7 @@ async fn killed_drain_is_visible_and_resumes_throttled(
         let is_throttled = pairs.any(|it| it == pair) && rate == Some(10_000);
         ensure!(is_throttled, "{pair} is not throttled: {throttles:?}");
     }
-    dmqctl(cluster, 0, &format!("{drain} --no-throttle")).await?;
+    dmqctl(cluster, 0, &format!("{drain} {ANY_DISK} --no-throttle")).await?;
     let is_drained = |all: &[Partition]| load_of(all, SPARE) == (0, 0);
     cluster.agree(LOAD, "is drained", is_drained).await?;
     dmqctl(cluster, 0, &format!("brokers uncordon {SPARE}")).await?;
@@ -142,7 +144,7 @@ async fn move_to_a_killed_broker_ends(cluster: &mut Cluster) -> anyhow::Result<(
     let plan = serde_json::json!({"version": 1, "partitions": [entry]});
     std::fs::write(&file, plan.to_string())?;
     let execute = format!("reassignments execute {} --throttle 10KB", file.display());
-    let mut command = shell.command(&format!("exec dmqctl {execute} --max-wait 10s"));
+    let mut command = shell.command(&format!("exec dmqctl {execute} {ANY_DISK} --max-wait 10s"));
     let mut process = Process::start(&mut command, shell.dir().join("log"))?;
     let has_begun = async |it: &mut Cluster| Ok(large_moves(it).await? == [(0, SPARE)]);
     let begun = cluster.until("the move begins", has_begun).await;
@@ -179,8 +181,8 @@ async fn throttle_holds_its_rate(cluster: &mut Cluster) -> anyhow::Result<()> {
     let before = stored_bytes(cluster)[SPARE as usize];
     let (shell, (client, _)) = (shell(cluster)?, controller(cluster).await?);
     let started = Instant::now();
-    let mut command = shell.command(&format!("exec dmqctl rebalance --throttle {RATE}"));
-    let mut process = Process::start(&mut command, shell.dir().join("log"))?;
+    let line = format!("exec dmqctl rebalance {ANY_DISK} --throttle {RATE}");
+    let mut process = Process::start(&mut shell.command(&line), shell.dir().join("log"))?;
     let mut samples: Vec<CopyProgress> = Vec::new();
     let (interval, timeout) = (Duration::from_secs(1), Duration::from_mins(5));
     let ended = poll_until("the rebalance ends", interval, timeout, async || {
@@ -203,7 +205,8 @@ async fn throttle_holds_its_rate(cluster: &mut Cluster) -> anyhow::Result<()> {
     ensure!(copied > LARGE_BYTES * 3 / 2, "too little was copied");
     ensure!(copied <= allowed, "the throttle allows {allowed} bytes");
 
-    samples.retain(|it| it.copied_bytes > Some(LARGE_BYTES) && it.copied_bytes < it.bytes);
+    samples.retain(|it| it.copied_bytes < it.bytes);
+    samples.drain(..samples.len() / 2);
     let rates = samples
         .iter()
         .filter_map(|it| it.bytes_per_second)
