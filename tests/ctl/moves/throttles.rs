@@ -114,7 +114,9 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     has(&shell.exits(0, "dmqctl reassignments list")?, &left);
     assert_eq!(shell.out("dmqctl reassignments list")?, "");
     // A nearly full disk on the test host makes `check` fail.
-    has(&shell.out("dmqctl check || true")?, &left);
+    has(&shell.exits(0, "dmqctl check || true")?, &left);
+    let verdict = shell.out("dmqctl check || true")?;
+    assert!(!verdict.contains("throttle"), "{verdict}");
     let check: Value = serde_json::from_str(&shell.out("dmqctl check -o json || true")?)?;
     has(&check["notes"].to_string(), &left);
     let reasons = check["reasons"].to_string();

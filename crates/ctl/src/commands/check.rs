@@ -58,10 +58,13 @@ pub(crate) async fn run(
             reasons
                 .iter()
                 .flat_map(|reason| reason.lines())
-                .try_for_each(|reason| line(&format!("  {reason}")))?;
-            notes.iter().try_for_each(|note| line(note))
+                .try_for_each(|reason| line(&format!("  {reason}")))
         },
     );
+    // Scripts compare standard output with `healthy`.
+    if !matches!(format, Format::Json | Format::Yaml) {
+        print_stderr(&notes.join("\n"));
+    }
     // Report an unhealthy cluster even if printing failed on a closed pipe.
     ensure!(healthy, Unhealthy);
     printed
