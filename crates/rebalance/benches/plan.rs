@@ -1,5 +1,5 @@
 //! Measures how long planning takes. Run with
-//! `cargo bench -p dmq-rebalance --bench plan -- [partitions] [brokers]`.
+//! `cargo bench -p dmq-rebalance --bench plan -- [partitions] [brokers] [--only=TEXT]`.
 #![allow(clippy::print_stdout, reason = "benchmarks print their results")]
 #![allow(
     clippy::unwrap_used,
@@ -93,7 +93,10 @@ fn main() {
     println!("{partitions} partitions, {brokers} brokers\n");
     println!("| Plan | Without sizes | With sizes | Bytes copied | Replicas | Leaders | Bytes |");
     println!("|---|--:|--:|--:|--:|--:|--:|");
-    for (name, racks, start, goal) in cases(brokers) {
+    let only = std::env::args().find_map(|it| it.strip_prefix("--only=").map(str::to_owned));
+    let mut cases = cases(brokers);
+    cases.retain(|(name, ..)| name.contains(only.as_deref().unwrap_or_default()));
+    for (name, racks, start, goal) in cases {
         let run = |has_sizes| {
             let cluster = build(partitions, brokers, racks, start, has_sizes);
             let started = Instant::now();

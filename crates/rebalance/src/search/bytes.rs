@@ -14,6 +14,8 @@ use crate::partitions::holds;
 const SCANNED: usize = 64;
 /// How many of those that can move to consider.
 const SAMPLED: usize = 8;
+/// How many partners may have nothing to offer before a broker is left as it is.
+const PARTNERS: usize = 32;
 /// How many of the largest copies to try to avoid.
 const TRIMMED: usize = 1_000;
 
@@ -69,20 +71,21 @@ impl Search<'_> {
             order.sort_by_key(|slot| (bytes(*slot), *slot));
             let takers = order.iter().map(|to| (worst, *to));
             let givers = order.iter().rev().map(|from| (*from, worst));
-            let mut pairs = takers.chain(givers).filter(|(from, to)| {
+            let pairs = takers.chain(givers).filter(|(from, to)| {
                 brokers.get(*to).is_open && self.band.is_uneven(bar, bytes(*from), bytes(*to))
             });
             let is_over = bytes(worst) > self.band.mean;
-            let step = pairs.find_map(|(from, to)| {
+            let pairs = pairs.filter(|(from, _)| (*from == worst) == is_over);
+            let results = pairs.filter_map(|(from, to)| {
                 let failure = &mut failures[usize::from(from)][usize::from(to)];
-                if failure.is_some() || (from == worst) != is_over {
-                    return None;
-                }
-                let step = self.best_step(from, to, bar, may_harm);
+                let step = failure.map_or_else(|| self.best_step(from, to, bar, may_harm), Err);
                 *failure = step.err();
-                step.ok()
+                // Other racks and full disks must not hide the partners behind them.
+                let is_full = self.layout.room(to) < self.band.wanted(bytes(from), bytes(to));
+                let counts = failure.is_none_or(|it| it == Failure::NoGain && !is_full);
+                counts.then_some(step)
             });
-            match step {
+            match results.take(self.sample(PARTNERS)).find_map(Result::ok) {
                 Some(step) => self.take(step)?,
                 None => unsettled.retain(|slot| *slot != worst),
             }

@@ -12,6 +12,7 @@ use crate::spread::scattered;
 
 /// How many searches for a swap may fail for one topic in one round.
 const FAILED_SWAPS_MAX: usize = 32;
+const FAILURES_BEFORE_ROOM_CHECK: usize = 16;
 
 #[derive(Clone, Copy)]
 pub(super) enum Scope {
@@ -134,8 +135,7 @@ impl Search<'_> {
                 continue;
             }
             let queue = &mut queues[usize::from(from)];
-            let step = queue.find_map(|(item, price)| self.best_move(&mut pass, item, from, price));
-            if let Some(step) = step {
+            if let Some(step) = self.first_move(&mut pass, from, queue) {
                 self.take(step)?;
                 self.rank_again(&mut pass, from);
                 self.rank_again(&mut pass, step.to);
@@ -160,19 +160,34 @@ impl Search<'_> {
         }
     }
 
-    /// Lists each broker's items that the racks let move to an emptier broker. Uneven racks rule
-    /// out most items, and one pass over all of them is far faster than one for each broker.
+    /// Lists each broker's items that could move to an emptier broker. Uneven racks or full disks
+    /// rule out most items, and one pass over all of them is far faster than one for each broker.
     fn offers(&self, pass: &Pass) -> Vec<Offers> {
         let layout = &self.layout;
-        let mut emptiest: Vec<_> = pass.sinks.iter().map(|rack| rack[0]).collect();
-        emptiest.sort_unstable();
+        // Returns each rack's emptiest broker with this much room, and the least room among those.
+        let emptiest_with = |size: i128| {
+            let has_room = |(_, to): &(Rank, Slot)| layout.room(*to) >= size;
+            let racks = pass.sinks.iter();
+            let mut sinks: Vec<_> = racks
+                .filter_map(|it| it.iter().copied().find(has_room))
+                .collect();
+            sinks.sort_unstable();
+            let room = sinks.iter().map(|(_, to)| layout.room(*to)).min();
+            (sinks, room.unwrap_or(i128::MAX))
+        };
+        let (homes, _) = emptiest_with(i128::MIN);
+        let (mut roomy, mut room) = emptiest_with(0);
         let mut offers = vec![Offers::default(); layout.brokers.len()];
         let offer = |item: usize| {
-            let (members, is_copied) = (layout.part(item).members, layout.is_copied(item));
+            if layout.size(item) > room {
+                (roomy, room) = emptiest_with(layout.size(item));
+            }
+            let (part, is_copied) = (layout.part(item), layout.is_copied(item));
+            let emptiest = if part.is_open { &roomy } else { &homes };
             for &from in layout.movable(item) {
                 let sinks = emptiest.iter().map(|(_, to)| *to);
                 let mut sinks = sinks.take_while(|to| self.helps(pass.scope, from, *to));
-                if sinks.any(|to| layout.brokers.keeps_spread(members, from, to)) {
+                if sinks.any(|to| layout.brokers.keeps_spread(part.members, from, to)) {
                     let offers = &mut offers[usize::from(from)];
                     offers.all.push(item);
                     offers.copied.extend(is_copied.then_some(item));
@@ -217,6 +232,26 @@ impl Search<'_> {
             }
             Scope::All => self.layout.count(from) > self.layout.count(to) + 1,
         }
+    }
+
+    /// Takes offers until one can move. After a few failures, it is worth finding out whether the
+    /// emptier brokers are nearly full, which rules out most offers without reading them.
+    fn first_move(
+        &self,
+        pass: &mut Pass,
+        from: Slot,
+        queue: impl Iterator<Item = (usize, Price)>,
+    ) -> Option<Step> {
+        let mut fitting = usize::MAX;
+        queue.enumerate().find_map(|(failures, (item, price))| {
+            if failures == FAILURES_BEFORE_ROOM_CHECK {
+                let sinks = self.layout.brokers.open();
+                let sinks = sinks.filter(|to| self.helps(pass.scope, from, *to));
+                fitting = self.layout.fitting(sinks);
+            }
+            let may_fit = item < fitting || price == Price::Nothing;
+            may_fit.then(|| self.best_move(pass, item, from, price))?
+        })
     }
 
     /// Sends an item back to one of its homes if possible, and otherwise to the emptiest broker.

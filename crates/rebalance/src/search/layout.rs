@@ -1,6 +1,7 @@
 //! The search's state: where each replica is, and what that adds up to on each broker.
 
 use super::band::{Band, Transfer};
+use crate::Goal;
 use crate::brokers::{Brokers, Slot};
 use crate::partitions::{Choice, Handle, Part, Parts, holds};
 use crate::problem::Problem;
@@ -176,6 +177,16 @@ impl<'a> Layout<'a> {
     pub(super) fn is_tight(&self) -> bool {
         let largest = self.items.last().map(|item| i128::from(item.bytes));
         (self.brokers.open()).any(|slot| Some(self.room(slot)) < largest)
+    }
+
+    /// Returns how many of the smallest items may fit on one of `brokers`.
+    pub(super) fn fitting(&self, brokers: impl Iterator<Item = Slot>) -> usize {
+        if matches!(self.problem.goal, Goal::ReplicationFactor(_)) {
+            // Choosing another replica to drop takes no room.
+            return self.len();
+        }
+        let room = brokers.map(|slot| self.room(slot)).max();
+        (self.items).partition_point(|item| Some(i128::from(item.bytes)) <= room)
     }
 
     pub(super) fn is_home(&self, item: usize, slot: Slot) -> bool {
