@@ -14,8 +14,8 @@ use super::snapshot::Snapshot;
 const SMOOTHING_MS: i128 = 20_000;
 /// A rate needs more than one observation.
 const MEASURED_MS_MIN: i128 = 1_500;
-/// The total rate survives a pause of this length, such as the one between two waves of moves.
-const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The total rate survives the pause between two waves of moves, but not one between two commands.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// The moves and the sizes that describe them.
 pub struct Copies {
@@ -88,19 +88,23 @@ impl Copies {
     }
 
     /// Sums all moves. A copy on a broker that has not reported counts as empty, and leaves the time
-    /// unknown.
+    /// unknown. There is a rate only while some copy is being measured.
     pub fn total(&self, image: &Image) -> CopyProgress {
         if self.sizes.unknown_reason().is_some() {
             return CopyProgress::default();
         }
         let (mut bytes, mut copied, mut is_complete) = (Some(0_u64), 0_u64, true);
+        let mut meter = Meter::default();
         for partition in image.moving_partitions() {
             let (size, done) = self.measure(partition);
             bytes = bytes.zip(size).map(|(sum, it)| sum.saturating_add(it));
             copied = copied.saturating_add(done.unwrap_or(0));
             is_complete &= done.is_some();
+            if done.is_some() {
+                meter = self.moves.total;
+            }
         }
-        let mut progress = self.moves.total.progress(bytes, bytes.and(Some(copied)));
+        let mut progress = meter.progress(bytes, bytes.and(Some(copied)));
         progress.remaining_ms = progress.remaining_ms.filter(|_| is_complete);
         progress
     }

@@ -95,14 +95,27 @@ fn rate_spans_waves_and_ends_after_a_pause() {
     for partition in 0..3 {
         test.cluster.reassign(partition, &[2]);
         test.observe(partition, 30 * MB, 10 * MB);
-        test.observe(partition, 30 * MB, 20 * MB);
+        let during = test.observe(partition, 30 * MB, 20 * MB);
+        assert_near(during.bytes_per_second, 10 * MB, 1);
         test.cluster.catch_up(partition);
         let between = test.observe(partition, 0, 0);
-        assert_eq!((between.bytes, between.remaining_ms), (Some(0), Some(0)));
-        assert_near(between.bytes_per_second, 10 * MB, 1);
+        assert_eq!((between.bytes, between.bytes_per_second), (Some(0), None));
     }
-    let later = (0..11).map(|_| test.observe(0, 0, 0));
-    assert_eq!(later.collect::<Vec<_>>()[10].bytes_per_second, None);
+    for _ in 0..2 {
+        test.observe(0, 0, 0);
+    }
+    assert_eq!(test.copies.moves.total.copied, 0);
+}
+
+#[test]
+fn moves_to_a_silent_broker_do_not_inherit_a_rate() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2]);
+    test.observe(0, 30 * MB, 10 * MB);
+    test.observe(0, 30 * MB, 20 * MB);
+    test.cluster.catch_up(0);
+    test.cluster.reassign(1, &[3]);
+    assert_eq!(test.observe(1, 30 * MB, 0).bytes_per_second, None);
 }
 
 #[test]
@@ -111,7 +124,8 @@ fn cancelled_move_copies_nothing_more() {
     test.cluster.reassign(0, &[2]);
     test.observe(0, 1000 * MB, 0);
     test.cluster.reassign(0, &[]);
-    assert_eq!(test.observe(0, 0, 0).bytes_per_second, Some(0));
+    test.cluster.reassign(1, &[2]);
+    assert_eq!(test.observe(1, MB, 0).bytes_per_second, Some(0));
 }
 
 #[test]
