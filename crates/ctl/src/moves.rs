@@ -234,9 +234,9 @@ impl<'a> Job<'a> {
                 counted(count, "partition")
             )),
             Verdict::Unrelated(count) => plan.checks.push(format!(
-                "{path} exists already and does not undo {count} of the {}, which would have no \
-                 rollback plan; give --save-rollback a new file",
-                counted(plan.moves.len(), "move")
+                "{path} exists already and does not undo {}, which would have no rollback plan; \
+                 give --save-rollback a new file",
+                counted(count, "move")
             )),
         }
         Ok(())

@@ -124,7 +124,7 @@ async fn rollback_file_must_belong_to_the_plan() -> anyhow::Result<()> {
     fs::write(shell.dir().join("notes.txt"), "not a plan")?;
     for file in ["other.json", "notes.txt"] {
         let rejected = shell.exits(1, &format!("dmqctl {}", drain(file)))?;
-        has(&rejected, &[file, "does not undo 3 of the 3 moves"]);
+        has(&rejected, &[file, "does not undo 3 moves"]);
     }
     assert!(moving(&rest).await?.is_empty() && !load(&rest).await?[2].cordoned);
 

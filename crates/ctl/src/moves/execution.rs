@@ -120,7 +120,8 @@ impl<'a> Execution<'a> {
                 moves.map(|(key, step)| format!("{key} to {}", joined(&step.to))),
             ));
             let settle = "`reassignments wait` lets them finish, and `reassignments cancel --all` \
-                          reverts them.";
+                          reverts them. If a broker is down, `reassignments cancel --broker ID` \
+                          reverts those that wait for it.";
             lines.push(settle.to_owned());
         }
         let flag = self

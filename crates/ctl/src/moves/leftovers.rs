@@ -54,8 +54,8 @@ fn of_broker(broker: &CordonedBroker) -> String {
     };
     format!(
         "Broker {id} is cordoned and still has {replicas}{}{leaving}. If its drain was \
-         interrupted, repeat your `brokers drain {id}` command with the same flags. Otherwise run \
-         `brokers uncordon {id}` when it is ready for new replicas.",
+         interrupted, repeat your `brokers drain {id}` command with the same flags. If it was only \
+         demoted or cordoned, run `brokers uncordon {id}` when it is ready.",
         size.unwrap_or_default()
     )
 }

@@ -188,7 +188,7 @@ fn moves(plan: &Plan) -> Table {
         cells.extend(has_sizes.then(|| bytes_cell(planned.bytes)));
         cells
     });
-    let sizes = if has_sizes { "SIZE" } else { "" };
+    let sizes = if has_sizes { "TO-COPY" } else { "" };
     Table::new(&format!("TOPIC PARTITION FROM TO {sizes}"), "", rows).named_by(2)
 }
 
@@ -244,7 +244,7 @@ mod tests {
         (plan.moves[0].bytes, plan.bytes, plan.sizes_age_ms) = (bytes, bytes, Some(4000));
         assert_eq!(
             text(&plan),
-            "TOPIC PARTITION FROM TO SIZE t1 0 1 7 115MB BROKER RACK REPLICAS LEADERS SIZE \
+            "TOPIC PARTITION FROM TO TO-COPY t1 0 1 7 115MB BROKER RACK REPLICAS LEADERS SIZE \
              DISK-AFTER 7 - 0 -> 1 0 -> 0 0B -> 115MB 12% 1 partition to reassign, 1 replica to \
              copy (115 MB, measured 4s ago)."
         );

@@ -20,7 +20,7 @@ pub(super) async fn read(file: Option<&Path>) -> anyhow::Result<String> {
             .with_context(|| format!("failed to read the password from {}", file.display()))?,
         None if io::stdin().is_terminal() => prompt().await?,
         None => (tokio::task::spawn_blocking(|| read_value(io::stdin())).await?)
-            .context("failed to read the password from standard input; see --password-file")?,
+            .context("failed to read the password from standard input")?,
     };
     ensure!(
         !password.contains(['\n', '\r']),

@@ -97,8 +97,8 @@ impl Disks {
 
     pub(super) fn describe_limit(&self) -> String {
         format!(
-            "Plans fill a disk up to {}%. Raise that with --max-disk-percent (maxDiskPercent) of \
-             dmqctl 0.3 or later, where 100 means no limit",
+            "Plans fill a disk up to {}%. To change that, set --max-disk-percent (new in dmqctl \
+             0.3) or maxDiskPercent, where 100 means no limit",
             self.max_percent
         )
     }
@@ -106,9 +106,14 @@ impl Disks {
     pub(super) fn warnings(&self, plan: &Plan) -> Vec<String> {
         let mut warnings = Vec::new();
         if let Some(id) = plan.full_broker {
+            let remedy = if plan.moves.is_empty() {
+                "free some"
+            } else {
+                "rebalance again if these moves free some"
+            };
             warnings.push(format!(
                 "the brokers will stay uneven, because broker {id} has too little disk space; \
-                 rebalance again if these moves free some, or add a broker. {}",
+                 {remedy}, or add a broker. {}",
                 self.describe_limit()
             ));
         }

@@ -43,7 +43,7 @@ function cordonLine({ id, replicas }, moving) {
     moving ? `${held}.` : `${held}, and nothing is moving.`,
     " If its drain was interrupted, repeat ",
     command(`brokers drain ${id}`),
-    " with the same flags. Otherwise, when it is ready for new replicas, run ",
+    " with the same flags. If it was only demoted or cordoned, and is ready again, run ",
     command(`brokers uncordon ${id}`),
   );
 }
