@@ -91,8 +91,8 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     let rest = quorum.rest(1)?;
     let drain = "brokers drain 103 --wave-size 1";
     let mut first = start(&shell, "first", &format!("{drain} --throttle 1MB")).await?;
-    first.signal(Signal::HUP)?;
-    first.wait().await?;
+    // Like the SIGHUP of a closed terminal, but it cannot be ignored by running under `nohup`.
+    first.kill()?;
     let list = shell.exits(0, "dmqctl reassignments list")?;
     has(
         &list,
