@@ -129,7 +129,7 @@ fn expect_listings(cluster: &mut Cluster) -> anyhow::Result<()> {
         let listed = json.pointer(&format!("{row}/size/bytes"));
         ensure!(listed == Some(&json!(bytes)), "{command}: {json}");
         let table = shell.out(&format!("dmqctl {command}"))?;
-        let cell = format!("  {}", ByteSize(bytes).to_string().replace(' ', ""));
+        let cell = format!("  {}", ByteSize::new(bytes).to_string().replace(' ', ""));
         ensure!(table.contains(&cell), "{command}: no {cell} in\n{table}");
     }
     Ok(())

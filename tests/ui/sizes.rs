@@ -115,7 +115,10 @@ async fn assert_formats_bytes_as_dmqctl_does(browser: &Browser) -> anyhow::Resul
     // JavaScript's numbers are exact up to 53 bits.
     sizes.extend((0..530).map(|round| rng.next_u64() >> (11 + round % 53)));
     let script = format!("import('/page/format.js').then(it => {sizes:?}.map(it.bytes))");
-    let expected: Vec<String> = sizes.iter().map(|it| ByteSize(*it).to_string()).collect();
+    let expected: Vec<String> = sizes
+        .iter()
+        .map(|it| ByteSize::new(*it).to_string())
+        .collect();
     assert_eq!(browser.value(&script).await?, json!(expected));
     Ok(())
 }

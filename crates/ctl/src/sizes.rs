@@ -110,7 +110,7 @@ pub(crate) fn note(format: Format, text: &str) {
 
 /// Formats bytes as one word, so that scripts can still split a row at its spaces.
 pub(crate) fn bytes_cell(bytes: Option<u64>) -> String {
-    or_dash(bytes.map(|bytes| ByteSize(bytes).to_string().replace(' ', "")))
+    or_dash(bytes.map(|bytes| ByteSize::new(bytes).to_string().replace(' ', "")))
 }
 
 pub(crate) fn age_cell(age_ms: Option<u64>) -> String {

@@ -72,7 +72,15 @@ pub struct TopicSize {
 
 /// Displays a number of bytes in decimal units with three significant digits, such as `1.15 GB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ByteSize(pub u64);
+#[non_exhaustive]
+pub struct ByteSize(u64);
+
+impl ByteSize {
+    /// Wraps a number of bytes.
+    pub fn new(bytes: u64) -> Self {
+        Self(bytes)
+    }
+}
 
 impl fmt::Display for ByteSize {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -110,7 +118,7 @@ mod tests {
             (999_500_000, "1.00 GB"),
             (u64::MAX, "18.4 EB"),
         ] {
-            assert_eq!(ByteSize(bytes).to_string(), text);
+            assert_eq!(ByteSize::new(bytes).to_string(), text);
         }
     }
 }

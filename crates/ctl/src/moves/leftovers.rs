@@ -47,7 +47,9 @@ pub(crate) async fn notes(
 
 fn of_broker(broker: &CordonedBroker) -> String {
     let (id, replicas) = (broker.id, counted(broker.replicas, "replica"));
-    let size = broker.bytes.map(|bytes| format!(" ({})", ByteSize(bytes)));
+    let size = broker
+        .bytes
+        .map(|bytes| format!(" ({})", ByteSize::new(bytes)));
     let leaving = match broker.leaving_replicas {
         0 => String::new(),
         count => format!(", {count} of them moving away"),

@@ -149,7 +149,10 @@ impl Meter {
 
 /// Describes as much of a copy as is known, as in `1.00 GB of 3.00 GB, 50.0 MB/s, 40s left`.
 pub(crate) fn describe(copy: &CopyProgress) -> Option<String> {
-    let (copied, bytes) = (ByteSize(copy.copied_bytes?), ByteSize(copy.bytes?));
+    let (copied, bytes) = (
+        ByteSize::new(copy.copied_bytes?),
+        ByteSize::new(copy.bytes?),
+    );
     let mut parts = vec![format!("{copied} of {bytes}")];
     parts.extend(copy.bytes_per_second.map(per_second));
     parts.extend(copy.remaining_ms.map(|it| format!("{} left", period(it))));
@@ -157,7 +160,7 @@ pub(crate) fn describe(copy: &CopyProgress) -> Option<String> {
 }
 
 pub(super) fn per_second(rate: u64) -> String {
-    format!("{}/s", ByteSize(rate))
+    format!("{}/s", ByteSize::new(rate))
 }
 
 fn scale(value: u64, factor: u128, divisor: u128) -> Option<u64> {

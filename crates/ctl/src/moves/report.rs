@@ -141,7 +141,7 @@ fn summary(plan: &Plan) -> String {
     let size = plan
         .bytes
         .zip(plan.sizes_age_ms)
-        .map(|(bytes, age)| format!(" ({}, measured {} ago)", ByteSize(bytes), period(age)));
+        .map(|(bytes, age)| format!(" ({}, measured {} ago)", ByteSize::new(bytes), period(age)));
     format!(
         "{} to reassign, {} to copy{}.",
         counted(plan.moves.len(), "partition"),
