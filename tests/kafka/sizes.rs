@@ -169,7 +169,7 @@ async fn follow_a_move(cluster: &mut Cluster) -> anyhow::Result<()> {
         let found = progress().await?;
         let copy = (found.copy.bytes, found.copy.copied_bytes);
         let has_age = found.moves.iter().any(|it| it.age_ms > 0);
-        Ok(has_age && copy == (Some(bytes), Some(0)) && found.copy.bytes_per_second == Some(0))
+        Ok(has_age && copy == (Some(bytes), Some(0)) && found.copy.bytes_per_second.is_none())
     };
     cluster.until("the move has stalled", is_stalled).await?;
     cluster.brokers[1].resume()?;
