@@ -104,7 +104,7 @@ fn listener_is_protected(cluster: &mut Cluster) -> anyhow::Result<()> {
         for pod in cluster.quorum.pods()?.keys() {
             logs += &kubectl(&["logs", pod, "-n", cluster.quorum.namespace()])?;
         }
-        Ok(logs.contains("peer sent no certificates").then_some(()))
+        Ok(logs.contains("sent no certificate").then_some(()))
     })
 }
 
