@@ -105,9 +105,16 @@ fn tls(
     let default = own.filter(|_| presents_own);
     let default = default.map(|files| (files.certificate.clone(), files.key.clone()));
     Ok(BrokerTls {
-        authorities: authorities.expect("the protocol requires a CA"),
+        authorities: required(authorities, CA_FILE)?,
         identity: file(CERTIFICATE_FILE)?.zip(file(KEY_FILE)?).or(default),
         verifies_hostname: values.flag(KAFKA_SIZES_VERIFY_HOSTNAME)?,
+    })
+}
+
+fn required<T>(value: Option<T>, setting: Setting) -> Result<T, ConfigError> {
+    value.ok_or(ConfigError::Missing {
+        key: setting.path,
+        rule: "a value, because the security protocol requires one",
     })
 }
 
@@ -117,8 +124,8 @@ fn login(values: &Values<'_>) -> Result<BrokerLogin, ConfigError> {
     let mechanism = Mechanism::from_name(name);
     Ok(BrokerLogin {
         mechanism: mechanism.ok_or_else(|| values.invalid(MECHANISM, name, MECHANISM.rule()))?,
-        user: values.text(USER)?.expect("the protocol requires a user"),
-        password_file: (values.path(PASSWORD_FILE)?).expect("the protocol requires a password"),
+        user: required(values.text(USER)?, USER)?,
+        password_file: required(values.path(PASSWORD_FILE)?, PASSWORD_FILE)?,
     })
 }
 
