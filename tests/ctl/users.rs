@@ -72,3 +72,34 @@ async fn users_are_created_changed_and_deleted_without_showing_a_password() -> a
     assert_eq!(shell.out("dmqctl users list -o name")?, "bob\ncy\n");
     Ok(())
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn user_that_brokers_may_log_in_as_changes_only_with_force() -> anyhow::Result<()> {
+    let (_quorum, shell) = kafka_quorum(Some("User:root")).await?;
+    shell
+        .out("dmqctl acls add --allow-principal User:broker --operation ClusterAction --cluster")?;
+    for user in ["root", "broker"] {
+        let (set, delete) = (
+            format!("users set {user} <<<x"),
+            format!("users delete {user}"),
+        );
+        let forced = format!("{delete} --force");
+        check(
+            &shell,
+            &[
+                (0, &set, "password set"),
+                (1, &set, "locked out"),
+                (1, &delete, "locked out"),
+                (0, &forced, "2 credentials deleted"),
+            ],
+        )?;
+    }
+    check(
+        &shell,
+        &[
+            (0, "users set ann <<<x", "password set"),
+            (0, "users delete ann", "2 credentials deleted"),
+        ],
+    )
+}

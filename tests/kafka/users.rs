@@ -34,7 +34,7 @@ async fn user_made_by_dmqctl_produces_until_it_is_deleted() -> anyhow::Result<()
 
         cluster.step("changing its password");
         shell.out(&format!(
-            "echo second | dmqctl users set {USER} --iterations 8192"
+            "echo second | dmqctl users set {USER} --iterations 8192 --force"
         ))?;
         wait_until_listed(
             cluster,
@@ -45,7 +45,9 @@ async fn user_made_by_dmqctl_produces_until_it_is_deleted() -> anyhow::Result<()
         expect_logins(cluster, port, PASSWORD, false).await?;
 
         cluster.step("deleting it");
-        shell.out(&format!("dmqctl users delete {USER}"))?;
+        // Without an authorizer, any user could be the broker's.
+        shell.exits(1, &format!("dmqctl users delete {USER}"))?;
+        shell.out(&format!("dmqctl users delete {USER} --force"))?;
         wait_until_listed(cluster, &[]).await?;
         expect_logins(cluster, port, "second", false).await?;
         cluster.expect_values("orders", "sent sent sent sent").await

@@ -23,6 +23,13 @@ pub struct ScramCredentialInfo {
     pub mechanism: String,
     /// Number of PBKDF2 iterations.
     pub iterations: u32,
+    /// Whether brokers may be logging in as this user, so that a change could lock them out.
+    #[serde(
+        default,
+        skip_serializing_if = "std::ops::Not::not",
+        rename = "mayBeBroker"
+    )]
+    pub may_be_broker: bool,
 }
 
 /// Body of `PATCH /kafka/scram-credentials`. The changes are applied atomically.

@@ -47,6 +47,9 @@ pub(crate) struct Set {
     /// Number of hash iterations [default: the user's current number, or 4096].
     #[arg(long, value_name = "N", value_parser = value_parser!(u32).range(4_096..=16_384))]
     iterations: Option<u32>,
+    /// Proceed even if the brokers may be logging in as this user.
+    #[arg(long)]
+    force: bool,
     /// Validate the change without making it.
     #[arg(long)]
     dry_run: bool,
@@ -62,6 +65,9 @@ pub(crate) struct Delete {
     /// Do not fail if there is nothing to delete.
     #[arg(long)]
     if_exists: bool,
+    /// Proceed even if the brokers may be logging in as this user.
+    #[arg(long)]
+    force: bool,
     /// Validate the change without making it.
     #[arg(long)]
     dry_run: bool,
@@ -97,13 +103,28 @@ async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
     format.list(&credentials, &table, "users")
 }
 
+/// Returns a user's credentials, unless changing them could stop replication.
+async fn changeable(
+    connection: &Connection,
+    name: &str,
+    force: bool,
+) -> anyhow::Result<Vec<ScramCredentialInfo>> {
+    let list: ScramCredentialList = connection.read_at(PATH, Freshness::Latest).await?;
+    let mut current = list.credentials;
+    current.retain(|it| it.user == name);
+    ensure!(
+        force || !current.iter().any(|it| it.may_be_broker),
+        "the brokers may be logging in as {name}, and would be locked out when they next connect; \
+         switch them to another user first, or add --force if they do not use this one"
+    );
+    Ok(current)
+}
+
 impl Set {
     async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let name = &self.name;
         // This read also rejects a missing admin token before the user types a password.
-        let list: ScramCredentialList = connection.read_at(PATH, Freshness::Latest).await?;
-        let mut current = list.credentials;
-        current.retain(|it| it.user == *name);
+        let current = changeable(connection, name, self.force).await?;
         if name.starts_with("User:") {
             print_stderr("warning: unlike a principal, a user's name has no User: prefix.");
         }
@@ -151,6 +172,7 @@ impl Set {
 impl Delete {
     async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let name = &self.name;
+        changeable(connection, name, self.force).await?;
         let is_wanted = |it: &Mechanism| self.mechanism.is_none_or(|wanted| wanted == *it);
         let keys = Mechanism::ALL.into_iter().filter(is_wanted).map(|it| {
             let mut key = ScramCredentialKey::default();

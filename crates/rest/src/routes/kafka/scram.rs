@@ -1,5 +1,7 @@
 //! Routes that list and change Kafka's SCRAM credentials. No response may quote a salt or a key.
 
+use std::collections::BTreeSet;
+
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::query::{ReadQuery, TryWriteQuery};
@@ -7,10 +9,12 @@ use dmq_api::rest::scram::{
     AlterScramRequest, AlterScramResponse, NewScramCredential, ScramCredentialInfo,
     ScramCredentialKey, ScramCredentialList,
 };
+use dmq_kafka::auth::Policy;
 use dmq_kafka::derive_scram_credential;
-use dmq_metadata::kafka::{ScramCredential, ScramMechanism, ScramUser};
+use dmq_metadata::kafka::{
+    AclOperation, Permission, ResourceType, ScramCredential, ScramMechanism, ScramUser,
+};
 use dmq_metadata::{AlterScramCredentials, Command, Image, Reply};
-use dmq_runtime::handle::Handle;
 use utoipa_axum::routes;
 
 use super::alter::{one_of, parse_each};
@@ -22,6 +26,7 @@ use crate::routes::summary::scan;
 use crate::state::{App, Routes};
 
 const CREDENTIALS: &str = "/kafka/scram-credentials";
+const ANYONE: &str = "User:*";
 const HIDDEN: &str = "(hidden)";
 
 pub(super) fn routes() -> Routes {
@@ -40,17 +45,41 @@ pub(super) fn routes() -> Routes {
     )
 )]
 async fn list_credentials(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
-    scan(handle.read(freshness(&query)?).await?, list).await
+    let policy = app.kafka.as_ref().map(|kafka| kafka.policy.clone());
+    let policy = policy.unwrap_or_default();
+    let view = app.handle.read(freshness(&query)?).await?;
+    scan(view, move |image| list(image, &policy)).await
 }
 
-fn list(image: &Image) -> ScramCredentialList {
+/// Returns the principals that brokers may log in as, with `User:*` for anyone. A broker needs
+/// `CLUSTER_ACTION`, which everyone has while no ACL or super user says otherwise.
+fn broker_principals(image: &Image, policy: &Policy) -> BTreeSet<String> {
+    let grants = image.acls().filter(|acl| {
+        acl.resource_type == ResourceType::Cluster
+            && acl.permission == Permission::Allow
+            && [AclOperation::ClusterAction, AclOperation::All].contains(&acl.operation)
+    });
+    let mut principals: BTreeSet<String> = grants.map(|acl| acl.principal.clone()).collect();
+    principals.extend(policy.super_users.iter().cloned());
+    let mut listeners = image.brokers().flat_map(|broker| &broker.listeners);
+    let has_sasl = listeners.any(|it| it.security_protocol.to_string().starts_with("SASL"));
+    if principals.is_empty() && has_sasl {
+        principals.insert(ANYONE.to_owned());
+    }
+    principals
+}
+
+fn list(image: &Image, policy: &Policy) -> ScramCredentialList {
+    let brokers = broker_principals(image, policy);
     let mut list = ScramCredentialList::default();
     for credential in image.scram_credentials() {
         let mut info = ScramCredentialInfo::default();
         info.mechanism = credential.user.mechanism.to_string();
+        info.may_be_broker =
+            brokers.contains(ANYONE) || brokers.contains(&format!("User:{}", credential.user.name));
         info.user = credential.user.name;
         info.iterations = credential.iterations;
         list.credentials.push(info);
