@@ -1,5 +1,5 @@
 //! Upgrades from earlier releases to this build under load: the nodes of the first release, and
-//! both the operator and the nodes of the latest one.
+//! both the operator and the nodes of the previous version.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use dmq_harness::kube::{
     Load, Namespace, Operator, Quorum, apply, chart, get, kubectl, start_s3, until,
 };
-use dmq_harness::release::{LATEST_VERSION, extract_latest};
+use dmq_harness::release::Release;
 use serde_json::{Value, json};
 
 const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
@@ -16,6 +16,9 @@ const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   updateStrategy: {type: Supervised, minReadySeconds: 1}";
 /// The image that contains the first release.
 const FIRST: &str = "  image: {tag: 0.0.9}";
+/// The newest release has this build's version and image tags, so an upgrade from it would replace
+/// no pod.
+const PREVIOUS: Release = Release::THIRD;
 
 /// Paces the recorded writes, so that they can all be read back quickly.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);
@@ -47,13 +50,13 @@ fn first_release_upgrades_to_current_build_under_load() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Starts with the latest release's chart, CRDs, operator and nodes.
+/// Starts with the previous version's chart, CRDs, operator and nodes.
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
-fn latest_release_operator_and_quorum_upgrade_without_losing_writes() -> anyhow::Result<()> {
+fn previous_version_operator_and_quorum_upgrade_without_losing_writes() -> anyhow::Result<()> {
     let operator = Operator::install()?;
     let sources = tempfile::tempdir()?;
-    extract_latest("charts/dmq-operator", sources.path())?;
+    PREVIOUS.extract("charts/dmq-operator", sources.path())?;
     let released_chart = sources.path().join("charts/dmq-operator");
     operator.replace_with(&released_chart.display().to_string())?;
     let namespace = Namespace::new("e2e-release")?;
@@ -62,7 +65,7 @@ fn latest_release_operator_and_quorum_upgrade_without_losing_writes() -> anyhow:
     let spec = format!("{spec}\n  backup: {{destination: {}}}", start_s3(ns)?);
     // Without `spec.version`, the quorum runs the same release as the operator.
     let quorum = Quorum::apply(ns, "meta", &spec)?;
-    let before = settled_at(&quorum, LATEST_VERSION)?;
+    let before = settled_at(&quorum, PREVIOUS.version)?;
     let load = Load::start(ns, "load", "meta-controller")?;
     let backup = back_up(ns, "before")?;
 
@@ -156,7 +159,7 @@ fn create_topics_during(
 
 /// The new operator must adopt a quorum with a pinned version without restarting its pods.
 fn upgrade_operator_only(operator: &Operator, quorum: &Quorum, spec: &str) -> anyhow::Result<()> {
-    let pinned = format!("{spec}\n  version: {LATEST_VERSION}");
+    let pinned = format!("{spec}\n  version: {}", PREVIOUS.version);
     quorum.reapply(&pinned)?;
     quorum.wait_settled()?;
     let before = quorum.pod_uids()?;

@@ -53,8 +53,10 @@ macro_rules! tests_of {
 tests_of!(release_1, 1);
 tests_of!(release_2, 2);
 tests_of!(release_3, 3);
+tests_of!(release_4, 4);
 
 struct Release {
+    number: u8,
     server: PathBuf,
     /// Whether it supports feature level 6. Its quorum then serves Kafka.
     has_level_6: bool,
@@ -66,6 +68,7 @@ impl Release {
         let path = std::env::var_os(&variable).map(PathBuf::from);
         let missing = || format!("{variable} is not set: run `cargo xtask test upgrade`");
         Ok(Self {
+            number,
             server: path.with_context(missing)?,
             has_level_6: number >= 3,
         })
@@ -207,19 +210,38 @@ const BELOW_LEVEL_6: [Case; 4] = [
     (1, "acls list", "upgrade"),
 ];
 
-const FROM_LEVEL_6: [Case; 12] = [
-    (0, "quorum members", "0.2.0"),
+const FROM_LEVEL_6: [Case; 5] = [
     (0, "brokers cordon 101 --token-file admin.txt", "101"),
     (0, "brokers uncordon 101 --token-file admin.txt", "101"),
     (0, "rebalance --dry-run", "partition"),
-    (0, "rebalance --dry-run --topic orders", "Sizes are unknown"),
     (0, "reassignments list", "No reassignments"),
+    (0, "acls list", "No ACLs found"),
+];
+
+const ON_RELEASE_3: [Case; 7] = [
+    (0, "quorum members", "0.2.0"),
+    (0, "rebalance --dry-run --topic orders", "Sizes are unknown"),
     (1, "rebalance --dry-run --topic 'ord*'", "upgrade"),
     (1, "rebalance --dry-run --leaders-only", "upgrade"),
     (1, "rebalance --dry-run --max-disk-percent 90", "upgrade"),
     (1, "rebalance --dry-run --strict", "upgrade"),
     (1, "brokers demote 101 --dry-run", "upgrade"),
-    (0, "acls list", "No ACLs found"),
+];
+
+/// How the output of a successful dry run ends.
+const PLANNED: &str = "Nothing was changed";
+
+const ON_RELEASE_4: [Case; 6] = [
+    (0, "quorum members", "0.3.0"),
+    (0, "rebalance --dry-run --topic 'ord*'", PLANNED),
+    (0, "rebalance --dry-run --leaders-only", PLANNED),
+    (0, "rebalance --dry-run --max-disk-percent 90", PLANNED),
+    (0, "brokers demote 101 --dry-run", PLANNED),
+    (
+        0,
+        "configs set brokers default delete.topic.enable=true --token-file admin.txt",
+        "1 config",
+    ),
 ];
 
 const FROM_LEVEL_5: [Case; 5] = [
@@ -240,9 +262,13 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
     ON_EVERY_RELEASE.iter().try_for_each(check)?;
     if old.has_level_6 {
         FROM_LEVEL_6.iter().try_for_each(check)?;
-    } else {
-        BELOW_LEVEL_6.iter().try_for_each(check)?;
     }
+    let specific: &[Case] = match old.number {
+        1 | 2 => &BELOW_LEVEL_6,
+        3 => &ON_RELEASE_3,
+        _ => &ON_RELEASE_4,
+    };
+    specific.iter().try_for_each(check)?;
     for (flags, expected) in [
         ("--offline", "orders:2\n"),
         ("--under-replicated --broker 101", "orders:0\norders:1\n"),

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 use dmq_harness::checkout;
-use dmq_harness::release::extract_latest;
+use dmq_harness::release::Release;
 
 use self::listing::{Kind, Listing};
 use self::sources::Sources;
@@ -20,7 +20,7 @@ fn rust_api_is_compatible_with_the_latest_release() -> anyhow::Result<()> {
     let released = tempfile::tempdir()?;
     let mut found = Vec::new();
     for package in ["crates/api", "crates/crd"] {
-        extract_latest(package, released.path())?;
+        Release::NEWEST.extract(package, released.path())?;
         let list = |root: &Path| list(&root.join(package).join("src"));
         let breaks = breaks(&list(released.path())?, &list(&checkout())?);
         found.extend(breaks.iter().map(|line| format!("{package}: {line}")));

@@ -1,4 +1,4 @@
-//! The sources of the latest release.
+//! The sources of releases.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,16 +7,32 @@ use anyhow::ensure;
 
 use crate::checkout;
 
-const LATEST_COMMIT: &str = "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057";
-/// The version that the latest release's chart and binaries report.
-pub const LATEST_VERSION: &str = "0.2.0";
+/// A released commit.
+#[derive(Debug, Clone, Copy)]
+pub struct Release {
+    commit: &'static str,
+    /// The version that its chart and binaries report.
+    pub version: &'static str,
+}
 
-/// Copies `path` of the latest release from the Git history to the same path in `directory`.
-pub fn extract_latest(path: &str, directory: &Path) -> anyhow::Result<()> {
-    let script = format!("git archive {LATEST_COMMIT} {path} | tar -x -C \"$0\"");
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &script]).arg(directory);
-    let status = shell.current_dir(checkout()).status()?;
-    ensure!(status.success(), "`{script}` failed");
-    Ok(())
+impl Release {
+    pub const THIRD: Self = Self {
+        commit: "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057",
+        version: "0.2.0",
+    };
+
+    pub const NEWEST: Self = Self {
+        commit: "36068d650d37f80e243364846ab229b135dde04b",
+        version: "0.3.0",
+    };
+
+    /// Copies `path` of the release from the Git history to the same path in `directory`.
+    pub fn extract(self, path: &str, directory: &Path) -> anyhow::Result<()> {
+        let script = format!("git archive {} {path} | tar -x -C \"$0\"", self.commit);
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &script]).arg(directory);
+        let status = shell.current_dir(checkout()).status()?;
+        ensure!(status.success(), "`{script}` failed");
+        Ok(())
+    }
 }

@@ -32,9 +32,15 @@ impl Release {
     };
 
     /// Version 0.2.0: feature level 6, SQL schema 3, the Kafka listener.
-    pub const NEWEST: Self = Self {
+    pub const THIRD: Self = Self {
         commit: "5e58af1d3ce8d3a9ebba512cd7d7749ffecee057",
         variable: "DMQ_RELEASE_3_BIN",
+    };
+
+    /// Version 0.3.0: feature level 7.
+    pub const NEWEST: Self = Self {
+        commit: "36068d650d37f80e243364846ab229b135dde04b",
+        variable: "DMQ_RELEASE_4_BIN",
     };
 
     /// Returns the path of the release's server, building it if it is not cached.
@@ -120,7 +126,7 @@ mod tests {
     fn missing_history_error_suggests_a_fix() {
         let checkout = tempfile::tempdir().unwrap();
         let sources = checkout.path().join("sources");
-        let error = Release::NEWEST.extract(checkout.path(), &sources);
+        let error = Release::THIRD.extract(checkout.path(), &sources);
         let message = error.unwrap_err().to_string();
         assert!(message.contains("5e58af1"), "{message}");
         assert!(message.contains("git fetch --unshallow"), "{message}");

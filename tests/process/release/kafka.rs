@@ -6,7 +6,10 @@ use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::{CLUSTER_ID, LogReader};
 use dmq_harness::local::Quorum;
 use kafka_protocol::messages::broker_registration_request::{Feature, Listener};
-use kafka_protocol::messages::{BrokerId, BrokerRegistrationRequest};
+use kafka_protocol::messages::update_features_request::FeatureUpdateKey;
+use kafka_protocol::messages::{
+    BrokerHeartbeatRequest, BrokerId, BrokerRegistrationRequest, UpdateFeaturesRequest,
+};
 use kafka_protocol::records::Record;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -17,6 +20,10 @@ use super::Release;
 const FILE: &str = "kafka.json";
 /// How the value of a `PartitionRecord` starts: the frame version and the record type.
 const PARTITION: &str = "0103";
+/// The first `metadata.version` with cordoned log directories.
+const METADATA_VERSION: i16 = 30;
+/// The tag of a heartbeat's cordoned directories, which the library does not know.
+const CORDONED_TAG: i32 = 1;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct ServedMetadata {
@@ -94,12 +101,39 @@ pub(crate) async fn write_level_6(
     rest.put(&path, &json!({})).await?.success().map(drop)
 }
 
+/// Cordons one of the log directories of a broker that [`write_level_6`] has registered.
+pub(crate) async fn cordon_directory(quorum: &mut Quorum, broker: i32) -> anyhow::Result<()> {
+    quorum.serves_kafka(&super::NODES).await?;
+    let mut connection = quorum.kafka_connection().await?;
+    let update = FeatureUpdateKey::default()
+        .with_feature("metadata.version".into())
+        .with_max_version_level(METADATA_VERSION);
+    let request = UpdateFeaturesRequest::default().with_feature_updates(vec![update]);
+    let response = connection.send(&request, 2).await?;
+    ensure!(response.error_code == 0, "{response:?}");
+
+    let controller = quorum.controller().await?;
+    let path = format!("/brokers/{broker}");
+    let row = quorum.rest(controller)?.get(&path).await?.success()?;
+    // A compact array starts with its length plus one.
+    let mut cordoned = vec![2_u8];
+    cordoned.extend_from_slice(registration(broker).log_dirs[0].as_bytes());
+    let request = BrokerHeartbeatRequest::default()
+        .with_broker_id(BrokerId(broker))
+        .with_broker_epoch(i64::try_from(row.number("brokerEpoch")?)?)
+        .with_want_fence(true)
+        .with_unknown_tagged_field(CORDONED_TAG, cordoned.into());
+    let response = connection.send(&request, 1).await?;
+    ensure!(response.error_code == 0, "{response:?}");
+    Ok(())
+}
+
 fn registration(broker: i32) -> BrokerRegistrationRequest {
     let features = [
         ("eligible.leader.replicas.version", 1),
         ("group.version", 1),
         ("kraft.version", 1),
-        ("metadata.version", 25),
+        ("metadata.version", METADATA_VERSION),
         ("transaction.version", 2),
     ];
     let features = features.map(|(name, max)| {

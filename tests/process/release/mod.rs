@@ -2,6 +2,7 @@
 //! `tests/golden/README.md` describes the files.
 
 mod kafka;
+mod moves;
 mod open;
 mod record;
 
@@ -74,6 +75,11 @@ impl Release {
         self >= Self(3)
     }
 
+    /// Whether it supports feature level 7. Its data then also has the [`moves`] in progress.
+    pub(crate) fn has_level_7(self) -> bool {
+        self >= Self(4)
+    }
+
     /// Adds the settings that the release's quorum had.
     pub(crate) fn configure(self, options: QuorumOptions) -> QuorumOptions {
         // No broker sends heartbeats.
@@ -115,6 +121,8 @@ impl Release {
         if let Some(snapshot) = responses.get_mut(SNAPSHOT) {
             // Keep only the rows, because the snapshot index grows with every election.
             *snapshot = snapshot["changes"].take();
+            let rows = snapshot.as_array_mut().context("changes")?;
+            rows.retain(|row| !moves::is_lowering(row));
         }
         let quorum = &mut responses["/quorum"];
         let voters = quorum["voters"].as_array().context("voters")?;

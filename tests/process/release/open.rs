@@ -9,7 +9,7 @@ use dmq_harness::local::{Postgres, Quorum, QuorumOptions, check_rows, server_bin
 use serde_json::{Value, json};
 
 use super::kafka::ServedMetadata;
-use super::{BROKERS, NODES, Release, SNAPSHOT, keyed, options, projected, record, run};
+use super::{BROKERS, NODES, Release, SNAPSHOT, keyed, moves, options, projected, record, run};
 
 #[tokio::test]
 #[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
@@ -30,6 +30,12 @@ async fn release_3_data_opens_and_accepts_writes() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+#[ignore = "needs real nodes and PostgreSQL: cargo xtask test process"]
+async fn release_4_data_opens_and_accepts_writes() -> anyhow::Result<()> {
+    open_and_write(Release(4)).await
+}
+
+#[tokio::test]
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_2_backup_restores() -> anyhow::Result<()> {
     restore(Release(2)).await
@@ -39,6 +45,12 @@ async fn release_2_backup_restores() -> anyhow::Result<()> {
 #[ignore = "needs real nodes: cargo xtask test process"]
 async fn release_3_backup_restores() -> anyhow::Result<()> {
     restore(Release(3)).await
+}
+
+#[tokio::test]
+#[ignore = "needs real nodes: cargo xtask test process"]
+async fn release_4_backup_restores() -> anyhow::Result<()> {
+    restore(Release(4)).await
 }
 
 async fn restore(release: Release) -> anyhow::Result<()> {
@@ -70,6 +82,9 @@ async fn restore(release: Release) -> anyhow::Result<()> {
         ServedMetadata::by(release)?
             .check_restored(&mut quorum)
             .await?;
+    }
+    if release.has_level_7() {
+        moves::check_running(&rest).await?;
     }
     assert_eq!(
         keyed(&rest).await?.json["topicId"],
@@ -103,6 +118,9 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
     ensure!(is_subset(&before, &now), "before: {before}\nnow: {now}");
     if release.serves_kafka() {
         ServedMetadata::by(release)?.check(&mut quorum).await?;
+    }
+    if release.has_level_7() {
+        moves::check_running(&rest).await?;
     }
 
     let heartbeat = json!({ "brokerEpoch": now[BROKERS][0]["brokerEpoch"] });
@@ -139,6 +157,10 @@ async fn open_and_write(release: Release) -> anyhow::Result<()> {
         .success()?;
     let now = release.responses(&rest).await?;
     ensure!(is_subset(&before["repeated"], &now["repeated"]), "{now}");
+    // Last, so that the moves must also survive the highest feature level and a restart.
+    if release.has_level_7() {
+        moves::finish(&mut quorum).await?;
+    }
     Ok(())
 }
 

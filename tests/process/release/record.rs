@@ -1,5 +1,5 @@
 //! Records the golden files of a release. `DMQ_METADATA_BIN` must point to that release's server
-//! binary.
+//! binary. From release 4 on, its `dmqctl` must be in the same directory.
 
 use std::fs;
 use std::process::Command;
@@ -10,7 +10,8 @@ use dmq_harness::local::{Postgres, Quorum, Rest, server_binary, start_fake_broke
 use reqwest::Method;
 use serde_json::json;
 
-use super::kafka::{ServedMetadata, write_level_6};
+use super::kafka::{ServedMetadata, cordon_directory, write_level_6};
+use super::moves::Move;
 use super::{NODES, Release, keyed, options, projected, run};
 
 pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Result<()> {
@@ -30,6 +31,10 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     if release.serves_kafka() {
         write_level_6(&mut quorum, "in-snapshot", 107).await?;
     }
+    if release.has_level_7() {
+        write_level_7(&mut quorum, "in-snapshot", 107).await?;
+        Move::IN_SNAPSHOT.start(&mut quorum).await?;
+    }
     quorum.same_state_everywhere().await?;
     for id in NODES {
         let rest = quorum.rest(id)?;
@@ -45,6 +50,10 @@ pub(crate) async fn record(release: Release, server: &Postgres) -> anyhow::Resul
     }
     if has_level_5 {
         write_level_5(&mut quorum, "in-log", 106).await?;
+    }
+    if release.has_level_7() {
+        write_level_7(&mut quorum, "in-log", 108).await?;
+        Move::IN_LOG.start(&mut quorum).await?;
     }
     let rest = controller(&mut quorum).await?;
     write_changes(&rest, &brokers).await?;
@@ -164,6 +173,36 @@ async fn write_level_5(quorum: &mut Quorum, name: &str, broker: u32) -> anyhow::
     }
     create_group(&restart_with_java(quorum, true).await?, name).await?;
     restart_with_java(quorum, false).await.map(drop)
+}
+
+/// Exercises the features added in level 7, using the topic of level 5 and the broker of level 6.
+async fn write_level_7(quorum: &mut Quorum, name: &str, broker: i32) -> anyhow::Result<()> {
+    let rest = controller(quorum).await?;
+    let additional = format!("future.{name}");
+    let cluster = json!({
+        "set": { "delete.topic.enable": "false", "remote.log.storage.system.enable": "true",
+                 "group.consumer.max.session.timeout.ms": "120000" },
+        "append": { "additional.topic.config.names": additional,
+                    "additional.group.config.names": additional },
+    });
+    let topic = json!({
+        "set": { "remote.storage.enable": "true", "internal.segment.bytes": "1024",
+                 "min.cleanable.dirty.ratio": "0.50", additional.as_str(): "a" },
+    });
+    let group = json!({
+        "set": { "consumer.session.timeout.ms": "90000", additional.as_str(): "b" },
+    });
+    let wider = json!({ "set": { "log.retention.bytes": "-5", "log.cleanup.policy": "" } });
+    for (resource, edits) in [
+        ("brokers/default".to_owned(), cluster),
+        (format!("topics/{name}"), topic),
+        (format!("groups/{name}"), group),
+        (format!("brokers/{broker}"), wider),
+    ] {
+        let path = format!("/configs/{resource}");
+        rest.patch(&path, &edits).await?.success()?;
+    }
+    cordon_directory(quorum, broker).await
 }
 
 async fn create_group(rest: &Rest, topic: &str) -> anyhow::Result<()> {

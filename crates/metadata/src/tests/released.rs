@@ -4,16 +4,23 @@
 use dmq_ids::Rng;
 
 use super::fixtures::{
-    Cluster, assigned, by_name, delete, elect, reassign, register, registration, set, unclean_topic,
+    Cluster, assigned, by_name, cordon, delete, elect, reassign, register, registration, set,
+    unclean_topic,
 };
+use super::generators::one_of;
+use crate::kafka::tests::{kafka_broker, serving_at};
+use crate::kafka::{FeatureUpdate, Hold, HoldCause, METADATA_VERSION};
 use crate::{
-    BrokerId, BrokerIncarnation, Command, Election, FeatureLevel, IsrMember, LeaderRecovery,
-    PartitionId, RegisterBroker, UnregisterBroker, UpdatePartition,
+    BrokerId, BrokerIncarnation, Command, CordonDirectories, DirectoryId, Election, FeatureLevel,
+    IsrMember, LeaderRecovery, PartitionId, RegisterBroker, UnregisterBroker, UpdateKafkaFeatures,
+    UpdateKafkaHolds, UpdatePartition,
 };
 
 const BROKERS: u32 = 7;
 const TOPICS: [&str; 4] = ["a", "b", "c", "d"];
 const ENTRIES: usize = 20_000;
+/// The first `metadata.version` with cordoned log directories.
+const KAFKA_4_3: i16 = 30;
 
 fn below(rng: &mut Rng, limit: u32) -> u32 {
     u32::try_from(rng.below(limit as usize)).unwrap()
@@ -110,18 +117,79 @@ fn any_level_5_command(cluster: &Cluster, rng: &mut Rng) -> Command {
     }
 }
 
-/// Runs a random history and combines the state hashes after each entry.
-fn history_hash(level: u32, draw: fn(&Cluster, &mut Rng) -> Command) -> u128 {
+/// Extends `any_level_5_command` with Kafka brokers, cordons, holds and the configs of level 7.
+fn any_level_7_command(cluster: &Cluster, rng: &mut Rng) -> Command {
+    let mut command = any_level_5_command(cluster, rng);
+    if let Command::RegisterBroker(register) = &mut command {
+        register.kafka = kafka_broker(register.broker_id.0).kafka;
+        register.kafka.as_mut().unwrap().features[0].max = KAFKA_4_3;
+        return command;
+    }
+    let broker = cluster.broker(1 + below(rng, BROKERS));
+    // Mostly off, because a cordon makes many other commands fail.
+    let is_on = below(rng, 8) == 0;
+    match below(rng, 16) {
+        0 => cordon(broker.id.0, is_on),
+        1 => Command::CordonDirectories(CordonDirectories {
+            broker_id: broker.id,
+            epoch: broker.epoch,
+            directories: if is_on {
+                broker.kafka.as_ref().unwrap().directories.clone()
+            } else {
+                Vec::new()
+            },
+        }),
+        2 => Command::UpdateKafkaHolds(UpdateKafkaHolds {
+            holds: Vec::from_iter(is_on.then(|| Hold {
+                broker: broker.id,
+                directory: DirectoryId::from_u128(100),
+                offset: 900,
+                cause: one_of(
+                    rng,
+                    &[HoldCause::Lost, HoldCause::Foreign, HoldCause::Dormant],
+                ),
+            })),
+            checked: vec![broker.id],
+        }),
+        3..=5 => any_level_7_config(rng),
+        _ => command,
+    }
+}
+
+fn any_level_7_config(rng: &mut Rng) -> Command {
+    let (all, topic) = ("brokers/default", one_of(rng, &TOPICS));
+    let configs = [
+        (all, "delete.topic.enable", ["true", "false"]),
+        (all, "remote.log.storage.system.enable", ["true", "false"]),
+        (all, "additional.topic.config.names", ["future", "other"]),
+        (all, "group.share.max.delivery.count.limit", ["5", "25"]),
+        ("groups/g", "share.delivery.count.limit", ["5", "20"]),
+        (topic, "remote.storage.enable", ["true", "false"]),
+        (topic, "future", ["a", "b"]),
+        (topic, "cleanup.policy", ["", "delete,compact"]),
+        (topic, "retention.bytes", ["-5", "5"]),
+        (topic, "min.cleanable.dirty.ratio", ["0.5", "0.50"]),
+    ];
+    let (owner, name, values) = one_of(rng, &configs);
+    set(owner, name, one_of(rng, &values))
+}
+
+fn with_fenced_brokers(level: u32) -> Cluster {
     let mut cluster = Cluster::at_level(FeatureLevel(level));
     for id in 1..=BROKERS {
         cluster.expect(register(id));
     }
+    cluster
+}
+
+/// Runs a random history and combines the hashes that members compare after each entry.
+fn history_hash(mut cluster: Cluster, draw: fn(&Cluster, &mut Rng) -> Command) -> u128 {
     let mut rng = Rng::new(1);
     let (mut mixed, mut done) = (0_u128, 0);
     for _ in 0..ENTRIES {
         let command = draw(&cluster, &mut rng);
         done += usize::from(cluster.run(command).is_ok());
-        mixed = mixed.rotate_left(7) ^ cluster.image.state_hash().0;
+        mixed = mixed.rotate_left(7) ^ cluster.image.divergence_hash().0;
     }
     assert!(done > ENTRIES / 2, "only {done} commands succeeded");
     mixed
@@ -130,7 +198,7 @@ fn history_hash(level: u32, draw: fn(&Cluster, &mut Rng) -> Command) -> u128 {
 #[test]
 fn level_1_history_matches_the_release() {
     assert_eq!(
-        history_hash(1, any_command),
+        history_hash(with_fenced_brokers(1), any_command),
         228_357_527_589_436_362_469_855_896_313_792_898_005
     );
 }
@@ -138,7 +206,23 @@ fn level_1_history_matches_the_release() {
 #[test]
 fn level_5_history_matches_the_release() {
     assert_eq!(
-        history_hash(5, any_level_5_command),
+        history_hash(with_fenced_brokers(5), any_level_5_command),
         331_830_308_451_052_576_605_800_434_925_574_440_613
+    );
+}
+
+#[test]
+fn level_7_history_matches_the_release() {
+    let mut cluster = serving_at(FeatureLevel(7), 0);
+    let updates = vec![FeatureUpdate {
+        name: METADATA_VERSION.to_owned(),
+        level: KAFKA_4_3,
+        allow_downgrade: false,
+    }];
+    let upgrade = UpdateKafkaFeatures { updates };
+    cluster.expect(Command::UpdateKafkaFeatures(upgrade));
+    assert_eq!(
+        history_hash(cluster, any_level_7_command),
+        312_862_622_377_193_330_223_475_738_775_678_230_163
     );
 }

@@ -162,8 +162,8 @@ pub(super) fn archives(store: &Store, contents: Contents) -> anyhow::Result<Vec<
         archives.push(NODE.write_release(store, FIRST_TAG, &Release::FIRST.server()?)?);
     }
     if contents.with_latest_release {
-        archives.push(NODE.write_release(store, LATEST_TAG, &Release::NEWEST.server()?)?);
-        archives.push(OPERATOR.write_release(store, LATEST_TAG, &Release::NEWEST.operator()?)?);
+        archives.push(NODE.write_release(store, LATEST_TAG, &Release::THIRD.server()?)?);
+        archives.push(OPERATOR.write_release(store, LATEST_TAG, &Release::THIRD.operator()?)?);
     }
     Ok(archives)
 }

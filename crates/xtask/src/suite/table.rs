@@ -271,11 +271,12 @@ pub(super) const SUITES: [Suite; 26] = [
             needs: &[
                 Need::Release(Release::FIRST),
                 Need::Release(Release::SECOND),
+                Need::Release(Release::THIRD),
             ],
             ..Form::whole(240)
         },
         short: Some(Form {
-            arguments: &["release_3::", "rust_api::"],
+            arguments: &["release_4::", "rust_api::"],
             ..Form::whole(120)
         }),
         is_optimised: true,

@@ -1,0 +1,152 @@
+//! Throttled moves whose `dmqctl` was killed, each with a lowered `min.insync.replicas`. The checks
+//! use only what clients and brokers see, so that a later version can convert the stored form.
+
+use std::fs;
+
+use anyhow::Context as _;
+use dmq_api::rest::plans::ThrottlesResponse;
+use dmq_harness::local::{Process, Quorum, Rest, wait_until};
+use dmq_harness::terminal::Shell;
+use serde_json::{Value, json};
+
+const SOURCE: u32 = 101;
+const DESTINATION: u32 = 102;
+/// Bytes per second.
+const RATE: u64 = 1_000_000;
+const MIN_ISR: &str = "min.insync.replicas";
+
+/// The move of a topic's only replica. The brokers are fakes, so it runs until [`finish`].
+pub(crate) struct Move {
+    topic: &'static str,
+    /// The topic's own minimum before and after the move. `None` inherits the cluster's 2.
+    min_isr: Option<&'static str>,
+}
+
+impl Move {
+    pub(crate) const IN_SNAPSHOT: Self = Self {
+        topic: "moving-in-snapshot",
+        min_isr: Some("3"),
+    };
+    pub(crate) const IN_LOG: Self = Self {
+        topic: "moving-in-log",
+        min_isr: None,
+    };
+    const ALL: [Self; 2] = [Self::IN_SNAPSHOT, Self::IN_LOG];
+
+    /// Starts the move with the `dmqctl` next to the server binary, and then kills that `dmqctl`.
+    pub(crate) async fn start(&self, quorum: &mut Quorum) -> anyhow::Result<()> {
+        let (rest, shell) = clients(quorum).await?;
+        let mut topic = json!({ "topicName": self.topic, "assignments": [[SOURCE]] });
+        if let Some(value) = self.min_isr {
+            topic["configs"] = json!({ MIN_ISR: value });
+        }
+        rest.post("/topics", &topic).await?.success()?;
+        let target = json!({ "topic": self.topic, "partition": 0, "replicas": [DESTINATION] });
+        let plan = json!({ "version": 1, "partitions": [target] });
+        fs::write(shell.dir().join("plan.json"), plan.to_string())?;
+        let line = format!("exec dmqctl reassignments execute plan.json --throttle {RATE}");
+        let mut dmqctl = Process::start(&mut shell.command(&line), shell.dir().join("log"))?;
+        wait_until("the move starts", async || {
+            dmqctl.check()?;
+            Ok(self.is_running(&rest).await?.then_some(()))
+        })
+        .await?;
+        dmqctl.kill()
+    }
+
+    fn partition_path(&self) -> String {
+        format!("/topics/{}/partitions/0", self.topic)
+    }
+
+    async fn is_running(&self, rest: &Rest) -> anyhow::Result<bool> {
+        let partition = read(rest, &self.partition_path()).await?;
+        Ok(partition["addingReplicas"] == json!([DESTINATION]))
+    }
+
+    async fn current_min_isr(&self, rest: &Rest) -> anyhow::Result<Value> {
+        let topic = read(rest, &format!("/topics/{}", self.topic)).await?;
+        Ok(topic["configs"][MIN_ISR].clone())
+    }
+
+    /// Reports the new replica as in sync, as the leader would.
+    async fn complete(&self, rest: &Rest) -> anyhow::Result<()> {
+        let path = self.partition_path();
+        let partition = read(rest, &path).await?;
+        let leader = read(rest, &format!("/brokers/{SOURCE}")).await?;
+        let report = json!({
+            "brokerId": SOURCE, "brokerEpoch": leader["brokerEpoch"],
+            "leaderEpoch": partition["leaderEpoch"], "partitionEpoch": partition["partitionEpoch"],
+            "isr": [SOURCE, DESTINATION],
+        });
+        rest.patch(&path, &report).await?.success()?;
+        assert_eq!(read(rest, &path).await?["replicas"], json!([DESTINATION]));
+        Ok(())
+    }
+}
+
+/// Checks that the moves are running and throttled, and that their minimums are lowered.
+pub(crate) async fn check_running(rest: &Rest) -> anyhow::Result<()> {
+    let throttles = throttles(rest).await?;
+    for moved in Move::ALL {
+        let name = moved.topic;
+        assert!(moved.is_running(rest).await?, "{name}");
+        assert_eq!(moved.current_min_isr(rest).await?, "1", "{name}");
+        let topic = throttles.topics.iter().find(|it| it.topic_name == name);
+        let topic = topic.with_context(|| format!("topic {name} is not throttled"))?;
+        for (list, id) in [(&topic.leader, SOURCE), (&topic.follower, DESTINATION)] {
+            let replica = format!("0:{id}");
+            assert!(list.split(',').any(|it| it == replica), "{topic:?}");
+        }
+    }
+    for id in [SOURCE, DESTINATION] {
+        let broker = throttles.brokers.iter().find(|it| it.id == id);
+        let broker = broker.with_context(|| format!("broker {id} is not throttled"))?;
+        assert_eq!(broker.leader_rate, Some(RATE));
+        // Release 4 marks a throttle as its own with one additional byte per second.
+        let rates = [Some(RATE), Some(RATE + 1)];
+        assert!(rates.contains(&broker.follower_rate), "{broker:?}");
+    }
+    Ok(())
+}
+
+/// Completes the moves, and checks that the minimums are restored and the throttle is removed.
+pub(crate) async fn finish(quorum: &mut Quorum) -> anyhow::Result<()> {
+    let (rest, shell) = clients(quorum).await?;
+    // The other recorded moves copy to a fenced broker, and would block `reassignments wait`.
+    shell.out("dmqctl reassignments cancel --broker 103")?;
+    check_running(&rest).await?;
+    for moved in Move::ALL {
+        moved.complete(&rest).await?;
+        wait_until("the minimum ISR is restored", async || {
+            Ok((moved.current_min_isr(&rest).await? == json!(moved.min_isr)).then_some(()))
+        })
+        .await?;
+    }
+    shell.out("dmqctl reassignments wait --max-wait 2m")?;
+    wait_until("the throttle is removed", async || {
+        Ok((throttles(&rest).await? == ThrottlesResponse::default()).then_some(()))
+    })
+    .await
+}
+
+/// Whether a row of `GET /snapshot` is release 4's internal record of a lowered minimum.
+pub(crate) fn is_lowering(row: &Value) -> bool {
+    let resource = row["resource"].as_str().unwrap_or_default();
+    resource.starts_with("users/lowered-min-isr:")
+}
+
+async fn clients(quorum: &mut Quorum) -> anyhow::Result<(Rest, Shell)> {
+    let id = quorum.controller().await?;
+    let shell = Shell::new(&format!("127.0.0.1:{}", quorum.node(id)?.rest_port))?;
+    Ok((quorum.rest(id)?, shell))
+}
+
+async fn throttles(rest: &Rest) -> anyhow::Result<ThrottlesResponse> {
+    let throttles = read(rest, "/reassignments/throttles").await?;
+    Ok(serde_json::from_value(throttles)?)
+}
+
+async fn read(rest: &Rest, path: &str) -> anyhow::Result<Value> {
+    let path = format!("{path}?consistency=linearizable");
+    Ok(rest.get(&path).await?.success()?.json)
+}
