@@ -1,0 +1,42 @@
+//! PEM files, and the PEM text in a properties file.
+
+use dmq_api::rest::security::clean_pem;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use super::asn1::ReadError;
+use super::{Keystore, WRONG_PASSWORD, pbe};
+
+/// In a properties file, a section has no line breaks, which the `pem` crate does not require.
+pub(super) fn parse(file: &[u8], passwords: &[String]) -> Result<Keystore, String> {
+    let sections = pem::parse_many(clean_pem(file));
+    let sections = sections.map_err(|_| "a PEM section is malformed".to_owned())?;
+    let mut key = Err("no private key found (expected -----BEGIN PRIVATE KEY-----)".to_owned());
+    let mut chain = Vec::new();
+    for section in sections {
+        let der = section.contents().to_vec();
+        match section.tag() {
+            "CERTIFICATE" => chain.push(CertificateDer::from(der)),
+            "PRIVATE KEY" => key = Ok(PrivateKeyDer::Pkcs8(der.into())),
+            "RSA PRIVATE KEY" => key = Ok(PrivateKeyDer::Pkcs1(der.into())),
+            "EC PRIVATE KEY" => key = Ok(PrivateKeyDer::Sec1(der.into())),
+            "ENCRYPTED PRIVATE KEY" => key = decrypt(&der, passwords),
+            _ => {}
+        }
+    }
+    if chain.is_empty() {
+        return Err("it is not JKS or PKCS#12, and has no PEM certificate".to_owned());
+    }
+    let mut store = Keystore::default();
+    store.add("pem", chain.clone(), key);
+    store.trusted = chain;
+    Ok(store)
+}
+
+fn decrypt(key: &[u8], passwords: &[String]) -> Result<PrivateKeyDer<'static>, String> {
+    const FIX: &str = "decrypt the key with `openssl pkey`";
+    let passwords = passwords.iter().map(String::as_str);
+    pbe::try_passwords(passwords, |it| it.decrypt_key(key)).map_err(|error| match error {
+        ReadError::WrongPassword => format!("{WRONG_PASSWORD}. If it is right, {FIX}"),
+        _ => format!("the encrypted key cannot be read ({error}); {FIX}"),
+    })
+}
