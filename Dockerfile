@@ -2,6 +2,9 @@
 #
 #   docker build --target dmq-metadata --tag ghcr.io/dmq-io/dmq-metadata:0.3.0 .
 #   docker build --target dmq-operator --tag ghcr.io/dmq-io/dmq-operator:0.3.0 .
+#
+# Add `--build-arg PROFILE=quick` for binaries that compile faster and run slower.
+ARG PROFILE=production
 ARG RUST=1.95.0
 
 # The slim variant lacks make, which the jemalloc build needs.
@@ -11,25 +14,28 @@ ARG RUST
 ENV RUSTUP_TOOLCHAIN=${RUST}
 WORKDIR /source
 COPY . .
+ARG PROFILE
 # Defined in .cargo/config.toml, so that tests and benchmarks build the same binaries.
-RUN ["cargo", "build-static"]
+RUN cargo "build-${PROFILE}"
 
 FROM scratch AS dmq-metadata
+ARG PROFILE
 ARG VERSION=0.3.0
 LABEL org.opencontainers.image.title="A node of the DMQ metadata quorum" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=build /source/target/*/production/dmq-metadata /source/target/*/production/dmqctl /
+COPY --from=build /source/target/*/${PROFILE}/dmq-metadata /source/target/*/${PROFILE}/dmqctl /
 ENV PATH=/
 USER 65532:65532
 ENTRYPOINT ["/dmq-metadata"]
 
 FROM scratch AS dmq-operator
+ARG PROFILE
 ARG VERSION=0.3.0
 LABEL org.opencontainers.image.title="The Kubernetes operator of DMQ Metadata" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=build /source/target/*/production/dmq-operator /
+COPY --from=build /source/target/*/${PROFILE}/dmq-operator /
 ENV PATH=/
 USER 65532:65532
 ENTRYPOINT ["/dmq-operator"]

@@ -17,6 +17,7 @@ on:
       - "crates/operator-core/**"
       - "crates/harness/**"
       - "crates/settings/**"
+      - "crates/xtask/**"
       - "manifests/**"
       - "tests/**"
       - "Dockerfile"
@@ -46,3 +47,21 @@ jobs:
         run: kind version && docker version && kubectl version --client && helm version
       - name: Test on a three-node kind cluster
         run: cargo xtask test --short chart kube e2e --provider kind
+  # No cache, because a new user has none.
+  demo:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+        with:
+          persist-credentials: false
+      - name: Go from a clone to a quorum
+        run: cargo xtask demo
+      - name: Repeat the command
+        run: cargo xtask demo
+      - name: Delete the cluster
+        run: cargo xtask cluster down --name dmq-demo
+      - name: Run the Dockerfile's quick build, which the demo uses on macOS
+        run: |
+          docker build --build-arg PROFILE=quick --target dmq-metadata --tag dmq-metadata:demo .
+          docker run --rm dmq-metadata:demo --version

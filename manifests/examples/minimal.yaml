@@ -1,13 +1,13 @@
 # A minimal quorum: three nodes, each with a PostgreSQL sidecar and two 10 GiB volumes.
 #
 #   kubectl apply --filename manifests/examples/minimal.yaml
-#   kubectl wait --for=condition=Ready dmqmetadatacluster/meta --timeout=3m
+#   kubectl wait --for=condition=Ready dmqmetadatacluster/meta-postgres --timeout=3m
 #   kubectl get dmqmetadataclusters
 #
-# Send writes to http://meta-controller:8080, which routes every request to the controller. Send
-# reads to http://meta:8080, which balances across all nodes.
+# Send writes to http://meta-postgres-controller:8080, which routes every request to the controller.
+# Send reads to http://meta-postgres:8080, which balances across all nodes.
 apiVersion: dmq.io/v1alpha1
 kind: DmqMetadataCluster
 metadata:
-  name: meta
+  name: meta-postgres
 spec: {}

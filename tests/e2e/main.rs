@@ -7,6 +7,7 @@
 
 mod backup;
 mod bad_input;
+mod demo;
 mod drains;
 mod guides;
 mod hibernate;

@@ -28,7 +28,7 @@ fn run_block(mark: &str) -> anyhow::Result<Vec<String>> {
     lines(mark)?.iter().map(|line| run_line(line)).collect()
 }
 
-fn run_line(line: &str) -> anyhow::Result<String> {
+pub(crate) fn run_line(line: &str) -> anyhow::Result<String> {
     let output = Command::new("bash")
         .args(["-c", line])
         .current_dir(checkout())

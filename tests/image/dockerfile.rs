@@ -14,10 +14,16 @@ use serde_json::{Value, json};
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const NAMES: [&str; 2] = ["dmq-metadata", "dmq-operator"];
 
-/// A stub for cargo, since the real Rust image needs registry access. It accepts only the alias
-/// that the long form of this suite runs for real.
-const CARGO: &str = r#"#include <string.h>
-int main(int argc, char **argv) { return argc != 2 || strcmp(argv[1], "build-static"); }"#;
+/// A stub for cargo, since the real Rust image needs registry access. The production binaries are
+/// already in place, and the long form of this suite builds them for real.
+const CARGO: &str = r#"#!/bin/sh
+[ "$*" = build-production ] && exit
+[ "$*" = build-quick ] || exit 1
+for name in dmq-metadata dmq-operator dmqctl; do printf quick > target/host/quick/$name; done
+"#;
+
+/// Copies the host's shell and its libraries into the working directory.
+const COPY_SHELL: &str = "cp --dereference --parents /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*') .";
 
 fn reference(name: &str) -> String {
     format!("ghcr.io/dmq-io/{name}:{VERSION}")
@@ -49,6 +55,7 @@ fn import_compiler_image(docker: &Docker, scratch: &Path) -> anyhow::Result<()> 
     let root = scratch.join("root");
     let built = root.join("source/target/host/production");
     fs::create_dir_all(&built)?;
+    fs::create_dir(built.with_file_name("quick"))?;
     fs::create_dir(root.join("bin"))?;
     for name in NAMES {
         for (file, binary) in Archive::of(&reference(name))?.contents()? {
@@ -56,9 +63,11 @@ fn import_compiler_image(docker: &Docker, scratch: &Path) -> anyhow::Result<()> 
             fs::set_permissions(built.join(&file), fs::Permissions::from_mode(0o755))?;
         }
     }
-    fs::write(scratch.join("cargo.c"), CARGO)?;
-    let cc = ["-static", "-o", "root/bin/cargo", "cargo.c"];
-    run(Command::new("cc").args(cc).current_dir(scratch))?;
+    fs::write(root.join("bin/cargo"), CARGO)?;
+    fs::set_permissions(root.join("bin/cargo"), fs::Permissions::from_mode(0o755))?;
+    run(Command::new("sh")
+        .args(["-c", COPY_SHELL])
+        .current_dir(&root))?;
     let tar = ["-cf", "root.tar", "-C", "root", "."];
     run(Command::new("tar").args(tar).current_dir(scratch))?;
     let archive = scratch.join("root.tar").display().to_string();
@@ -68,7 +77,7 @@ fn import_compiler_image(docker: &Docker, scratch: &Path) -> anyhow::Result<()> 
 }
 
 /// Builds the Dockerfile target `name` from this checkout and reads the resulting image.
-fn build(docker: &Docker, name: &str, scratch: &Path) -> anyhow::Result<Archive> {
+fn build(docker: &Docker, name: &str, flags: &[&str], scratch: &Path) -> anyhow::Result<Archive> {
     let (tag, context) = (
         format!("built/{name}:test"),
         checkout().display().to_string(),
@@ -81,7 +90,7 @@ fn build(docker: &Docker, name: &str, scratch: &Path) -> anyhow::Result<Archive>
         "--tag",
         &tag,
     ];
-    docker.run(&[&["build"], &options[..], &[&context]].concat())?;
+    docker.run(&[&["build"], &options[..], flags, &[&context]].concat())?;
     let saved = scratch.join(format!("{name}.tar"));
     docker.run(&["save", "--output", &saved.display().to_string(), &tag])?;
     Archive::read(&saved)
@@ -96,7 +105,7 @@ async fn dockerfile_builds_the_tested_images_with_and_without_buildkit() -> anyh
     for buildkit in [true, false] {
         docker.buildkit = buildkit;
         for name in NAMES {
-            let built = build(&docker, name, scratch.path())?;
+            let built = build(&docker, name, &[], scratch.path())?;
             let tested = Archive::of(&reference(name))?;
             let case = format!("{name}, BuildKit: {buildkit}");
             assert_eq!(built.contents()?, tested.contents()?, "{case}");
@@ -105,7 +114,25 @@ async fn dockerfile_builds_the_tested_images_with_and_without_buildkit() -> anyh
                 relevant_config(&tested.run()?),
                 "{case}"
             );
+            let flags = ["--build-arg=PROFILE=quick"];
+            let quick = build(&docker, name, &flags, scratch.path())?.contents()?;
+            assert!(quick.keys().eq(tested.contents()?.keys()), "{case}");
+            for (file, binary) in quick {
+                let is_quick = binary.contents.unwrap_or_default() == b"quick";
+                assert!(is_quick, "{case}: {file}");
+            }
         }
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "checks what the stub replaces: cargo xtask test image"]
+fn cargo_accepts_the_aliases_of_the_dockerfile() -> anyhow::Result<()> {
+    for alias in ["build-production", "build-quick"] {
+        run(Command::new(env!("CARGO"))
+            .args([alias, "--help"])
+            .current_dir(checkout()))?;
     }
     Ok(())
 }

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "test code")]
 //! strict field validation. Only the CRDs are actually stored.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -81,6 +82,21 @@ fn api_server_accepts_every_example() {
         }
     }
     assert_eq!(seen, 6);
+}
+
+#[test]
+#[ignore = "needs a Kubernetes cluster: cargo xtask test kube"]
+fn examples_can_be_applied_side_by_side() {
+    install_crds();
+    let namespace = Namespace::new("side-by-side").unwrap();
+    let mut resources = BTreeSet::new();
+    let output = dry_run(&manifests().join("examples"), namespace.name());
+    // A dry run stores nothing, so it reports a resource as created each time that it is defined.
+    for line in output.lines() {
+        assert!(resources.insert(line), "defined twice: {line}");
+    }
+    assert_eq!(output.matches("dmqmetadatacluster.dmq.io/").count(), 6);
+    namespace.passed();
 }
 
 #[test]

@@ -175,7 +175,10 @@ async fn tour_commands_work_as_written() -> anyhow::Result<()> {
     let line = blocks_marked("tour:dev")?.concat();
     assert_eq!(line.trim(), "cargo run -- dev");
     let readme = code_blocks("README.md")?;
-    assert!(readme[0].text.starts_with(&line), "{:?}", readme[0]);
+    assert!(
+        readme.iter().any(|block| block.text.starts_with(&line)),
+        "{readme:?}"
+    );
     let mut dev = Dev::start(&[])?;
     let mut variables = dev.ports.environment()?;
     let first_term = dev.controlled_by(&[0, 1, 2]).await?;

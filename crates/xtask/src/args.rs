@@ -17,6 +17,9 @@ struct Args {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Run the operator and a three-node quorum from this checkout, on a Kubernetes cluster of
+    /// their own.
+    Demo(cluster::demo::Options),
     /// Check formatting, Clippy lints, crate layering, repository conventions, generated files,
     /// workflows and dependencies.
     Lint {
@@ -28,7 +31,7 @@ enum Command {
     Fix,
     /// Run the quick suites, or the long form of the named suites, or every suite with `--all`.
     Test(suite::Options),
-    /// Run the pre-merge checks: `test`, `lint` and the short form of every other suite.
+    /// Run the pre-merge checks that follow `cargo test`: `lint` and the short form of every suite.
     Ci(suite::Options),
     /// Print the server's OpenAPI document, or write it to manifests/openapi.json.
     Openapi {
@@ -79,6 +82,7 @@ enum Command {
 /// Parses the command line and runs the selected command.
 pub(crate) fn run() -> anyhow::Result<()> {
     match Args::parse().command {
+        Command::Demo(options) => cluster::demo::run(&options),
         Command::Lint { checks } => check::lint(&checks),
         Command::Fix => fix::fix(),
         Command::Test(options) => suite::test(&options),

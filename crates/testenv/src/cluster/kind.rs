@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::directory::Cluster;
 use super::handle::RunningCluster;
 use super::options::Options;
-use super::{binaries, images, owner};
+use super::{binaries, owner};
 use crate::image::Archive;
 use crate::progress::Steps;
 use crate::{apt, process};
@@ -18,40 +18,38 @@ use crate::{apt, process};
 /// The `kind` config file. Its presence also marks the cluster as created by `kind`.
 const MARK: &str = "kind.yaml";
 
+/// The number of steps that [`up`] announces.
+pub(super) const STEPS: usize = 3;
+
 /// Creates the cluster if it does not exist, and loads the images. A newly created cluster is
 /// deleted on failure.
-pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<RunningCluster> {
+pub(super) fn up(
+    cluster: &Cluster,
+    options: &Options,
+    steps: &Steps,
+    build: impl FnOnce() -> anyhow::Result<Vec<Archive>>,
+) -> anyhow::Result<RunningCluster> {
     ensure!(
         apt::find("kind").is_some(),
         "`kind` not found on PATH: install it from https://kind.sigs.k8s.io or use `--provider \
          local`"
     );
-    let steps = Steps::new(3);
+    let mut file = configuration(options.nodes, options.node_image.as_deref());
+    file["nodes"][0]["extraMounts"] =
+        json!([{"hostPath": "/dev/null", "containerPath": signature(cluster)}]);
+    // Report a conflict before the slow build, and look again after it.
+    is_reusable(cluster, options, &file)?;
     steps.announce("building the images");
-    let archives = images::archives(options.kept_images, options.images)?;
-    let file = configuration(options.nodes, options.node_image.as_deref());
-    let wanted = file["nodes"].as_array().map_or(0, Vec::len);
-    let found = process::output(kind(cluster, &["get", "nodes"]))?;
-    let found = found.lines().count();
-    ensure!(
-        [0, wanted].contains(&found),
-        "cluster `{0}` has {found} containers instead of {wanted}: run `kind delete cluster \
-         --name {0}` first",
-        cluster.name
-    );
-    let exists = found > 0;
-    let mark = cluster.run.join(MARK);
-    let is_same = fs::read(&mark).is_ok_and(|text| text == file.to_string().as_bytes());
-    ensure!(
-        !exists || is_same || options.node_image.is_none(),
-        "cluster `{0}` was not created with this --node-image: run `kind delete cluster --name \
-         {0}` first",
-        cluster.name
-    );
+    let archives = build()?;
     fs::create_dir_all(&cluster.run)
         .with_context(|| format!("failed to create {}", cluster.run.display()))?;
+    // Otherwise, a cluster that another run is still creating would look interrupted.
+    let lock = fs::File::open(&cluster.run)?;
+    lock.lock()?;
+    let exists = is_reusable(cluster, options, &file)?;
     let owner = options.owned.then(|| owner::hold(cluster)).transpose()?;
-    if !exists || !mark.exists() {
+    let mark = cluster.run.join(MARK);
+    if !exists {
         fs::write(&mark, file.to_string())?;
     }
     let make = || {
@@ -60,6 +58,11 @@ pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running
         if exists {
             process::output(kind(cluster, &["export", "kubeconfig"]))?;
         } else {
+            // Remove whatever an interrupted run left behind.
+            process::output(kind(cluster, &["delete", "cluster"]))?;
+            if cluster.kubeconfig().exists() {
+                fs::remove_file(cluster.kubeconfig())?;
+            }
             let words = ["create", "cluster", "--wait", "5m", "--config"];
             let mut create = kind(cluster, &words);
             create.arg(&mark);
@@ -81,6 +84,61 @@ pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<Running
     made.map(|()| RunningCluster::new(cluster, owner))
 }
 
+/// Returns whether the cluster exists and is complete. Fails if it is not ours, or does not match
+/// the config `file`.
+fn is_reusable(cluster: &Cluster, options: &Options, file: &Value) -> anyhow::Result<bool> {
+    let found = containers(cluster)?;
+    ensure!(
+        !is_foreign(cluster, &found)?,
+        "a kind cluster named `{0}` exists, but this command did not create it: choose another \
+         --name, or run `kind delete cluster --name {0}`",
+        cluster.name
+    );
+    // Writing the kubeconfig is the last step of `kind create cluster`.
+    if found.is_empty() || !cluster.kubeconfig().exists() {
+        return Ok(false);
+    }
+    let (found, wanted) = (found.len(), file["nodes"].as_array().map_or(0, Vec::len));
+    ensure!(
+        found == wanted,
+        "cluster `{0}` has {found} containers instead of {wanted}: run `kind delete cluster \
+         --name {0}` first",
+        cluster.name
+    );
+    let mark = fs::read(cluster.run.join(MARK));
+    let is_same = mark.is_ok_and(|text| text == file.to_string().as_bytes());
+    ensure!(
+        is_same || options.node_image.is_none(),
+        "cluster `{0}` was not created with this --node-image: run `kind delete cluster --name \
+         {0}` first",
+        cluster.name
+    );
+    Ok(true)
+}
+
+fn containers(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
+    let names = process::output(kind(cluster, &["get", "nodes"]))?;
+    Ok(names.lines().map(str::to_owned).collect())
+}
+
+/// Returns the path of a mount that identifies our control plane's container, which `kind` cannot
+/// label. [`MARK`] is no proof, because it outlives a `kind delete cluster`.
+fn signature(cluster: &Cluster) -> String {
+    format!("/{}", cluster.group())
+}
+
+/// Returns whether the containers belong to a cluster of the same name that we did not create.
+fn is_foreign(cluster: &Cluster, containers: &[String]) -> anyhow::Result<bool> {
+    if containers.is_empty() {
+        return Ok(false);
+    }
+    let mut inspect = Command::new("docker");
+    inspect
+        .args(["inspect", "--format", "{{json .Mounts}}"])
+        .args(containers);
+    Ok(!process::output(inspect)?.contains(&signature(cluster)))
+}
+
 fn load(cluster: &Cluster, archives: &[Archive]) -> anyhow::Result<()> {
     // `kind` nodes come with their own pause image.
     for archive in archives.iter().filter(|it| !it.reference.contains("pause")) {
@@ -93,7 +151,15 @@ fn load(cluster: &Cluster, archives: &[Archive]) -> anyhow::Result<()> {
 
 /// Deletes the cluster and its directory.
 pub(super) fn down(cluster: &Cluster) -> anyhow::Result<()> {
-    process::run(kind(cluster, &["delete", "cluster"]))?;
+    if is_foreign(cluster, &containers(cluster)?)? {
+        process::say(&format!(
+            "keeping the kind cluster `{0}`, which this command did not create; to delete it, run \
+             `kind delete cluster --name {0}`",
+            cluster.name
+        ));
+    } else {
+        process::run(kind(cluster, &["delete", "cluster"]))?;
+    }
     fs::remove_dir_all(&cluster.run)
         .with_context(|| format!("failed to remove {}", cluster.run.display()))
 }

@@ -34,15 +34,22 @@ const BINARIES: [(&str, &str); 9] = [
     ("nsenter", "util-linux"),
 ];
 
+/// The number of steps that [`up`] announces.
+pub(super) const STEPS: usize = 4;
+
 /// Starts the cluster. If it is already running, only loads the images that have changed.
-pub(super) fn up(cluster: &Cluster, options: &Options) -> anyhow::Result<RunningCluster> {
-    let steps = Steps::new(4);
+pub(super) fn up(
+    cluster: &Cluster,
+    options: &Options,
+    steps: &Steps,
+    build: impl FnOnce() -> anyhow::Result<Vec<Archive>>,
+) -> anyhow::Result<RunningCluster> {
     steps.announce("checking prerequisites");
     check_host(&cluster.run)?;
     steps.announce("installing the Kubernetes binaries");
     let bin = binaries::provide_all()?;
     steps.announce("building the images");
-    let archives = images::archives(options.kept_images, options.images)?;
+    let archives = build()?;
     steps.announce("starting the nodes");
     let _lock = lock_clusters()?;
     let mut owner = None;

@@ -2,6 +2,7 @@
 //! preloaded. `down` removes everything except the empty directory `/tmp/hostpath_pv`.
 
 mod binaries;
+pub mod demo;
 mod directory;
 mod handle;
 mod images;
@@ -9,6 +10,7 @@ mod kind;
 mod local;
 mod options;
 mod owner;
+mod prerequisites;
 mod processes;
 mod serve;
 mod teardown;
@@ -18,7 +20,9 @@ use std::path::PathBuf;
 use anyhow::ensure;
 use clap::Subcommand;
 
+use crate::image::Archive;
 use crate::process::say;
+use crate::progress::Steps;
 use directory::Cluster;
 pub use handle::RunningCluster;
 use options::DEFAULT_NAME;
@@ -69,6 +73,26 @@ pub fn run(command: Command) -> anyhow::Result<()> {
 
 /// Starts the cluster, or reuses it if it is already running. On return, it can schedule pods.
 pub fn up(options: &Options) -> anyhow::Result<RunningCluster> {
+    let steps = Steps::new(step_count(Provider::or_default(options.provider)));
+    start(options, &steps, || {
+        images::archives(options.kept_images, options.images)
+    })
+}
+
+/// Returns the number of steps that [`start`] announces.
+fn step_count(provider: Provider) -> usize {
+    match provider {
+        Provider::Local => local::STEPS,
+        Provider::Kind => kind::STEPS,
+    }
+}
+
+/// Like [`up`], with the images that `build` returns. It is called after the provider's checks.
+fn start(
+    options: &Options,
+    steps: &Steps,
+    build: impl FnOnce() -> anyhow::Result<Vec<Archive>>,
+) -> anyhow::Result<RunningCluster> {
     let cluster = Cluster::of(&options.name)?;
     let provider = Provider::or_default(options.provider);
     ensure!(
@@ -83,8 +107,8 @@ pub fn up(options: &Options) -> anyhow::Result<RunningCluster> {
         options.name
     );
     match provider {
-        Provider::Local => local::up(&cluster, options),
-        Provider::Kind => kind::up(&cluster, options),
+        Provider::Local => local::up(&cluster, options, steps, build),
+        Provider::Kind => kind::up(&cluster, options, steps, build),
     }
 }
 

@@ -7,9 +7,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
+use std::process::Command;
 
 use anyhow::Context as _;
 
+use crate::process::output;
 use crate::workspace::{
     TEST_PROFILE, artifacts, build_command, build_static, lock_binaries, write_wrapper,
 };
@@ -59,6 +61,22 @@ pub(super) fn build(names: &[&str]) -> anyhow::Result<BTreeMap<String, Vec<u8>>>
         }
     }
     anyhow::bail!("cargo did not link {names:?} statically, which the images require")
+}
+
+/// Returns whether this host can link static Linux binaries. Some distributions, such as Fedora, do
+/// not install a static C library by default.
+pub(crate) fn links_statically() -> bool {
+    let probe = || {
+        let dir = tempfile::tempdir()?;
+        let (source, binary) = (dir.path().join("probe.rs"), dir.path().join("probe"));
+        fs::write(&source, "fn main() {}")?;
+        let mut rustc = Command::new("rustc");
+        rustc.args(["-Ctarget-feature=+crt-static", "-o"]);
+        rustc.arg(&binary).arg(source);
+        output(rustc)?;
+        anyhow::Ok(is_static(&fs::read(binary)?))
+    };
+    cfg!(target_os = "linux") && probe().unwrap_or(false)
 }
 
 /// Returns whether an ELF binary is static. A dynamic one has its loader's path, such as

@@ -27,7 +27,7 @@ pub(super) fn archive(store: &Store, reference: &str) -> anyhow::Result<Archive>
     store.write(reference, &key, &without_index(&fs::read(file.path())?)?)
 }
 
-fn docker(arguments: &[&str]) -> anyhow::Result<String> {
+pub(super) fn docker(arguments: &[&str]) -> anyhow::Result<String> {
     let mut command = Command::new("docker");
     command.args(arguments);
     output(command)

@@ -2,6 +2,7 @@
 //! can load without a registry.
 
 mod binaries;
+mod demo;
 mod docker;
 mod dynamic;
 mod kafka;
@@ -20,6 +21,8 @@ use serde_json::{Map, Value};
 use crate::apt;
 use crate::process::say;
 pub use binaries::is_static;
+pub(crate) use binaries::links_statically;
+pub(crate) use demo::{DemoBuild, for_demo};
 pub use oci::architecture;
 pub use product::Contents;
 pub use published::{Platform, write_layout};

@@ -1,6 +1,7 @@
 //! Our production and test-only images. Like those built by the Dockerfile, they contain only
 //! static binaries. The exceptions are the images of earlier releases.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
@@ -27,7 +28,7 @@ pub struct Contents {
     /// Also build an image of the first release, for upgrade tests.
     #[arg(long)]
     pub with_first_release: bool,
-    /// Also build images of the latest release's server and operator, for upgrade tests.
+    /// Also build images of the previous version's server and operator, for upgrade tests.
     #[arg(long)]
     pub with_latest_release: bool,
     /// Also build an image of Apache Kafka, for tests with brokers in pods.
@@ -36,26 +37,33 @@ pub struct Contents {
 }
 
 /// Describes one image. The binary is stored under the entry point's name.
-struct Recipe {
+pub(super) struct Recipe {
     repository: &'static str,
     /// `None` means the workspace version, which is the charts' default tag.
     tag: Option<&'static str>,
-    binary: &'static str,
+    pub(super) binary: &'static str,
     title: &'static str,
 }
 
-const NODE: Recipe = Recipe {
+pub(super) const NODE: Recipe = Recipe {
     repository: "ghcr.io/dmq-io/dmq-metadata",
     tag: None,
     binary: "dmq-metadata",
     title: "A node of the DMQ metadata quorum",
 };
 
-const OPERATOR: Recipe = Recipe {
+pub(super) const OPERATOR: Recipe = Recipe {
     repository: "ghcr.io/dmq-io/dmq-operator",
     tag: None,
     binary: "dmq-operator",
     title: "The Kubernetes operator of DMQ Metadata",
+};
+
+pub(super) const PAUSE: Recipe = Recipe {
+    repository: "registry.k8s.io/pause",
+    tag: Some("3.10"),
+    binary: "dmq-pause",
+    title: "Holds the namespaces of a pod",
 };
 
 const RECIPES: [Recipe; 7] = [
@@ -85,22 +93,18 @@ const RECIPES: [Recipe; 7] = [
         binary: S3,
         title: "An S3 server for tests of backups",
     },
-    Recipe {
-        repository: "registry.k8s.io/pause",
-        tag: Some("3.10"),
-        binary: "dmq-pause",
-        title: "Holds the namespaces of a pod",
-    },
+    PAUSE,
 ];
 
 /// The first release reports version 0.1.0, like its successor. The lower tag tells the operator
 /// that it does not support TLS.
 const FIRST_TAG: &str = "0.0.9";
-/// The tag that the latest release's chart and operator use by default.
-const LATEST_TAG: &str = "0.2.0";
+/// The tag that the third release's chart and operator use by default. The newest release has the
+/// workspace's version, so its images would replace this build's.
+const THIRD_TAG: &str = "0.2.0";
 
 /// Included in the server image for use with `kubectl exec`.
-const CTL: &str = "dmqctl";
+pub(super) const CTL: &str = "dmqctl";
 /// The only third-party binary.
 const S3: &str = "gofakes3";
 
@@ -130,6 +134,20 @@ impl Recipe {
         store.write(&reference, &crate::sha256::hash(&image), &image)
     }
 
+    /// Writes this image with binaries of this checkout.
+    pub(super) fn write_built(
+        &self,
+        store: &Store,
+        version: &str,
+        binaries: &BTreeMap<String, Vec<u8>>,
+    ) -> anyhow::Result<Archive> {
+        let mut files = vec![(self.entry_point(), &binaries[self.binary][..])];
+        if self.binary == NODE.binary {
+            files.push((CTL, &binaries[CTL][..]));
+        }
+        self.write(store, self.tag.unwrap_or(version), &files)
+    }
+
     /// Writes this image with the binary of an earlier release.
     fn write_release(&self, store: &Store, tag: &str, binary: &Path) -> anyhow::Result<Archive> {
         let files = dynamic::files(binary, self.entry_point())?;
@@ -152,18 +170,14 @@ pub(super) fn archives(store: &Store, contents: Contents) -> anyhow::Result<Vec<
     binaries.insert(S3.to_owned(), fs::read(s3::server()?)?);
     let mut archives = Vec::new();
     for recipe in &RECIPES {
-        let mut files = vec![(recipe.entry_point(), &binaries[recipe.binary][..])];
-        if recipe.binary == NODE.binary {
-            files.push((CTL, &binaries[CTL][..]));
-        }
-        archives.push(recipe.write(store, recipe.tag.unwrap_or(&version), &files)?);
+        archives.push(recipe.write_built(store, &version, &binaries)?);
     }
     if contents.with_first_release {
         archives.push(NODE.write_release(store, FIRST_TAG, &Release::FIRST.server()?)?);
     }
     if contents.with_latest_release {
-        archives.push(NODE.write_release(store, LATEST_TAG, &Release::THIRD.server()?)?);
-        archives.push(OPERATOR.write_release(store, LATEST_TAG, &Release::THIRD.operator()?)?);
+        archives.push(NODE.write_release(store, THIRD_TAG, &Release::THIRD.server()?)?);
+        archives.push(OPERATOR.write_release(store, THIRD_TAG, &Release::THIRD.operator()?)?);
     }
     Ok(archives)
 }

@@ -49,6 +49,8 @@ pub(super) enum Need {
     Images,
     /// `skopeo`, an OCI registry and this binary, to publish a release with `cargo xtask dist`.
     Publishing,
+    /// The path of this binary.
+    Xtask,
     /// A three-node cluster with the images preloaded, plus `kubectl` and `helm`. Only one
     /// module of tests uses a cluster at a time.
     Kubernetes,

@@ -183,6 +183,7 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
                 ("DMQ_XTASK_BIN", process::own_executable().into()),
             ]
         }
+        Need::Xtask => path("DMQ_XTASK_BIN", process::own_executable().into()),
         Need::AllCrashPoints => all_unless_set(CRASH_POINTS),
         // Variables are set per cluster, and the other two only affect the images.
         Need::Kubernetes | Need::ReleaseBuild | Need::KafkaImage => Environment::new(),

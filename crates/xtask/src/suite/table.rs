@@ -148,6 +148,7 @@ pub(super) const SUITES: [Suite; 26] = [
             Need::Memory,
             Need::Curl,
             Need::Jq,
+            Need::Xtask,
             Need::Openssl,
         ],
         quick: true,
@@ -313,7 +314,7 @@ pub(super) const SUITES: [Suite; 26] = [
         name: "e2e",
         about: "quorums on a three-node Kubernetes cluster: install, elections, rolling updates, \
              drains and invalid input",
-        needs: &[Need::Kubernetes, Need::Server],
+        needs: &[Need::Kubernetes, Need::Server, Need::Xtask],
         long: Form {
             needs: &[
                 Need::Release(Release::FIRST),
@@ -324,7 +325,7 @@ pub(super) const SUITES: [Suite; 26] = [
             ..Form::whole(1500)
         },
         short: Some(Form {
-            arguments: &["lifecycle::", "tour::", "replace::"],
+            arguments: &["lifecycle::", "tour::", "replace::", "demo::"],
             ..Form::whole(300)
         }),
         is_optimised: true,

@@ -1,8 +1,8 @@
 # Three nodes on one host, sharing this file. Run each command in its own terminal:
 #
-#   dmq-metadata serve --config manifests/examples/three-nodes.yaml --bootstrap
-#   dmq-metadata serve --config manifests/examples/three-nodes.yaml --bootstrap --dmq.kraft.node-id=2 --server.port=8081
-#   dmq-metadata serve --config manifests/examples/three-nodes.yaml --bootstrap --dmq.kraft.node-id=3 --server.port=8082
+#   dmq-metadata serve --config manifests/standalone/three-nodes.yaml --bootstrap
+#   dmq-metadata serve --config manifests/standalone/three-nodes.yaml --bootstrap --dmq.kraft.node-id=2 --server.port=8081
+#   dmq-metadata serve --config manifests/standalone/three-nodes.yaml --bootstrap --dmq.kraft.node-id=3 --server.port=8082
 #
 # Every key can also be set as a flag (--server.port=8081) or an environment variable
 # (SERVER_PORT=8081). Flags override environment variables, which override this file.

@@ -1,0 +1,189 @@
+//! The `demo` command, which goes from a clone to a running quorum on a cluster of its own.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Context as _;
+use clap::Args;
+use serde_json::json;
+
+use super::directory::Cluster;
+use super::{Provider, kind, prerequisites};
+use crate::image::{self, Archive, Contents, DemoBuild};
+use crate::process::{output, say, step};
+use crate::progress::Steps;
+use crate::workspace::root;
+
+const EXAMPLE: &str = "manifests/examples/minimal.yaml";
+const OPERATOR_NAMESPACE: &str = "dmq-system";
+
+/// The pod annotation that identifies an image's contents. A rebuilt image keeps its tag, so
+/// nothing else would restart the pods.
+const IMAGE_ANNOTATION: &str = "demo-image";
+
+/// Options for the demo.
+#[derive(Debug, Args)]
+pub struct Options {
+    /// How to run the cluster.
+    #[arg(long, value_enum, default_value = "kind")]
+    provider: Provider,
+    /// Name of the cluster.
+    #[arg(long, default_value = "dmq-demo")]
+    name: String,
+}
+
+/// Creates or updates the cluster, the operator and the example quorum.
+pub fn run(options: &Options) -> anyhow::Result<()> {
+    let cluster = Cluster::of(&options.name)?;
+    prerequisites::check(options.provider)?;
+    let steps = Steps::new(super::step_count(options.provider) + 2);
+    let up = super::Options {
+        nodes: 1,
+        provider: Some(options.provider),
+        node_image: None,
+        name: options.name.clone(),
+        kept_images: false,
+        images: Contents::default(),
+        owned: false,
+    };
+    let mut build = None;
+    super::start(&up, &steps, || {
+        let is_offline = options.provider == Provider::Local;
+        Ok(build.insert(image::for_demo(is_offline)?).archives())
+    })?;
+    let build = build.context("the images were not built")?;
+    let deployed = deploy(&cluster, &build, &steps);
+    drop(steps);
+    // A cluster needs inspecting and deleting after a failure too.
+    say(&usage(&cluster));
+    deployed
+}
+
+fn deploy(cluster: &Cluster, build: &DemoBuild, steps: &Steps) -> anyhow::Result<()> {
+    steps.announce("installing the operator and `kubectl dmq`");
+    install_plugin(cluster, &build.plugin).context("failed to install `kubectl dmq`")?;
+    install_operator(cluster, &build.operator)?;
+    steps.announce(&format!("applying {EXAMPLE}"));
+    apply_example(cluster, &build.node)?;
+    let table = output(kubectl(cluster, "default", &["get", "dmqmc"]))?;
+    say(&format!("\n$ kubectl get dmqmc\n{}", table.trim_end()));
+    Ok(())
+}
+
+/// Returns the plugin's directory. The cluster's `bin` is a link to a cache that clusters share.
+fn plugins(cluster: &Cluster) -> PathBuf {
+    cluster.run.join("plugins")
+}
+
+fn install_plugin(cluster: &Cluster, binary: &[u8]) -> std::io::Result<()> {
+    let dir = plugins(cluster);
+    fs::create_dir_all(&dir)?;
+    // A running binary can be replaced, but not overwritten.
+    let new = dir.join(".new");
+    fs::write(&new, binary)?;
+    fs::set_permissions(&new, fs::Permissions::from_mode(0o755))?;
+    fs::rename(new, dir.join("kubectl-dmq"))
+}
+
+fn install_operator(cluster: &Cluster, image: &Archive) -> anyhow::Result<()> {
+    // An interrupted Helm leaves a pending revision, which blocks every later upgrade.
+    let pending = "owner=helm,name=dmq-operator,status in (pending-install,pending-upgrade)";
+    let delete = ["delete", "secret", "--selector", pending];
+    output(kubectl(cluster, OPERATOR_NAMESPACE, &delete))?;
+    let annotation = format!("podAnnotations.{IMAGE_ANNOTATION}={}", revision(image));
+    let mut helm = client(cluster, "helm", "--kube-context");
+    helm.args([
+        "upgrade",
+        "--install",
+        "dmq-operator",
+        "charts/dmq-operator",
+    ])
+    .args(["--namespace", OPERATOR_NAMESPACE, "--create-namespace"])
+    .args(["--set", "replicaCount=1", "--set-string", &annotation]);
+    output(helm)?;
+    let wait = [
+        "rollout",
+        "status",
+        "deployment/dmq-operator",
+        "--timeout=5m",
+    ];
+    step(
+        "waiting for the operator",
+        kubectl(cluster, OPERATOR_NAMESPACE, &wait),
+    )
+    .context("the operator is not ready: see `kubectl describe pods --namespace dmq-system`")
+}
+
+fn apply_example(cluster: &Cluster, image: &Archive) -> anyhow::Result<()> {
+    // Patch before applying, so that a new quorum does not start with a rolling update.
+    let patch = json!({"spec": {"pod": {"annotations": {IMAGE_ANNOTATION: revision(image)}}}});
+    let mut render = kubectl(cluster, "default", &["patch", "--local", "--type=merge"]);
+    render.args(["--filename", EXAMPLE, "--output=yaml", "--patch"]);
+    render.arg(patch.to_string());
+    let mut apply = kubectl(cluster, "default", &["apply", "--filename"]);
+    let manifest = cluster.run.join("quorum.yaml");
+    fs::write(&manifest, output(render)?)?;
+    apply.arg(manifest);
+    say(output(apply)?.trim_end());
+    let mut wait = kubectl(cluster, "default", &["wait", "--filename", EXAMPLE]);
+    wait.args(["--for=condition=Ready", "--timeout=10m"]);
+    step("waiting for the quorum", wait)
+        .context("the quorum is not ready: see `kubectl describe dmqmc,pods`")
+}
+
+/// Returns the archive's name, which includes a hash of its contents.
+fn revision(image: &Archive) -> String {
+    let name = image.path.file_stem().unwrap_or_default();
+    name.to_string_lossy().into_owned()
+}
+
+fn kubectl(cluster: &Cluster, namespace: &str, arguments: &[&str]) -> Command {
+    let mut command = client(cluster, "kubectl", "--context");
+    command.args(["--namespace", namespace]).args(arguments);
+    command
+}
+
+/// Builds a `kubectl` or `helm` command that can only reach this cluster.
+fn client(cluster: &Cluster, name: &str, context_flag: &str) -> Command {
+    let (binary, context) = if kind::made(cluster) {
+        (PathBuf::from(name), format!("kind-{}", cluster.name))
+    } else {
+        (cluster.bin().join(name), "dmq".to_owned())
+    };
+    let mut command = Command::new(binary);
+    // Variables such as HELM_KUBEAPISERVER take precedence over the kubeconfig.
+    for (variable, _) in std::env::vars_os() {
+        let text = variable.to_string_lossy();
+        if text.starts_with("HELM_") || text.starts_with("KUBERNETES_") {
+            command.env_remove(&variable);
+        }
+    }
+    // While the user has this kubeconfig exported, other tools may add their contexts to it.
+    command
+        .args([context_flag, &context])
+        .env("KUBECONFIG", cluster.kubeconfig())
+        .current_dir(root());
+    command
+}
+
+fn usage(cluster: &Cluster) -> String {
+    let mut path = vec![plugins(cluster).display().to_string()];
+    if cluster.bin().exists() {
+        path.push(cluster.bin().display().to_string());
+    }
+    format!(
+        r#"
+To use the cluster:
+  export KUBECONFIG="{}"
+  export PATH="{}:$PATH"
+  kubectl dmq status meta-postgres
+
+To delete it, with all its data:
+  cargo xtask cluster down --name {}"#,
+        cluster.kubeconfig().display(),
+        path.join(":"),
+        cluster.name
+    )
+}
