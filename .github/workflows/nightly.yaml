@@ -21,7 +21,10 @@ jobs:
       - uses: ./.github/actions/cache
       - uses: ./.github/actions/micromamba
       - name: Run suites that need neither root nor Kubernetes
-        run: cargo xtask test --all --without conformance --without chaos --without image --without kube --without e2e
+        run: cargo xtask test --verbose --all --without conformance --without chaos --without image --without kube --without e2e
+      - name: Run the unit tests
+        if: ${{ !cancelled() }}
+        run: cargo test --no-fail-fast
   root:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -32,7 +35,7 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/cache
       - name: Run image and chaos tests (root)
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test chaos image
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose chaos image
   conformance:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -42,7 +45,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/cache
       - name: Run Kafka's own tests (root)
-        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test conformance
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" cargo xtask test --verbose conformance
   kind:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -53,7 +56,7 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/cache
       - name: Test the release binaries on Kubernetes
-        run: cargo xtask test kube e2e --provider kind
+        run: cargo xtask test --verbose kube e2e --provider kind
   dockerfile:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -72,6 +75,7 @@ jobs:
     timeout-minutes: 60
     env:
       RUSTFLAGS: -Cinstrument-coverage
+      CARGO_PROFILE_TEST_OPT_LEVEL: "1"
       # One thread and fixed seeds, so that reports are comparable.
       DMQ_TEST_TRIES: "50000"
     steps:
@@ -85,7 +89,7 @@ jobs:
           PATH="$(rustc --print target-libdir)/../bin:$PATH"
           walker=$(cargo test --locked -p dmq-testkit --test walker --no-run --message-format=json |
             jq -r 'select(.target.name == "walker") | .executable // empty')
-          LLVM_PROFILE_FILE=walker.profraw "$walker"
+          LLVM_PROFILE_FILE=walker.profraw "$walker" --include-ignored
           llvm-profdata merge walker.profraw -o walker.profdata
           llvm-cov show "$walker" -instr-profile=walker.profdata -region-coverage-lt=100 crates/raft/src
           llvm-cov report "$walker" -instr-profile=walker.profdata crates/raft/src

@@ -101,11 +101,11 @@ impl Tamper {
 /// Generates one test for each conformance case, or only for the listed cases.
 ///
 /// `$backend` is a future that resolves to `Option<impl Backend>`. `None` skips the case; the
-/// future is expected to print the reason.
+/// future is expected to print the reason. Every test gets `$attribute`, such as `ignore`.
 #[macro_export]
 macro_rules! conformance_tests {
-    ($backend:expr) => {
-        $crate::conformance_tests! { $backend =>
+    ($backend:expr $(, $attribute:meta)?) => {
+        $crate::conformance_tests! { $backend, cfg_attr(test, tokio::test, $($attribute)?) =>
             empty_database_is_rebuilt
             rows_match_the_image_for_any_batch_size
             controller_rows_round_trip
@@ -140,8 +140,8 @@ macro_rules! conformance_tests {
             matrix_term_mismatch_stops_the_member
         }
     };
-    ($backend:expr => $($case:ident)*) => {$(
-        #[tokio::test]
+    ($backend:expr, $attributes:meta => $($case:ident)*) => {$(
+        #[$attributes]
         async fn $case() -> Result<(), $crate::StoreError> {
             match $backend.await {
                 Some(backend) => $crate::conformance::$case(&backend).await,
@@ -154,8 +154,8 @@ macro_rules! conformance_tests {
 /// Like [`conformance_tests!`](crate::conformance_tests), for the cases that need a SQL database.
 #[macro_export]
 macro_rules! sql_conformance_tests {
-    ($backend:expr) => {
-        $crate::conformance_tests! { $backend =>
+    ($backend:expr $(, $attribute:meta)?) => {
+        $crate::conformance_tests! { $backend, cfg_attr(test, tokio::test, $($attribute)?) =>
             dropped_column_is_recreated_after_a_failed_write
             dropped_column_is_recreated_after_an_idle_check
             overview_views_match_the_image

@@ -13,8 +13,24 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::progress;
 
-/// How long a child may produce no output before a heartbeat line is printed.
-const HEARTBEAT: Duration = Duration::from_secs(30);
+/// How long a child may show no output before a heartbeat line is printed.
+const HEARTBEAT: Duration = Duration::from_mins(1);
+
+/// When a child's process group is killed.
+#[derive(Clone, Copy)]
+pub struct Timeouts {
+    /// The limit on its run time.
+    pub total: Duration,
+    /// The limit on the time between two lines of its output.
+    pub idle: Duration,
+}
+
+impl Timeouts {
+    pub const NONE: Self = Self {
+        total: Duration::MAX,
+        idle: Duration::MAX,
+    };
+}
 
 /// How a child process terminated.
 pub enum End {
@@ -28,8 +44,8 @@ pub enum End {
 pub enum OutputMode {
     /// Prints each line as it arrives.
     Streamed,
-    /// Buffers the output until the child exits, because another child is using the terminal.
-    Buffered,
+    /// Buffers the output, and prints it only if the child fails.
+    OnFailure,
 }
 
 /// Runs a command to completion, and fails if it exits unsuccessfully.
@@ -40,35 +56,30 @@ pub fn run(command: Command) -> anyhow::Result<()> {
 /// Like [`run`], but prints `title` instead of the command line, which only appears in errors.
 pub(crate) fn step(title: &str, command: Command) -> anyhow::Result<()> {
     let label = describe(&command);
-    let end = stream_as(title, command, None, OutputMode::Streamed, &mut |_| ())?;
+    let end = stream(
+        title,
+        command,
+        Timeouts::NONE,
+        OutputMode::Streamed,
+        &mut |_| (),
+    )?;
     let success = matches!(end, End::Exited(status) if status.success());
     ensure!(success, "`{label}` failed");
     Ok(())
 }
 
-/// Runs a command, printing each line of output and passing it to `on_line`. Kills the command
-/// after `limit`.
+/// Runs a command, passing each line of its output to `on_line`.
 pub fn stream(
-    command: Command,
-    limit: Option<Duration>,
-    shown: OutputMode,
-    on_line: &mut dyn FnMut(&str),
-) -> anyhow::Result<End> {
-    let title = format!("$ {}", describe(&command));
-    stream_as(&title, command, limit, shown, on_line)
-}
-
-fn stream_as(
     title: &str,
     mut command: Command,
-    limit: Option<Duration>,
+    timeouts: Timeouts,
     shown: OutputMode,
     on_line: &mut dyn FnMut(&str),
 ) -> anyhow::Result<End> {
     let label = describe(&command);
     let mut kept = String::new();
     let mut show = |is_error: bool, text: &str| match shown {
-        OutputMode::Buffered => kept.extend([text, "\n"]),
+        OutputMode::OnFailure => kept.extend([text, "\n"]),
         OutputMode::Streamed if is_error => progress::above(|| eprintln!("{text}")),
         OutputMode::Streamed => say(text),
     };
@@ -83,12 +94,19 @@ fn stream_as(
         .with_context(|| format!("failed to start `{label}`"))?;
     interrupt::watch(&child);
     let lines = follow(&mut child);
-    let end = wait(&mut child, &lines, title, limit, &mut |is_error, line| {
-        on_line(line);
-        show(is_error, line);
-    });
+    let end = wait(
+        &mut child,
+        &lines,
+        title,
+        timeouts,
+        shown,
+        &mut |is_error, line| {
+            on_line(line);
+            show(is_error, line);
+        },
+    );
     interrupt::forget(&child);
-    if !kept.is_empty() {
+    if !kept.is_empty() && !matches!(end, Ok(End::Exited(status)) if status.success()) {
         say(kept.trim_end());
     }
     end
@@ -161,26 +179,43 @@ fn read_lines(from: impl Read + Send + 'static, is_error: bool, to: mpsc::Sender
     });
 }
 
-/// Forwards the child's output until it exits, or kills it after `limit`.
+/// Forwards the child's output until it exits, or kills it on a timeout.
 fn wait(
     child: &mut Child,
     lines: &mpsc::Receiver<Line>,
     title: &str,
-    limit: Option<Duration>,
+    timeouts: Timeouts,
+    shown: OutputMode,
     show: &mut dyn FnMut(bool, &str),
 ) -> anyhow::Result<End> {
     let started = Instant::now();
+    let (mut last_line, mut last_shown) = (started, started);
     loop {
-        let left = limit.map_or(HEARTBEAT, |limit| limit.saturating_sub(started.elapsed()));
-        match lines.recv_timeout(HEARTBEAT.min(left)) {
-            Ok((is_error, line)) => show(is_error, &line),
-            Err(RecvTimeoutError::Disconnected) => return Ok(End::Exited(child.wait()?)),
-            Err(RecvTimeoutError::Timeout) if left < HEARTBEAT => {
-                kill_group(group_of(child));
-                child.wait()?;
-                return Ok(End::TimedOut);
+        let left = Duration::min(
+            timeouts.total.saturating_sub(started.elapsed()),
+            timeouts.idle.saturating_sub(last_line.elapsed()),
+        );
+        if left.is_zero() {
+            kill_group(group_of(child));
+            child.wait()?;
+            // An unfinished last line names the test that hung.
+            let next = || lines.recv_timeout(Duration::from_secs(1)).ok();
+            for (is_error, line) in std::iter::from_fn(next).take(100) {
+                show(is_error, &line);
             }
+            return Ok(End::TimedOut);
+        }
+        match lines.recv_timeout(left.min(HEARTBEAT.saturating_sub(last_shown.elapsed()))) {
+            Ok((is_error, line)) => {
+                show(is_error, &line);
+                last_line = Instant::now();
+                if shown == OutputMode::Streamed {
+                    last_shown = last_line;
+                }
+            }
+            Err(RecvTimeoutError::Disconnected) => return Ok(End::Exited(child.wait()?)),
             Err(RecvTimeoutError::Timeout) => {
+                last_shown = Instant::now();
                 let seconds = started.elapsed().as_secs();
                 progress::above(|| eprintln!("... still running after {seconds} s: {title}"));
             }
@@ -243,4 +278,26 @@ pub(crate) fn describe(command: &Command) -> String {
     let words = std::iter::once(name).chain(command.get_args());
     let words: Vec<_> = words.map(|word| word.to_string_lossy()).collect();
     words.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn times_out(script: &str, timeouts: Timeouts) -> bool {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", script]);
+        let end = stream(script, shell, timeouts, OutputMode::OnFailure, &mut |_| ());
+        matches!(end.unwrap(), End::TimedOut)
+    }
+
+    #[test]
+    fn hung_child_is_killed_whether_or_not_it_prints() {
+        let (short, mut idle, mut total) =
+            (Duration::from_millis(100), Timeouts::NONE, Timeouts::NONE);
+        (idle.idle, total.total) = (short, short);
+        assert!(times_out("sleep 600", idle));
+        assert!(times_out("while echo; do sleep 0.02; done", total));
+        assert!(!times_out("true", Timeouts::NONE));
+    }
 }

@@ -12,14 +12,11 @@ use cargo_metadata::{Artifact, Message, Metadata, MetadataCommand, Package};
 use crate::process::{self, describe};
 use crate::progress;
 
-/// The profile of the quick run and of every short form. It compiles fast.
+/// The profile of the quick run and of every short form. It shares its build with `cargo run`.
 pub const TEST_PROFILE: &str = "test";
 
 /// The profile of the long forms whose coverage depends on speed: optimised, with assertions.
 pub const LONG_PROFILE: &str = "long";
-
-/// The development tools. Only the `tools` suite compiles their tests.
-pub const TOOL_PACKAGES: [&str; 4] = ["dmq-bench", "dmq-harness", "dmq-testenv", "dmq-xtask"];
 
 /// The name of the server binary.
 pub const SERVER_BINARY: &str = "dmq-metadata";
@@ -80,13 +77,6 @@ pub fn dir(package: &Package) -> &str {
         .unwrap_or_default()
 }
 
-/// Returns the Cargo arguments that select every package except the development tools. Dependencies
-/// get the same features as with `--workspace`, so the two selections share their builds.
-pub fn without_tools() -> impl Iterator<Item = &'static str> {
-    let excluded = TOOL_PACKAGES.into_iter().flat_map(|it| ["--exclude", it]);
-    std::iter::once("--workspace").chain(excluded)
-}
-
 /// Builds binaries with `profile` and returns the output directory.
 pub fn build(profile: &str, binaries: &[&str]) -> anyhow::Result<PathBuf> {
     process::run(build_command(profile, binaries))?;
@@ -98,9 +88,6 @@ pub fn build(profile: &str, binaries: &[&str]) -> anyhow::Result<PathBuf> {
 pub fn build_command(profile: &str, binaries: &[&str]) -> Command {
     let mut command = cargo(&["build", "--workspace", "--profile", profile]);
     command.args(binaries.iter().flat_map(|binary| ["--bin", binary]));
-    // Cargo only enables the features of dev-dependencies if it also builds a test. This one is
-    // small.
-    command.arg("--test=scenarios");
     command
 }
 

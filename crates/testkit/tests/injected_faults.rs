@@ -27,6 +27,7 @@ fn run_on_lying_disks() -> Failure {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn disk_that_ignores_syncs_is_detected_and_the_failure_is_minimised() {
     let failure = run_on_lying_disks();
     let short = shrink(&failure, Duration::from_mins(1));
@@ -79,6 +80,7 @@ fn corrupted(voters: usize, target: CorruptionTarget, down: usize) -> Findings {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn corrupt_follower_exits_and_others_keep_running() {
     let findings = corrupted(3, CorruptionTarget::Others(1), 0);
     let bad = findings.corrupted[0];
@@ -92,6 +94,7 @@ fn corrupt_follower_exits_and_others_keep_running() {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn corrupt_controller_transfers_leadership_before_exiting() {
     let findings = corrupted(3, CorruptionTarget::Controller, 0);
     let bad = findings.corrupted[0];
@@ -111,6 +114,7 @@ fn corrupt_controller_transfers_leadership_before_exiting() {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn tie_between_state_hashes_raises_an_alarm_but_stops_no_member() {
     // A quorum cannot be initialised with four voters, so use five with one down.
     let findings = corrupted(5, CorruptionTarget::Others(2), 1);
@@ -128,6 +132,7 @@ fn tie_between_state_hashes_raises_an_alarm_but_stops_no_member() {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn matching_hashes_raise_no_alarm() {
     let findings = corrupted(3, CorruptionTarget::Nobody, 0);
     assert!(findings.alarms.is_empty(), "{findings:?}");

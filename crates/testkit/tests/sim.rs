@@ -121,7 +121,14 @@ fn first_runs(tries: u64) {
     }
 }
 
+/// The short simulation of `cargo test`.
 #[test]
+fn quorum_is_safe_with_the_first_seeds() {
+    first_runs(3);
+}
+
+#[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn quorum_is_safe_under_faults_and_recovers_afterwards() {
     if let Some(seed) = number("DMQ_TEST_SEED") {
         return replay(seed);
@@ -171,6 +178,7 @@ fn quorum_is_safe_under_faults_and_recovers_afterwards() {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn runs_are_deterministic() {
     for seed in [42, 43] {
         let first = sim::run(seed).unwrap_or_else(|failure| panic!("{failure}"));
@@ -182,6 +190,7 @@ fn runs_are_deterministic() {
 }
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn kafka_brokers_get_the_same_records_from_every_node() {
     let mut total = sim::Report::default();
     for seed in 1..=4 {
@@ -207,6 +216,7 @@ const TURNS: [u64; 2] = [200, 660_000];
 const WRITES: [u64; 2] = [5_000, 1_900_000];
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn slow_controller_keeps_leadership() {
     for (turn, write) in [(TURNS[1], WRITES[0]), (TURNS[0], WRITES[1])] {
         let mut total = sim::Report::default();
@@ -227,6 +237,7 @@ fn slow_controller_keeps_leadership() {
 /// With this seed, a bit flips on a node that exited after receiving a snapshot but before writing
 /// its start point.
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn snapshot_install_at_startup_is_not_reported_as_data_loss() {
     sim::run(0x164).unwrap_or_else(|failure| panic!("{failure}"));
 }
@@ -234,6 +245,7 @@ fn snapshot_install_at_startup_is_not_reported_as_data_loss() {
 /// With this seed, a node exits after receiving a snapshot but before writing its start point, and
 /// its disk is full when it restarts.
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
 fn snapshot_install_at_startup_is_retried_after_full_disk() {
     sim::run(0x266).unwrap_or_else(|failure| panic!("{failure}"));
 }

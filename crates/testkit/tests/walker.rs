@@ -16,6 +16,7 @@ use dmq_testkit::walker::{Budget, Failure, Totals, shrink, walk, walk_on};
 const WALKS_MIN: u64 = 4_000;
 
 #[test]
+#[ignore = "needs an optimised build: cargo xtask test walker"]
 fn raft_invariants_hold_in_random_walks() {
     if let Some(seed) = number("DMQ_TEST_SEED") {
         let coverage = walk(seed).unwrap_or_else(|failure| panic!("{}", describe(&failure)));

@@ -1,7 +1,7 @@
 //! `cargo xtask fix` automatically fixes problems that `lint` reports.
 
 use crate::check::Component;
-use crate::generated::all;
+use crate::generated::{PROTOBUF, all};
 use crate::workspace::cargo;
 use crate::{charts, process};
 
@@ -9,7 +9,8 @@ use crate::{charts, process};
 pub(crate) fn fix() -> anyhow::Result<()> {
     if Component::Clippy.is_installed() {
         let mut clippy = cargo(&["clippy", "--workspace", "--all-targets"]);
-        clippy.args([crate::bench::SERVER_FEATURES, "--fix", "--allow-dirty"]);
+        clippy.args([crate::bench::SERVER_FEATURES, PROTOBUF]);
+        clippy.args(["--fix", "--allow-dirty"]);
         process::run(clippy)?;
     }
     if Component::Rustfmt.is_installed() {

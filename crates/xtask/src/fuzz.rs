@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 
 use crate::apt;
-use crate::process::{self, End, OutputMode};
+use crate::process::{self, End, OutputMode, Timeouts};
 use crate::workspace::{LONG_PROFILE, TEST_PROFILE, artifacts, cargo, root};
 
 /// Coverage instrumentation for libFuzzer. Unlike the sanitizers, it works on stable Rust.
@@ -117,7 +117,8 @@ fn fuzz(binary: &Path, target: &str, seconds: usize, options: &Options) -> anyho
         .args(options.seed.map(|seed| format!("-seed={seed}")))
         .args([found.path(), seeds.path(), corpus.as_path()]);
     let mut saved = None;
-    let end = process::stream(search, None, OutputMode::Streamed, &mut |line| {
+    let (title, shown) = (format!("fuzzing {target}"), OutputMode::Streamed);
+    let end = process::stream(&title, search, Timeouts::NONE, shown, &mut |line| {
         if let Some((_, file)) = line.split_once("Test unit written to ") {
             saved = Some(file.to_owned());
         }

@@ -21,6 +21,7 @@ pub(crate) fn run(name: &str, options: &Options) -> anyhow::Result<()> {
         suites: vec![name.to_owned()],
         // One seed is not worth an optimised build.
         short: options.seed.is_some(),
+        verbose: true,
         minutes: options.minutes,
         seed: options.seed.clone(),
         ..suite::Options::default()

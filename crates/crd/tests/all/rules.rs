@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use dmq_crd::definition::{backup_definition, definition};
-use kube::core::cel::{ErrorKind, ValidationError, Validator};
+use kube_cel::{CompiledSchema, ErrorKind, ValidationError, apply_defaults, compile_schema};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -25,6 +25,7 @@ struct Case {
 struct Kind {
     name: &'static str,
     schema: Value,
+    compiled: CompiledSchema,
     cases: Vec<Case>,
 }
 
@@ -32,9 +33,11 @@ fn kinds() -> [Kind; 2] {
     let kind = |name, definition, cases| {
         let definition =
             serde_json::to_value(definition).expect("the CRD should serialise to JSON");
+        let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
         Kind {
             name,
-            schema: definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"].clone(),
+            schema: schema.clone(),
+            compiled: compile_schema(schema),
             cases: serde_yaml::from_str(cases).expect("the test cases should parse"),
         }
     };
@@ -60,11 +63,10 @@ impl Kind {
     }
 
     fn errors(&self, spec: &Value, old: Option<&Value>) -> Vec<ValidationError> {
-        let old = old.map(|old| self.object(old));
-        Validator::new()
-            .validate_with_defaults(&self.schema, &self.object(spec), old.as_ref())
+        let object = |spec| apply_defaults(&self.schema, &self.object(spec));
+        kube_cel::validate_compiled(&self.compiled, &object(spec), old.map(object).as_ref())
             .err()
-            .map(kube::core::cel::ValidationErrors::into_vec)
+            .map(kube_cel::ValidationErrors::into_vec)
             .unwrap_or_default()
     }
 }

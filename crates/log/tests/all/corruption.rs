@@ -72,7 +72,7 @@ fn bit_flip_never_loses_data_after_clean_shutdown() {
     sweep(
         &disk,
         &model,
-        every_byte(&disk),
+        every_byte(&disk).step_by(stride()),
         |bytes, at| flip(bytes, at),
         |path, at, outcome| match outcome {
             Outcome::Rejected(_) => rejected += 1,
@@ -81,7 +81,7 @@ fn bit_flip_never_loses_data_after_clean_shutdown() {
         },
     );
     assert!(
-        rejected > 3 * 4096 && intact > 0,
+        rejected > 3 * 4096 / stride() && intact > 0,
         "{rejected} rejected, {intact} harmless"
     );
 }
@@ -141,7 +141,7 @@ fn segment_with_wrong_length_is_rejected() {
     sweep(
         &disk,
         &model,
-        every_byte(&disk),
+        every_byte(&disk).step_by(stride()),
         Vec::truncate,
         |path, at, outcome| {
             let Outcome::Rejected(corruption) = outcome else {
@@ -249,7 +249,7 @@ fn bit_flip_after_kill_loses_at_most_the_last_frame() {
     sweep(
         &disk,
         &model,
-        every_byte(&disk),
+        every_byte(&disk).step_by(stride()),
         |bytes, at| flip(bytes, at),
         |path, at, outcome| {
             let in_window = *path == newest && at >= last;

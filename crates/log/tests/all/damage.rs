@@ -70,22 +70,22 @@ fn nothing_is_lost(what: &str, step: usize, damage: impl Fn(&mut [u8])) {
 
 #[test]
 fn inverted_byte_is_detected_or_harmless() {
-    nothing_is_lost("flipped", 1, |rest| rest[0] ^= 0xff);
+    nothing_is_lost("flipped", stride(), |rest| rest[0] ^= 0xff);
 }
 
 #[test]
 fn flipped_high_bit_is_detected_or_harmless() {
-    nothing_is_lost("highest bit", 1, |rest| rest[0] ^= 0x80);
+    nothing_is_lost("highest bit", stride(), |rest| rest[0] ^= 0x80);
 }
 
 #[test]
 fn zeroed_byte_is_detected_or_harmless() {
-    nothing_is_lost("zeroed byte", 1, |rest| rest[0] = 0);
+    nothing_is_lost("zeroed byte", stride(), |rest| rest[0] = 0);
 }
 
 #[test]
 fn stray_magic_byte_is_detected_or_harmless() {
-    nothing_is_lost("set byte", 1, |rest| rest[0] = b'D');
+    nothing_is_lost("set byte", stride(), |rest| rest[0] = b'D');
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn sweep(name: &str, history: &[Call]) {
         disk.cut_power_after(cut);
         let (states, step) = run(&disk, history);
         sweep.cuts += 1;
-        for survivors in subsets(&disk, UNITS_MAX) {
+        for survivors in sample(subsets(&disk, UNITS_MAX)) {
             sweep.subsets += 1;
             let world = disk.fork();
             world.crash(survivors);
@@ -56,7 +56,15 @@ fn sweep(name: &str, history: &[Call]) {
         }
     }
     println!("{name}: {sweep:?}");
-    assert!(sweep.worlds >= sweep.cuts / 2, "{sweep:?}");
+    assert!(
+        sweep.worlds * stride() as u64 >= sweep.cuts / 2,
+        "{sweep:?}"
+    );
+}
+
+/// Starts from the end, because the empty subset is the same for many cuts.
+fn sample(subsets: Vec<Survivors>) -> impl Iterator<Item = Survivors> {
+    subsets.into_iter().rev().step_by(stride())
 }
 
 /// Returns every subset at the finest unit size that stays within `units_max`. Falls back to every
@@ -88,7 +96,7 @@ fn cut_recovery(world: &SimDisk, states: &[Model], what: &str) -> u64 {
         disk.cut_power_after(cut);
         let ended = DataDir::open(&disk, root()).map(|dir| Log::open(&dir, LogOptions::default()));
         let ended = matches!(ended, Ok(Ok(_)));
-        for survivors in subsets(&disk, UNITS_IN_RECOVERY_MAX) {
+        for survivors in sample(subsets(&disk, UNITS_IN_RECOVERY_MAX)) {
             cuts += 1;
             let disk = disk.fork();
             disk.crash(survivors);

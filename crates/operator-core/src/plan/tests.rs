@@ -30,3 +30,9 @@ mod table_of_operations;
 mod upgrades;
 mod volumes;
 mod walk;
+
+/// Whether searches run to their full bounds, as in `cargo xtask test operator`. Under `cargo test`
+/// they are too small to promise any coverage.
+fn is_exhaustive() -> bool {
+    std::env::var_os("DMQ_TEST_EXHAUSTIVE").is_some()
+}

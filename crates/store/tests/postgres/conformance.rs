@@ -2,5 +2,11 @@
 
 use crate::server::backend;
 
-dmq_store::conformance_tests!(backend());
-dmq_store::sql_conformance_tests!(backend());
+dmq_store::conformance_tests!(
+    backend(),
+    ignore = "needs PostgreSQL: cargo xtask test store"
+);
+dmq_store::sql_conformance_tests!(
+    backend(),
+    ignore = "needs PostgreSQL: cargo xtask test store"
+);

@@ -22,6 +22,7 @@ const RECORD_STATEMENTS: &str = "
 const COPIED: &str = "SELECT count(*) FROM seen WHERE text = 'COPY'";
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn large_batch_and_rebuild_use_copy() {
     let Some(database) = backend().await else {
         return;
@@ -46,6 +47,7 @@ async fn large_batch_and_rebuild_use_copy() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn batch_can_mix_copied_rows_with_updates() {
     for seed in 90..94 {
         let Some(database) = backend().await else {
@@ -67,6 +69,7 @@ async fn batch_can_mix_copied_rows_with_updates() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn row_rejected_by_the_database_is_a_permanent_error() {
     let add_twin = async |_: &Postgres, batch: &mut Batch| {
         let mut twin = (**batch.rows.topics.values().next().unwrap()).clone();
@@ -81,6 +84,7 @@ async fn row_rejected_by_the_database_is_a_permanent_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn fenced_writer_copies_nothing() {
     let error = error_after(async |database, _| database.tamper(Tamper::NextOwner).await).await;
     assert!(

@@ -100,6 +100,7 @@ async fn project_to_the_end(
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn server_crash_neither_loses_nor_duplicates_batches() {
     let mut server = server!();
     let database = Arc::new(Postgres {
@@ -125,6 +126,7 @@ async fn server_crash_neither_loses_nor_duplicates_batches() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn store_resumes_after_a_clean_server_restart() {
     let mut server = server!();
     let database = Postgres {
@@ -155,6 +157,7 @@ async fn store_resumes_after_a_clean_server_restart() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn wiped_server_is_rebuilt() {
     let mut server = server!();
     let database = Postgres {
@@ -173,6 +176,7 @@ async fn wiped_server_is_rebuilt() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn local_server_keeps_its_data_across_restarts() {
     let history = History::new(73, 60);
     let directory = tempfile::TempDir::with_prefix("dmq-postgres-kept-").unwrap();
@@ -198,6 +202,7 @@ async fn local_server_keeps_its_data_across_restarts() {
 
 /// The server terminates the session in the middle of the commit.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn failed_commit_has_an_unknown_outcome_until_the_position_is_read() {
     let database = database!();
     let history = History::new(74, 60);
@@ -225,6 +230,7 @@ async fn failed_commit_has_an_unknown_outcome_until_the_position_is_read() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn dropped_database_is_recreated_and_rebuilt() {
     let database = database!();
     let history = History::new(75, 60);
@@ -250,6 +256,7 @@ async fn dropped_database_is_recreated_and_rebuilt() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn dropped_or_truncated_tables_are_rebuilt() {
     let database = database!();
     let history = History::new(76, 60);
@@ -281,6 +288,7 @@ async fn dropped_or_truncated_tables_are_rebuilt() {
 
 /// Inserting new topics does not need the key, so only the next check notices that it is missing.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn dropped_primary_key_is_recreated() {
     let database = database!();
     let history = History::new(76, 60);
@@ -298,6 +306,7 @@ async fn dropped_primary_key_is_recreated() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn database_replaced_by_another_cluster_is_rejected() {
     let server = server!();
     let (ours, other) = (
@@ -340,6 +349,7 @@ async fn database_replaced_by_another_cluster_is_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn unknown_schema_is_rebuilt_and_foreign_tables_are_kept() {
     let database = database!();
     let history = History::new(78, 60);
@@ -381,6 +391,7 @@ async fn unknown_schema_is_rebuilt_and_foreign_tables_are_kept() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn unknown_schema_of_another_node_is_rejected() {
     let database = database!();
     let history = History::new(79, 60);
@@ -399,6 +410,7 @@ async fn unknown_schema_of_another_node_is_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn foreign_table_with_a_clashing_name_is_rejected_and_untouched() {
     let database = database!();
     let history = History::new(80, 10);
@@ -440,6 +452,7 @@ async fn foreign_table_with_a_clashing_name_is_rejected_and_untouched() {
 
 /// Simulates a process that crashed or lost its network while the server still holds its session.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn stale_session_from_the_same_data_directory_is_terminated_and_fenced() {
     let database = database!();
     let history = History::new(81, 60);
@@ -460,6 +473,7 @@ async fn stale_session_from_the_same_data_directory_is_terminated_and_fenced() {
 
 /// If two disks have the same node id, the second is rejected as long as the first holds the lock.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn session_from_another_data_directory_keeps_the_lock() {
     let database = database!();
     let history = History::new(82, 60);
@@ -483,6 +497,7 @@ async fn session_from_another_data_directory_keeps_the_lock() {
 
 /// An unprivileged role can neither see the address of another role's session nor terminate it.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn lock_error_names_the_holder_even_if_it_uses_another_database_role() {
     let server = server!();
     let database = Postgres {
@@ -517,6 +532,7 @@ async fn lock_error_names_the_holder_even_if_it_uses_another_database_role() {
 /// Simulates a pooler that shares one session between clients, so that their prepared statements
 /// collide.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn prepared_statement_collision_is_retryable() {
     let database = database!();
     let history = History::new(90, 60);
@@ -551,6 +567,7 @@ async fn prepared_statement_collision_is_retryable() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn locked_table_causes_a_retryable_timeout() {
     let database = database!();
     let history = History::new(83, 60);
@@ -581,6 +598,7 @@ async fn locked_table_causes_a_retryable_timeout() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn reader_sees_a_snapshot_and_does_not_block_a_rebuild() {
     let database = database!();
     let history = History::new(84, 300);
@@ -608,6 +626,7 @@ async fn reader_sees_a_snapshot_and_does_not_block_a_rebuild() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn nodes_can_share_a_database_using_separate_schemas() {
     let database = database!();
     let node = |number: u32| Postgres {
@@ -631,6 +650,7 @@ async fn nodes_can_share_a_database_using_separate_schemas() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn missing_createdb_privilege_is_reported() {
     let server = server!();
     let maintenance = Postgres {
@@ -650,6 +670,7 @@ async fn missing_createdb_privilege_is_reported() {
 
 /// The server commits the claim after the client has disconnected.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn store_does_not_fence_itself_when_the_response_to_its_claim_is_lost() {
     let database = database!();
     let history = History::new(88, 60);
@@ -688,6 +709,7 @@ async fn store_does_not_fence_itself_when_the_response_to_its_claim_is_lost() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn session_settings_are_applied() {
     let server = server!();
     // TCP timeouts do not apply to Unix sockets.
@@ -716,6 +738,7 @@ async fn session_settings_are_applied() {
 
 /// A column missing from `columns.txt` could be dropped without being detected.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn expected_column_list_is_complete() {
     let database = database!();
     bring_to(&mut *database.open(), &History::new(91, 10), 10)
@@ -736,6 +759,7 @@ async fn expected_column_list_is_complete() {
 
 /// Connection poolers reject startup parameters that they do not track.
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn startup_parameters_are_compatible_with_poolers() {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

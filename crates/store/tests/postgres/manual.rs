@@ -12,6 +12,7 @@ const COLUMNS: &str = "SELECT format('%s.%s', table_name, column_name) \
      FROM information_schema.columns WHERE table_schema = current_schema()";
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn manual_lists_every_column() {
     let Some(postgres) = backend().await else {
         return;
@@ -25,6 +26,7 @@ async fn manual_lists_every_column() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn manual_example_queries_run() {
     let Some(postgres) = backend().await else {
         return;

@@ -65,6 +65,7 @@ fn only_creates(batch: &Batch) -> bool {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn rows_and_position_are_written_by_one_statement() {
     let Some(mut before) = BeforeCreate::new().await else {
         return;
@@ -80,6 +81,7 @@ async fn rows_and_position_are_written_by_one_statement() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn fenced_writer_inserts_nothing() {
     let Some(before) = BeforeCreate::new().await else {
         return;
@@ -90,6 +92,7 @@ async fn fenced_writer_inserts_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn row_rejected_by_the_database_is_a_permanent_error() {
     let Some(mut before) = BeforeCreate::new().await else {
         return;
@@ -102,6 +105,7 @@ async fn row_rejected_by_the_database_is_a_permanent_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn server_error_is_retryable_and_writes_nothing() {
     let Some(before) = BeforeCreate::new().await else {
         return;
@@ -112,6 +116,7 @@ async fn server_error_is_retryable_and_writes_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn commit_outcome_is_unknown_if_the_session_is_terminated() {
     let Some(before) = BeforeCreate::new().await else {
         return;
@@ -123,6 +128,7 @@ async fn commit_outcome_is_unknown_if_the_session_is_terminated() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn statement_committed_after_disconnect_is_not_reapplied() {
     let Some(mut before) = BeforeCreate::new().await else {
         return;

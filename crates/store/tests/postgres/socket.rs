@@ -11,6 +11,7 @@ use rustix::process::{PidfdFlags, PidfdGetfdFlags, getpid, pidfd_getfd, pidfd_op
 use crate::server::{dedicated_server, report_skipped};
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn store_connection_sets_tcp_nodelay() {
     let Some(server) = dedicated_server().await else {
         return;

@@ -113,6 +113,7 @@ fn verify(mode: &str, ca: &Path) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn certificate_is_verified_according_to_sslmode() {
     let Some(remote) = tls_server().await else {
         return;
@@ -138,6 +139,7 @@ async fn certificate_is_verified_according_to_sslmode() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn password_file_is_reread_for_every_connection() {
     let Some(remote) = tls_server().await else {
         return;
@@ -150,6 +152,7 @@ async fn password_file_is_reread_for_every_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs PostgreSQL: cargo xtask test store"]
 async fn ca_file_is_reread_for_every_connection() {
     let Some(remote) = tls_server().await else {
         return;

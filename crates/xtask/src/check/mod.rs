@@ -115,7 +115,7 @@ fn clippy() -> anyhow::Result<Verdict> {
     }
     // Not the test profile, with which Cargo would check every target only as a test.
     let mut clippy = cargo(&["clippy", "--workspace", "--all-targets"]);
-    clippy.arg(crate::bench::SERVER_FEATURES);
+    clippy.args([crate::bench::SERVER_FEATURES, crate::generated::PROTOBUF]);
     clippy.args(["--", "-D", "warnings"]);
     process::run(clippy)?;
     Ok(Verdict::Passed)

@@ -14,7 +14,7 @@ use cargo_metadata::{Package, Target};
 use super::mutant::{Mutant, Sources};
 use super::test_binary::TestBinary;
 use crate::process;
-use crate::workspace::{artifacts, cargo, metadata, output_dir, without_tools, write_wrapper};
+use crate::workspace::{artifacts, cargo, metadata, output_dir, write_wrapper};
 
 /// The compiler wrapper that Cargo invokes.
 const WRAPPER: &str = include_str!("rustc.sh");
@@ -33,7 +33,6 @@ pub(super) fn binaries(
     let finders: BTreeSet<&str> = mutants.iter().map(|mutant| mutant.finder().0).collect();
     let wrapper = write_wrapper("rustc-mutants.sh", WRAPPER)?;
     let mut command = cargo(&["test", "--no-run", "--profile", profile]);
-    command.args(without_tools());
     let has_unit_tests = finders.iter().any(|finder| finder.ends_with("/lib"));
     command
         .args(has_unit_tests.then_some("--lib"))

@@ -34,7 +34,7 @@ pub(crate) struct Options {
     #[arg(long)]
     only: Vec<String>,
     /// Run only the mutants that this test catches, such as `raft/scenarios`, and compile only
-    /// that test, without optimisation.
+    /// that test.
     #[arg(long, value_name = "TEST", conflicts_with = "write")]
     found_by: Option<String>,
     /// Run every test binary with every mutant, even after the mutant is caught.
@@ -58,9 +58,10 @@ pub(crate) fn mutants(options: &Options) -> anyhow::Result<()> {
     }
     let wanted = |mutant: &&Mutant| options.only.is_empty() || options.only.contains(&mutant.name);
     let chosen: Vec<&Mutant> = mutants.iter().filter(wanted).collect();
-    let profile = match options.found_by {
-        Some(_) => TEST_PROFILE,
-        None => LONG_PROFILE,
+    let profile = match options.found_by.as_deref() {
+        // These are quick without optimisation. A slow test would time out, and seem to catch all.
+        Some("raft/scenarios") => TEST_PROFILE,
+        _ => LONG_PROFILE,
     };
     let binaries = build::binaries(&mutants, sources, profile)?;
     let outcomes = gate::run(&chosen, &mutants, &binaries, options.every)?;

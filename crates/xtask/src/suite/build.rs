@@ -1,31 +1,63 @@
-//! Builds all test binaries in one Cargo invocation and assigns each to its suite.
+//! Builds the test binaries of suites, and lists their tests.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::process::Command;
 
 use super::definition::Suite;
-use super::table::{TOOLS, suite_of};
-use crate::workspace::{artifacts, cargo, metadata, without_tools};
+use super::selection::suite_of;
+use crate::process;
+use crate::workspace::{TEST_PROFILE, artifacts, cargo, metadata};
+
+/// The crates that the simulators spend their time in, with their optimisation levels. In the `dev`
+/// profile, these would add minutes to `cargo run` and `cargo test`. A profile of their own would
+/// compile every dependency again.
+const SIMULATED: [(&str, u8); 6] = [
+    ("dmq-ids", 1),
+    ("dmq-raft", 1),
+    ("dmq-log", 3),
+    ("dmq-metadata", 1),
+    ("dmq-replica", 1),
+    ("dmq-testkit", 1),
+];
 
 pub(super) struct TestBinary {
     pub(super) suite: &'static str,
-    pub(super) package: String,
-    pub(super) target: String,
+    /// `package/target`.
+    pub(super) name: String,
     pub(super) path: PathBuf,
     /// The package directory, which `cargo test` would use as the working directory.
     pub(super) directory: PathBuf,
 }
 
-/// Builds the test binaries for `suites`. It selects packages that have no tests in these suites
-/// too, so that dependencies always get the same features.
+impl TestBinary {
+    /// Returns the names of the tests that the test runner's `arguments` select.
+    pub(super) fn list(&self, arguments: &[&str]) -> anyhow::Result<Vec<String>> {
+        let mut command = Command::new(&self.path);
+        command.arg("--list").args(arguments);
+        let list = process::output(command)?;
+        let tests = list.lines().filter_map(|line| line.strip_suffix(": test"));
+        Ok(tests.map(str::to_owned).collect())
+    }
+}
+
 pub(super) fn build(suites: &[&Suite], profile: &str) -> anyhow::Result<Vec<TestBinary>> {
+    build_with(suites, cargo(&["test", "--profile", profile]))
+}
+
+/// Like [`build`] with the test profile, except that the [`SIMULATED`] crates are optimised.
+pub(super) fn build_simulator(suite: &Suite) -> anyhow::Result<Vec<TestBinary>> {
+    let setting =
+        |(name, level)| format!("--config=profile.{TEST_PROFILE}.package.{name}.opt-level={level}");
+    let mut command = cargo(&["test"]);
+    command.args(SIMULATED.map(setting));
+    build_with(&[suite], command)
+}
+
+fn build_with(suites: &[&Suite], mut command: Command) -> anyhow::Result<Vec<TestBinary>> {
     let metadata = metadata()?;
     let wanted = |package: &str, target: &str| {
-        let name = suite_of(package, target);
-        suites
-            .iter()
-            .any(|suite| suite.name == name)
-            .then_some(name)
+        suite_of(package, target).filter(|name| suites.iter().any(|suite| suite.name == *name))
     };
     let mut targets = BTreeSet::new();
     for package in metadata.workspace_packages() {
@@ -44,13 +76,15 @@ pub(super) fn build(suites: &[&Suite], profile: &str) -> anyhow::Result<Vec<Test
     if targets.is_empty() {
         return Ok(Vec::new());
     }
-    let mut command = cargo(&["test", "--no-run", "--profile", profile]);
-    if suites.iter().any(|suite| suite.name == TOOLS) {
-        command.arg("--workspace");
-    } else {
-        command.args(without_tools());
+    // Several packages have a target called `all`, and Cargo would build each one.
+    for package in metadata.workspace_packages() {
+        let has_all = package.targets.iter().any(|target| target.name == "all");
+        if has_all && wanted(&package.name, "all").is_none() {
+            command.arg(format!("--exclude={}", package.name));
+        }
     }
-    command.args(targets);
+    // Without the other packages, dependencies would get other features and be compiled again.
+    command.args(["--no-run", "--workspace"]).args(targets);
     let mut binaries = Vec::new();
     for artifact in artifacts(command, "the tests")? {
         let package = &metadata[&artifact.package_id];
@@ -60,15 +94,14 @@ pub(super) fn build(suites: &[&Suite], profile: &str) -> anyhow::Result<Vec<Test
         if let (Some(suite), Some(path), Some(directory)) = (suite, path, directory) {
             binaries.push(TestBinary {
                 suite,
-                package: package.name.to_string(),
-                target: artifact.target.name,
+                name: format!("{}/{}", package.name, artifact.target.name),
                 path: path.into_std_path_buf(),
                 directory: directory.as_std_path().to_path_buf(),
             });
         }
     }
     // Keep the start order deterministic.
-    binaries.sort_by(|a, b| a.target.cmp(&b.target));
+    binaries.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(binaries)
 }
 
@@ -76,23 +109,36 @@ pub(super) fn build(suites: &[&Suite], profile: &str) -> anyhow::Result<Vec<Test
 mod tests {
     use super::*;
 
-    /// Returns each crate that tests of the selected packages compile, with its features.
-    fn crates(selection: impl IntoIterator<Item = &'static str>) -> BTreeSet<String> {
+    /// Returns each crate that `cargo tree` lists, with its features. Build dependencies and macros
+    /// are included only `with_host`, because their features can hide those of the target.
+    fn crates(selection: &[&str], with_host: bool) -> BTreeSet<String> {
         let mut tree = cargo(&["tree", "--prefix=none", "--format={p} {f}"]);
         tree.args(selection);
-        let text = crate::process::output(tree).unwrap();
+        tree.args((!with_host).then_some("--edges=no-build,no-proc-macro"));
+        let text = process::output(tree).unwrap();
         let lines = text.lines().map(|line| line.replace(" (*)", ""));
         lines.map(|line| line.trim().to_owned()).collect()
     }
 
-    /// Otherwise the `tools` suite would compile the workspace a second time.
     #[test]
-    fn tools_add_no_features_to_shared_dependencies() {
-        let (without, with) = (crates(without_tools()), crates(["--workspace"]));
-        let changed: Vec<_> = without.difference(&with).collect();
-        assert!(
-            changed.is_empty(),
-            "enable the tools' features of these crates in tests/Cargo.toml: {changed:?}"
-        );
+    fn cargo_run_and_all_tests_share_one_build() {
+        for with_host in [false, true] {
+            let all = crates(&["--workspace"], with_host);
+            for selection in [
+                &["--edges=no-dev"][..],
+                &[],
+                &["--workspace", "--edges=no-dev"],
+            ] {
+                let some = crates(selection, with_host);
+                let changed: Vec<_> = some.difference(&all).collect();
+                assert!(
+                    changed.is_empty(),
+                    "enable the tests' features of these in crates/testkit/Cargo.toml: {changed:?}"
+                );
+            }
+        }
+        let manifest = crate::workspace::root().join("Cargo.toml");
+        let manifest = std::fs::read_to_string(manifest).unwrap();
+        assert!(!manifest.contains("[profile.test"));
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Options;
+use crate::process::Timeouts;
 use crate::release::Release;
 
 /// A prerequisite of a suite.
@@ -17,7 +18,7 @@ pub(super) enum Need {
     Memory,
     /// The server binary of an earlier release, built from Git history.
     Release(Release),
-    /// Images of the latest release's server and operator, built from Git history.
+    /// Images of the previous version's server and operator, built from Git history.
     LatestReleaseImages,
     /// The object stores and the proxy for backup tests.
     S3,
@@ -47,7 +48,7 @@ pub(super) enum Need {
     Lua,
     /// The container image archives, and the tools to build and run them.
     Images,
-    /// `skopeo`, an OCI registry and this binary, to publish a release with `cargo xtask dist`.
+    /// `skopeo` and an OCI registry, to publish a release with `cargo xtask dist`.
     Publishing,
     /// The path of this binary.
     Xtask,
@@ -58,6 +59,20 @@ pub(super) enum Need {
     ReleaseBuild,
     /// Tests every crash point, instead of a quarter of them that rotates daily.
     AllCrashPoints,
+}
+
+impl Need {
+    /// Whether this prerequisite of a long form is set up to run only the test with this name.
+    fn is_for(self, test: &str) -> bool {
+        match self {
+            Self::ReleaseBuild => false,
+            Self::Release(_) | Self::LatestReleaseImages => {
+                test.starts_with("upgrade::") || test.contains("release_")
+            }
+            Self::KafkaImage => test.starts_with("kafka::"),
+            _ => true,
+        }
+    }
 }
 
 /// A group of suites. The two lanes run concurrently.
@@ -73,7 +88,7 @@ pub(super) enum Lane {
 #[derive(Debug)]
 pub(super) struct Form {
     /// The expected duration, which randomised tests use as their CPU time budget. A suite may run
-    /// longer, up to [`Suite::hung_after`].
+    /// longer, up to [`Suite::timeouts`].
     pub(super) time: Duration,
     /// Prerequisites in addition to [`Suite::needs`].
     pub(super) needs: &'static [Need],
@@ -100,6 +115,8 @@ pub(super) struct Suite {
     pub(super) about: &'static str,
     /// Prerequisites of both forms.
     pub(super) needs: &'static [Need],
+    /// Arguments that keep both forms from repeating what `cargo test` runs.
+    pub(super) filters: &'static [&'static str],
     /// Whether `cargo xtask test` runs its short form by default.
     pub(super) quick: bool,
     pub(super) long: Form,
@@ -110,7 +127,9 @@ pub(super) struct Suite {
     pub(super) is_randomised: bool,
     /// Whether its long form needs an optimised build, as that of every randomised suite does.
     pub(super) is_optimised: bool,
-    /// Whether to show the output of passing tests.
+    /// Whether even its short form needs the simulated crates optimised.
+    pub(super) is_simulator: bool,
+    /// Whether its tests report their progress, so that their output must not be captured.
     pub(super) shows_output: bool,
     /// The number of concurrent tests per binary. `None` uses the test runner's default.
     pub(super) threads: Option<usize>,
@@ -134,20 +153,39 @@ impl Suite {
     }
 
     pub(super) fn needs(&self, options: &Options) -> impl Iterator<Item = Need> {
-        self.needs.iter().chain(self.form(options).needs).copied()
+        let tests = &options.tests;
+        let is_used = |need: &&Need| tests.is_empty() || tests.iter().any(|it| need.is_for(it));
+        let more = self.form(options).needs.iter().filter(is_used);
+        self.needs.iter().chain(more).copied()
     }
 
     pub(super) fn wants(&self, need: Need, options: &Options) -> bool {
         self.needs(options).any(|wanted| wanted == need)
     }
 
-    /// Returns the timeout after which the suite is considered hung.
-    pub(super) fn hung_after(&self, search: Duration) -> Duration {
-        let own = search.max(self.long.time) * 4 + Duration::from_mins(3);
-        match self.lane() {
-            // The other lane has priority and may starve this one for that long.
-            Lane::Computing => own + Duration::from_mins(40),
-            Lane::Nodes => own,
+    /// Whether the suite is an xtask subcommand instead of test binaries.
+    pub(super) fn is_command(&self) -> bool {
+        ["lint", "mutants"].contains(&self.name)
+    }
+
+    /// Returns when one of the suite's processes is considered hung. A test binary prints a line
+    /// whenever a test ends, so the idle timeout applies to each test.
+    pub(super) fn timeouts(&self, search: Duration) -> Timeouts {
+        let mut total = search.max(self.long.time) * 4 + Duration::from_mins(3);
+        // Above the longest timeout inside a test, which gives a better message.
+        let mut idle = Duration::from_mins(12);
+        if self.is_randomised {
+            idle += search * 2;
+        }
+        // The other lane has priority and may starve this one.
+        if self.lane() == Lane::Computing {
+            total += Duration::from_mins(40);
+            idle += Duration::from_mins(10);
+        }
+        Timeouts {
+            total,
+            // A compiler can be quiet for longer than a test.
+            idle: if self.is_command() { total } else { idle },
         }
     }
 }

@@ -1,13 +1,16 @@
-//! `cargo xtask test` builds all tests once, runs the selected suites, and prints a summary.
+//! `cargo xtask test` builds and runs the suites, which have every test that `cargo test` leaves
+//! out, and prints a summary.
 
 mod build;
 mod counts;
 mod definition;
+mod jobs;
 mod lanes;
 mod memory;
 mod prerequisites;
 mod report;
 mod run;
+mod selection;
 mod table;
 
 use std::time::{Duration, Instant};
@@ -23,14 +26,17 @@ use definition::{Need, Suite};
 use lanes::Lanes;
 use report::Outcome;
 
-/// The suite that compiles the tests a second time.
-const MUTANTS: &str = "mutants";
-
 /// Options for running test suites.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Options {
     /// Suites to run in their long form. Defaults to the short form of the quick suites.
     pub(crate) suites: Vec<String>,
+    /// Run only the tests of one suite whose names contain any of these, on the test build.
+    #[arg(last = true, conflicts_with_all = ["all", "short"])]
+    pub(crate) tests: Vec<String>,
+    /// Show the output of passing tests too.
+    #[arg(long)]
+    pub(crate) verbose: bool,
     /// Run every suite. Some require root or Kubernetes.
     #[arg(long, conflicts_with = "suites")]
     pub(crate) all: bool,
@@ -53,7 +59,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "IMAGE")]
     pub(crate) node_image: Option<String>,
     /// Number of Kubernetes clusters to spread the tests across. Each needs one core and 2 GiB of
-    /// memory. Defaults to 2, or 1 with `kind`.
+    /// memory. Defaults to 2, or 1 with `kind` or for selected tests.
     #[arg(long, value_parser = clap::value_parser!(u8).range(1..=8))]
     pub(crate) clusters: Option<u8>,
 }
@@ -87,7 +93,7 @@ pub(crate) fn test(options: &Options) -> anyhow::Result<()> {
 /// Builds the slow prerequisites of later suites ahead of time, at low priority. Build errors are
 /// ignored here and reported by the suites themselves.
 pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
-    let suites = table::chosen(options)?;
+    let suites = selection::chosen(options)?;
     let is_wanted = |need| suites.iter().any(|suite| suite.wants(need, options));
     process::lower_priority(10)?;
     if is_wanted(Need::Kubernetes) {
@@ -104,11 +110,23 @@ pub(crate) fn prepare(options: &Options) -> anyhow::Result<()> {
 
 /// Runs the selected suites and returns their results.
 fn run(options: &Options) -> anyhow::Result<Vec<Outcome>> {
-    let suites = table::chosen(options)?;
+    let suites = selection::chosen(options)?;
     let began = Instant::now();
-    let tests = build::build(&suites, table::profile(&suites, options))?;
+    let profile = selection::profile(&suites, options);
+    let mut sharing = suites.clone();
+    sharing.retain(|suite| !selection::has_own_build(suite, &suites, options));
+    let tests = build::build(&sharing, profile)?;
+    let mut options = options.clone();
+    for suite in sharing {
+        // Reject a wrong filter before any suite runs.
+        let jobs = jobs::jobs(suite, &tests, &options)?;
+        if !options.tests.is_empty() {
+            // The prerequisites depend on the tests' full names.
+            options.tests = jobs.into_iter().flat_map(|job| job.arguments).collect();
+        }
+    }
     let mut outcomes = vec![Outcome::step("build", began.elapsed())];
-    outcomes.extend(Lanes::new(&suites, &tests, options).run()?);
+    outcomes.extend(Lanes::new(&suites, &tests, &options).run()?);
     Ok(outcomes)
 }
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, anyhow};
 
 use super::definition::{Need, Suite};
-use super::{Options, memory, table};
+use super::{Options, memory, selection};
 use crate::cluster::{self, Provider, RunningCluster};
 use crate::release::Release;
 use crate::{apt, chaos, image, process, s3, workspace};
@@ -42,12 +42,12 @@ impl<'a> Prerequisites<'a> {
         let is_wanted = |need| suites.iter().any(|suite| suite.wants(need, options));
         let provider = Provider::or_default(options.provider);
         let usual = match provider {
-            Provider::Local => LOCAL_CLUSTERS,
-            Provider::Kind => 1,
+            Provider::Local if options.tests.is_empty() => LOCAL_CLUSTERS,
+            Provider::Local | Provider::Kind => 1,
         };
         Self {
             options,
-            profile: table::profile(suites, options),
+            profile: selection::profile(suites, options),
             images: image::Contents {
                 release: is_wanted(Need::ReleaseBuild),
                 // Without Git history, only the suites that need this release are skipped.
@@ -177,11 +177,7 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
         Need::Images => image::for_tests(images)?,
         Need::Publishing => {
             apt::provide(&[("skopeo", "skopeo")])?;
-            let registry = dmq_testenv::tools::registry()?;
-            vec![
-                ("DMQ_TEST_REGISTRY_BIN", registry.into()),
-                ("DMQ_XTASK_BIN", process::own_executable().into()),
-            ]
+            path("DMQ_TEST_REGISTRY_BIN", dmq_testenv::tools::registry()?)
         }
         Need::Xtask => path("DMQ_XTASK_BIN", process::own_executable().into()),
         Need::AllCrashPoints => all_unless_set(CRASH_POINTS),

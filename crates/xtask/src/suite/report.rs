@@ -52,7 +52,7 @@ impl Outcome {
         self.not_run.is_some()
     }
 
-    fn row(&self) -> String {
+    pub(super) fn row(&self) -> String {
         let tests = match self.counts.ran() {
             0 => "-".to_owned(),
             tests => tests.to_string(),

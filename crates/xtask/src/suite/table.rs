@@ -1,49 +1,31 @@
 //! Defines the test suites: their scope, prerequisites, and short and long forms.
 
-use anyhow::bail;
-
-use super::Options;
 use super::definition::{Form, Need, Suite};
 use crate::release::Release;
-use crate::workspace::{LONG_PROFILE, TEST_PROFILE, TOOL_PACKAGES};
-
-/// The suite that has the tests of [`TOOL_PACKAGES`].
-pub(super) const TOOLS: &str = "tools";
 
 /// Defaults for a CPU-bound suite with no prerequisites and no output.
 const PLAIN: Suite = Suite {
     name: "",
     about: "",
     needs: &[],
+    filters: &[],
     quick: false,
     long: Form::whole(0),
     short: None,
     is_randomised: false,
     is_optimised: false,
+    is_simulator: false,
     shows_output: false,
     threads: None,
     longest: &[],
 };
 
 /// Within each lane, suites start in this order.
-pub(super) const SUITES: [Suite; 26] = [
-    Suite {
-        name: "unit",
-        about: "per-crate unit tests, scenario scripts and log crash tests",
-        quick: true,
-        long: Form::whole(120),
-        ..PLAIN
-    },
-    Suite {
-        name: "doc",
-        about: "examples in the API documentation",
-        quick: true,
-        long: Form::whole(60),
-        ..PLAIN
-    },
+pub(super) const SUITES: [Suite; 25] = [
     Suite {
         name: "operator",
-        about: "unit tests and randomised tests of the operator's decisions",
+        about: "exhaustive searches and random walks of the operator's decisions",
+        filters: &["::exhaustive::", "::walk::", "in_any_order_of_events"],
         quick: true,
         long: Form::whole(60),
         is_randomised: true,
@@ -55,7 +37,7 @@ pub(super) const SUITES: [Suite; 26] = [
         about: "corpus replay and mutated inputs for every decoder",
         quick: true,
         long: Form::whole(180),
-        short: Some(Form::whole(20)),
+        short: Some(Form::whole(60)),
         is_randomised: true,
         shows_output: true,
         // Memory use is measured for the whole process.
@@ -63,27 +45,47 @@ pub(super) const SUITES: [Suite; 26] = [
         ..PLAIN
     },
     Suite {
+        name: "log",
+        about: "the log with every byte damaged, and every subset of unsynced data lost",
+        filters: &[
+            "subsets::",
+            "bit_flip_never_loses",
+            "bit_flip_after_kill",
+            "wrong_length_is_rejected",
+            "_byte_is_detected",
+            "_bit_is_detected",
+        ],
+        quick: true,
+        long: Form::whole(120),
+        is_simulator: true,
+        ..PLAIN
+    },
+    Suite {
         name: "walker",
         about: "random walks through the Raft core, checking the safety invariants",
+        filters: &["--ignored"],
         quick: true,
         long: Form::whole(120),
         short: Some(Form::whole(10)),
         is_randomised: true,
+        is_simulator: true,
         shows_output: true,
         ..PLAIN
     },
     Suite {
         name: "sim",
         about: "full nodes on a simulated disk and network, with crashes, data loss and partitions",
+        filters: &["--ignored"],
         quick: true,
         long: Form::whole(240),
         short: Some(Form::whole(20)),
         is_randomised: true,
+        is_simulator: true,
         shows_output: true,
         ..PLAIN
     },
     Suite {
-        name: TOOLS,
+        name: "tools",
         about: "unit tests of the development tools",
         long: Form::whole(60),
         ..PLAIN
@@ -109,7 +111,7 @@ pub(super) const SUITES: [Suite; 26] = [
     },
     Suite {
         name: "store",
-        about: "the SQL projection on SQLite and a real PostgreSQL server",
+        about: "the SQL projection on a real PostgreSQL server",
         needs: &[Need::Postgres],
         quick: true,
         long: Form::whole(90),
@@ -214,6 +216,8 @@ pub(super) const SUITES: [Suite; 26] = [
                 "stray_process",
                 "port_metrics",
                 "overtakes",
+                "rebuild_after_losing_every_node",
+                "migration_with_sasl_plain",
             ],
             ..Form::whole(180)
         }),
@@ -287,7 +291,7 @@ pub(super) const SUITES: [Suite; 26] = [
     Suite {
         name: "image",
         about: "container image contents, the Dockerfile, the PostgreSQL sidecar and publishing",
-        needs: &[Need::Images, Need::Helm, Need::Publishing],
+        needs: &[Need::Images, Need::Helm, Need::Publishing, Need::Xtask],
         long: Form {
             needs: &[Need::Release(Release::FIRST), Need::ReleaseBuild],
             ..Form::whole(90)
@@ -344,207 +348,3 @@ pub(super) const SUITES: [Suite; 26] = [
         ..PLAIN
     },
 ];
-
-/// Returns the suite that a test target belongs to. In the test packages, the first word of the
-/// target name determines it.
-pub(super) fn suite_of(package: &str, target: &str) -> &'static str {
-    let prefix = target.split('_').next().unwrap_or(target);
-    let shared = ["dmq-tests", "dmq-testkit", "dmq-fuzz"].contains(&package);
-    let named = SUITES.iter().find(|suite| shared && suite.name == prefix);
-    match named {
-        Some(suite) => suite.name,
-        None if TOOL_PACKAGES.contains(&package) => TOOLS,
-        None if package == "dmq-store" && target != "dmq_store" => "store",
-        // The operator's own tests use sockets, so they run before Kubernetes starves their lane.
-        None if target == "dmq_operator_core" => "operator",
-        None => "unit",
-    }
-}
-
-/// Returns the suites that the options select, in table order.
-pub(super) fn chosen(options: &Options) -> anyhow::Result<Vec<&'static Suite>> {
-    let known: Vec<&str> = SUITES.iter().map(|suite| suite.name).collect();
-    let mut all = options.suites.iter().chain(&options.without);
-    if let Some(unknown) = all.find(|name| !known.contains(&name.as_str())) {
-        bail!(
-            "unknown suite `{unknown}`; choose from {}",
-            known.join(", ")
-        );
-    }
-    let has = |list: &[String], suite: &Suite| list.iter().any(|name| name == suite.name);
-    let wanted = |suite: &&Suite| {
-        let chosen =
-            options.all || has(&options.suites, suite) || options.is_quick() && suite.quick;
-        chosen && !has(&options.without, suite)
-    };
-    Ok(SUITES.iter().filter(wanted).collect())
-}
-
-/// Returns the Cargo profile of a run. Its suites share one, so that they are compiled once.
-pub(super) fn profile(suites: &[&Suite], options: &Options) -> &'static str {
-    let needs_speed = |suite: &&Suite| suite.is_randomised || suite.is_optimised;
-    if !options.is_short() && suites.iter().any(needs_speed) {
-        LONG_PROFILE
-    } else {
-        TEST_PROFILE
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn target_is_assigned_to_a_suite_by_prefix() {
-        assert_eq!(suite_of("dmq-tests", "process"), "process");
-        assert_eq!(suite_of("dmq-testkit", "sim"), "sim");
-        assert_eq!(suite_of("dmq-fuzz", "fuzz_decoders"), "fuzz");
-        assert_eq!(suite_of("dmq-node", "dmq_node"), "unit");
-        assert_eq!(suite_of("dmq-raft", "scenarios"), "unit");
-        assert_eq!(suite_of("dmq-log", "crash"), "unit");
-        assert_eq!(suite_of("dmq-tests", "crash"), "crash");
-        assert_eq!(suite_of("dmq-harness", "dmq_harness"), "tools");
-        assert_eq!(suite_of("dmq-tests", "conformance"), "conformance");
-        assert_eq!(suite_of("dmq-store", "conformance"), "store");
-        assert_eq!(suite_of("dmq-store", "dmq_store"), "unit");
-        assert_eq!(suite_of("dmq-operator", "dmq_operator"), "unit");
-        assert_eq!(
-            suite_of("dmq-operator-core", "dmq_operator_core"),
-            "operator"
-        );
-    }
-
-    fn names(text: &str) -> Vec<String> {
-        text.split_whitespace().map(str::to_owned).collect()
-    }
-
-    fn options(wanted: &str, without: &str) -> Options {
-        Options {
-            suites: names(wanted),
-            without: names(without),
-            ..Options::default()
-        }
-    }
-
-    fn chosen_names(options: &Options) -> Vec<&'static str> {
-        let suites = chosen(options).unwrap();
-        suites.iter().map(|suite| suite.name).collect()
-    }
-
-    #[test]
-    fn suite_names_are_validated_and_returned_in_table_order() {
-        assert_eq!(chosen_names(&options("sim unit", "")), ["unit", "sim"]);
-        assert_eq!(chosen_names(&options("sim unit", "unit")), ["sim"]);
-        assert!(chosen(&options("nonsense", "")).is_err());
-        assert!(chosen(&options("", "nonsense")).is_err());
-    }
-
-    #[test]
-    fn ci_runs_the_short_variant_of_every_suite_once() {
-        let ci = options("", "e2e").for_ci();
-        let mut all = SUITES.map(|suite| suite.name).to_vec();
-        all.retain(|name| *name != "e2e");
-        assert!(ci.is_short());
-        assert_eq!(chosen_names(&ci), all);
-    }
-
-    #[test]
-    fn only_long_forms_that_need_speed_are_optimised() {
-        let profile = |options: Options| profile(&chosen(&options).unwrap(), &options);
-        assert_eq!(profile(options("", "")), "test");
-        assert_eq!(profile(options("", "").for_ci()), "test");
-        assert_eq!(profile(options("unit process", "")), "test");
-        assert_eq!(profile(options("unit sim", "")), "long");
-        assert_eq!(profile(options("kafka", "")), "long");
-    }
-
-    #[test]
-    fn long_suite_variants_run_every_test() {
-        for suite in &SUITES {
-            let long = suite.form(&options(suite.name, ""));
-            assert!(long.arguments.is_empty(), "{}", suite.name);
-        }
-    }
-
-    #[test]
-    fn short_kubernetes_suites_build_no_earlier_release() {
-        let short = Options {
-            short: true,
-            ..options("image kube e2e", "")
-        };
-        for suite in chosen(&short).unwrap() {
-            let is_old = |need| matches!(need, Need::Release(_) | Need::LatestReleaseImages);
-            assert!(!suite.needs(&short).any(is_old), "{}", suite.name);
-        }
-    }
-
-    #[test]
-    fn e2e_suite_names_existing_modules() {
-        let suite = chosen(&options("e2e", "")).unwrap()[0];
-        let filters = suite.short.as_ref().unwrap().arguments;
-        for module in filters.iter().chain(suite.longest) {
-            let file = format!("tests/e2e/{}.rs", module.trim_end_matches("::"));
-            assert!(crate::workspace::root().join(file).is_file(), "{module}");
-        }
-    }
-
-    #[test]
-    fn manual_documents_every_suite() {
-        let page = crate::workspace::root().join("docs/development/testing.md");
-        let text = std::fs::read_to_string(page).unwrap();
-        for suite in &SUITES {
-            let row = format!("\n| `{}` | ", suite.name);
-            assert!(text.contains(&row), "no row for `{}`", suite.name);
-        }
-    }
-
-    /// A suite that one job skips must run in another job.
-    #[test]
-    fn every_suite_runs_on_github() {
-        let directory = crate::workspace::root().join(".github/workflows");
-        for files in [&["ci.yaml", "kubernetes.yaml"][..], &["nightly.yaml"]] {
-            let (mut ran, mut left_out) = (BTreeSet::new(), BTreeSet::new());
-            for file in files {
-                let text = std::fs::read_to_string(directory.join(file)).unwrap();
-                for line in text.lines().filter(|line| line.contains("run: ")) {
-                    let words = names(line);
-                    let pairs = words.windows(2).filter(|pair| pair[0] == "--without");
-                    left_out.extend(pairs.map(|pair| pair[1].clone()));
-                    if line.contains("cargo xtask test ") && !line.contains("--without") {
-                        ran.extend(words);
-                    }
-                }
-            }
-            assert!(left_out.contains("e2e"), "{files:?}: {left_out:?}");
-            assert!(left_out.is_subset(&ran), "{files:?}: {left_out:?} {ran:?}");
-            let left_out = Vec::from_iter(left_out).join(" ");
-            chosen(&options("", &left_out)).unwrap();
-        }
-    }
-
-    /// `cargo test --workspace` provides no server or Kubernetes, so tests that need them must be
-    /// ignored with a reason that names their suite.
-    #[test]
-    fn tests_with_prerequisites_have_an_ignore_reason() {
-        for (path, text) in crate::workspace::texts(&["tests/*.rs"]).unwrap() {
-            let suite = path.split('/').nth(1).unwrap();
-            assert!(SUITES.iter().any(|known| known.name == suite), "{path}");
-            assert_eq!(unmarked(&text, suite), None, "{path}");
-        }
-    }
-
-    /// Finds the first test that lacks the right `#[ignore]`, and returns the line after its test
-    /// attribute.
-    fn unmarked<'a>(text: &'a str, suite: &str) -> Option<&'a str> {
-        let end = format!(": cargo xtask test {suite}\"]");
-        let lines: Vec<&str> = text.lines().map(str::trim).collect();
-        let is_test = |line: &str| line == "#[test]" || line.starts_with("#[tokio::test");
-        let mut test_lines = lines.windows(2).filter(|pair| is_test(pair[0]));
-        let is_marked = |line: &str| line.starts_with("#[ignore = ") && line.ends_with(&end);
-        test_lines
-            .find(|pair| !is_marked(pair[1]))
-            .map(|pair| pair[1])
-    }
-}

@@ -21,6 +21,13 @@ use dmq_raft::{
 pub(crate) const SEGMENT_BYTES: u64 = 32 << 10;
 pub(crate) const ROOT: &str = "/data/node-1";
 
+/// Returns the distance between the cases that a sweep tries. Only `cargo xtask test log` tries all
+/// of them. Otherwise it is a prime, so that the sample is not aligned with fields or bit masks.
+pub(crate) fn stride() -> usize {
+    let is_exhaustive = std::env::var_os("DMQ_TEST_EXHAUSTIVE").is_some();
+    if is_exhaustive { 1 } else { 37 }
+}
+
 pub(crate) fn root() -> &'static Path {
     Path::new(ROOT)
 }

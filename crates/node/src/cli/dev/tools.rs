@@ -81,7 +81,7 @@ fn dmqctl_command(path: &[PathBuf], is_cargo_run: bool, server: &Path) -> Option
         return Some("dmqctl".to_owned());
     }
     if is_cargo_run {
-        return Some("cargo run -p dmq-ctl --".to_owned());
+        return Some("cargo run --bin dmqctl --".to_owned());
     }
     let beside = server.with_file_name("dmqctl");
     beside.is_file().then(|| quoted(&beside.to_string_lossy()))
@@ -168,7 +168,7 @@ mod tests {
         std::fs::write(bin.join("dmqctl"), "").unwrap();
         assert_eq!(dmqctl_command(&path, true, &server).unwrap(), "dmqctl");
         let cargo = dmqctl_command(&[], true, &server).unwrap();
-        assert_eq!(cargo, "cargo run -p dmq-ctl --");
+        assert_eq!(cargo, "cargo run --bin dmqctl --");
         let beside = dmqctl_command(&[], false, &server).unwrap();
         assert_eq!(beside, format!("'{}/dmqctl'", bin.display()));
     }

@@ -91,8 +91,8 @@ impl Sidecar {
 
     /// Sends SIGTERM, as the kubelet does, and returns the exit code.
     fn stop(&mut self) -> Option<i32> {
-        let kill = Command::new("kill")
-            .args(["-TERM", &self.shell.id().to_string()])
+        let kill = Command::new("/bin/sh")
+            .args(["-c", &format!("kill -TERM {}", self.shell.id())])
             .status();
         assert!(kill.unwrap().success());
         let deadline = Instant::now() + TIMEOUT;

@@ -16,6 +16,7 @@ use self::choices::{
 };
 use super::events::{Event, apply_event};
 use super::fixture::{PlanExt as _, steady};
+use super::is_exhaustive;
 use super::model::{Log, Recreation, World};
 use super::recovering::{lost, suggested_request};
 use super::walk::converge;
@@ -26,6 +27,8 @@ const DEPTH: usize = 5;
 const SCALING_DEPTH: usize = 4;
 /// Length of the sequences in which the custom resource may also be recreated.
 const RECREATING_DEPTH: usize = 3;
+/// Length of all sequences unless [`is_exhaustive`].
+const QUICK_DEPTH: usize = 2;
 /// The pod whose member is replaced.
 const REPLACED: i32 = 2;
 /// One in this many final states is run until it converges.
@@ -107,6 +110,9 @@ fn walk(start: World, events: Events, depth: usize) -> WalkSummary {
         all.extend(Recreation::ALL.map(Event::Recreate));
         all
     };
+    if !is_exhaustive() {
+        return explore(start, recreating, QUICK_DEPTH);
+    }
     explore(start.clone(), recreating, RECREATING_DEPTH);
     explore(start, events, depth)
 }
@@ -148,6 +154,9 @@ fn must_hold_from(start: World) {
 }
 
 fn check(walked: &WalkSummary) {
+    if !is_exhaustive() {
+        return assert!(walked.states > 10, "only {} states", walked.states);
+    }
     assert!(walked.states > 1_000, "only {} states", walked.states);
     assert!(
         walked.followed > 20,

@@ -30,7 +30,7 @@ const SPECS: [&str; 3] = [
 #[test]
 fn nodes_stay_connected_in_any_order_of_events() {
     let config = Config {
-        cases: 300,
+        cases: if super::is_exhaustive() { 300 } else { 20 },
         failure_persistence: None,
         max_shrink_iters: 200,
         ..Config::default()

@@ -317,7 +317,7 @@ const REQUIRED_COVERAGE: &[&str] = &[
 
 #[test]
 fn random_walks_are_safe_and_converge() {
-    let seconds = std::env::var("DMQ_TEST_SECONDS").map_or(Ok(60), |text| text.parse::<u32>());
+    let seconds = std::env::var("DMQ_TEST_SECONDS").map_or(Ok(2), |text| text.parse::<u32>());
     let config = Config {
         // Use a fixed number of cases rather than a time limit, so that runs are reproducible.
         cases: WALKS_PER_SECOND * seconds.unwrap(),
@@ -362,6 +362,10 @@ fn random_walks_are_safe_and_converge() {
         panic!("{failure}");
     }
     let log = log.into_inner();
+    table_of_operations::allows(&log);
+    if !super::is_exhaustive() {
+        return;
+    }
     let table: Vec<String> = log
         .fired
         .iter()
@@ -374,7 +378,6 @@ fn random_walks_are_safe_and_converge() {
         .collect();
     let table = table.join("\n");
     assert!(never.is_empty(), "never reached: {never:?}\n{table}");
-    table_of_operations::allows(&log);
     // Shown with --nocapture, or when a test fails.
     let _ = writeln!(std::io::stderr(), "{table}");
 }

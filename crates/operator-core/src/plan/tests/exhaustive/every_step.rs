@@ -10,11 +10,14 @@ use super::super::fixture::{PlanExt as _, steady};
 use super::super::model::{Log, Recreation, World};
 use super::super::recovering::{lost, suggested_request};
 use super::super::walk::converge;
-use super::fingerprint;
+use super::{fingerprint, is_exhaustive};
 use crate::plan::{Requeue, plan};
 
 /// How long a recreated resource runs before the user steps in, for example to end a hibernation.
 const UNATTENDED: Event = Event::Time(6, true);
+
+/// One in this many recreations is run unless [`is_exhaustive`].
+const QUICK_STRIDE: usize = 7;
 
 /// Whether the operator may delete PVCs for the recreated resource.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -26,6 +29,7 @@ enum Volumes {
 /// Runs the operation that `world` is about to start, branching off a recreation at every step.
 fn check(mut world: World, volumes: Volumes) {
     let mut known = HashSet::new();
+    let stride = if is_exhaustive() { 1 } else { QUICK_STRIDE };
     for second in 0..120 {
         let planned = plan(&world.observed(&BTreeSet::new()));
         // The status is one more write.
@@ -39,7 +43,7 @@ fn check(mut world: World, volumes: Volumes) {
             for how in Recreation::ALL {
                 let mut recreated = crashed.clone();
                 recreated.recreate(how);
-                if known.insert(fingerprint(&recreated)) {
+                if known.insert(fingerprint(&recreated)) && known.len().is_multiple_of(stride) {
                     let outcome = finish(recreated, volumes);
                     assert_eq!(outcome, Ok(()), "{how:?}, {second} s, {writes} writes");
                 }

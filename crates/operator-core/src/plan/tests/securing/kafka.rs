@@ -73,7 +73,11 @@ fn enabling_kafka_changes_the_template_once() {
 #[test]
 fn brokers_that_restart_when_told_stay_connected_in_any_order_of_events() {
     let config = Config {
-        cases: 60,
+        cases: if super::super::is_exhaustive() {
+            60
+        } else {
+            10
+        },
         failure_persistence: None,
         max_shrink_iters: 200,
         ..Config::default()
