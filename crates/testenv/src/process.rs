@@ -21,7 +21,7 @@ const HEARTBEAT: Duration = Duration::from_mins(1);
 pub struct Timeouts {
     /// The limit on its run time.
     pub total: Duration,
-    /// The limit on the time between two lines of its output.
+    /// The limit on the time between two lines of its output, excluding its wait for a CPU.
     pub idle: Duration,
 }
 
@@ -191,9 +191,10 @@ fn wait(
     let started = Instant::now();
     let (mut last_line, mut last_shown) = (started, started);
     loop {
+        let idle = last_line.elapsed().saturating_sub(cpu_wait(child));
         let left = Duration::min(
             timeouts.total.saturating_sub(started.elapsed()),
-            timeouts.idle.saturating_sub(last_line.elapsed()),
+            timeouts.idle.saturating_sub(idle),
         );
         if left.is_zero() {
             kill_group(group_of(child));
@@ -214,6 +215,7 @@ fn wait(
                 }
             }
             Err(RecvTimeoutError::Disconnected) => return Ok(End::Exited(child.wait()?)),
+            Err(RecvTimeoutError::Timeout) if last_shown.elapsed() < HEARTBEAT => {}
             Err(RecvTimeoutError::Timeout) => {
                 last_shown = Instant::now();
                 let seconds = started.elapsed().as_secs();
@@ -221,6 +223,17 @@ fn wait(
             }
         }
     }
+}
+
+/// Returns the longest time that one of the child's threads has waited for a CPU. A test at the
+/// lowest priority can wait for many minutes without being hung.
+fn cpu_wait(child: &Child) -> Duration {
+    let threads = std::fs::read_dir(format!("/proc/{}/task", child.id()));
+    let nanos = threads.into_iter().flatten().filter_map(|thread| {
+        let text = std::fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
+        text.split(' ').nth(1)?.parse().ok()
+    });
+    Duration::from_nanos(nanos.max().unwrap_or_default())
 }
 
 /// Kills a whole process group, because tests start servers that would otherwise outlive them.

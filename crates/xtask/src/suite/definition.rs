@@ -180,7 +180,6 @@ impl Suite {
         // The other lane has priority and may starve this one.
         if self.lane() == Lane::Computing {
             total += Duration::from_mins(40);
-            idle += Duration::from_mins(10);
         }
         Timeouts {
             total,
