@@ -21,7 +21,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 spec:
   podSelector:
@@ -45,7 +45,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 spec:
   maxUnavailable: 1
@@ -64,7 +64,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 ---
 apiVersion: apiextensions.k8s.io/v1
@@ -3368,7 +3368,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 rules:
   # Check whether the StorageClass of a PVC exists and allows expansion.
@@ -3465,7 +3465,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
     rbac.authorization.k8s.io/aggregate-to-view: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -3483,7 +3483,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
@@ -3503,7 +3503,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -3524,7 +3524,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -3544,7 +3544,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -3564,7 +3564,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 spec:
   type: ClusterIP
@@ -3588,7 +3588,7 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq
 spec:
   replicas: 2
@@ -3623,7 +3623,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "ghcr.io/dmq-io/dmq-operator:0.3.0"
+          image: "ghcr.io/dmq-io/dmq-operator:0.4.0"
           imagePullPolicy: IfNotPresent
           args:
             - --image-repository=ghcr.io/dmq-io/dmq-metadata
@@ -3639,7 +3639,7 @@ spec:
           env:
             # An environment variable, because older operator releases would reject an unknown flag.
             - name: DMQ_OPERATOR_IMAGE
-              value: "ghcr.io/dmq-io/dmq-operator:0.3.0"
+              value: "ghcr.io/dmq-io/dmq-operator:0.4.0"
             - name: POD_NAME
               valueFrom:
                 fieldRef:
@@ -3711,5 +3711,5 @@ metadata:
     app.kubernetes.io/name: dmq-operator
     app.kubernetes.io/instance: dmq-operator
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/version: "0.4.0"
     app.kubernetes.io/part-of: dmq

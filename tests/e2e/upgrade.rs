@@ -16,9 +16,8 @@ const SPEC: &str = "  store: {sqlite: {storage: {size: 1Gi}}}
   updateStrategy: {type: Supervised, minReadySeconds: 1}";
 /// The image that contains the first release.
 const FIRST: &str = "  image: {tag: 0.0.9}";
-/// The newest release has this build's version and image tags, so an upgrade from it would replace
-/// no pod.
-const PREVIOUS: Release = Release::THIRD;
+/// Its version must differ from this build's, or the upgrade would replace no pod.
+const PREVIOUS: Release = Release::NEWEST;
 
 /// Paces the recorded writes, so that they can all be read back quickly.
 const WRITE_INTERVAL: Duration = Duration::from_millis(100);

@@ -115,7 +115,7 @@ impl FeatureLevel {
     /// The lowest quorum feature level that this version supports.
     pub const MIN: Self = Self(1);
     /// The highest level that this version supports.
-    pub const MAX: Self = Self(7);
+    pub const MAX: Self = Self(8);
     /// The level that adds reassignments, config changes, batches, transactions and controlled
     /// shutdown.
     pub const CONTROLLER_WORK: Self = Self(4);
@@ -125,6 +125,8 @@ impl FeatureLevel {
     pub const DATA_PROTECTION: Self = Self(6);
     /// The level that stores the holds of Kafka brokers, and checks Kafka's offsets for divergence.
     pub const STORED_HOLDS: Self = Self(7);
+    /// The level that compares the replicas' logs before an unclean election.
+    pub const LONGEST_LOG: Self = Self(8);
 }
 
 impl LogTime {

@@ -70,13 +70,13 @@ const RECIPES: [Recipe; 7] = [
     NODE,
     // For rollout tests: the same binary with a different image digest.
     Recipe {
-        tag: Some("0.3.1"),
+        tag: Some("0.4.1"),
         ..NODE
     },
     // For failed rollouts. `dmq-pause` exits with code 1 if it is given arguments, which a node
     // always is.
     Recipe {
-        tag: Some("0.3.2-broken"),
+        tag: Some("0.4.2-broken"),
         binary: "dmq-pause",
         ..NODE
     },
@@ -99,9 +99,9 @@ const RECIPES: [Recipe; 7] = [
 /// The first release reports version 0.1.0, like its successor. The lower tag tells the operator
 /// that it does not support TLS.
 const FIRST_TAG: &str = "0.0.9";
-/// The tag that the third release's chart and operator use by default. The newest release has the
-/// workspace's version, so its images would replace this build's.
-const THIRD_TAG: &str = "0.2.0";
+/// The tag that the newest release's chart and operator use by default. It must differ from the
+/// workspace's version, or its images would replace this build's.
+const NEWEST_TAG: &str = "0.3.0";
 
 /// Included in the server image for use with `kubectl exec`.
 pub(super) const CTL: &str = "dmqctl";
@@ -176,8 +176,8 @@ pub(super) fn archives(store: &Store, contents: Contents) -> anyhow::Result<Vec<
         archives.push(NODE.write_release(store, FIRST_TAG, &Release::FIRST.server()?)?);
     }
     if contents.with_latest_release {
-        archives.push(NODE.write_release(store, THIRD_TAG, &Release::THIRD.server()?)?);
-        archives.push(OPERATOR.write_release(store, THIRD_TAG, &Release::THIRD.operator()?)?);
+        archives.push(NODE.write_release(store, NEWEST_TAG, &Release::NEWEST.server()?)?);
+        archives.push(OPERATOR.write_release(store, NEWEST_TAG, &Release::NEWEST.operator()?)?);
     }
     Ok(archives)
 }

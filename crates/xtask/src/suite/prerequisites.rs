@@ -54,7 +54,7 @@ impl<'a> Prerequisites<'a> {
                 with_first_release: is_wanted(Need::Release(Release::FIRST))
                     && Release::FIRST.is_in_history(),
                 with_latest_release: is_wanted(Need::LatestReleaseImages)
-                    && Release::THIRD.is_in_history(),
+                    && Release::NEWEST.is_in_history(),
                 with_kafka: is_wanted(Need::KafkaImage),
             },
             provider,
@@ -145,7 +145,7 @@ fn satisfy(need: Need, images: image::Contents, profile: &str) -> anyhow::Result
             memory::directory().map_or_else(Vec::new, |directory| path("TMPDIR", directory))
         }
         Need::Release(release) => path(release.variable, release.server()?),
-        Need::LatestReleaseImages => Release::THIRD.operator().map(|_| Environment::new())?,
+        Need::LatestReleaseImages => Release::NEWEST.operator().map(|_| Environment::new())?,
         Need::S3 => {
             install(&[("tinyproxy", "tinyproxy-bin")])?;
             let servers = s3::servers()?.map(|(name, binary)| path(name, binary));
