@@ -2,7 +2,7 @@
 //! named location between two durable steps. `dmq_log::crash_point` lists the points. A point that
 //! never fires fails the test.
 //!
-//! By default a quarter of the points run, rotating daily. Use
+//! By default an eighth of the points run, rotating daily. Use
 //! `DMQ_CRASH_POINTS=all cargo xtask test crash` to run all of them, or
 //! `DMQ_CRASH_POINTS=<name>,<name>` to select some.
 

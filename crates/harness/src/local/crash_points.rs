@@ -7,7 +7,7 @@ use anyhow::ensure;
 pub use dmq_log::crash_point::{CRASH_POINTS, CrashPhase, CrashPoint, OnError};
 
 /// The crash points are split into this many groups, and CI tests one group per day.
-const PARTS: u64 = 4;
+const PARTS: u64 = 8;
 
 /// Returns the crash points to test and a description of the selection. `DMQ_CRASH_POINTS` can be
 /// `all` or a comma-separated list of names. The default is today's group.

@@ -57,7 +57,7 @@ pub(super) enum Need {
     Kubernetes,
     /// Builds the images with the optimised production binaries.
     ReleaseBuild,
-    /// Tests every crash point, instead of a quarter of them that rotates daily.
+    /// Tests every crash point, instead of an eighth of them that rotates daily.
     AllCrashPoints,
 }
 
