@@ -30,6 +30,9 @@ pub const BROKERS_HELD_REASON: &str = "BrokersHeld";
 pub const BROKERS_ONLINE: &str = "BrokersOnline";
 /// No partition is offline or below its minimum ISR. Present together with [`BROKERS_ONLINE`].
 pub const PARTITIONS_AVAILABLE: &str = "PartitionsAvailable";
+/// The controller reports no problem with the brokers. The message lists its problems and
+/// warnings. Present together with [`BROKERS_ONLINE`].
+pub const BROKERS_HEALTHY: &str = "BrokersHealthy";
 /// The readiness gate of a broker's pod, which the operator sets once the broker has caught up.
 pub const BROKER_IN_SYNC: &str = "dmq.io/in-sync";
 /// `spec.suspend` is set. The operator still updates the status.

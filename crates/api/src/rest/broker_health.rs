@@ -31,6 +31,9 @@ pub struct BrokerHealth {
     pub under_replicated_partitions: u64,
     /// What is wrong, with causes before their effects. Empty only if all is well.
     pub problems: Vec<BrokerProblem>,
+    /// What needs attention, but does not make the cluster unhealthy.
+    #[serde(default)]
+    pub warnings: Vec<BrokerProblem>,
 }
 
 /// Something that is wrong with the brokers or their partitions.
@@ -44,6 +47,17 @@ pub struct BrokerProblem {
     pub command: String,
     /// Whether clients are affected.
     pub is_critical: bool,
+}
+
+impl BrokerProblem {
+    /// Creates a problem or warning that does not affect clients.
+    pub fn new(message: impl Into<String>, command: impl Into<String>) -> Self {
+        Self {
+            message: message.into(),
+            command: command.into(),
+            is_critical: false,
+        }
+    }
 }
 
 impl BrokerHealth {

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::health::ClusterSummary;
 use dmq_api::rest::quorum::{MemberResponse, QuorumResponse};
 use dmq_settings::quorum::{CONTACT_MAX_MS, MemberState as State, alarm_problem, disk_problem};
@@ -29,12 +29,15 @@ pub(crate) async fn run(
     connection: anyhow::Result<Connection>,
     format: Format,
 ) -> anyhow::Result<()> {
-    let mut notes = Vec::new();
+    let (mut notes, mut warnings) = (Vec::new(), Vec::new());
     let checked = async {
         let connection = connection?;
-        let checked = reasons(&connection).await?;
+        let (mut reasons, unchecked) = reasons(&connection).await?;
+        let brokers = broker_findings(&connection, "dmqctl").await?;
+        reasons.extend(brokers.problems);
+        warnings = brokers.warnings;
         notes = Box::pin(unfinished_work(&connection)).await;
-        anyhow::Ok(checked)
+        anyhow::Ok((reasons, unchecked))
     };
     let checked = checked.await;
     let (reasons, unchecked) = checked.unwrap_or_else(|error| (vec![explain(&error)], Vec::new()));
@@ -47,7 +50,10 @@ pub(crate) async fn run(
     let healthy = reasons.is_empty();
     let verdict = if healthy { "healthy" } else { "unhealthy" };
     let printed = format.one(
-        &json!({"healthy": healthy, "reasons": reasons, "uncheckedNodes": unchecked, "notes": notes}),
+        &json!({
+            "healthy": healthy, "reasons": reasons, "warnings": warnings,
+            "uncheckedNodes": unchecked, "notes": notes,
+        }),
         verdict,
         || {
             let word = console::style(verdict);
@@ -63,6 +69,9 @@ pub(crate) async fn run(
     );
     // Scripts compare standard output with `healthy`.
     if !matches!(format, Format::Json | Format::Yaml) {
+        for warning in &warnings {
+            print_stderr(&format!("Warning: {warning}"));
+        }
         print_stderr(&notes.join("\n"));
     }
     // Report an unhealthy cluster even if printing failed on a closed pipe.
@@ -81,7 +90,7 @@ async fn unfinished_work(connection: &Connection) -> Vec<String> {
     notes.await.unwrap_or_else(unknown)
 }
 
-/// Returns the problems found, and the IDs of the voters that the controller can reach but this
+/// Returns the quorum's problems, and the IDs of the voters that the controller can reach but this
 /// client cannot.
 async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u32>)> {
     let mut view = confirmed_view(connection).await?;
@@ -112,7 +121,6 @@ async fn reasons(connection: &Connection) -> anyhow::Result<(Vec<String>, Vec<u3
     let members = view.voters.iter().chain(&view.observers);
     let not_asked = members.filter(|member| own_of(member).is_none());
     reasons.extend(not_asked.flat_map(|member| reported_alarms(&view, member)));
-    reasons.extend(broker_problems(connection, "dmqctl").await?);
     Ok((reasons, unchecked))
 }
 
@@ -165,18 +173,27 @@ fn of_node(own: &QuorumResponse) -> Vec<String> {
     reasons
 }
 
+/// The verdict on the brokers, as lines of text.
+#[derive(Default)]
+pub(crate) struct BrokerFindings {
+    pub(crate) problems: Vec<String>,
+    pub(crate) warnings: Vec<String>,
+}
+
 /// Returns what is wrong with the brokers, each with the command of `program` that shows more.
-pub(crate) async fn broker_problems(
+pub(crate) async fn broker_findings(
     connection: &Connection,
     program: &str,
-) -> anyhow::Result<Vec<String>> {
+) -> anyhow::Result<BrokerFindings> {
     let health = match found(connection.read("/broker-health").await)? {
         Some(health) => health,
         None => of_summary(&connection.read("/summary?limit=1").await?),
     };
-    let problems = health.problems.iter();
-    let lines = problems.map(|it| format!("{}; see `{program} {}`", it.message, it.command));
-    Ok(lines.collect())
+    let describe = |it: &BrokerProblem| format!("{}; see `{program} {}`", it.message, it.command);
+    Ok(BrokerFindings {
+        problems: health.problems.iter().map(describe).collect(),
+        warnings: health.warnings.iter().map(describe).collect(),
+    })
 }
 
 /// Older releases only count partitions.

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::forward::Forwarder;
 use super::problems::{is_hibernated, problems, unstated};
-use crate::commands::check::broker_problems;
+use crate::commands::check::{BrokerFindings, broker_findings};
 use crate::commands::quorum::disk_cell;
 use crate::output::{key_values, line, or_dash, print_stderr};
 use crate::table::Table;
@@ -32,7 +32,10 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
     );
     let now = Timestamp::now();
     format.one(
-        &json!({"status": status, "nodes": views, "events": events, "brokerProblems": brokers}),
+        &json!({
+            "status": status, "nodes": views, "events": events,
+            "brokerProblems": brokers.problems, "brokerWarnings": brokers.warnings,
+        }),
         cluster.instance(),
         || {
             let name = format!("{}/{}", cluster.in_namespace(), cluster.instance());
@@ -44,7 +47,7 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             format.table(&members(&status, &views))?;
             line("")?;
             let mut problems = problems(&status);
-            problems.extend(brokers.iter().cloned());
+            problems.extend(brokers.problems.iter().cloned());
             problems.extend(outdated(&status, cluster.metadata.generation, &views));
             line(if problems.is_empty() {
                 "Nothing needs attention."
@@ -54,6 +57,9 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             problems
                 .iter()
                 .try_for_each(|problem| line(&format!("  {problem}")))?;
+            for warning in &brokers.warnings {
+                line(&format!("Warning: {warning}"))?;
+            }
             line("")?;
             format.table(&event_table(&events, now))
         },
@@ -80,17 +86,19 @@ async fn views(forwarder: &Forwarder<'_>) -> Views {
 
 /// Asks the controller, because the conditions about brokers are terse and up to 30 s old. Without
 /// a controller, other conditions already need attention.
-async fn brokers(forwarder: &Forwarder<'_>, status: &Status) -> Vec<String> {
+async fn brokers(forwarder: &Forwarder<'_>, status: &Status) -> BrokerFindings {
     if status.leader.is_none() {
-        return Vec::new();
+        return BrokerFindings::default();
     }
     let ask = async {
         let (connection, _forward) = forwarder.to_controller(false).await?;
-        broker_problems(&connection, "kubectl dmq").await
+        broker_findings(&connection, "kubectl dmq").await
     };
-    let unknown =
-        |_| vec!["The brokers' health is unknown, because no controller responded.".to_owned()];
-    ask.await.unwrap_or_else(unknown)
+    let unknown = "The brokers' health is unknown, because no controller responded.";
+    ask.await.unwrap_or_else(|_| BrokerFindings {
+        problems: vec![unknown.to_owned()],
+        warnings: Vec::new(),
+    })
 }
 
 async fn events(forwarder: &Forwarder<'_>) -> Vec<Value> {

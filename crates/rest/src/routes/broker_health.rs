@@ -5,14 +5,13 @@ use axum::response::Response;
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::query::ReadQuery;
 use dmq_metadata::{BrokerId, Image, Partition};
-use dmq_runtime::handle::Handle;
 use utoipa_axum::routes;
 
 use super::summary::scan;
 use crate::error::ApiError;
 use crate::extract::{Params, freshness};
 use crate::openapi::{ReadErrors, ValidationFailed};
-use crate::state::Routes;
+use crate::state::{App, Routes};
 
 pub(crate) fn routes() -> Vec<Routes> {
     vec![routes!(get_broker_health)]
@@ -25,10 +24,11 @@ pub(crate) fn routes() -> Vec<Routes> {
     responses((status = 200, description = "The verdict, even if it is bad", body = BrokerHealth), ValidationFailed, ReadErrors)
 )]
 async fn get_broker_health(
-    State(handle): State<Handle>,
+    State(app): State<App>,
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
-    scan(handle.read(freshness(&query)?).await?, assess).await
+    let view = app.handle.read(freshness(&query)?).await?;
+    scan(view, assess).await
 }
 
 /// Returns the brokers that are down and that a reassignment waits for: its targets, and its

@@ -40,7 +40,11 @@
 
 /** @typedef {{quorum: Quorum, health: Health}} Status */
 
-/** @typedef {{problems: {message: string, isCritical: boolean}[]}} BrokerHealth */
+/**
+ * @typedef {object} BrokerHealth
+ * @property {{message: string, isCritical: boolean}[]} problems
+ * @property {{message: string}[]} [warnings]
+ */
 
 /**
  * @typedef {object} Counts

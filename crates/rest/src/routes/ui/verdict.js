@@ -48,6 +48,7 @@ export function verdictOf({ quorum, health }, brokers, failures) {
   problems.push(...found.map(({ message }) => message));
   const isBad = found.some(({ isCritical }) => isCritical);
   const isWell = health.status === "HEALTHY" && !problems.length;
+  problems.push(...(brokers?.warnings ?? []).map(({ message }) => `Warning: ${message}`));
   return {
     tone: isBad ? "bad" : !isWell ? "warn" : brokers ? "good" : "",
     headline: tolerance(health),
