@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Creates the files in this directory, for the unit tests of `kafka check-certificates`. The keys
-# protect nothing, and low iteration counts keep the tests fast. Needs OpenSSL 3 and Java 17.
+# protect nothing, and low iteration counts keep the tests fast. Needs OpenSSL 3, Java 17 and
+# Python's `cryptography`.
 set -euo pipefail
 export LC_ALL=C.UTF-8
 cd "$(dirname "$0")"
@@ -20,6 +21,28 @@ pem 3des -iter 2 -v1 PBE-SHA1-3DES
 pem aes-sha1 -iter 2 -v2 aes128 -v2prf hmacWithSHA1
 pem slow -iter 1000001
 pem scrypt -scrypt
+
+# Neither tool writes AES-GCM. This is the encoding of Rust's `pkcs5` crate.
+for bits in 128 256; do
+  python3 - "$bits" <<'END' | cat - node.crt ca.crt > "aes$bits-gcm.pem"
+import base64, hashlib, os, sys
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+
+def der(tag, body): return bytes([tag] + [0x81] * (len(body) > 127) + [len(body)]) + body
+def seq(*items): return der(0x30, b"".join(items))
+def typed(oid, value): return seq(der(6, bytes.fromhex(oid)), value)
+
+bits, salt, nonce = int(sys.argv[1]), os.urandom(8), os.urandom(12)
+key = AESGCM(hashlib.pbkdf2_hmac("sha256", b"secret", salt, 2, bits // 8))
+data = key.encrypt(nonce, base64.b64decode(open("node.key").read().split("-----")[2]), None)
+sha256 = typed("2a864886f70d0209", der(5, b""))
+pbkdf2 = typed("2a864886f70d01050c", seq(der(4, salt), der(2, b"\2"), sha256))
+gcm = typed("6086480165030401" + {128: "06", 256: "2e"}[bits], der(4, nonce))
+pbes2 = typed("2a864886f70d01050d", seq(pbkdf2, gcm))
+text = base64.encodebytes(seq(pbes2, der(4, data))).decode()
+print(f"-----BEGIN ENCRYPTED PRIVATE KEY-----\n{text}-----END ENCRYPTED PRIVATE KEY-----")
+END
+done
 
 # pkcs12 NAME PASSWORD FLAG...
 pkcs12() {

@@ -6,6 +6,7 @@ use der::asn1::AnyRef;
 use der::{Tag, Tagged};
 use pbkdf2::hmac::{EagerHash, Hmac, Mac};
 use pbkdf2::sha2::{Sha224, Sha256, Sha384, Sha512, Sha512_224, Sha512_256};
+use ring::aead::{self, Aad, LessSafeKey, Nonce, UnboundKey};
 use rustls::pki_types::PrivateKeyDer;
 use sha1::Sha1;
 
@@ -19,6 +20,8 @@ const SCRYPT: &str = "1.3.6.1.4.1.11591.4.11";
 const AES_128_CBC: &str = "2.16.840.1.101.3.4.1.2";
 const AES_192_CBC: &str = "2.16.840.1.101.3.4.1.22";
 const AES_256_CBC: &str = "2.16.840.1.101.3.4.1.42";
+const AES_128_GCM: &str = "2.16.840.1.101.3.4.1.6";
+const AES_256_GCM: &str = "2.16.840.1.101.3.4.1.46";
 
 /// A file chooses its iteration counts, and how many it has. `keytool` uses at most 100,000 by
 /// default.
@@ -121,6 +124,9 @@ impl Password<'_> {
             AES_128_CBC => (cbc::<aes::Aes128Dec>, 16),
             AES_192_CBC => (cbc::<aes::Aes192Dec>, 24),
             AES_256_CBC => (cbc::<aes::Aes256Dec>, 32),
+            // The `pkcs5` crate writes a bare nonce, and not the parameters of RFC 5084.
+            AES_128_GCM if iv.tag() == Tag::OctetString => (aes_gcm, 16),
+            AES_256_GCM if iv.tag() == Tag::OctetString => (aes_gcm, 32),
             _ => return Err(ReadError::Unsupported(cipher)),
         };
         let mut key = vec![0; key_bytes];
@@ -216,6 +222,18 @@ fn cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], iv: &[u8], data: &[u8]) -> R
     let cipher = cbc::Decryptor::<C>::new_from_slices(key, iv).map_err(|_| ReadError::Malformed)?;
     let plain = cipher.decrypt_padded_vec::<Pkcs7>(data);
     plain.map_err(|_| ReadError::WrongPassword)
+}
+
+fn aes_gcm(key: &[u8], nonce: &[u8], data: &[u8]) -> Result<Vec<u8>> {
+    let algorithm = match key.len() {
+        16 => &aead::AES_128_GCM,
+        _ => &aead::AES_256_GCM,
+    };
+    let key = UnboundKey::new(algorithm, key).map_err(|_| ReadError::Malformed)?;
+    let nonce = Nonce::try_assume_unique_for_key(nonce).map_err(|_| ReadError::Malformed)?;
+    let mut buffer = data.to_vec();
+    let plain = LessSafeKey::new(key).open_in_place(nonce, Aad::empty(), &mut buffer);
+    Ok(plain.map_err(|_| ReadError::WrongPassword)?.to_vec())
 }
 
 /// A hash function that the file chooses. `ring` lacks two of those that `keytool` offers.

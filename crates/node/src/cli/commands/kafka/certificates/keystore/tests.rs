@@ -1,4 +1,4 @@
-//! `testdata/keystores/generate.sh` creates the files with `keytool` and `openssl`.
+//! `testdata/keystores/generate.sh` creates the files.
 
 use super::*;
 
@@ -39,6 +39,8 @@ fn every_format_gives_the_same_key_and_chain() {
         ("plain.p12", "unused", "CN=node"),
         ("3des.pem", "secret", "pem"),
         ("aes-sha1.pem", "secret", "pem"),
+        ("aes128-gcm.pem", "secret", "pem"),
+        ("aes256-gcm.pem", "secret", "pem"),
         ("scrypt.pem", "secret", "pem"),
     ] {
         let store = parse(&fixture(name), &["wrong", password]).expect(name);
@@ -79,6 +81,7 @@ fn errors_name_the_cause_and_the_fix() {
         ("keytool.p12", "password is wrong", "--password-file"),
         ("no-mac.p12", "password is wrong", "--password-file"),
         ("3des.pem", "password is wrong", "--password-file"),
+        ("aes256-gcm.pem", "password is wrong", "--password-file"),
         ("md5.p12", "unsupported", "keytool -importkeystore"),
         ("slow.pem", "too many iterations", "openssl pkey"),
     ] {
