@@ -139,6 +139,7 @@ const RECOVER: Steps = &[
 ];
 
 const UPGRADE: Steps = &[
+    ("certificates", Skip("this quorum has no Kafka listener")),
     ("operator", Run),
     ("start", Run),
     ("canary", Prints("dmq.io/approved-revision=")),

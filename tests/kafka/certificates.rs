@@ -25,17 +25,33 @@ const ACCEPTED: [&str; 9] = [
 ];
 
 /// Clients that the node rejects: whether KRaft accepts each, and the cause that the command gives.
-const REJECTED: [(&str, bool, &str); 9] = [
+const REJECTED: [(&str, bool, &str); 13] = [
     ("untrusted", false, "is not trusted"),
     ("forged", false, "signature is invalid"),
     ("expired", false, "has expired"),
     ("by-client", false, "not a CA certificate"),
     ("by-leaf", false, "not a CA certificate"),
     ("server-only", false, "extended key usage"),
+    ("by-crl-signer", false, "keyCertSign"),
+    ("no-signature", false, "digitalSignature"),
+    ("netscape", false, "nsCertType"),
+    ("outside", false, "violates a name constraint"),
     ("same-subject", true, "names itself"),
     ("sha1", true, "sign it with SHA-256"),
     ("rsa1024", true, "2048 to 8192 bits"),
 ];
+
+/// Returns what the command printed, if it succeeds.
+fn run(dir: &Path, command: &mut Command) -> anyhow::Result<String> {
+    let output = command.current_dir(dir).output()?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{errors}");
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+fn run_script(dir: &Path, script: &str) -> anyhow::Result<String> {
+    run(dir, Command::new("bash").args(["-c", script]))
+}
 
 /// Returns the exit code of the command, and what it printed.
 fn check(dir: &Path, arguments: &str) -> anyhow::Result<(i32, String)> {
@@ -204,13 +220,41 @@ async fn keystores_from_kraft_work_or_are_explained() -> anyhow::Result<()> {
     let mut quorum = Quorum::prepare(&options.with_kafka()).await?;
     let dir = quorum.dir();
     std::fs::write(dir.join("Handshakes.java"), include_str!("Handshakes.java"))?;
-    let mut bash = Command::new("bash");
-    bash.args(["-c", include_str!("keystores.sh")]);
-    let output = bash.current_dir(&dir).output()?;
-    let errors = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{errors}");
+    run_script(&dir, include_str!("keystores.sh"))?;
 
     clients(&mut quorum).await?;
     mistakes(&dir)?;
     own_certificates(&mut quorum).await
+}
+
+#[test]
+#[ignore = "needs the server, Java and openssl: cargo xtask test kafka"]
+fn chains_get_the_verdicts_of_javas_trust_manager() -> anyhow::Result<()> {
+    let temporary = tempfile::tempdir()?;
+    let dir = temporary.path();
+    let table = run_script(dir, include_str!("chains.sh"))?;
+    let rows: Vec<Vec<&str>> = table.lines().map(|it| it.split(' ').collect()).collect();
+    let files: Vec<&str> = rows.iter().map(|row| row[0]).collect();
+    ensure!(!files.is_empty(), "the script created no chains");
+
+    let source = "TrustChains.java";
+    std::fs::write(dir.join(source), include_str!("TrustChains.java"))?;
+    let by_java = run(dir, Distribution::newest()?.java().arg(source).args(&files))?;
+    std::fs::copy(dir.join(files[0]), dir.join("node.pem"))?;
+    let flags = "--controller node.pem --truststore trusted.pem";
+    let (_, by_node) = check(dir, &format!("{flags} {}", files.join(" ")))?;
+
+    let mut unexpected = Vec::new();
+    for row in &rows {
+        let file = format!(": {}: ", row[0]);
+        for (who, printed, accepts) in [("Java", &by_java, row[1]), ("node", &by_node, row[2])] {
+            let line = printed.lines().find(|line| line.contains(&file));
+            let line = line.with_context(|| format!("{who}{file}no verdict in {printed}"))?;
+            if !line.starts_with(if accepts == "yes" { "ok" } else { "problem" }) {
+                unexpected.push(format!("{who}: {line}"));
+            }
+        }
+    }
+    ensure!(unexpected.is_empty(), "{unexpected:#?}");
+    Ok(())
 }

@@ -80,6 +80,12 @@ issue forged "$p256" false-ca ''
 issue by-client "$p256" v1 ''
 issue by-leaf "$p256" not-a-ca $leaf
 issue server-only "$p256" ca "$ca"$'\nextendedKeyUsage=serverAuth'
+issue crl-signer "$p256" ca "$ca"$'\nkeyUsage=cRLSign'
+issue by-crl-signer "$p256" crl-signer $leaf
+issue no-signature "$p256" ca keyUsage=keyAgreement
+issue netscape "$p256" ca nsCertType=server
+issue constrained "$p256" ca "$ca"$'\nnameConstraints=critical,permitted;DNS:shop.test'
+issue outside "$p256" constrained ''
 issue same-subject "$p256" ca '' -subj /CN=ca
 cat same-subject.key same-subject.crt > same-subject.pem
 issue sha1 "$p256" ca '' -sha1

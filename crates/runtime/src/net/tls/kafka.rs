@@ -6,6 +6,7 @@ mod algorithms;
 pub(crate) mod client;
 mod key;
 mod leaf;
+mod restrictions;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -44,7 +45,7 @@ pub fn explain(error: &Error) -> String {
              or Ed25519 key"
         }
         Error::InvalidCertificate(CertificateError::Other(OtherError(other)))
-            if other.is::<verifier::Defect>() =>
+            if other.is::<verifier::Defect>() || other.is::<restrictions::Violation>() =>
         {
             return other.to_string();
         }

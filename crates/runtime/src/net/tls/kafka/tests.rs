@@ -1,5 +1,5 @@
-//! Tests of the chains that `webpki` does not verify. `rcgen` creates neither X.509 v1 nor P-521
-//! certificates, so the `kafka` suite covers those with `openssl` and `keytool`.
+//! Tests of what the listener adds to `webpki`. `rcgen` creates neither X.509 v1 nor P-521
+//! certificates, so the `kafka` suite covers those. It also compares our verdicts with Java's.
 
 use std::sync::Arc;
 
@@ -8,7 +8,8 @@ use p521::pkcs8::PrivateKeyInfoRef;
 use p521::pkcs8::der::{Decode as _, Encode as _};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, CustomExtension, DistinguishedName,
-    DnType, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, KeyPair, NameConstraints, date_time_ymd,
+    DnType, DnValue, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa, KeyPair, KeyUsagePurpose,
+    NameConstraints, date_time_ymd,
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier as _;
@@ -25,6 +26,17 @@ fn issue(name: &str, by: &Authority, change: impl FnOnce(&mut CertificateParams)
     params.distinguished_name.push(DnType::CommonName, name);
     change(&mut params);
     CertifiedIssuer::signed_by(params, KeyPair::generate().unwrap(), by).unwrap()
+}
+
+fn sign_only_crls(params: &mut CertificateParams) {
+    params.key_usages = vec![KeyUsagePurpose::CrlSign];
+}
+
+fn permit_example_com(params: &mut CertificateParams) {
+    params.name_constraints = Some(NameConstraints {
+        permitted_subtrees: vec![GeneralSubtree::DnsName("example.com".into())],
+        excluded_subtrees: Vec::new(),
+    });
 }
 
 fn chain_of(chain: &[&Authority]) -> Vec<CertificateDer<'static>> {
@@ -101,20 +113,24 @@ fn defects_are_rejected_whichever_library_verifies_the_chain() {
             "critical extension",
         ),
     ];
-    let in_issuer: [(Change, &str); 3] = [
+    let in_issuer: [(Change, &str); 4] = [
+        (sign_only_crls, "keyCertSign"),
         (|it| it.is_ca = IsCa::NoCa, "not a CA certificate"),
         (
             |it| it.is_ca = IsCa::Ca(BasicConstraints::Constrained(0)),
             "limits of its CAs",
         ),
+        (permit_example_com, "limits of its CAs"),
+    ];
+    let in_client: [(Change, &str); 2] = [
+        (sign_only_crls, "digitalSignature"),
         (
             |it| {
-                it.name_constraints = Some(NameConstraints {
-                    permitted_subtrees: vec![GeneralSubtree::DnsName("example.com".into())],
-                    excluded_subtrees: Vec::new(),
-                });
+                let oid = [2, 16, 840, 1, 113_730, 1, 1];
+                let server = CustomExtension::from_oid_content(&oid, vec![3, 2, 6, 0x40]);
+                it.custom_extensions.push(server);
             },
-            "limits of its CAs",
+            "nsCertType",
         ),
     ];
     let root = authority("root");
@@ -129,7 +145,7 @@ fn defects_are_rejected_whichever_library_verifies_the_chain() {
             verify(&[&client, &lower, &upper], &root)
         };
         assert_eq!(run(|_| {}, |_| {}), Ok(()));
-        for (change, cause) in anywhere {
+        for (change, cause) in anywhere.into_iter().chain(in_client) {
             let error = run(|_| {}, change).unwrap_err();
             assert!(error.contains(cause), "{role:?}, {cause}: {error}");
         }
@@ -137,6 +153,56 @@ fn defects_are_rejected_whichever_library_verifies_the_chain() {
             let error = run(change, |_| {}).unwrap_err();
             assert!(error.contains(cause), "{role:?}, {cause}: {error}");
         }
+    }
+}
+
+/// An unknown issuer would be the wrong cause: `check-certificates` expects Java to withhold such a
+/// certificate, and only warns if the client has another way to log in.
+#[test]
+fn root_that_may_not_sign_is_named_as_the_cause() {
+    let root = issue("root", &authority("other"), sign_only_crls);
+    for role in [IsCa::NoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
+        let client = issue("client", &root, |params| params.is_ca = role);
+        let error = verify(&[&client], &root).unwrap_err();
+        assert!(error.contains("keyCertSign"), "{role:?}: {error}");
+    }
+}
+
+#[test]
+fn name_constraints_cover_the_cn_in_every_encoding() {
+    let root = authority("root");
+    let issuer = issue("issuer", &root, permit_example_com);
+    for role in [IsCa::NoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
+        for (name, is_inside) in [("a.Example.com", true), ("admin", false)] {
+            for value in [
+                DnValue::Utf8String(name.to_owned()),
+                DnValue::TeletexString(name.try_into().unwrap()),
+                DnValue::BmpString(name.try_into().unwrap()),
+            ] {
+                let client = issue("", &issuer, |params| {
+                    params.is_ca = role;
+                    params.subject_alt_names.clear();
+                    params.distinguished_name.push(DnType::CommonName, value);
+                });
+                let result = verify(&[&client, &issuer], &root);
+                assert_eq!(result.is_ok(), is_inside, "{role:?}, {name}: {result:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn restrictions_apply_to_the_verified_path_only() {
+    let root = authority("root");
+    let (good, bad) = (
+        issue("issuer", &root, |_| {}),
+        issue("issuer", &root, sign_only_crls),
+    );
+    for role in [IsCa::NoCa, IsCa::Ca(BasicConstraints::Unconstrained)] {
+        let client = issue("client", &good, |params| params.is_ca = role);
+        assert_eq!(verify(&[&client, &good, &bad], &root), Ok(()));
+        let client = issue("client", &bad, |params| params.is_ca = role);
+        assert!(verify(&[&client, &good, &bad], &root).is_err());
     }
 }
 

@@ -1,5 +1,6 @@
 //! Verifies the certificates of Kafka clients. `webpki` decides, unless the client's certificate is
 //! X.509 v1 or has `CA:TRUE`. It supports neither, so `pkix_path` validates those chains.
+//! Either way, the path must also pass the checks in `restrictions`.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -14,16 +15,16 @@ use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, PeerMisbehaved,
     RootCertStore, SignatureScheme,
 };
+use webpki::{EndEntityCert, KeyUsage, VerifiedPath};
 use x509_cert::Certificate;
 use x509_cert::der::oid::db::rfc5280::ID_KP_CLIENT_AUTH;
 use x509_cert::der::{Decode as _, Encode as _};
 use x509_cert::ext::pkix::ExtendedKeyUsage;
 use x509_cert::spki::{AlgorithmIdentifierRef, SubjectPublicKeyInfoRef};
-use x509_parser::parse_x509_certificate;
-use x509_parser::x509::X509Version;
 
 use super::algorithms::{self, ALGORITHMS};
 use super::leaf::{Leaf, content, decode, malformed};
+use super::restrictions::{self, Violation, may_issue};
 
 /// The limit of `webpki`: a client's certificate and six intermediates.
 const PATH_LENGTH_MAX: usize = 7;
@@ -65,17 +66,18 @@ fn other(error: impl std::error::Error + Send + Sync + 'static) -> Error {
 #[derive(Debug)]
 pub struct ClientVerifier {
     trusted: Vec<CertificateDer<'static>>,
+    webpki: Arc<dyn ClientCertVerifier>,
     all: Roots,
     /// Both libraries let any root issue certificates. A client that is trusted for itself could
-    /// then act as any principal, so other clients are verified against the CAs alone.
-    authorities: Option<Roots>,
+    /// then act as any principal, so other clients must also have a path to one of these.
+    authorities: Roots,
     is_mandatory: bool,
 }
 
 /// The same roots for both libraries.
 #[derive(Debug)]
 struct Roots {
-    webpki: Arc<dyn ClientCertVerifier>,
+    store: Arc<RootCertStore>,
     anchors: Vec<TrustAnchor>,
 }
 
@@ -87,39 +89,19 @@ impl ClientVerifier {
     pub fn new(trusted: &[CertificateDer<'_>], is_mandatory: bool) -> Result<Self, Error> {
         let trusted: Vec<_> = trusted.iter().map(|it| it.clone().into_owned()).collect();
         let authorities: Vec<_> = trusted.iter().filter(|it| may_issue(it)).cloned().collect();
-        let authorities = (!authorities.is_empty()).then(|| Roots::new(&authorities));
-        Ok(Self {
-            all: Roots::new(&trusted)?,
-            authorities: authorities.transpose()?,
-            trusted,
-            is_mandatory,
-        })
-    }
-}
-
-/// As in Java, a root needs `CA:TRUE` unless it predates extensions.
-fn may_issue(root: &CertificateDer<'_>) -> bool {
-    parse_x509_certificate(root).is_ok_and(|(_, it)| it.version() != X509Version::V3 || it.is_ca())
-}
-
-impl Roots {
-    fn new(trusted: &[CertificateDer<'_>]) -> Result<Self, Error> {
-        let mut roots = RootCertStore::empty();
-        for certificate in trusted {
-            roots.add(certificate.clone())?;
-        }
+        let all = Roots::new(&trusted)?;
         let provider = Arc::new(CryptoProvider {
             signature_verification_algorithms: *ALGORITHMS,
             ..ring::default_provider()
         });
-        let webpki = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build();
-        // A CA that only `webpki` can parse remains usable for the certificates that it verifies.
-        let anchors = trusted.iter().filter_map(|certificate| {
-            TrustAnchor::try_from(Certificate::from_der(certificate).ok()?).ok()
-        });
+        let builder = WebPkiClientVerifier::builder_with_provider(Arc::clone(&all.store), provider);
+        let webpki = builder.build();
         Ok(Self {
             webpki: webpki.map_err(|error| Error::General(error.to_string()))?,
-            anchors: anchors.collect(),
+            all,
+            authorities: Roots::new(&authorities)?,
+            trusted,
+            is_mandatory,
         })
     }
 
@@ -128,28 +110,91 @@ impl Roots {
         leaf: &CertificateDer<'_>,
         others: &[CertificateDer<'_>],
         now: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
+    ) -> Result<(), Error> {
+        // As in Java, the restrictions do not apply to a certificate that is trusted for itself.
+        let is_pinned = self.trusted.iter().any(|it| it[..] == leaf[..]);
         match self.webpki.verify_client_cert(leaf, others, now) {
+            Ok(_) if is_pinned => Ok(()),
+            Ok(_) => self
+                .authorities
+                .find_allowed_path(leaf, others, now)
+                .map_err(other),
             Err(error) if is_unsupported_by_webpki(&error) => {
                 let mut chain = vec![decode(leaf)?];
-                let others = others.iter().take(PATH_LENGTH_MAX - 1);
-                chain.extend(others.map_while(|other| decode(other).ok()));
-                self.validate(&chain, now)?;
-                Ok(ClientCertVerified::assertion())
+                let issuers = others.iter().take(PATH_LENGTH_MAX - 1);
+                chain.extend(issuers.map_while(|issuer| decode(issuer).ok()));
+                self.all.validate(&chain, now)?;
+                if is_pinned {
+                    return Ok(());
+                }
+                let length = self.authorities.validate(&chain, now);
+                let length = length.map_err(|_| other(Violation::RootUsage))?;
+                restrictions::check(leaf, &others[..length - 1]).map_err(other)
             }
-            result => result,
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl Roots {
+    fn new(trusted: &[CertificateDer<'_>]) -> Result<Self, Error> {
+        let mut store = RootCertStore::empty();
+        for certificate in trusted {
+            store.add(certificate.clone())?;
+        }
+        // A CA that only `webpki` can parse remains usable for the certificates that it verifies.
+        let anchors = trusted.iter().filter_map(|certificate| {
+            TrustAnchor::try_from(Certificate::from_der(certificate).ok()?).ok()
+        });
+        Ok(Self {
+            store: Arc::new(store),
+            anchors: anchors.collect(),
+        })
+    }
+
+    /// Searches a chain that `rustls` has accepted, because `rustls` does not return the path. What
+    /// the client sent can have unrelated certificates, and more than one path.
+    fn find_allowed_path(
+        &self,
+        leaf: &CertificateDer<'_>,
+        others: &[CertificateDer<'_>],
+        now: UnixTime,
+    ) -> Result<(), Violation> {
+        let violation = Cell::new(None);
+        let check = |path: &VerifiedPath<'_>| {
+            let issuers = path.intermediate_certificates();
+            let issuers: Vec<_> = issuers.map(webpki::Cert::der).collect();
+            restrictions::check(leaf, &issuers).map_err(|found| {
+                violation.set(Some(found));
+                webpki::Error::UnknownIssuer
+            })
+        };
+        let client = EndEntityCert::try_from(leaf).map_err(|_| Violation::Malformed)?;
+        let path = client.verify_for_usage(
+            ALGORITHMS.all,
+            &self.store.roots,
+            others,
+            now,
+            KeyUsage::client_auth(),
+            None,
+            Some(&check),
+        );
+        match path {
+            Ok(_) => Ok(()),
+            Err(_) => Err(violation.take().unwrap_or(Violation::RootUsage)),
         }
     }
 
-    /// Validates the chain in the order in which it was sent. Any certificate may be the last that
-    /// matters, because a client also sends its root, and an intermediate may be trusted.
-    fn validate(&self, chain: &[Certificate], now: UnixTime) -> Result<(), Error> {
+    /// Validates the chain in the order in which it was sent, and returns the length of the path.
+    /// Any certificate may be the last that matters, because a client also sends its root, and an
+    /// intermediate may be trusted.
+    fn validate(&self, chain: &[Certificate], now: UnixTime) -> Result<usize, Error> {
         let policy = ValidationPolicy::new(now.as_secs());
         let mut first_error = None;
         for path in (1..=chain.len()).map(|length| &chain[..length]) {
             let signatures = Signatures::default();
             match pkix_path::validate_path(path, &self.anchors, &policy, &signatures) {
-                Ok(_) => return path.iter().try_for_each(check_usage),
+                Ok(_) => return path.iter().try_for_each(check_usage).map(|()| path.len()),
                 Err(pkix_path::Error::NoTrustedPath) => {}
                 Err(error) => {
                     first_error.get_or_insert_with(|| translate(error, path, &signatures, now));
@@ -203,6 +248,7 @@ fn translate(
         },
         Path::ChainBroken { .. } => CertificateError::UnknownIssuer,
         Path::NotCA { .. } => return other(webpki::Error::EndEntityUsedAsCa),
+        Path::KeyUsageMissing { .. } => return other(Violation::IntermediateUsage),
         Path::UnhandledCriticalExtension { .. } => {
             return other(webpki::Error::UnsupportedCriticalExtension);
         }
@@ -255,7 +301,7 @@ impl ClientCertVerifier for ClientVerifier {
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.all.webpki.root_hint_subjects()
+        self.webpki.root_hint_subjects()
     }
 
     fn verify_client_cert(
@@ -268,13 +314,8 @@ impl ClientCertVerifier for ClientVerifier {
         if !algorithms::supports(&Leaf::parse(leaf)?.key) {
             return Err(Defect::UnsupportedKey.into());
         }
-        let roots = if self.trusted.iter().any(|it| it[..] == leaf[..]) {
-            Some(&self.all)
-        } else {
-            self.authorities.as_ref()
-        };
-        let roots = roots.ok_or(CertificateError::UnknownIssuer)?;
-        roots.verify(leaf, others, now)
+        self.verify(leaf, others, now)?;
+        Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
