@@ -6,9 +6,11 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::FakeBroker;
 use dmq_harness::local::{Process, Quorum, QuorumOptions, free_port};
 use dmq_harness::terminal::Shell;
 use reqwest::Method;
+use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::faults::{self, progress, recover};
@@ -92,9 +94,13 @@ async fn restart(cluster: &mut Cluster, id: usize) -> anyhow::Result<()> {
 async fn crash_is_explained(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.step("killing broker 0");
     watched(cluster, 0).await?;
+    let controller = cluster.quorum.controller().await?;
+    let port = cluster.quorum.kafka_port(controller)?;
+    let end_offset = FakeBroker::connect(port, 77).await?.end_offset;
     cluster.brokers[0].kill()?;
     progress(cluster).await?;
     ensure!(early_fencings(cluster) == 1, "the reason was not logged");
+    send_late_heartbeats(cluster, end_offset).await?;
     let metrics = cluster
         .rest()
         .await?
@@ -129,6 +135,21 @@ async fn crash_is_explained(cluster: &mut Cluster) -> anyhow::Result<()> {
     ensure!(!is_safe && printed.contains("load-0"), "{printed}");
     restart(cluster, 0).await?;
     recover(cluster).await
+}
+
+/// Sends every front end a heartbeat of broker 0 from when the log ended at `end_offset`.
+async fn send_late_heartbeats(cluster: &mut Cluster, end_offset: i64) -> anyhow::Result<()> {
+    let controller = cluster.quorum.controller().await?;
+    let rest = cluster.rest().await?;
+    let epoch = rest.get("/brokers/0").await?.number("brokerEpoch")?;
+    rest.post("/heartbeat/0", &json!({})).await?.success()?;
+    let body = json!({ "brokerEpoch": epoch });
+    let response = rest.post("/brokers/0/heartbeat", &body).await?.success()?;
+    ensure!(response.json["isFenced"] == true, "{}", response.json);
+    let mut late = FakeBroker::connect_only(cluster.quorum.kafka_port(controller)?, 0).await?;
+    (late.epoch, late.end_offset) = (i64::try_from(epoch)?, end_offset);
+    ensure!(late.heartbeat().await?, "the dead broker was unfenced");
+    Ok(())
 }
 
 async fn crash_with_the_controller(cluster: &mut Cluster) -> anyhow::Result<()> {

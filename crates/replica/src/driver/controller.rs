@@ -6,6 +6,7 @@ use dmq_metadata::{BrokerSession, Command, Envelope, LogTime, Principal, Request
 use dmq_raft::Term;
 
 use super::Driver;
+use super::image::ImageState;
 use super::sessions::Sessions;
 use crate::{FenceReasons, RequestError, ticks};
 
@@ -32,8 +33,10 @@ pub(super) struct ActiveController {
 
 impl ActiveController {
     /// Records that an entry of this term has been applied.
-    pub(super) fn confirm(&mut self) {
-        self.is_confirmed = true;
+    pub(super) fn confirm(&mut self, image: &ImageState) {
+        if !std::mem::replace(&mut self.is_confirmed, true) {
+            self.sessions.take_over(image);
+        }
     }
 
     pub(super) fn is_confirmed(&self) -> bool {

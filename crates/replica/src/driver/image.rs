@@ -153,7 +153,9 @@ impl Driver {
         if let Some(brokers) = brokers {
             let before = std::mem::replace(&mut image.brokers, brokers);
             if let ControllerState::Active(active) = &mut self.controller {
-                for (session, reason) in active.sessions.observe(&before, &image.brokers) {
+                for (session, reason) in
+                    active.sessions.observe(&before, &image.brokers, last.index)
+                {
                     self.out.counters.fenced[reason as usize] += 1;
                     self.out.turn.fenced.push((session, reason));
                     self.out.turn.status = true;
@@ -163,7 +165,7 @@ impl Driver {
         if last.term == self.core.term()
             && let ControllerState::Active(active) = &mut self.controller
         {
-            active.confirm();
+            active.confirm(image);
             image.clock.resume();
             image.readiness.confirm();
         }

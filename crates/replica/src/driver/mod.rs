@@ -54,6 +54,7 @@ mod new_voters;
 mod outputs;
 mod pacing;
 mod pipeline;
+mod presumed_dead;
 mod proposals;
 mod readiness;
 mod reads;

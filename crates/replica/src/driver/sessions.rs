@@ -11,6 +11,7 @@ use dmq_metadata::{
 use dmq_raft::LogIndex;
 
 use super::image::ImageState;
+use super::presumed_dead::PresumedDead;
 use crate::{FenceReason, FenceReasons, Heartbeat, RequestError};
 
 /// The lowest feature level at which one command can fence or unfence many brokers.
@@ -41,6 +42,7 @@ pub(super) struct Sessions {
     /// Whether a registered broker has sent a heartbeat, or tried to register again.
     was_reached: bool,
     reasons: FenceReasons,
+    presumed_dead: PresumedDead,
 }
 
 impl Sessions {
@@ -56,6 +58,15 @@ impl Sessions {
             gathering_until: 0,
             was_reached: false,
             reasons: FenceReasons::default(),
+            presumed_dead: PresumedDead::default(),
+        }
+    }
+
+    /// Takes over the brokers of earlier terms, once the image has them all. The log does not record
+    /// why a broker was fenced, so any fenced one may have crashed.
+    pub(super) fn take_over(&mut self, image: &ImageState) {
+        for broker in image.brokers().values() {
+            self.presumed_dead.add(broker, image.applied().index);
         }
     }
 
@@ -65,6 +76,7 @@ impl Sessions {
         &mut self,
         before: &Brokers,
         after: &Brokers,
+        applied: LogIndex,
     ) -> Vec<(BrokerSession, FenceReason)> {
         self.alive.observe(self.clock, after);
         let is_fenced = |brokers, session: &_| registered(brokers, session).map(|it| it.fenced);
@@ -73,9 +85,20 @@ impl Sessions {
         let fenced = reasons.iter().filter(|(session, _)| {
             (is_fenced(before, session), is_fenced(after, session)) == (Some(false), Some(true))
         });
-        fenced
+        let fenced: Vec<_> = fenced
             .map(|(session, reason)| (*session, *reason))
-            .collect()
+            .collect();
+        self.presumed_dead.observe(after);
+        for (session, reason) in &fenced {
+            if *reason == FenceReason::Crashed
+                && let Some(broker) = registered(after, session)
+            {
+                // A late heartbeat may have renewed the session while the command was in flight.
+                self.alive.crash(*session);
+                self.presumed_dead.add(broker, applied);
+            }
+        }
+        fenced
     }
 
     pub(super) fn reasons(&self) -> FenceReasons {
@@ -123,6 +146,19 @@ impl Sessions {
             want_shut_down: heartbeat.want_shut_down && is_controlled,
             ..*heartbeat
         };
+        // It must not renew the session either, which would lock out the restarted broker.
+        if let Some(row) = brokers.get(&broker)
+            && self.presumed_dead.is_late(row, &heartbeat)
+        {
+            self.was_reached = true;
+            let reply = HeartbeatReply {
+                epoch: row.epoch,
+                is_caught_up: false,
+                is_fenced: true,
+                propose: None,
+            };
+            return Ok((!self.in_flight.contains(&broker)).then_some(reply));
+        }
         let reply = self.alive.heartbeat(self.clock, brokers, &heartbeat);
         let mut reply = reply.map_err(RequestError::Rejected)?;
         self.was_reached = true;

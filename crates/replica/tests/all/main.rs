@@ -12,6 +12,7 @@ mod disk;
 mod first_broker;
 mod heartbeats;
 mod hold;
+mod kafka_sessions;
 mod lifecycle;
 mod membership;
 mod new_voters;

@@ -1,0 +1,99 @@
+//! The rules for sessions that apply only to Kafka brokers.
+
+use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
+use dmq_metadata::{
+    BrokerId, BrokerIncarnation, BrokerSession, Command, DirectoryId, EnableKafka, NodeId,
+};
+use dmq_raft::LogIndex;
+use dmq_replica::{Ack, DriverInput, Heartbeat};
+
+use crate::heartbeats::{SESSION, elect_another, row, send};
+use crate::runtime::{Runtime, heartbeat, register};
+
+/// Returns whether this run of a Kafka broker is accepted.
+fn registers(runtime: &mut Runtime, node: usize, broker: u32, run: u32) -> bool {
+    let Command::RegisterBroker(mut request) = register(broker, "host") else {
+        unreachable!()
+    };
+    let features = FEATURES.iter().map(|it| BrokerFeature {
+        name: it.name.to_owned(),
+        min: it.min,
+        max: it.max,
+    });
+    request.incarnation = Some(BrokerIncarnation(format!("{run:032x}").parse().unwrap()));
+    request.kafka = Some(Box::new(Registration {
+        features: features.collect(),
+        directories: vec![DirectoryId::from_u128(1_000 + u128::from(broker))],
+        ..Registration::default()
+    }));
+    let pending = runtime.propose(node, Command::RegisterBroker(request), Ack::Applied);
+    runtime.wait_for_response(&pending);
+    pending.done().outcome.is_ok()
+}
+
+/// Sends a heartbeat, and returns whether the broker is unfenced afterwards.
+fn serves(runtime: &mut Runtime, node: usize, broker: u32, read: Option<LogIndex>) -> bool {
+    let heartbeat = Heartbeat {
+        metadata_index: read,
+        ..heartbeat(broker)
+    };
+    let pending = send(runtime, node, heartbeat);
+    runtime.wait_for_response(&pending);
+    assert_eq!(pending.done().fenced, row(runtime, node, broker).fenced);
+    !pending.done().fenced
+}
+
+/// Starts three members, with the Kafka brokers 1 to 5 unfenced.
+fn serving() -> Runtime {
+    let mut runtime = Runtime::initialized(3, |settings| settings.session_ticks = SESSION);
+    let voter = Voter {
+        node: NodeId(1),
+        directory: DirectoryId::from_u128(1),
+        listener: "CONTROLLER".parse().unwrap(),
+        host: "node".parse().unwrap(),
+        port: 9_093,
+    };
+    let (id_base, voters) = (9_000, vec![voter]);
+    let enable = Command::EnableKafka(EnableKafka { id_base, voters });
+    runtime.propose(0, enable, Ack::Applied).done();
+    for broker in 1..=5 {
+        assert!(registers(&mut runtime, 0, broker, 1));
+        assert!(serves(&mut runtime, 0, broker, None));
+    }
+    runtime
+}
+
+/// Reports a crash, and checks that the broker is fenced long before its session would expire.
+fn crash(runtime: &mut Runtime, node: usize, broker: u32) {
+    let (broker_id, epoch) = (BrokerId(broker), row(runtime, node, broker).epoch);
+    let session = BrokerSession { broker_id, epoch };
+    runtime.send_input(node, DriverInput::BrokerCrashed(session));
+    (0..SESSION / 3).for_each(|_| runtime.tick());
+    assert!(row(runtime, node, broker).fenced);
+}
+
+fn fail_over(runtime: &mut Runtime) -> usize {
+    runtime.kill(0);
+    elect_another(runtime)
+}
+
+#[test]
+fn late_heartbeat_neither_unfences_a_crashed_broker_nor_blocks_its_restart() {
+    for (fails_over, is_alive) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut runtime = serving();
+        let before = runtime.status(0).last.index;
+        crash(&mut runtime, 0, 1);
+        let node = if fails_over {
+            fail_over(&mut runtime)
+        } else {
+            0
+        };
+        for read in [None, Some(before)] {
+            assert!(!serves(&mut runtime, node, 1, read), "{read:?}");
+        }
+        assert!(is_alive || registers(&mut runtime, node, 1, 2));
+        let after = runtime.status(node).last.index;
+        assert!(serves(&mut runtime, node, 1, Some(after)));
+        assert!(serves(&mut runtime, node, 1, None));
+    }
+}
