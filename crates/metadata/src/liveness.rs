@@ -65,6 +65,9 @@ struct LastSeen {
     intent: Option<Intent>,
     /// Whether the process is known to have exited since then.
     has_crashed: bool,
+    /// The session does not time out before this, because the broker may still be dialling the
+    /// previous controller.
+    redial_until: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -126,6 +129,7 @@ impl Sessions {
                 shutdown_at: None,
                 intent: None,
                 has_crashed: false,
+                redial_until: None,
             });
         }
     }
@@ -138,6 +142,25 @@ impl Sessions {
                 (last_seen.at, last_seen.intent) = (now, Some(Intent::Serve));
                 last_seen.has_crashed = false;
             }
+        }
+    }
+
+    /// Lets no unfenced Kafka broker time out before `until`, unless it sends a heartbeat first.
+    pub fn allow_redial(&mut self, until: u64, brokers: &Brokers) {
+        for (id, last_seen) in &mut self.last_seen {
+            if brokers
+                .get(id)
+                .is_some_and(|it| it.kafka.is_some() && !it.fenced)
+            {
+                last_seen.redial_until = Some(until);
+            }
+        }
+    }
+
+    /// Leaves the broker only its session timeout.
+    pub fn end_redial(&mut self, broker: BrokerId) {
+        if let Some(last_seen) = self.last_seen.get_mut(&broker) {
+            last_seen.redial_until = None;
         }
     }
 
@@ -164,7 +187,9 @@ impl Sessions {
     }
 
     fn has_ended(&self, now: u64, last_seen: &LastSeen) -> bool {
-        last_seen.has_crashed || now.saturating_sub(last_seen.at) >= self.timeout
+        let has_timed_out = now.saturating_sub(last_seen.at) >= self.timeout
+            && last_seen.redial_until.is_none_or(|until| now >= until);
+        last_seen.has_crashed || has_timed_out
     }
 
     /// Records a heartbeat and returns the response.
@@ -190,6 +215,7 @@ impl Sessions {
             shutdown_at: broker.shutdown_index.map(|_| began.unwrap_or(now)),
             intent: Some(heartbeat.intent()),
             has_crashed: false,
+            redial_until: None,
         };
         self.last_seen.insert(broker.id, last_seen);
         let is_caught_up = heartbeat

@@ -6,6 +6,11 @@ use dmq_raft::Config;
 
 use crate::QUEUE_BYTES_MAX;
 
+/// Kafka's default `broker.heartbeat.interval.ms`, which is also the timeout of a heartbeat.
+const KAFKA_HEARTBEAT_MS: u64 = 2_000;
+/// Kafka's default `socket.connection.setup.timeout.ms`, plus its jitter of up to 20 %.
+const KAFKA_CONNECT_MS: u64 = 12_000;
+
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The length of a tick, used for log time and to convert durations.
@@ -36,6 +41,10 @@ pub struct Settings {
     /// How long running Kafka brokers take to find a new controller. Default 5 s, because their
     /// fetches time out after 2 s.
     pub discovery_ticks: u64,
+    /// How long a new controller waits for a Kafka broker's first heartbeat. If the old one's host
+    /// has vanished, a heartbeat falls due, times out, a connection attempt times out, and the next
+    /// heartbeat falls due. Default 18 s.
+    pub redial_ticks: u64,
     /// How long a heartbeat waits to take effect. Default 5 s.
     pub heartbeat_wait_ticks: u64,
     /// How long a log write can take before the disk counts as stalled. Default two election
@@ -100,6 +109,7 @@ impl Settings {
             membership_ticks: ticks(10_000),
             session_ticks: ticks(9_000),
             discovery_ticks: ticks(5_000),
+            redial_ticks: ticks(3 * KAFKA_HEARTBEAT_MS + KAFKA_CONNECT_MS),
             heartbeat_wait_ticks: ticks(5_000),
             stall_ticks: 2 * election,
             lag_ticks: ticks(10_000),

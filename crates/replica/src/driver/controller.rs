@@ -33,9 +33,9 @@ pub(super) struct ActiveController {
 
 impl ActiveController {
     /// Records that an entry of this term has been applied.
-    pub(super) fn confirm(&mut self, image: &ImageState) {
+    pub(super) fn confirm(&mut self, image: &ImageState, redial_ticks: u64) {
         if !std::mem::replace(&mut self.is_confirmed, true) {
-            self.sessions.take_over(image);
+            self.sessions.take_over(image, redial_ticks);
         }
     }
 

@@ -165,7 +165,7 @@ impl Driver {
         if last.term == self.core.term()
             && let ControllerState::Active(active) = &mut self.controller
         {
-            active.confirm(image);
+            active.confirm(image, self.settings.redial_ticks);
             image.clock.resume();
             image.readiness.confirm();
         }

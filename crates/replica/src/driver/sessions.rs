@@ -64,7 +64,9 @@ impl Sessions {
 
     /// Takes over the brokers of earlier terms, once the image has them all. The log does not record
     /// why a broker was fenced, so any fenced one may have crashed.
-    pub(super) fn take_over(&mut self, image: &ImageState) {
+    pub(super) fn take_over(&mut self, image: &ImageState, redial_ticks: u64) {
+        self.alive
+            .allow_redial(self.clock + redial_ticks, image.brokers());
         for broker in image.brokers().values() {
             self.presumed_dead.add(broker, image.applied().index);
         }
@@ -192,7 +194,10 @@ impl Sessions {
         let current = image.brokers().get(&register.broker_id);
         // A restarted broker cannot send a heartbeat until its old session has expired.
         let is_ours = (register.cluster_id.iter()).all(|id| *id == image.cluster_id);
-        self.was_reached |= current.is_some() && is_ours;
+        if current.is_some() && is_ours {
+            self.was_reached = true;
+            self.alive.end_redial(register.broker_id);
+        }
         // An imported epoch may be above every index, and its successor then takes the next one.
         let successor = current.map_or(0, |broker| broker.epoch.0.saturating_add(1));
         let unapplied = BrokerEpoch(image.applied().index.next().0.max(successor));

@@ -10,6 +10,9 @@ use dmq_replica::{Ack, DriverInput, Heartbeat};
 use crate::heartbeats::{SESSION, elect_another, row, send};
 use crate::runtime::{Runtime, heartbeat, register};
 
+/// The default time for redialling, in ticks.
+const REDIAL: u64 = 1_800;
+
 /// Returns whether this run of a Kafka broker is accepted.
 fn registers(runtime: &mut Runtime, node: usize, broker: u32, run: u32) -> bool {
     let Command::RegisterBroker(mut request) = register(broker, "host") else {
@@ -95,5 +98,30 @@ fn late_heartbeat_neither_unfences_a_crashed_broker_nor_blocks_its_restart() {
         let after = runtime.status(node).last.index;
         assert!(serves(&mut runtime, node, 1, Some(after)));
         assert!(serves(&mut runtime, node, 1, None));
+    }
+}
+
+#[test]
+fn new_controller_waits_longer_only_for_kafka_brokers_that_may_be_redialling() {
+    let (healthy, redialling, arrived, crashed, restarted, native) = (1, 2, 3, 4, 5, 6);
+    let mut runtime = serving();
+    runtime.write(0, native, Ack::Applied).done();
+    assert!(serves(&mut runtime, 0, native, None));
+    let node = fail_over(&mut runtime);
+    assert!(serves(&mut runtime, node, arrived, None));
+    assert!(!registers(&mut runtime, node, restarted, 2));
+    crash(&mut runtime, node, crashed);
+    for (ticks, is_over) in [
+        (SESSION, false),
+        (REDIAL - 2 * SESSION, false),
+        (SESSION, true),
+    ] {
+        for _ in 0..ticks {
+            assert!(serves(&mut runtime, node, healthy, None));
+            runtime.tick();
+        }
+        let fenced =
+            [redialling, arrived, restarted, native].map(|id| row(&runtime, node, id).fenced);
+        assert_eq!(fenced, [is_over, true, true, true]);
     }
 }
