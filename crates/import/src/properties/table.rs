@@ -156,6 +156,14 @@ pub(super) const MISSING: &[Missing] = &[
         ..WARNING
     },
     Missing {
+        keys: "log.local.retention.ms log.local.retention.bytes",
+        default: "-2",
+        text: "the quorum cannot see the brokers' files, and a broker ignores the configs of a \
+               tiered topic that conflict with this default; if the brokers have it, set it on \
+               brokers/default too, with the total retention",
+        ..WARNING
+    },
+    Missing {
         keys: "controller.quota.window.num",
         default: "11",
         text: "set kafka.quota-burst-seconds to the number of windows times their size",

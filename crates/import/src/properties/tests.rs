@@ -364,6 +364,15 @@ fn report_warns_of_what_the_nodes_expose_or_hide() {
     assert_has(&report, &["a REST port", "make /a.pem readable"], &[]);
 }
 
+#[test]
+fn report_warns_of_local_retentions_in_the_file() {
+    for key in ["log.local.retention.ms", "log.local.retention.bytes"] {
+        let (case, warning) = (Case::default(), format!("warning: {key}"));
+        assert_has(&case.report(&format!("{key}=1000")), &[&warning], &[]);
+        assert_has(&case.report(&format!("{key}=-2")), &[], &[&warning]);
+    }
+}
+
 fn image(configs: &[(String, String)]) -> Image {
     let origin = Origin {
         cluster_id: "Qg==".parse().unwrap(),

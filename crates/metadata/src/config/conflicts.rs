@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::REMOTE_STORAGE;
+use crate::ids::FeatureLevel;
 use crate::image::Image;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
@@ -75,6 +76,9 @@ pub(crate) fn check_tiered(
         for (lag, (local, total)) in COPY_LAGS.into_iter().zip(RETENTIONS) {
             conflicts.extend(copy_lag(lag, local, total, &effective));
             conflicts.extend(disabled_copy(local, total, &effective));
+            if image.feature_level() >= FeatureLevel::LONGEST_LOG {
+                conflicts.extend(inherited_retention(local, total, new));
+            }
         }
     } else if effective(DELETE_ON_DISABLE) != Some("true") {
         conflicts.push(Conflict {
@@ -210,6 +214,26 @@ fn disabled_copy<'a>(
         rule: format!(
             "with {COPY_DISABLE}=true, {local_name} ({local}) must be {AS_TOTAL} or equal \
              {total_name} ({total})"
+        ),
+    })
+}
+
+/// A broker checks [`disabled_copy`] with the defaults in its own file, and ignores the topic's
+/// configs if that fails. Only values on the topic are known to pass on every broker.
+fn inherited_retention(
+    local_name: &'static str,
+    total_name: &'static str,
+    topic: &Topic,
+) -> Option<Conflict> {
+    let configs = &topic.configs;
+    let is_explicit = number(configs.own(local_name))
+        .is_some_and(|local| local == AS_TOTAL || configs.own(total_name).is_some());
+    (configs.own(COPY_DISABLE) == Some("true") && !is_explicit).then(|| Conflict {
+        names: vec![COPY_DISABLE, local_name, total_name, REMOTE_STORAGE],
+        rule: format!(
+            "with {COPY_DISABLE}=true, {local_name} must be {AS_TOTAL} or equal {total_name} on \
+             the topic itself, because the brokers' files may have other defaults; set \
+             local.retention.ms={AS_TOTAL} and local.retention.bytes={AS_TOTAL}"
         ),
     })
 }

@@ -262,6 +262,42 @@ fn tiered_topic_follows_kafkas_rules_on_create_and_alter() {
 }
 
 #[test]
+fn disabled_copy_needs_the_local_retentions_on_the_topic_from_level_8() {
+    let raise = || Command::SetFeatureLevel(FeatureLevel::LONGEST_LOG);
+    let no_copy = ("remote.log.copy.disable", "true");
+    let (ms, bytes) = (
+        ("local.retention.ms", "-2"),
+        ("local.retention.bytes", "-2"),
+    );
+    let week = ("local.retention.ms", "604800000");
+    let cases: [(&[(&str, &str)], bool); 6] = [
+        (&[no_copy], false),
+        (&[no_copy, ms], false),
+        (&[no_copy, bytes], false),
+        (&[no_copy, bytes, week], false),
+        (&[no_copy, bytes, week, ("retention.ms", week.1)], true),
+        (&[no_copy, bytes, ms], true),
+    ];
+    for (configs, is_valid) in cases {
+        let create = create_with(&[configs, &[(REMOTE_STORAGE, "true")]].concat());
+        for command in [create, set_all("orders", configs)] {
+            let mut cluster = tiered();
+            cluster.expect(raise());
+            let code = cluster.run(command).err().map(|it| it.code);
+            assert_eq!(code, (!is_valid).then_some(InvalidConfig), "{configs:?}");
+        }
+    }
+
+    let mut earlier = tiered();
+    earlier.expect(set_all("orders", &[no_copy]));
+    earlier.expect(raise());
+    for config in [("segment.ms", "60000"), ms, bytes] {
+        earlier.expect(set_all("orders", &[config]));
+    }
+    expect_invalid(&mut earlier, unset("orders", ms.0), "on the topic itself");
+}
+
+#[test]
 fn additional_name_is_accepted_while_listed_and_stays_listed_while_set() {
     for (owner, list, other) in [
         ("orders", TOPIC_NAMES, GROUP_NAMES),
