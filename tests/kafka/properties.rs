@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::ensure;
-use dmq_harness::kafka::Distribution;
+use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::{Controllers, Distribution};
 use dmq_harness::local::{Process, free_port, server_binary, wait_until};
 use rustix::process::Signal;
 
@@ -63,7 +63,9 @@ num.partitions=4
 "#
     );
     fs::write(dir.join("first.properties"), text)?;
-    let format = format!("kafka.tools.StorageTool format -s -t {CLUSTER} -c first.properties");
+    let user = "-S SCRAM-SHA-512=[name=broker,password=secret]";
+    let format =
+        format!("kafka.tools.StorageTool format -s -t {CLUSTER} -c first.properties {user}");
     let (printed, has_succeeded) = run(kafka.java(), dir, &format)?;
     ensure!(has_succeeded, "{printed}");
     run_controller(kafka, dir, "first.properties").await
@@ -111,5 +113,32 @@ async fn every_key_of_kafka_is_classified_and_exported_properties_start() -> any
             "{first}\n{again}"
         );
     }
-    Ok(())
+    export_with_only_scram(&newest, dir).await
+}
+
+/// Two controllers have a leader only if they can log in to each other.
+async fn export_with_only_scram(kafka: &Distribution, dir: &Path) -> anyhow::Result<()> {
+    let (first, second) = (free_port()?, free_port()?);
+    let node = "kafka: {port: 9093, sasl-mechanisms: SCRAM-SHA-512, super-users: 'User:broker'}";
+    fs::write(dir.join("scram.yaml"), node)?;
+    let export = format!(
+        "kafka export --controllers=1@127.0.0.1:{first},2@127.0.0.1:{second} \
+         --node-config=scram.yaml --backup-is-latest --force --output=scram b"
+    );
+    server(dir, &export)?;
+    let mut kraft = Controllers::exported(kafka, &dir.join("scram"), &[(1, first), (2, second)])?;
+    kraft.start().await?;
+    let login = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\n\
+                 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \
+                 required username=broker password=secret;";
+    fs::write(dir.join("client.properties"), login)?;
+    let describe = format!(
+        "org.apache.kafka.tools.MetadataQuorumCommand --bootstrap-controller 127.0.0.1:{first} \
+         --command-config client.properties describe --status"
+    );
+    let elected = wait_until("a SCRAM user reaches the leader", async || {
+        let (_, has_succeeded) = run(kafka.java(), dir, &describe)?;
+        Ok(has_succeeded.then_some(()))
+    });
+    elected.await.with_context(|| kraft.log_tails())
 }

@@ -12,7 +12,7 @@ mod tests;
 mod translation;
 mod translator;
 
-pub use self::export::{ControllerFiles, NodeSettings};
+pub use self::export::{ControllerFiles, Login, NodeSettings};
 pub use self::file::Properties;
 pub use self::translation::{Request, Translation};
 

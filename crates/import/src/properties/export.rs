@@ -20,7 +20,7 @@ use super::table::{
 };
 
 /// What a node's configuration has. It has no `Debug`, because of the passwords.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct NodeSettings {
     /// By the path of the setting, in the form that a flag has.
     pub values: BTreeMap<&'static str, String>,
@@ -67,6 +67,23 @@ impl NodeSettings {
     }
 }
 
+/// A user for the controllers, in case the nodes have no suitable one. It has no `Debug`, because of
+/// the password.
+pub struct Login {
+    user: String,
+    password: String,
+}
+
+impl Login {
+    /// Both numbers must be random. The user becomes a super user, so no client may have its name.
+    pub fn new(suffix: u32, secret: u128) -> Self {
+        Self {
+            user: format!("controller-{suffix:08x}"),
+            password: format!("{secret:032x}"),
+        }
+    }
+}
+
 /// The properties of the exported controllers. It has no `Debug`, because of the passwords.
 pub struct ControllerFiles {
     listener: String,
@@ -82,6 +99,7 @@ impl ControllerFiles {
         node: &NodeSettings,
         listener: &ListenerName,
         controllers: &[Controller],
+        spare: &Login,
     ) -> Self {
         let mut files = Self {
             listener: listener.to_string(),
@@ -102,12 +120,17 @@ impl ControllerFiles {
         if has(&Feature::Tls) {
             files.tls(node, has(&Feature::Sasl));
         }
-        if has(&Feature::Sasl) {
-            files.sasl(node);
+        let mut node = node.clone();
+        if has(&Feature::Sasl) && files.sasl(&node, has(&Feature::Authorizer), spare) {
+            files.announce(spare, has(&Feature::Tls));
+            let super_users = node.values.entry(KAFKA_SUPER_USERS.path).or_default();
+            super_users.extend(["\nUser:", spare.user.as_str()]);
         }
         if has(&Feature::Authorizer) {
             files.set(AUTHORIZER, STANDARD_AUTHORIZER);
-            files.remind("make sure that the controllers' own principals are in super.users");
+            if !has(&Feature::Sasl) {
+                files.remind("make sure that the controllers' own principals are in super.users");
+            }
         }
         for (key, setting, needs) in table::SETTINGS {
             if let Some(value) = node.get(*setting).filter(|_| needs.iter().all(has)) {
@@ -181,43 +204,57 @@ impl ControllerFiles {
         }
     }
 
-    fn sasl(&mut self, node: &NodeSettings) {
+    /// Controllers log in to each other with PLAIN, because they load SCRAM credentials only once
+    /// they have a leader. Returns whether they need `spare` for that.
+    fn sasl(&mut self, node: &NodeSettings, is_authorizing: bool, spare: &Login) -> bool {
         let given = node.list(KAFKA_SASL_MECHANISMS);
-        let is_given = |name: &&str| given.iter().any(|it| it.eq_ignore_ascii_case(name));
+        let is_given = |name: &str| given.iter().any(|it| it.eq_ignore_ascii_case(name));
+        let plain = Mechanism::Plain.as_str();
         let mechanisms = Mechanism::ALL.map(Mechanism::as_str).into_iter();
-        let mechanisms: Vec<&str> = mechanisms.filter(is_given).collect();
-        let (plain, users) = (Mechanism::Plain.as_str(), &node.plain_users);
-        let own = own_user(users, &node.list(KAFKA_SUPER_USERS));
-        let own = own.filter(|_| mechanisms.contains(&plain));
+        let mechanisms: Vec<&str> = mechanisms
+            .filter(|it| *it == plain || is_given(it))
+            .collect();
+        let mut users = if is_given(plain) {
+            node.plain_users.clone()
+        } else {
+            Users::new()
+        };
+        let super_users = node.list(KAFKA_SUPER_USERS);
+        let is_allowed =
+            |user: &&String| !is_authorizing || super_users.contains(&&*format!("User:{user}"));
+        let existing = users.keys().find(is_allowed).cloned();
+        if existing.is_none() {
+            users.insert(spare.user.clone(), spare.password.clone());
+        }
+        let own = existing.as_deref().unwrap_or(&spare.user);
         self.set(MECHANISMS, &mechanisms.join(","));
-        for mechanism in &mechanisms {
+        for mechanism in mechanisms {
             let key = of_mechanism(&self.listener, mechanism, "sasl.jaas.config");
-            if *mechanism != plain {
+            if mechanism != plain {
                 self.set(&key, jaas::SCRAM_ENTRY);
                 continue;
             }
-            self.set(&key, &jaas::plain_entry(users, own));
-            if node.get(AUTH_FILE).is_some() {
+            self.set(&key, &jaas::plain_entry(&users, Some(own)));
+            if is_given(plain) && node.get(AUTH_FILE).is_some() {
                 let text = format!("add the accounts of `{AUTH_FILE}` that use PLAIN to {key}");
                 self.remind(&text);
             }
         }
-        let first = mechanisms.first().copied();
-        let mechanism = own.and(Some(plain)).or(first).unwrap_or(plain);
-        self.set(OWN_MECHANISM, mechanism);
-        if own.is_none() {
-            let key = of_mechanism(&self.listener, mechanism, "sasl.jaas.config");
-            self.remind(&format!(
-                "add the username and password with which the controllers log in to each other \
-                 to {key}"
-            ));
+        self.set(OWN_MECHANISM, plain);
+        existing.is_none()
+    }
+
+    fn announce(&mut self, login: &Login, has_tls: bool) {
+        self.remind(&format!(
+            "keep controller.properties private; the controllers log in to each other with PLAIN \
+             as the new user {}, which has full access",
+            login.user
+        ));
+        if !has_tls {
+            self.remind(
+                "keep the network between the controllers private; without TLS, they send that \
+                 user's password unencrypted",
+            );
         }
     }
-}
-
-/// Returns a user that may do what controllers ask of each other.
-fn own_user<'a>(users: &'a Users, super_users: &[&str]) -> Option<&'a str> {
-    let is_allowed =
-        |user: &&str| super_users.is_empty() || super_users.contains(&&*format!("User:{user}"));
-    users.keys().map(String::as_str).find(is_allowed)
 }

@@ -416,8 +416,14 @@ fn exported_file_translates_to_the_same_configs_and_settings() {
             values: values.map(|(it, value)| (it.path, value.clone())).collect(),
             plain_users: jaas::users("M required user_a=x user_z=y;").unwrap(),
         };
-        let listener = "QUORUM".parse().unwrap();
-        let files = ControllerFiles::new(&image(&first.configs), &node, &listener, &controllers);
+        let (listener, spare) = ("QUORUM".parse().unwrap(), Login::new(1, 2));
+        let files = ControllerFiles::new(
+            &image(&first.configs),
+            &node,
+            &listener,
+            &controllers,
+            &spare,
+        );
         let text = files.of(&controllers[1], Path::new("/data"));
         let second = case.of_file(&text);
         assert_eq!(second.blockers, [""; 0], "{text}");
@@ -426,5 +432,36 @@ fn exported_file_translates_to_the_same_configs_and_settings() {
         assert_eq!(second.plain_users, first.plain_users);
         let is_restricted = security.contains("PLAIN,") && security.contains("super.users");
         assert_eq!(text.contains("username=\"z\""), is_restricted, "{text}");
+    }
+}
+
+#[test]
+fn exported_controllers_get_a_plain_login_if_the_nodes_have_no_suitable_one() {
+    let controllers: [Controller; 1] = ["1@a:9093".parse().unwrap()];
+    let (listener, spare) = ("QUORUM".parse().unwrap(), Login::new(1, 0x00c0_ffee));
+    for (mechanisms, super_users) in [
+        ("SCRAM-SHA-512", ""),
+        ("SCRAM-SHA-512", "User:a"),
+        ("PLAIN,SCRAM-SHA-512", "User:b"),
+    ] {
+        let node = NodeSettings {
+            values: BTreeMap::from([
+                ("kafka.sasl-mechanisms", mechanisms.to_owned()),
+                ("kafka.super-users", super_users.to_owned()),
+            ]),
+            plain_users: jaas::users("M required user_a=x;").unwrap(),
+        };
+        let files = ControllerFiles::new(&image(&[]), &node, &listener, &controllers, &spare);
+        let file = values(files.of(&controllers[0], Path::new("/data")).as_bytes());
+        assert_eq!(file["sasl.enabled.mechanisms"], "PLAIN,SCRAM-SHA-512");
+        assert_eq!(file["sasl.mechanism.controller.protocol"], "PLAIN");
+        let entry = &file["listener.name.quorum.plain.sasl.jaas.config"];
+        let (users, own) = (jaas::users(entry).unwrap(), "controller-00000001");
+        let login = format!("username=\"{own}\" password=\"{}\"", users[own]);
+        assert_has(entry, &[&login, "c0ffee"], &[]);
+        assert_eq!(users.contains_key("a"), mechanisms.contains("PLAIN"));
+        let expected = (!super_users.is_empty()).then(|| format!("{super_users};User:{own}"));
+        assert_eq!(file.get("super.users"), expected.as_ref());
+        assert_has(&files.to_do.concat(), &[own, "unencrypted"], &["c0ffee"]);
     }
 }

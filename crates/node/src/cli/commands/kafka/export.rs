@@ -8,7 +8,7 @@ use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use dmq_api::files::{path::expand, yaml};
-use dmq_import::properties::{ControllerFiles, NodeSettings};
+use dmq_import::properties::{ControllerFiles, Login, NodeSettings};
 use dmq_kafka::migrate::PARTITION_DIRECTORY;
 use dmq_kafka::migrate::export::{self, Controller, Export, ExportError};
 use dmq_log::{Disk as _, FileDisk, random_directory_id};
@@ -87,7 +87,8 @@ pub(super) fn export(args: &ExportArgs) -> Result<(), Failure> {
         let directory = random_directory_id(&FileDisk).map_err(Failure::failed)?;
         controllers.push((controller.clone(), directory));
     }
-    let properties = ControllerFiles::new(image, &node, &listener, &args.controllers);
+    let spare = Login::new(rand::random(), rand::random());
+    let properties = ControllerFiles::new(image, &node, &listener, &args.controllers, &spare);
     let files = progress::during("2/2 writing the metadata directories", || {
         let files = Export::new(image, source.term, &listener, &controllers)
             .map_err(|error| Failure::new(Exit::Usage, error))?;
