@@ -4,6 +4,7 @@
 mod export;
 mod file;
 mod jaas;
+mod origin;
 mod quorum;
 mod security;
 mod table;
@@ -23,6 +24,7 @@ pub fn translate(file: &Properties, request: &Request<'_>) -> Translation {
     let mut translator = Translator::new(file, request);
     if let Some(listener) = quorum::translate(&mut translator) {
         security::translate(&mut translator, &listener);
+        origin::check(&mut translator, &listener);
     }
     translator.finish()
 }

@@ -36,6 +36,7 @@ async fn migration_with_sasl_plain_and_no_authorizer_restarts_no_broker() -> any
         let before = describe(cluster, "load").await?;
 
         import_controllers(cluster, &mut kraft).await?;
+        foreign_file_is_a_blocker(cluster, &kraft)?;
         start_nodes(cluster).await?;
         confirm(cluster, 0).await?;
         let after = describe(cluster, "load").await?;
@@ -52,6 +53,17 @@ async fn migration_with_sasl_plain_and_no_authorizer_restarts_no_broker() -> any
         finish_load(cluster).await
     };
     Box::pin(prepare(3).await?.test(steps)).await
+}
+
+/// The other cluster differs only in its hosts.
+fn foreign_file_is_a_blocker(cluster: &mut Cluster, kraft: &Controllers) -> anyhow::Result<()> {
+    let text = fs::read_to_string(kraft.write_properties()?)?.replace("127.0.0.1", "127.0.0.2");
+    fs::write(cluster.quorum.dir().join("foreign.properties"), text)?;
+    let line = "kafka import --dry-run --properties=foreign.properties";
+    let result = super::command(cluster, line, &kraft.dirs);
+    let error = result.err().context("the dry run passed")?.to_string();
+    ensure!(error.contains("another cluster's"), "{error}");
+    Ok(())
 }
 
 async fn start_controllers(cluster: &mut Cluster) -> anyhow::Result<Controllers> {

@@ -13,7 +13,7 @@ use kafka_protocol::messages::{
 };
 use rustix::process::Signal;
 
-use super::{MINIMUM, controller, expect};
+use super::{MINIMUM, PARTITION, controller, expect};
 
 const CLUSTER: &str = "MkU3OEVBNTcwNTJENDM2Qg==";
 const IMPORT: &str = "kafka import --properties=c.properties --node-config=node.yaml --output=b";
@@ -21,6 +21,8 @@ const IMPORT: &str = "kafka import --properties=c.properties --node-config=node.
 /// Writes the directory and the file of voter 0, as an editor on Windows would save it.
 fn prepare(dir: &Path, port: u16, more: &str) -> anyhow::Result<()> {
     controller(dir, 0, 1, &[])?;
+    let state = r#"{"leaderEpoch":1,"currentVoters":[{"voterId":0}]}"#;
+    fs::write(dir.join("c0").join(PARTITION).join("quorum-state"), state)?;
     let id = CLUSTER.replace('=', "\\=");
     let meta = format!("version=1\ncluster.id={id}\nnode.id=0\n");
     fs::write(dir.join("c0/meta.properties"), meta)?;
@@ -36,6 +38,7 @@ listener.name.controller.plain.sasl.jaas.config=a.PlainLoginModule required \\
     user_admin=\"s3cret: #1\";
 ssl.keystore.password=s3cret
 num.partitions=6
+default.replication.factor=3
 delete.topic.enable=false
 log.retention.hours=1
 {more}"
@@ -147,6 +150,12 @@ fn import_lists_the_blockers_of_the_file_and_of_the_log_together() -> anyhow::Re
     fails(&format!("--node-id-base 5 {accepted}"), 3, &["0 become 6"])?;
     let flags = format!("--dry-run --node-id-base -1 {accepted}");
     fails(&flags, 0, &["ignored: vendor.key"])?;
+    prepare(
+        dir,
+        9093,
+        "controller.quorum.voters=0@a:9093,1@b:9093,2@c:9093",
+    )?;
+    fails(&flags, 3, &["have the voters 0;", "another cluster's"])?;
     let open = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
                 allow.everyone.if.no.acl.found=true";
     prepare(dir, 9093, open)?;

@@ -49,7 +49,10 @@ pub(super) fn translate(translator: &mut Translator<'_>, listener: &str) {
     }
 }
 
-fn protocol(translator: &mut Translator<'_>, listener: &str) -> Option<&'static [Feature]> {
+pub(super) fn protocol(
+    translator: &mut Translator<'_>,
+    listener: &str,
+) -> Option<&'static [Feature]> {
     let find = |name: &str| {
         let mut all = PROTOCOLS.into_iter();
         let found = all.find(|(known, _)| known.eq_ignore_ascii_case(name.trim()));

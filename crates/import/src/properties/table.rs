@@ -37,6 +37,7 @@ pub(super) enum Feature {
     Authorizer,
 }
 
+/// In the order of Kafka's IDs.
 pub(super) const PROTOCOLS: [(&str, &[Feature]); 4] = [
     ("PLAINTEXT", &[]),
     ("SSL", &[Feature::Tls]),
@@ -178,7 +179,7 @@ pub(super) const MISSING: &[Missing] = &[
 ];
 
 /// Patterns for the other keys, separated by spaces.
-const OTHERS: [&str; 5] = [
+const OTHERS: [&str; 6] = [
     // Translated by code, if they apply to the controller's listener.
     "process.roles node.id listeners listener.name.* listener.security.protocol.map \
      controller.listener.names config.providers min.insync.replicas unclean.leader.election.enable \
@@ -206,6 +207,8 @@ const OTHERS: [&str; 5] = [
     "config.providers.* delegation.token.* sasl.client.* sasl.jaas.config sasl.kerberos.* \
      sasl.login.* sasl.oauthbearer.* sasl.server.callback.handler.class \
      ssl.endpoint.identification.algorithm",
+    // The official image copies these variables of its start script to the file.
+    "heap.opts jmx.port ssl.key.credentials",
     // Kafka 4 ignores these.
     "advertised.host.name advertised.port auto.include.jmx.reporter broker.id.generation.enable \
      control.plane.listener.name host.name leader.imbalance.per.broker.percentage \

@@ -1,10 +1,10 @@
 //! Tests of both directions, and of the two parsers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use dmq_kafka::migrate::export::Controller;
-use dmq_kafka::migrate::import::Overview;
+use dmq_kafka::migrate::import::{Endpoint, Overview};
 use dmq_metadata::kafka::import::{Builder, Origin};
 use dmq_metadata::{Image, Scope, WallTime};
 use proptest::prelude::*;
@@ -22,6 +22,7 @@ const AUTHORIZER: &str =
 #[derive(Default)]
 struct Case {
     overview: Overview,
+    voters: BTreeSet<u32>,
     id_base: Option<i32>,
     minimum: Option<u32>,
     ignored: Vec<String>,
@@ -32,6 +33,7 @@ impl Case {
         let request = Request {
             cluster_id: &"Qg==".parse().unwrap(),
             overview: &self.overview,
+            voters: &self.voters,
             id_base: self.id_base,
             min_insync_replicas: self.minimum,
             ignored: &self.ignored,
@@ -371,6 +373,60 @@ fn report_warns_of_local_retentions_in_the_file() {
         assert_has(&case.report(&format!("{key}=1000")), &[&warning], &[]);
         assert_has(&case.report(&format!("{key}=-2")), &[], &[&warning]);
     }
+}
+
+#[test]
+fn file_of_another_cluster_is_a_blocker() {
+    let registered_at = |host: &str| {
+        let mut case = Case::default();
+        case.voters.extend([0, 1, 2]);
+        case.overview.endpoints.push(Endpoint {
+            name: "QUORUM".to_owned(),
+            host: host.to_owned(),
+            port: 9093,
+            protocol: 0,
+        });
+        case
+    };
+    let own = registered_at("B.prod").report("cluster.id=Qg==\nlisteners=QUORUM://:9093");
+    assert_has(&own, &[], &["warning"]);
+    let unknown = registered_at("10.0.0.2").report("");
+    assert_has(&unknown, &["make sure that it is this cluster's"], &[]);
+    let ports = registered_at("10.0.0.2").of("controller.quorum.voters=0@a:1,1@b:1,2@c:1");
+    assert_has(&ports.blockers.concat(), &["another cluster's"], &[]);
+    let (voters, advertised) = (table::VOTERS, "advertised.listeners");
+    for (key, value, blocked) in [
+        ("cluster.id", "other", "cluster.id"),
+        (voters, "1@b:9093", voters),
+        (
+            voters,
+            "0@a.test:9093,1@b.test:9093,2@c.test:9093",
+            advertised,
+        ),
+        (voters, "0@a:9094,1@b:9094,2@c:9094", advertised),
+        (table::PROTOCOL_MAP, "QUORUM:SSL", table::PROTOCOL_MAP),
+        (table::LISTENER_NAMES, "OTHER", table::PROTOCOL_MAP),
+    ] {
+        let (mut case, file) = (registered_at("b.prod"), format!("{key}={value}"));
+        let blockers = case.of(&file).blockers.concat();
+        assert_has(&blockers, &[blocked, "another cluster's"], &[]);
+        case.ignored.push(blocked.to_owned());
+        let can_accept = blocked != table::PROTOCOL_MAP;
+        assert_eq!(case.of(&file).blockers.is_empty(), can_accept, "{file}");
+    }
+}
+
+#[test]
+fn variables_of_the_official_image_are_ignored() {
+    let file = "ssl.key.credentials=a\nssl.keystore.credentials=b\nssl.keystore.filename=c\n\
+                ssl.truststore.credentials=d\nssl.truststore.filename=e\njmx.port=9101";
+    assert_has(&Case::default().report(file), &["does not need: 6"], &[]);
+}
+
+#[test]
+fn node_configuration_has_the_default_replication_factor() {
+    let report = Case::default().report("default.replication.factor=3");
+    assert_has(&report, &["kafka.initial-replication-factor: 3"], &[]);
 }
 
 fn image(configs: &[(String, String)]) -> Image {

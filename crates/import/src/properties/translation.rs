@@ -1,5 +1,6 @@
 //! What becomes of a controller's file, and the texts that show it.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
@@ -14,6 +15,8 @@ use crate::list;
 pub struct Request<'a> {
     pub cluster_id: &'a ClusterId,
     pub overview: &'a Overview,
+    /// The IDs of the voters according to the directory. Empty if they are unknown.
+    pub voters: &'a BTreeSet<u32>,
     /// `--node-id-base`.
     pub id_base: Option<i32>,
     /// `--min-insync-replicas`.

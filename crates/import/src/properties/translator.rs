@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use dmq_metadata::kafka::import::{check_config, is_static_in_kraft};
-use dmq_metadata::{MIN_INSYNC_REPLICAS, Scope};
+use dmq_metadata::{DEFAULT_REPLICATION_FACTOR, MIN_INSYNC_REPLICAS, Scope};
 use dmq_settings::Setting;
+use dmq_settings::table::KAFKA_INITIAL_REPLICATION_FACTOR;
 
 use super::file::{Properties, items};
 use super::table::{self, Feature, UNCLEAN_ELECTION};
@@ -135,6 +136,12 @@ impl<'a> Translator<'a> {
                 let text = "KRaft ignores its dynamic value, but the quorum will use it";
                 self.warn(name, text);
             }
+        }
+        // Brokers are never sent it, so a rebuild from their copies would fall back to 1.
+        let mut carried = self.result.configs.iter();
+        let found = carried.find(|(name, _)| name == DEFAULT_REPLICATION_FACTOR);
+        if let Some(factor) = found.and_then(|(_, value)| value.parse::<u32>().ok()) {
+            self.set(KAFKA_INITIAL_REPLICATION_FACTOR, factor.to_string());
         }
     }
 

@@ -23,3 +23,4 @@ pub use self::files::{Files, MetaProperties};
 pub use self::problems::Problems;
 pub use self::records::Voters;
 pub use self::replay::{Overview, Replay};
+pub use self::rows::Endpoint;

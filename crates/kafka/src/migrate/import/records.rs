@@ -10,7 +10,7 @@ use dmq_metadata::{BrokerId, TopicId};
 use uuid::Uuid;
 
 use super::fields::{DecodeResult, Fields};
-use super::rows::{self, BrokerChange, BrokerRow, PartitionChange, PartitionRow};
+use super::rows::{self, BrokerChange, BrokerRow, Endpoint, PartitionChange, PartitionRow};
 
 /// The name, host and port of each listener.
 type Listeners = Vec<(String, String, u16)>;
@@ -20,7 +20,7 @@ pub type Voters = BTreeMap<u32, Listeners>;
 /// The entity types and names of a quota, sorted, and the name of the quota.
 pub(crate) type QuotaId = (Box<[(String, Option<String>)]>, String);
 
-/// A metadata record. `None` or `false` in a variant's last field removes what the others name.
+/// A metadata record. `None` in a variant's last field removes what the others name.
 pub(crate) enum Record {
     Broker(BrokerId, Option<Box<BrokerRow>>),
     ChangeBroker(BrokerId, Box<BrokerChange>),
@@ -37,7 +37,7 @@ pub(crate) enum Record {
     Quota(QuotaId, Option<f64>),
     /// A token's ID and owner.
     Token(String, Option<String>),
-    Controller(i32, bool),
+    Controller(i32, Option<Box<[Endpoint]>>),
     NextProducerId(u64),
     ZookeeperMigration(i8),
     Begin,
@@ -179,12 +179,12 @@ fn without_tags(fields: &mut Fields<'_>, kind: u64) -> DecodeResult<Record> {
         27 => {
             let id = fields.int32()?;
             fields.fixed::<17>()?; // The incarnation ID, and a flag for ZooKeeper.
-            rows::endpoints(fields)?;
+            let endpoints = rows::endpoints(fields)?;
             rows::features(fields)?;
-            Record::Controller(id, true)
+            Record::Controller(id, Some(endpoints))
         }
         28 => Record::ClearEligible(fields.string()?),
-        29 => Record::Controller(fields.int32()?, false),
+        29 => Record::Controller(fields.int32()?, None),
         _ => return Err("the record type has no decoder"),
     })
 }

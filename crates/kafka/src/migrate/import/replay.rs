@@ -11,6 +11,7 @@ use dmq_metadata::{Image, Term};
 use super::batches::{Batch, Position, ReadError, Scan, read_batches};
 use super::problems::{Fix, Problems};
 use super::records::{Control, Record, Voters};
+use super::rows::Endpoint;
 use super::state::{BROKER, State, TOPIC};
 use crate::snapshot::Snapshot;
 
@@ -37,6 +38,8 @@ pub struct Replay {
 pub struct Overview {
     /// Empty for a static quorum.
     pub voters: Voters,
+    /// The listeners that the controllers have registered.
+    pub endpoints: Vec<Endpoint>,
     pub brokers: BTreeSet<u32>,
     pub has_acls: bool,
     /// The names of the cluster-wide dynamic configs.
@@ -95,6 +98,7 @@ impl Replay {
         let defaults = defaults.into_iter().flatten();
         Overview {
             voters: self.voters.clone(),
+            endpoints: self.state.controllers.values().flatten().cloned().collect(),
             brokers: self.state.brokers.keys().map(|id| id.0).collect(),
             has_acls: !self.state.acls.is_empty(),
             defaults: defaults.map(|(name, _)| name.clone()).collect(),

@@ -160,12 +160,14 @@ fn recovery(fields: &mut Fields<'_>) -> DecodeResult<Option<LeaderRecovery>> {
     }
 }
 
-#[derive(Debug)]
-pub(super) struct Endpoint {
-    pub(super) name: String,
-    pub(super) host: String,
-    pub(super) port: u16,
-    pub(super) protocol: i16,
+/// A listener in the registration of a broker or controller.
+#[derive(Clone, Debug)]
+pub struct Endpoint {
+    pub name: String,
+    pub host: String,
+    pub port: u16,
+    /// Kafka's ID of the security protocol.
+    pub protocol: i16,
 }
 
 #[derive(Debug, Default)]

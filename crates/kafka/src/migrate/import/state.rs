@@ -1,6 +1,6 @@
 //! The state of a KRaft cluster, and the effect of each record on it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use dmq_metadata::kafka::{Acl, ScramCredential};
 use dmq_metadata::{BrokerId, TopicId};
@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::fields::DecodeResult;
 use super::records::{QuotaId, Record};
-use super::rows::{BrokerRow, PartitionRow};
+use super::rows::{BrokerRow, Endpoint, PartitionRow};
 
 /// Kafka's config resource type for topics.
 pub(super) const TOPIC: i8 = 2;
@@ -36,7 +36,7 @@ pub(super) struct State {
     pub(super) quotas: BTreeMap<QuotaId, f64>,
     /// The owner of each delegation token.
     pub(super) tokens: BTreeMap<String, String>,
-    pub(super) controllers: BTreeSet<i32>,
+    pub(super) controllers: BTreeMap<i32, Box<[Endpoint]>>,
     pub(super) next_producer_id: u64,
     pub(super) zookeeper_migration: i8,
 }
@@ -87,12 +87,7 @@ impl State {
             Record::Credential(user, credential) => set(&mut self.credentials, user, credential),
             Record::Quota(id, value) => set(&mut self.quotas, id, value),
             Record::Token(id, owner) => set(&mut self.tokens, id, owner),
-            Record::Controller(id, true) => {
-                self.controllers.insert(id);
-            }
-            Record::Controller(id, false) => {
-                self.controllers.remove(&id);
-            }
+            Record::Controller(id, endpoints) => set(&mut self.controllers, id, endpoints),
             Record::NextProducerId(next) => self.next_producer_id = self.next_producer_id.max(next),
             Record::ZookeeperMigration(state) => self.zookeeper_migration = state,
             Record::Begin | Record::End | Record::Abort | Record::NoOp | Record::Unknown(_) => {}

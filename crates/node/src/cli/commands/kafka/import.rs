@@ -77,7 +77,8 @@ pub(super) fn import(args: &ImportArgs) -> Result<(), Failure> {
         listed => listed,
     };
     print(report::origin(source, replay.position(), &sources, &voters))?;
-    let settings = file.map(|file| Settings::new(args, &file, &cluster_id, &replay.overview()));
+    let settings =
+        file.map(|file| Settings::new(args, &file, &cluster_id, &replay.overview(), &voters));
     let settings = settings.transpose()?;
     let (mut id_base, mut blockers) = (args.node_id_base, String::new());
     if let Some(settings) = &settings {

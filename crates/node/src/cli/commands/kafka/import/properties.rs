@@ -1,5 +1,6 @@
 //! Reads `--properties`, and writes the node configuration that it translates to.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use dmq_api::files::text;
@@ -40,6 +41,7 @@ impl Settings {
         file: &Properties,
         cluster_id: &ClusterId,
         overview: &Overview,
+        voters: &BTreeSet<u32>,
     ) -> Result<Self, Failure> {
         let absolute = |path: &Option<PathBuf>| {
             let path = path.as_deref().map(std::path::absolute);
@@ -49,6 +51,7 @@ impl Settings {
         let request = Request {
             cluster_id,
             overview,
+            voters,
             id_base: args.node_id_base,
             min_insync_replicas: args.min_insync_replicas,
             ignored: &args.ignore_property,
