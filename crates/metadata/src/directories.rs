@@ -107,6 +107,21 @@ pub(crate) fn is_offline(image: &Image, partition: &Partition, broker: BrokerId)
     })
 }
 
+impl Image {
+    /// Returns the replicas that are in an offline directory, each with that directory.
+    pub fn offline_replicas(
+        &self,
+        partition: &Partition,
+    ) -> impl Iterator<Item = (BrokerId, DirectoryId)> {
+        // Most replicas are in a live ISR, which saves looking up their brokers.
+        let replicas = partition.replicas.iter().copied();
+        replicas
+            .filter(move |id| partition.leader.is_none() || !partition.is_in_sync(*id))
+            .filter(move |id| is_offline(self, partition, *id))
+            .filter_map(move |id| Some((id, partition.directory_of(id)?)))
+    }
+}
+
 /// Whether the broker is active and its replica is not in an offline directory.
 pub(crate) fn is_available(image: &Image, partition: &Partition, broker: BrokerId) -> bool {
     image.is_active(broker) && !is_offline(image, partition, broker)

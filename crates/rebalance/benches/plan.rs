@@ -191,6 +191,7 @@ fn build(partitions: u32, brokers: u32, racks: &[u32], start: Start, has_sizes: 
             bytes: has_sizes.then_some(bytes),
             replicas: &replicas,
             isr: &replicas,
+            failed: &[],
             leader: Some(replicas[0]),
             min_insync: 2,
             is_selected: true,

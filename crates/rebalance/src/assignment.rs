@@ -123,7 +123,7 @@ impl<'a> Assignment<'a> {
                     }
                     Ordering::Greater => false,
                 };
-                if wins && !holds(members, slot) {
+                if wins && !holds(members, slot) && !holds(part.barred, slot) {
                     (best, of_topic) = ((in_rack, true, load, slot), None);
                 }
             }
@@ -137,15 +137,16 @@ impl<'a> Assignment<'a> {
         let (part, brokers) = (self.parts.get(handle), self.brokers);
         let (members, options) = (part.members, part.options);
         let unused = options.iter().filter(|slot| !holds(members, **slot));
+        let listed = members.iter().chain(part.barred).chain(unused);
         self.listed.clear();
-        self.listed
-            .extend(members.iter().chain(unused).map(|slot| Candidate {
-                slot: *slot,
-                rack: brokers.get(*slot).rack,
-                in_rack: brokers.in_rack_of(*slot, members),
-                is_home: holds(part.homes, *slot),
-            }));
-        let (members, unused) = self.listed.split_at(members.len());
+        self.listed.extend(listed.map(|slot| Candidate {
+            slot: *slot,
+            rack: brokers.get(*slot).rack,
+            in_rack: brokers.in_rack_of(*slot, members),
+            is_home: holds(part.homes, *slot),
+        }));
+        let (members, others) = self.listed.split_at(members.len());
+        let unused = &others[part.barred.len()..];
         for from in &members[part.fixed..] {
             let mut add = |scope, to_is_home, change: i32| {
                 if change != 0 {
@@ -182,6 +183,7 @@ impl<'a> Assignment<'a> {
         let (members, options) = (part.members, part.options);
         ((part.is_open && brokers.get(to).is_open) || holds(options, to))
             && !holds(members, to)
+            && !holds(part.barred, to)
             && Cost::of(holds(part.homes, from), holds(part.homes, to)) == cost
             && brokers.keeps_spread(members, from, to)
     }

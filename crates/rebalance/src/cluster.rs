@@ -24,6 +24,8 @@ pub struct Partition<'a> {
     /// pass the target, so that a new plan continues the work.
     pub replicas: &'a [u32],
     pub isr: &'a [u32],
+    /// The replicas that are in an offline log directory.
+    pub failed: &'a [u32],
     pub leader: Option<u32>,
     pub min_insync: u32,
     /// The size of one replica. An unknown size counts as zero.
@@ -39,6 +41,7 @@ pub struct Cluster {
     pub(crate) rows: Vec<Row>,
     pub(crate) replicas: Lists<u32>,
     pub(crate) isrs: Lists<u32>,
+    pub(crate) failed: Lists<u32>,
     /// The number of partitions in each topic.
     pub(crate) topic_sizes: Vec<usize>,
     pub(crate) names_topics: bool,
@@ -64,6 +67,7 @@ impl Cluster {
             rows: Vec::new(),
             replicas: Lists::new(),
             isrs: Lists::new(),
+            failed: Lists::new(),
             topic_sizes: Vec::new(),
             names_topics: false,
             last_topic: None,
@@ -93,5 +97,6 @@ impl Cluster {
         });
         self.replicas.push(partition.replicas.iter().copied());
         self.isrs.push(partition.isr.iter().copied());
+        self.failed.push(partition.failed.iter().copied());
     }
 }

@@ -9,12 +9,13 @@ use crate::{PlanError, SkipReason};
 /// cordoned broker becomes a preferred leader only if the old one must go and no open broker can.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// Moves every replica off these brokers, and no other replica. They need not be registered. An
-    /// ID without replicas is not an error, so that a finished drain can be repeated.
+    /// Moves every replica off these brokers, and no other working replica. They need not be
+    /// registered. An ID without replicas is not an error, so a finished drain can be repeated.
     Drain(Vec<u32>),
-    /// Repairs rack spread, and evens out replicas, topics, bytes and preferred leaders.
+    /// Replaces failed replicas, repairs rack spread, and evens out replicas, topics, bytes and
+    /// preferred leaders.
     Rebalance,
-    /// Only adds or only removes replicas, until each partition has this many.
+    /// Only adds or only removes working replicas, until each partition has this many.
     ReplicationFactor(u32),
     /// Evens out preferred leaders among the in-sync replicas, and copies nothing.
     RebalanceLeaders,
@@ -28,9 +29,14 @@ pub(crate) struct Subject<'a> {
     pub(crate) row: Row,
     pub(crate) replicas: &'a [Slot],
     pub(crate) isr: &'a [u32],
+    pub(crate) failed: &'a [u32],
 }
 
 impl Subject<'_> {
+    fn has_failed(&self, brokers: &Brokers, slot: Slot) -> bool {
+        self.failed.contains(&brokers.get(slot).id)
+    }
+
     /// Whether a replica could take over from a demoted broker right now.
     fn can_succeed(&self, brokers: &Brokers, slot: Slot) -> bool {
         let broker = brokers.get(slot);
@@ -92,7 +98,7 @@ impl Goal {
             Self::ReplicationFactor(factor) => *factor as usize,
             _ => replicas.len(),
         });
-        if *self == Self::Rebalance {
+        if *self == Self::Rebalance && subject.failed.is_empty() {
             choice.options.extend(replicas);
             choice.homes = replicas.len();
             choice.is_open = true;
@@ -102,6 +108,10 @@ impl Goal {
             let stays = |slot: &&Slot| !brokers.get(**slot).is_drained;
             choice.fixed.extend(replicas.iter().filter(stays));
             choice.is_open = true;
+            let is_affected = *self == Self::Rebalance || choice.fixed.len() < choice.size;
+            if is_affected && !subject.failed.is_empty() {
+                replace_failed(brokers, subject, choice);
+            }
         }
     }
 
@@ -117,7 +127,9 @@ impl Goal {
         if self.only_reorders() {
             return Ok(self.judge_reordering(brokers, subject));
         }
-        if choice.size == subject.replicas.len() && choice.fixed.len() == choice.size {
+        let is_unchanged =
+            choice.size == subject.replicas.len() && choice.fixed.len() == choice.size;
+        if is_unchanged && (*self != Self::Rebalance || subject.failed.is_empty()) {
             return Ok(Verdict::Unaffected);
         }
         if let Self::ReplicationFactor(factor) = *self
@@ -151,9 +163,19 @@ impl Goal {
         if let Some(broker) = listed().find(|broker| !broker.is_registered) {
             return Ok(Verdict::Skip(SkipReason::UnregisteredBroker(broker.id)));
         }
+        // Moving a working replica instead would repair nothing, and could not complete.
+        let kept = listed().find(|broker| subject.failed.contains(&broker.id));
+        let is_working = |slot: &&Slot| !subject.has_failed(brokers, **slot);
+        let mut working = subject.replicas.iter().filter(is_working);
+        if let Some(broker) = kept
+            && (is_unchanged || working.any(|slot| brokers.get(*slot).is_drained))
+        {
+            return Ok(Verdict::Skip(SkipReason::OfflineDirectory(broker.id)));
+        }
         // An outage is no reason to evacuate a broker. Moving the partition's other replicas would
         // stall, because a reassignment does not complete while that would shrink the ISR.
-        let offline = listed().find(|broker| *self == Self::Rebalance && !broker.is_online);
+        let only_balances = *self == Self::Rebalance && subject.failed.is_empty();
+        let offline = listed().find(|broker| only_balances && !broker.is_online);
         Ok(offline.map_or(Verdict::Choose, |broker| {
             Verdict::Skip(SkipReason::OfflineBroker(broker.id))
         }))
@@ -201,7 +223,7 @@ impl Goal {
             if self.only_reorders() {
                 subject.can_succeed(brokers, **slot)
             } else {
-                brokers.get(**slot).is_online
+                brokers.get(**slot).is_online && !subject.has_failed(brokers, **slot)
             }
         };
         let may_stay = kept.filter(|_| self.rebalances());
@@ -213,6 +235,22 @@ impl Goal {
     }
 }
 
+/// Gives up as many failed replicas as there are spare brokers to replace them.
+fn replace_failed(brokers: &Brokers, subject: &Subject<'_>, choice: &mut Choice) {
+    let unused = brokers
+        .open()
+        .filter(|slot| !subject.replicas.contains(slot));
+    let spare = unused
+        .count()
+        .saturating_sub(choice.size - choice.fixed.len());
+    let failed = choice
+        .fixed
+        .iter()
+        .filter(|slot| subject.has_failed(brokers, **slot));
+    choice.barred.extend(failed.take(spare));
+    choice.fixed.retain(|slot| !choice.barred.contains(slot));
+}
+
 /// How much a replica is worth keeping, from most to least.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Health {
@@ -221,6 +259,7 @@ enum Health {
     InSyncButOffline,
     Lagging,
     Offline,
+    Failed,
     Unregistered,
 }
 
@@ -230,6 +269,7 @@ fn shrink(brokers: &Brokers, subject: &Subject<'_>, choice: &mut Choice) {
         let broker = brokers.get(*slot);
         match (subject.isr.contains(&broker.id), broker.is_online) {
             _ if !broker.is_registered => Health::Unregistered,
+            _ if subject.has_failed(brokers, *slot) => Health::Failed,
             _ if subject.row.leader == Some(broker.id) => Health::Leader,
             (true, true) => Health::InSync,
             (true, false) => Health::InSyncButOffline,

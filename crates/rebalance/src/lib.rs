@@ -57,7 +57,7 @@
 //! The probe looks at the same steps as the fine passes, but with stricter thresholds, which
 //! `search::band` lists. A second plan is therefore empty, even if partitions have grown a little.
 //! The exception is a plan with a [`Plan::full_broker`], because its moves can free the space that
-//! it lacked.
+//! it lacked, and one with [`Plan::repaired`] partitions, whose working replicas had to stay.
 
 mod assignment;
 mod brokers;

@@ -8,7 +8,10 @@ use crate::MAX_BROKERS;
 /// sorted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
+    /// Those of `repaired` partitions come before all others.
     pub moves: Vec<Move>,
+    /// Moved partitions that give up a replica in an offline log directory.
+    pub repaired: Vec<usize>,
     /// Every broker that is registered or holds a replica.
     pub brokers: Vec<BrokerChange>,
     /// Selected partitions that the goal applies to, but that cannot move. Unless this is empty, a
@@ -75,6 +78,8 @@ pub enum SkipReason {
     UnregisteredBroker(u32),
     /// A replica is on this offline broker. Only a rebalance skips such partitions.
     OfflineBroker(u32),
+    /// A replica is in an offline log directory of this broker, and no broker is left to take it.
+    OfflineDirectory(u32),
     /// No broker that gives the best rack spread has the headroom for a new replica.
     NoRoom,
     /// No in-sync replica can take over from a demoted broker.
@@ -96,6 +101,11 @@ impl fmt::Display for SkipReason {
             Self::OfflineBroker(id) => write!(
                 f,
                 "a replica is on broker {id}, which is offline; start that broker, or drain it"
+            ),
+            Self::OfflineDirectory(id) => write!(
+                f,
+                "a replica is in an offline log directory of broker {id}, and no broker is left to \
+                 take it; replace that disk, or add a broker"
             ),
             Self::NoRoom => f.write_str(
                 "no broker in a suitable rack has enough disk space; add a broker, or free some \

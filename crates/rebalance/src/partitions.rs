@@ -12,12 +12,15 @@ pub(crate) struct Choice {
     pub(crate) homes: usize,
     /// Whether every open broker is an option too.
     pub(crate) is_open: bool,
+    /// The exceptions to `is_open`. A broker that stayed would keep its failed replica.
+    pub(crate) barred: Vec<Slot>,
 }
 
 impl Choice {
     pub(crate) fn reset(&mut self, size: usize) {
         self.fixed.clear();
         self.options.clear();
+        self.barred.clear();
         (self.size, self.homes, self.is_open) = (size, 0, false);
     }
 }
@@ -30,6 +33,7 @@ pub(crate) struct Part<'a> {
     pub(crate) options: &'a [Slot],
     pub(crate) homes: &'a [Slot],
     pub(crate) is_open: bool,
+    pub(crate) barred: &'a [Slot],
 }
 
 /// Refers to a [`Part`].
@@ -56,10 +60,10 @@ pub(crate) fn filter_for(option: Slot) -> u32 {
     (1 << (option % 32)) | (1 << ((option / 32 * 7 + option * 3 + 1) % 32))
 }
 
-const HEADER: usize = 5;
+const HEADER: usize = 6;
 
-/// Stores each part as a header, its members and its options. Cache misses dominate the solver's
-/// time, and this layout costs one per part.
+/// Stores each part as a header, its members, its options and its barred brokers. Cache misses
+/// dominate the solver's time, and this layout costs one per part.
 #[derive(Default)]
 pub(crate) struct Parts(Vec<u16>);
 
@@ -72,6 +76,7 @@ impl Parts {
             choice.options.len(),
             choice.homes,
             usize::from(choice.is_open),
+            choice.barred.len(),
         ];
         // No count exceeds `MAX_BROKERS`.
         self.0
@@ -79,6 +84,7 @@ impl Parts {
         self.0.extend(&choice.fixed);
         self.0.resize(start + HEADER + choice.size, Slot::MAX);
         self.0.extend(&choice.options);
+        self.0.extend(&choice.barred);
         Handle {
             start,
             topic: u32::try_from(topic).unwrap_or(u32::MAX),
@@ -94,7 +100,7 @@ impl Parts {
         let mut data = Vec::with_capacity(self.0.len());
         for handle in handles {
             let part = self.get(*handle);
-            let len = HEADER + part.members.len() + part.options.len();
+            let len = HEADER + part.members.len() + part.options.len() + part.barred.len();
             let start = std::mem::replace(&mut handle.start, data.len());
             data.extend_from_slice(&self.0[start..start + len]);
         }
@@ -111,6 +117,7 @@ impl Parts {
             options: &rest[..usize::from(header[2])],
             homes: &rest[..usize::from(header[3])],
             is_open: header[4] == 1,
+            barred: &rest[usize::from(header[2])..][..usize::from(header[5])],
         }
     }
 

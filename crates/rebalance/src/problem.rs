@@ -54,6 +54,7 @@ impl<'a> Problem<'a> {
             row: self.cluster.rows[index],
             replicas: self.before.get(index),
             isr: self.cluster.isrs.get(index),
+            failed: self.cluster.failed.get(index),
         }
     }
 

@@ -104,6 +104,10 @@ fn describe(mut problem: Problem<'_>, after: &Lists<Slot>) -> Plan {
         if (mixed_racks.as_ref()).is_some_and(|racks| racks.overload(old, new)) {
             plan.mixed_racks.push(partition);
         }
+        let failed = problem.cluster.failed.get(partition);
+        if failed.iter().any(|id| !new.contains(&brokers.slot(*id))) {
+            plan.repaired.push(partition);
+        }
         let added = || new.iter().filter(|slot| !old.contains(slot));
         added().for_each(|slot| receives[usize::from(*slot)] = true);
         let bytes = match added().count() {
@@ -117,6 +121,7 @@ fn describe(mut problem: Problem<'_>, after: &Lists<Slot>) -> Plan {
             bytes,
         });
     }
+    (plan.moves).sort_by_key(|step| plan.repaired.binary_search(&step.partition).is_err());
     let loads = (problem.loads(&problem.before).into_iter()).zip(problem.loads(after));
     for ((slot, info), (before, after)) in brokers.iter().zip(loads) {
         plan.brokers.push(BrokerChange {

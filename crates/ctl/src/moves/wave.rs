@@ -65,6 +65,17 @@ pub(super) fn select(
     wave
 }
 
+/// Removes the moves at the ascending `positions`. The others keep their order, because a plan
+/// lists its repairs first.
+pub(super) fn remove(pending: &mut Vec<PlannedMove>, positions: &[usize]) {
+    let (mut positions, mut at) = (positions.iter().copied().peekable(), 0);
+    pending.retain(|_| {
+        let stays = positions.next_if_eq(&at).is_none();
+        at += 1;
+        stays
+    });
+}
+
 impl Usage {
     fn has_room(&self, step: &PlannedMove, limits: Limits) -> bool {
         let is_free = |id: u32| {
@@ -154,6 +165,13 @@ mod tests {
             select(&pending, &BTreeMap::new(), LIMITS, |_| false),
             [0, 1, 2]
         );
+    }
+
+    #[test]
+    fn pending_moves_keep_their_order() {
+        let mut pending: Vec<_> = (0..5).map(|number| step(1, number, &[1], &[2])).collect();
+        remove(&mut pending, &[0, 2]);
+        assert!(pending.iter().map(|it| it.partition_id).eq([1, 3, 4]));
     }
 
     fn replicas() -> impl Strategy<Value = Vec<u32>> {

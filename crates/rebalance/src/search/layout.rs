@@ -212,6 +212,7 @@ impl<'a> Layout<'a> {
     pub(super) fn can_move(&self, item: usize, from: Slot, to: Slot) -> bool {
         let part = self.part(item);
         !holds(part.members, to)
+            && !holds(part.barred, to)
             && self.brokers.keeps_spread(part.members, from, to)
             && ((part.is_open && self.brokers.get(to).is_open) || holds(part.options, to))
             && self.has_room(item, to)

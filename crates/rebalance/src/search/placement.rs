@@ -89,7 +89,9 @@ impl Placer {
         let racks: &[Vec<Slot>] = if part.is_open { &self.open_racks } else { &[] };
         let open = racks.iter().filter(move |rack| fits(rack[0])).flatten();
         let homes = part.options.iter().filter(move |slot| fits(**slot));
-        (homes.chain(open).copied()).filter(move |slot| !holds(members, *slot))
+        let barred = part.barred;
+        (homes.chain(open).copied())
+            .filter(move |slot| !holds(members, *slot) && !holds(barred, *slot))
     }
 
     /// Large replicas even out the bytes, and small ones the counts.

@@ -47,6 +47,7 @@ pub(super) fn draw(kind: Kind, seed: u64, brokers: u32, partitions: usize) -> (M
             replicas,
             leader: rng.pick(&isr).copied(),
             isr,
+            failed: Vec::new(),
             min_insync: 1 + u32::from(rng.chance(faults / 2)),
             bytes: None,
             is_selected: !rng.chance(faults),

@@ -1,6 +1,7 @@
 //! A test cluster that can apply a plan.
 
 mod cases;
+mod directories;
 mod examples;
 mod leaders;
 mod properties;
@@ -22,6 +23,7 @@ struct Row {
     topic: u32,
     replicas: Vec<u32>,
     isr: Vec<u32>,
+    failed: Vec<u32>,
     leader: Option<u32>,
     min_insync: u32,
     bytes: Option<u64>,
@@ -51,6 +53,7 @@ impl Model {
             topic,
             replicas: replicas.to_vec(),
             isr: replicas.to_vec(),
+            failed: Vec::new(),
             leader: replicas.first().copied(),
             min_insync: 1,
             bytes: None,
@@ -119,6 +122,7 @@ impl Model {
                 topic: row.topic,
                 replicas: &row.replicas,
                 isr: &row.isr,
+                failed: &row.failed,
                 leader: row.leader,
                 min_insync: row.min_insync,
                 bytes: row.bytes,
@@ -139,6 +143,7 @@ impl Model {
                 broker.headroom = broker.headroom.map(|room| room + freed);
             }
             row.replicas.clone_from(&step.replicas);
+            row.failed.retain(|id| step.replicas.contains(id));
             row.isr.clone_from(&step.replicas);
             row.leader = step.replicas.first().copied();
         }

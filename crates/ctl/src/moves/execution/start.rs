@@ -49,8 +49,8 @@ impl Execution<'_> {
         epochs.extend(running.take(BATCH_MAX));
         match self.api.start(&wave, epochs).await {
             Ok(Some(started)) => {
-                for (position, partition) in positions.into_iter().zip(started).rev() {
-                    let step = self.pending.swap_remove(position);
+                wave::remove(&mut self.pending, &positions);
+                for (step, partition) in wave.into_iter().zip(started) {
                     self.track(step, &partition);
                 }
             }
@@ -69,7 +69,7 @@ impl Execution<'_> {
                 Some(partition) if target(&partition) == step.from => {}
                 // Another run has started it, or a request whose outcome was unknown.
                 Some(partition) if target(&partition) == step.to => {
-                    let step = self.pending.swap_remove(*position);
+                    let step = self.pending.remove(*position);
                     self.track(step, &partition);
                 }
                 Some(partition) => {

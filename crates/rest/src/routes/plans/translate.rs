@@ -71,7 +71,7 @@ impl PlanWithState {
         })
     }
 
-    /// Iterates over the moves, ordered by topic name and partition.
+    /// Iterates over the moves: first the repairs, and otherwise by topic name and partition.
     pub(super) fn moves(&self) -> Moves<'_> {
         Moves {
             planned: self,
@@ -166,6 +166,10 @@ impl PlanWithState {
             }
             warn(partitions, &text);
         }
+        warn(
+            &self.plan.repaired,
+            "will move first, to give up a replica in an offline log directory",
+        );
         warn(
             &self.plan.waiting,
             "will keep a replica on an offline broker, and may not finish moving until it returns",
@@ -303,6 +307,8 @@ fn input(
             replicas.extend(row.target().iter().map(|id| id.0));
             isr.clear();
             isr.extend(row.isr.iter().map(|id| id.0));
+            let failed = image.offline_replicas(row).map(|(id, _)| id.0);
+            let failed: Vec<u32> = failed.filter(|id| replicas.contains(id)).collect();
             let bytes = disks.sizes.partition_bytes(row);
             if bytes.is_none() && disks.has_sizes() {
                 unmeasured.push(pushed);
@@ -311,6 +317,7 @@ fn input(
                 topic: number,
                 replicas: &replicas,
                 isr: &isr,
+                failed: &failed,
                 leader: row.leader.map(|id| id.0),
                 min_insync,
                 bytes,
