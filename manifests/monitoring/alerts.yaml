@@ -100,3 +100,19 @@ groups:
         annotations:
           summary: One or more brokers are fenced.
           runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqbrokerfenced
+      - alert: DmqLogDirectoryOffline
+        expr: |
+          dmq_kafka_log_directory_offline{job=~"dmq-metadata.*"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Log directory {{ $labels.directory }} of broker {{ $labels.broker }} is offline.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqlogdirectoryoffline
+      - alert: DmqLogDirectoryAlmostFull
+        expr: |
+          dmq_kafka_log_directory_used_ratio{job=~"dmq-metadata.*"} > 0.85
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Log directory {{ $labels.directory }} of broker {{ $labels.broker }} is more than 85% full.
+          runbook_url: https://github.com/dmq-io/dmq-metadata/blob/main/docs/guides/monitor.md#dmqlogdirectoryalmostfull

@@ -11,6 +11,7 @@ mod defaults;
 mod denied;
 mod dev;
 mod differential;
+mod directories;
 mod driver;
 mod faults;
 mod forwarded;

@@ -304,7 +304,11 @@ async fn throttles(cluster: &mut Cluster) -> anyhow::Result<ThrottlesResponse> {
 }
 
 /// Runs a command that must exit with `status`, and prints and returns all its output.
-async fn dmqctl(cluster: &mut Cluster, status: i32, arguments: &str) -> anyhow::Result<String> {
+pub(crate) async fn dmqctl(
+    cluster: &mut Cluster,
+    status: i32,
+    arguments: &str,
+) -> anyhow::Result<String> {
     let shell = shell(cluster)?;
     let line = format!("exec timeout 300 dmqctl {arguments} 2>&1");
     let printed = tokio::task::spawn_blocking(move || shell.exits(status, &line)).await??;
@@ -312,7 +316,7 @@ async fn dmqctl(cluster: &mut Cluster, status: i32, arguments: &str) -> anyhow::
     Ok(printed)
 }
 
-fn expect(printed: &str, parts: &[&str]) -> anyhow::Result<()> {
+pub(crate) fn expect(printed: &str, parts: &[&str]) -> anyhow::Result<()> {
     let missing = parts.iter().find(|part| !printed.contains(**part));
     ensure!(missing.is_none(), "{missing:?} is not in:\n{printed}");
     Ok(())

@@ -158,3 +158,18 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{alertname="DmqBrokerFenced",job="dmq-metadata"}', value: 1}]
+  - name: offline and almost full log directories fire by directory
+    interval: 1m
+    input_series:
+      - {series: 'up{job="dmq-metadata"}', values: '1x30'}
+      - {series: 'dmq_raft_current_state{job="dmq-metadata",state="LEADER"}', values: '1x30'}
+      - {series: 'dmq_kafka_log_directory_offline{job="dmq-metadata",broker="2",directory="/a"}', values: '1x30'}
+      - {series: 'dmq_kafka_log_directory_used_ratio{job="dmq-metadata",broker="2",directory="/b"}', values: '0.93x30'}
+      - {series: 'dmq_kafka_log_directory_offline{job="dmq-metadata-well",broker="2",directory="/c"}', values: '_x19 1 1 stale'}
+      - {series: 'dmq_kafka_log_directory_used_ratio{job="dmq-metadata-well",broker="2",directory="/d"}', values: '0.85x30'}
+    promql_expr_test:
+      - expr: count by (alertname, broker, directory) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DmqLogDirectoryOffline",broker="2",directory="/a"}', value: 1}
+          - {labels: '{alertname="DmqLogDirectoryAlmostFull",broker="2",directory="/b"}', value: 1}

@@ -1,5 +1,7 @@
 //! The sizes of brokers, topics and partitions, and the views without them.
 
+use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::health::ExplainedEvents;
 use dmq_api::rest::sizes::{BrokerSizes, ByteSize, TopicSizes};
 use dmq_harness::browser::Browser;
 use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
@@ -35,7 +37,41 @@ async fn web_ui_shows_sizes_and_works_while_they_are_off_failing_or_hanging() ->
     assert_works_without_sizes(&browser, "load sizes: out of order", "Loading sizes…").await?;
     quorum.fence_broker().await?;
     wait_for_text(&browser, "#verdict.bad", "Offline partitions: 1").await?;
-    wait_for_text(&browser, "#topics", "1 offline").await
+    wait_for_text(&browser, "#topics", "1 offline").await?;
+    assert_names_log_directories(&browser, &mut quorum).await
+}
+
+async fn assert_names_log_directories(
+    browser: &Browser,
+    quorum: &mut Quorum,
+) -> anyhow::Result<()> {
+    let mut health = quorum.rest(1)?.get("/broker-health").await?.json;
+    health["warnings"] = json!([{"message": "/b is 93% full", "command": "", "isCritical": false}]);
+    health["logDirectories"] = json!([
+        {"brokerId": 102, "id": "abc", "path": "/a", "isOffline": true, "offlineReplicas": 2,
+         "leaderlessReplicas": 0},
+        {"brokerId": 102, "path": "/b", "isOffline": false, "offlineReplicas": 0,
+         "leaderlessReplicas": 0, "percentUsed": 93},
+    ]);
+    respond::<BrokerHealth>(browser, "/broker-health", health).await?;
+    let event = json!({"timestamp": 1, "brokerId": 102, "directoryId": "abc"});
+    let events = json!({"events": [], "offlineDirectories": [event]});
+    respond::<ExplainedEvents>(browser, "/quorum/health/events", events).await?;
+    // Any write makes the page load the verdict again.
+    let topic = json!({"topicName": "more", "assignments": [[102]]});
+    quorum.post("/topics", &topic).await?;
+    wait_for_text(browser, "#verdict", "Warning: /b is 93% full").await?;
+    navigate(browser, "broker=102").await?;
+    wait_for_text(browser, "#broker", "directory /a offline").await?;
+    let rows = ["/a\tabc\toffline\t–\t2", "/b\t–\tonline\t93%\t0"];
+    wait_for_rows(browser, "#directories", &rows).await?;
+    navigate(browser, "").await?;
+    wait_for_text(
+        browser,
+        "#events",
+        "directory abc of broker 102 went offline",
+    )
+    .await
 }
 
 /// Expects each view to give its reason once, and ends on the topic list.

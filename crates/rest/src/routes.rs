@@ -18,6 +18,7 @@ pub(crate) mod features;
 pub(crate) mod health;
 pub(crate) mod kafka;
 pub(crate) mod load;
+mod log_directories;
 pub(crate) mod membership;
 mod operation;
 pub(crate) mod pagination;

@@ -18,6 +18,7 @@ mod golden;
 mod kafka_controller;
 mod kafka_state;
 mod key_limits;
+mod log_directories;
 mod members;
 mod openapi;
 mod plan_options;

@@ -253,9 +253,14 @@ pub async fn watch_brokers(health: Arc<Health>, handle: Handle) {
             .values()
             .map(|broker| (broker.id.0, (broker.epoch.0, broker.fenced)))
             .collect();
-        seen = Some(brokers);
         let mut observations = health.observations();
         observations.events.observe_brokers(sessions, now().0);
+        if let Some(before) = &seen {
+            observations
+                .events
+                .observe_directories(before, &brokers, now().0);
+        }
+        seen = Some(brokers);
     }
 }
 

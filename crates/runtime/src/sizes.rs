@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
-pub use dmq_kafka::client::log_dirs::Space;
+pub use dmq_kafka::client::log_dirs::{Directory, Space};
 use dmq_metadata::Image;
 
 use self::client::Client;
@@ -101,6 +101,11 @@ impl Sizes {
     pub async fn recent(&self, image: &Image) -> Snapshot {
         let max_age = period(image.counts().partitions);
         self.not_older_than(max_age, LISTING_WAIT).await
+    }
+
+    /// Returns the sizes from the last round, without waiting for any broker.
+    pub fn latest(&self) -> Snapshot {
+        self.snapshot(Scope::All)
     }
 
     /// Returns the progress of the moves. While any is running, that needs no round of its own,

@@ -8,8 +8,8 @@ pub const LAG_MAX: u64 = 1_000;
 /// A member counts as down if the controller has not heard from it for longer than this.
 pub const CONTACT_MAX_MS: u64 = 2_000;
 
-/// Highest disk usage that is not a problem. Matches the `DmqDiskAlmostFull` alert.
-const DISK_PERCENT_MAX: u64 = 85;
+/// Highest disk usage that is not a problem. Matches the alerts about almost full disks.
+pub const DISK_PERCENT_MAX: u64 = 85;
 
 /// The health of a member, as the controller sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

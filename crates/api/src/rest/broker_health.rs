@@ -34,6 +34,41 @@ pub struct BrokerHealth {
     /// What needs attention, but does not make the cluster unhealthy.
     #[serde(default)]
     pub warnings: Vec<BrokerProblem>,
+    /// The log directories of unfenced Kafka brokers. Without sizes, only those that are offline
+    /// and have replicas.
+    #[serde(default)]
+    pub log_directories: Vec<LogDirectory>,
+}
+
+/// A log directory of a Kafka broker. It has an ID, a path or both.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct LogDirectory {
+    /// Broker ID.
+    pub broker_id: u32,
+    /// The `directory.id` in its `meta.properties`, if it is offline and has replicas.
+    pub id: Option<String>,
+    /// Its path, if the broker has reported that with its sizes.
+    pub path: Option<String>,
+    /// Whether it has failed, or the broker has started without it.
+    pub is_offline: bool,
+    /// Number of replicas that are known to be offline with it.
+    pub offline_replicas: u64,
+    /// Number of those whose partition has no leader. The directory may have their only copy.
+    pub leaderless_replicas: u64,
+    /// How full its volume is, if that is known.
+    pub percent_used: Option<u64>,
+}
+
+impl LogDirectory {
+    /// Returns its path, or else its ID.
+    pub fn name(&self) -> &str {
+        self.path
+            .as_deref()
+            .or(self.id.as_deref())
+            .unwrap_or_default()
+    }
 }
 
 /// Something that is wrong with the brokers or their partitions.

@@ -397,4 +397,20 @@ impl From<HealthEvent> for ExplainedEvent {
 pub struct ExplainedEvents {
     /// The latest events, oldest first.
     pub events: Vec<ExplainedEvent>,
+    /// The latest log directories that went offline, oldest first. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub offline_directories: Vec<DirectoryEvent>,
+}
+
+/// A Kafka broker reported a log directory as failed, or started without it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct DirectoryEvent {
+    /// When the responding node noticed the change, in Unix milliseconds.
+    pub timestamp: i64,
+    /// Broker ID.
+    pub broker_id: u32,
+    /// The `directory.id` in the directory's `meta.properties`.
+    pub directory_id: String,
 }

@@ -5,6 +5,7 @@ mod wait;
 
 use anyhow::{Context as _, ensure};
 use clap::Subcommand;
+use dmq_api::rest::broker_health::{BrokerHealth, LogDirectory};
 use dmq_api::rest::brokers::{BrokerResponse, ListenerBody};
 use dmq_api::rest::planning::Goal;
 use dmq_api::rest::plans::{BrokerLoad, LoadResponse};
@@ -14,7 +15,7 @@ use serde_json::json;
 
 use crate::connect::Connection;
 use crate::moves;
-use crate::moves::api::Api;
+use crate::moves::api::{Api, found};
 use crate::output::{Format, counted, line, or_dash, print_stderr, time};
 use crate::sizes::{OfBrokers, age_cell, bytes_cell, note};
 use crate::table::Table;
@@ -74,6 +75,8 @@ struct Row {
     #[serde(flatten)]
     usage: Option<Usage>,
     size: BrokerSize,
+    #[serde(rename = "logDirectories", skip_serializing_if = "Vec::is_empty")]
+    directories: Vec<LogDirectory>,
 }
 
 #[derive(Clone, Copy, Serialize)]
@@ -108,7 +111,12 @@ impl Command {
 }
 
 impl Row {
-    fn new(broker: BrokerResponse, load: &[BrokerLoad], sizes: &OfBrokers) -> Self {
+    fn new(
+        broker: BrokerResponse,
+        load: &[BrokerLoad],
+        sizes: &OfBrokers,
+        directories: &[LogDirectory],
+    ) -> Self {
         let own = load.iter().find(|load| load.id == broker.id);
         let usage = own.map(|load| Usage {
             cordoned: load.cordoned,
@@ -118,10 +126,13 @@ impl Row {
             only_copies: load.only_copies,
         });
         let size = sizes.of(broker.id);
+        let directories = directories.iter().filter(|it| it.broker_id == broker.id);
+        let directories = directories.cloned().collect();
         Self {
             broker,
             usage,
             size,
+            directories,
         }
     }
 }
@@ -132,13 +143,34 @@ async fn load(connection: &Connection) -> Vec<BrokerLoad> {
     load.unwrap_or_default().brokers
 }
 
+/// Read these after the sizes, which refreshes their paths and usage. Older nodes report none.
+async fn directories(connection: &Connection) -> Vec<LogDirectory> {
+    let health = connection.read::<BrokerHealth>("/broker-health").await;
+    let health = found(health).unwrap_or_else(|error| {
+        print_stderr(&format!(
+            "warning: the log directories were not checked: {error:#}"
+        ));
+        None
+    });
+    health.unwrap_or_default().log_directories
+}
+
 async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
     let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
     let load = load(connection).await;
     let sizes = OfBrokers::read(connection, format).await;
-    let rows = brokers.into_iter().map(|it| Row::new(it, &load, &sizes));
+    let directories = directories(connection).await;
+    let rows = brokers
+        .into_iter()
+        .map(|it| Row::new(it, &load, &sizes, &directories));
     let rows: Vec<Row> = rows.collect();
     format.list(&rows, &table(&rows, format), "brokers")?;
+    if matches!(format, Format::Table | Format::Wide) {
+        for directory in directories.iter().filter(|it| it.is_offline) {
+            let (name, id) = (directory.name(), directory.broker_id);
+            print_stderr(&format!("Log directory {name} of broker {id} is offline."));
+        }
+    }
     explain_sizes(&rows, &sizes, format);
     Ok(())
 }
@@ -146,11 +178,16 @@ async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
 async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result<()> {
     let broker = connection.read(&format!("/brokers/{id}")).await?;
     let sizes = OfBrokers::read(connection, format).await;
-    let row = Row::new(broker, &load(connection).await, &sizes);
+    let directories = directories(connection).await;
+    let row = Row::new(broker, &load(connection).await, &sizes, &directories);
     format.list(&row, &table(std::slice::from_ref(&row), format), "brokers")?;
     if matches!(format, Format::Table | Format::Wide) && !row.broker.listeners.is_empty() {
         line("")?;
         format.table(&listeners(&row.broker.listeners))?;
+    }
+    if matches!(format, Format::Table | Format::Wide) && !row.directories.is_empty() {
+        line("")?;
+        format.table(&directory_table(&row.directories))?;
     }
     explain_sizes(&[row], &sizes, format);
     Ok(())
@@ -229,10 +266,12 @@ fn table(rows: &[Row], format: Format) -> Table {
             broker,
             usage,
             size,
+            directories,
         } = row;
         let state = match (broker.fenced, broker.shutting_down) {
             (true, _) => "Fenced",
             (false, true) => "Stopping",
+            (false, false) if directories.iter().any(|it| it.is_offline) => "Degraded",
             (false, false) => "Online",
         };
         let mut cells = vec![
@@ -271,4 +310,22 @@ fn listeners(listeners: &[ListenerBody]) -> Table {
         ]
     });
     Table::new("LISTENER HOST PORT PROTOCOL", "", rows)
+}
+
+fn directory_table(directories: &[LogDirectory]) -> Table {
+    let rows = directories.iter().map(|it| {
+        let state = if it.is_offline { "Offline" } else { "Online" };
+        vec![
+            or_dash(it.path.as_ref()),
+            or_dash(it.id.as_ref()),
+            state.to_owned(),
+            or_dash(it.percent_used.map(|used| format!("{used}%"))),
+            it.offline_replicas.to_string(),
+        ]
+    });
+    Table::new(
+        "LOG-DIRECTORY ID STATE DISK-USED OFFLINE-REPLICAS",
+        "",
+        rows,
+    )
 }

@@ -2,7 +2,9 @@
 
 use std::ops::RangeInclusive;
 
-use dmq_metadata::{BrokerId, Image, PartitionId, PartitionKey, TopicName};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use dmq_metadata::{BrokerId, DirectoryId, Image, PartitionId, PartitionKey, TopicName};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use kafka_protocol::messages::{self, DescribeLogDirsRequest};
@@ -11,6 +13,8 @@ use super::{ClientError, TAGS, body, error_code, frame};
 use crate::length_check::Reader;
 
 const DIRECTORIES_MAX: usize = 1_000;
+/// Paths end up in messages and metric labels.
+const PATH_CHARS_MAX: usize = 255;
 /// A broker measures its directories one after another, so the free space of one volume can differ
 /// between them by this share of its capacity.
 const DRIFT_DIVISOR: u64 = 1_000;
@@ -34,6 +38,21 @@ pub struct LogDirs {
     pub space: Option<Space>,
     /// Like `space`, without the volumes whose directories are all cordoned.
     pub open_space: Option<Space>,
+    /// Includes the offline ones.
+    pub directories: Vec<Directory>,
+}
+
+/// One log directory. The response does not have its ID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Directory {
+    pub path: String,
+    pub is_offline: bool,
+    pub space: Option<Space>,
+}
+
+/// Formats a directory's ID as it appears in `meta.properties` and in the broker's log.
+pub fn format_directory_id(id: DirectoryId) -> String {
+    URL_SAFE_NO_PAD.encode(id.0)
 }
 
 /// A log directory, or all those that share a volume.
@@ -91,35 +110,46 @@ pub fn read(
         (None, count) if count > DIRECTORIES_MAX => return Err(ClientError::Malformed),
         (None, count) => count,
     };
-    let (mut replicas, mut online) = (Vec::new(), Vec::new());
+    let (mut replicas, mut online, mut directories) = (Vec::new(), Vec::new(), Vec::new());
     for _ in 0..count {
-        let (error, _path) = (error_code(&mut reader)?, reader.text()?);
+        let (error, path) = (error_code(&mut reader)?, reader.text()?);
+        let path = String::from_utf8_lossy(path)
+            .chars()
+            .take(PATH_CHARS_MAX)
+            .collect();
         let before = replicas.len();
         let log_bytes = read_topics(&mut reader, image, broker, &mut replicas)?;
         let (capacity, free) = (size(&mut reader)?, size(&mut reader)?);
         let is_open = version.0 < 5 || reader.array()? == [0];
         reader.skip(&TAGS)?;
+        let sizes = capacity.filter(|bytes| *bytes > 0).zip(free);
+        let space = sizes.map(|(capacity_bytes, free)| Space {
+            capacity_bytes,
+            free_bytes: free.min(capacity_bytes),
+        });
+        directories.push(Directory {
+            path,
+            is_offline: error == Some(ResponseError::KafkaStorageError),
+            space,
+        });
         if error.is_some() {
             replicas.truncate(before);
             continue;
         }
-        let sizes = capacity.filter(|bytes| *bytes > 0).zip(free);
-        online.push(sizes.map(|(capacity_bytes, free)| Volume {
-            space: Space {
-                capacity_bytes,
-                free_bytes: free.min(capacity_bytes),
-            },
+        online.push(space.map(|space| Volume {
+            space,
             log_bytes,
             is_open,
         }));
     }
     reader.skip(&TAGS)?;
-    let directories: Option<Vec<Volume>> = online.into_iter().collect();
-    let volumes = volumes(directories.unwrap_or_default());
+    let online: Option<Vec<Volume>> = online.into_iter().collect();
+    let volumes = volumes(online.unwrap_or_default());
     Ok(LogDirs {
         replicas,
         space: total(volumes.iter()),
         open_space: total(volumes.iter().filter(|volume| volume.is_open)),
+        directories,
     })
 }
 

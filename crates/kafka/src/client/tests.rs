@@ -227,7 +227,7 @@ fn only_current_assigned_replicas_in_online_directories_count() {
         ("orders", -1, 40, false),
         ("deleted", 0, 50, false),
     ];
-    let offline = directory(-1, -1, &[("orders", 2, 60, false)]);
+    let offline = directory(-1, -1, &[("orders", 2, 60, false)]).with_log_dir("/b".into());
     let found = read(&[
         directory(100 * GB, 40 * GB, &logs),
         offline.with_error_code(ResponseError::KafkaStorageError.code()),
@@ -236,6 +236,13 @@ fn only_current_assigned_replicas_in_online_directories_count() {
     let found = found.unwrap();
     assert_eq!(found.replicas, [(key(0), 10), (key(1), 20)]);
     assert_eq!(gigabytes(found.space), Some((110, 49)));
+    let each = found.directories.iter();
+    let each = each.map(|it| (it.path.as_str(), it.is_offline, gigabytes(it.space)));
+    assert!(each.eq([
+        ("", false, Some((100, 40))),
+        ("/b", true, None),
+        ("", false, Some((10, 9)))
+    ]));
 }
 
 #[test]

@@ -2,10 +2,13 @@
 //! terse, because they are columns of `kubectl get`. `BrokersHealthy` has the details.
 
 use dmq_api::rest::broker_health::BrokerHealth;
-use dmq_crd::Reason;
 use dmq_crd::condition::{BROKERS_HEALTHY, BROKERS_ONLINE, PARTITIONS_AVAILABLE};
+use dmq_crd::{DmqMetadataClusterStatus as Status, Reason};
 
 use super::condition_rules::Verdict;
+use super::events::EventNote;
+
+const DIRECTORY_OFFLINE: &str = "LogDirectoryOffline";
 
 /// `was_reported` is whether the stored status has these conditions.
 pub(super) fn verdicts(health: Option<&BrokerHealth>, was_reported: bool) -> Option<[Verdict; 3]> {
@@ -46,9 +49,11 @@ pub(super) fn verdicts(health: Option<&BrokerHealth>, was_reported: bool) -> Opt
 }
 
 fn details(health: &BrokerHealth) -> Verdict {
+    let has_offline_replicas = (health.log_directories.iter()).any(|it| it.offline_replicas > 0);
     let (status, reason) = match (health.problems.is_empty(), health.warnings.is_empty()) {
         (true, true) => return Verdict::healthy(BROKERS_HEALTHY, "no problems"),
         (true, false) => ("True", "BrokerWarnings"),
+        (false, _) if has_offline_replicas => ("False", DIRECTORY_OFFLINE),
         (false, _) => ("False", "BrokerProblems"),
     };
     let all = health.problems.iter().chain(&health.warnings);
@@ -61,9 +66,23 @@ fn details(health: &BrokerHealth) -> Verdict {
     )
 }
 
+/// Returns a warning when the controller starts to report an offline log directory.
+pub(super) fn directory_event(last: &Status, next: &Status) -> Option<EventNote> {
+    let [before, now] = [last, next].map(|status| {
+        let condition = status.condition(BROKERS_HEALTHY);
+        condition.filter(|it| it.reason == DIRECTORY_OFFLINE)
+    });
+    let new = now.filter(|_| before.is_none())?;
+    Some(EventNote::warning(
+        Reason::from(DIRECTORY_OFFLINE),
+        &new.message,
+    ))
+}
+
 #[cfg(test)]
 mod tests {
-    use dmq_api::rest::broker_health::BrokerProblem;
+    use dmq_api::rest::broker_health::{BrokerProblem, LogDirectory};
+    use serde_json::json;
 
     use super::*;
 
@@ -71,6 +90,23 @@ mod tests {
         let all = verdicts(health, was_reported).into_iter().flatten();
         all.map(|it| format!("{} {}", it.status, it.message))
             .collect()
+    }
+
+    #[test]
+    fn offline_directory_causes_one_event() {
+        let (mut health, mut directory) = (BrokerHealth::default(), LogDirectory::default());
+        directory.offline_replicas = 1;
+        health.log_directories.push(directory);
+        health.problems = vec![BrokerProblem::new("/b is offline", "")];
+        let it = details(&health);
+        let condition = json!({
+            "type": it.type_, "status": it.status, "reason": it.reason.as_str(),
+            "message": it.message, "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        let status: Status = serde_json::from_value(json!({"conditions": [condition]})).unwrap();
+        let event = directory_event(&Status::default(), &status).unwrap();
+        assert_eq!(event.note, "/b is offline");
+        assert_eq!(directory_event(&status, &status), None);
     }
 
     #[test]

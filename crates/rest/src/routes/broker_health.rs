@@ -7,6 +7,7 @@ use dmq_api::rest::query::ReadQuery;
 use dmq_metadata::{BrokerId, Image, Partition};
 use utoipa_axum::routes;
 
+use super::log_directories;
 use super::summary::scan;
 use crate::error::ApiError;
 use crate::extract::{Params, freshness};
@@ -28,7 +29,13 @@ async fn get_broker_health(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let view = app.handle.read(freshness(&query)?).await?;
-    scan(view, assess).await
+    let sizes = app.sizes.is_enabled().then(|| app.sizes.latest());
+    let verdict = move |image: &Image| {
+        let mut health = assess(image);
+        log_directories::assess(&mut health, image, sizes.as_ref());
+        health
+    };
+    scan(view, verdict).await
 }
 
 /// Returns the brokers that are down and that a reassignment waits for: its targets, and its

@@ -12,6 +12,7 @@ use dmq_runtime::metrics;
 use http::HeaderValue;
 use http::header::CONTENT_TYPE;
 
+use super::log_directories;
 use crate::error::ApiError;
 use crate::http::respond;
 use crate::state::App;
@@ -82,6 +83,19 @@ fn up() -> Result<Response, ApiError> {
 pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiError> {
     let (status, view) = (app.handle.status(), app.handle.view());
     let states = app.health.partition_states(Arc::clone(&view)).await;
+    let mut directories = Vec::new();
+    if status.is_leader() && view.image.serves_kafka() {
+        let (view, sizes) = (Arc::clone(&view), app.sizes.latest());
+        let is_degraded = states.is_none_or(|it| it.under_replicated > 0);
+        // Not on the scan thread, because a scrape must not queue behind listings.
+        let scan = tokio::task::spawn_blocking(move || {
+            log_directories::list(&view.image, &sizes, is_degraded)
+        });
+        directories = scan
+            .await
+            .map_err(|error| ApiError::new(Code::Internal, error.to_string()))?;
+    }
+    app.metrics.kafka.observe_directories(&directories);
     app.metrics.observe_status(&status, view.image.counts());
     app.metrics.observe_state(&status, &view.image, states);
     let unclean = view.image.unclean_elections();

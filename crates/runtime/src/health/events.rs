@@ -3,8 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use dmq_api::rest::health::{
-    ExplainedEvent, ExplainedEvents, HealthEvent, HealthEventKind as Kind, QuorumHealth,
+    DirectoryEvent, ExplainedEvent, ExplainedEvents, HealthEvent, HealthEventKind as Kind,
+    QuorumHealth,
 };
+use dmq_kafka::client::log_dirs::format_directory_id;
+use dmq_metadata::Brokers;
 use dmq_settings::quorum::MemberState;
 
 use super::report::Fencing;
@@ -19,6 +22,8 @@ type Sessions = BTreeMap<u32, (u64, bool)>;
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     events: VecDeque<ExplainedEvent>,
+    /// Separate, because released clients reject an unknown kind of event.
+    directories: VecDeque<DirectoryEvent>,
     /// The members that were down in the last verdict.
     down: BTreeSet<u32>,
     /// The members whose last event is `MemberLost`.
@@ -72,6 +77,27 @@ impl Recorder {
         self.brokers = Some(after);
     }
 
+    /// Records the log directories that brokers no longer have online.
+    pub(super) fn observe_directories(&mut self, before: &Brokers, after: &Brokers, now: i64) {
+        for broker in after.values() {
+            let old = before.get(&broker.id).and_then(|it| it.kafka.as_ref());
+            let Some((old, new)) = old.zip(broker.kafka.as_ref()) else {
+                continue;
+            };
+            let known = old.directories.iter();
+            for id in known.filter(|id| !new.directories.contains(id)) {
+                let (broker, directory) = (broker.id.0, format_directory_id(*id));
+                tracing::warn!(broker, directory, "a broker's log directory went offline");
+                let mut event = DirectoryEvent::default();
+                (event.timestamp, event.broker_id, event.directory_id) = (now, broker, directory);
+                if self.directories.len() == HISTORY_MAX {
+                    self.directories.pop_front();
+                }
+                self.directories.push_back(event);
+            }
+        }
+    }
+
     /// Adds the reason to the last fencing of each broker that is still fenced in that epoch.
     pub(super) fn explain(&mut self, reasons: &[Fencing]) {
         let brokers = self.brokers.as_ref();
@@ -92,6 +118,7 @@ impl Recorder {
     pub(super) fn history(&self) -> ExplainedEvents {
         let mut history = ExplainedEvents::default();
         history.events = self.events.iter().cloned().collect();
+        history.offline_directories = self.directories.iter().cloned().collect();
         history
     }
 

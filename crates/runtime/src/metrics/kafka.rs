@@ -3,6 +3,7 @@
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use dmq_api::rest::broker_health::LogDirectory;
 use dmq_kafka::ResponseError;
 use dmq_metadata::Image;
 use prometheus_client::encoding::EncodeLabelSet;
@@ -19,6 +20,10 @@ type Number = Gauge<u64, AtomicU64>;
 
 const SIZE_ERRORS: &str =
     "Number of online Kafka brokers for which the controller's latest request for sizes failed";
+const DIRECTORY_OFFLINE: &str = "1 for each log directory of a Kafka broker that is known to be \
+    offline. Only the controller reports it";
+const DIRECTORY_USED: &str = "Used share of the volume that holds a Kafka broker's log directory. \
+    Only the controller reports it, and only with sizes";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ApiLabel {
@@ -36,6 +41,12 @@ struct BrokerLabel {
     broker: u32,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct DirectoryLabels {
+    broker: u32,
+    directory: String,
+}
+
 /// Clones share the metrics.
 #[derive(Clone, Debug)]
 pub struct KafkaMetrics {
@@ -51,6 +62,8 @@ pub struct KafkaMetrics {
     pub denials: Counter,
     heartbeat_age: Family<BrokerLabel, Gauge<f64, AtomicU64>>,
     metadata_lag: Family<BrokerLabel, Number>,
+    directory_offline: Family<DirectoryLabels, Number>,
+    directory_used: Family<DirectoryLabels, Gauge<f64, AtomicU64>>,
 }
 
 /// What the controller knows about a registered broker.
@@ -64,6 +77,10 @@ pub struct BrokerProgress {
 
 /// Counts as a connection until it is dropped.
 pub struct OpenConnection<'a>(&'a Number);
+
+fn family<F: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> F {
+    register(registry, name, help, F::default())
+}
 
 impl KafkaMetrics {
     pub(super) fn new(registry: &mut Registry) -> Self {
@@ -86,17 +103,15 @@ impl KafkaMetrics {
                 "Number of Kafka brokers that this node withholds metadata from after a recovery",
             ),
             size_errors: gauge(registry, "size_errors", SIZE_ERRORS),
-            requests: register(
+            requests: family(
                 registry,
                 "requests",
                 "Kafka requests completed, by API. A forwarded request counts under its own API",
-                Family::default(),
             ),
-            errors: register(
+            errors: family(
                 registry,
                 "request_errors",
                 "Kafka responses that report an error, by API and by their first error",
-                Family::default(),
             ),
             seconds: register(
                 registry,
@@ -120,20 +135,38 @@ impl KafkaMetrics {
                 "denials",
                 "Operations on Kafka resources that the authorizer denied",
             ),
-            heartbeat_age: register(
+            heartbeat_age: family(
                 registry,
                 "broker_heartbeat_age_seconds",
                 "Time since a registered Kafka broker's last heartbeat, or since this node became \
                  the controller, in seconds. Only the controller reports it",
-                Family::default(),
             ),
-            metadata_lag: register(
+            metadata_lag: family(
                 registry,
                 "broker_metadata_lag",
                 "Number of metadata records that a registered Kafka broker has not fetched. Only \
                  the controller reports it",
-                Family::default(),
             ),
+            directory_offline: family(registry, "log_directory_offline", DIRECTORY_OFFLINE),
+            directory_used: family(registry, "log_directory_used_ratio", DIRECTORY_USED),
+        }
+    }
+
+    pub fn observe_directories(&self, directories: &[LogDirectory]) {
+        self.directory_offline.clear();
+        self.directory_used.clear();
+        for directory in directories {
+            let labels = DirectoryLabels {
+                broker: directory.broker_id,
+                directory: directory.name().to_owned(),
+            };
+            if directory.is_offline {
+                self.directory_offline.get_or_create(&labels).set(1);
+            }
+            if let Some(percent) = directory.percent_used.and_then(|it| u8::try_from(it).ok()) {
+                let ratio = f64::from(percent) / 100.0;
+                self.directory_used.get_or_create(&labels).set(ratio);
+            }
         }
     }
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use dmq_api::rest::broker_health::LogDirectory;
 use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::{ClusterId, Counts, Image, Incarnation, StateCounts};
 use dmq_raft::{Configuration, DirectoryId, LogIndex, MemberId, NodeId, Role};
@@ -42,6 +43,9 @@ fn manual_lists_every_metric() {
     };
     metrics.kafka.observe(&image, 0, &[broker]);
     metrics.controller.observe(0, &status.counters, 0);
+    let mut directory = LogDirectory::default();
+    (directory.is_offline, directory.percent_used) = (true, Some(1));
+    metrics.kafka.observe_directories(&[directory]);
     page::check("node", &metrics.registry);
 }
 

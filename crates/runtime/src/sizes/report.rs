@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use dmq_kafka::client::log_dirs::{LogDirs, Space};
+use dmq_kafka::client::log_dirs::{Directory, LogDirs, Space};
 use dmq_metadata::{PartitionId, PartitionKey, TopicId};
 
 /// The sizes of a broker's replicas and volumes at one time.
@@ -12,6 +12,7 @@ pub struct Report {
     pub space: Option<Space>,
     /// Like `space`, without the volumes whose directories are all cordoned. New replicas go here.
     pub open_space: Option<Space>,
+    pub directories: Vec<Directory>,
     /// When the request was sent.
     pub(super) asked_at: Instant,
     total_bytes: u64,
@@ -33,6 +34,7 @@ impl Report {
         Self {
             space,
             open_space: space,
+            directories: Vec::new(),
             asked_at: Instant::now(),
             total_bytes: bytes.iter().copied().fold(0, u64::saturating_add),
             topics: topics.into(),
@@ -65,6 +67,7 @@ impl From<LogDirs> for Report {
     fn from(found: LogDirs) -> Self {
         Self {
             open_space: found.open_space,
+            directories: found.directories,
             ..Self::new(found.replicas, found.space)
         }
     }

@@ -69,7 +69,7 @@ export async function post(path, body, timeoutMs) {
 
 /**
  * The responses that the previous refresh used.
- * @type {Map<string, Reply>}
+ * @type {Map<string, Reply & {at: number}>}
  */
 let recent = new Map();
 
@@ -86,8 +86,21 @@ export function metadataReader(quorum) {
     const url = urlOf(path, query);
     const key = `${quorum.incarnation} ${url}`;
     const known = previous.get(key);
-    const reply = known?.index === String(quorum.appliedIndex) ? known : await request(url);
+    const isValid = known?.index === String(quorum.appliedIndex) && !hasExpired(known);
+    const reply =
+      current.get(key) ?? (isValid ? known : { ...(await request(url)), at: performance.now() });
     current.set(key, reply);
     return reply.body;
   };
+}
+
+const OBSERVATION_MAX_AGE_MS = 10000;
+
+/**
+ * The brokers' disks and warnings can change without a new index.
+ * @param {{body: any, at: number}} reply
+ */
+function hasExpired({ body, at }) {
+  const isObserved = body.logDirectories?.length || body.warnings?.length;
+  return Boolean(isObserved) && performance.now() - at > OBSERVATION_MAX_AGE_MS;
 }

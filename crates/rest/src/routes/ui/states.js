@@ -79,12 +79,15 @@ export function topicState(topic) {
  * @param {Broker} broker
  * @returns {[Tone, string][]}
  */
-export function brokerConditions({ registered, fenced, shuttingDown, cordoned }) {
+export function brokerConditions({ registered, fenced, shuttingDown, cordoned, directories = [] }) {
   /** @type {[Tone, string][]} */
   const found = [];
   if (!registered) found.push(["bad", "not registered"]);
   else if (fenced) found.push(["bad", "fenced"]);
   else if (shuttingDown) found.push(["warn", "shutting down"]);
+  for (const { isOffline, path, id } of directories) {
+    if (isOffline) found.push(["bad", `directory ${path ?? id} offline`]);
+  }
   if (cordoned) found.push(["info", "cordoned"]);
   return found;
 }

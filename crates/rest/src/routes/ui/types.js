@@ -44,6 +44,17 @@
  * @typedef {object} BrokerHealth
  * @property {{message: string, isCritical: boolean}[]} problems
  * @property {{message: string}[]} [warnings]
+ * @property {LogDirectory[]} [logDirectories]
+ */
+
+/**
+ * @typedef {object} LogDirectory
+ * @property {number} brokerId
+ * @property {string | null} id
+ * @property {string | null} path
+ * @property {boolean} isOffline
+ * @property {number} offlineReplicas
+ * @property {number | null} percentUsed
  */
 
 /**
@@ -107,7 +118,10 @@
  * @property {{name: string, host: string, port: number, securityProtocol?: string}[]} [listeners]
  */
 
-/** @typedef {Load & Partial<Registration> & {size?: BrokerSize}} Broker */
+/**
+ * @typedef {{size?: BrokerSize, directories?: LogDirectory[]}} Disks
+ * @typedef {Load & Partial<Registration> & Disks} Broker
+ */
 
 /**
  * @typedef {object} BrokerSize A broker in `GET /sizes`.
@@ -218,5 +232,7 @@
  * @typedef {{sequence: number, timestamp: number, kind: string, id: number, reason?: string}}
  *   HealthEvent
  */
+
+/** @typedef {{timestamp: number, brokerId: number, directoryId: string}} DirectoryEvent */
 
 export {};

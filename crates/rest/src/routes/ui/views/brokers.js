@@ -13,7 +13,7 @@ import { settingsCard } from "./settings.js";
 
 /** @import { Read } from "../api.js" */
 /** @import { View } from "../main.js" */
-/** @import { Broker, Load, Registration } from "../types.js" */
+/** @import { Broker, BrokerHealth, Load, Registration } from "../types.js" */
 /** @import { Column } from "../widgets.js" */
 
 /**
@@ -86,7 +86,14 @@ async function readBrokers(read) {
   const [load, registrations] = await Promise.all([read("load"), read("brokers")]);
   const byId = new Map(registrations.map((broker) => [broker.id, broker]));
   const { known, unknown } = await sizes;
-  const brokers = load.brokers.map((it) => ({ ...byId.get(it.id), ...it, size: known.get(it.id) }));
+  /** @type {BrokerHealth} */
+  const { logDirectories = [] } = await read("broker-health");
+  const brokers = load.brokers.map((it) => ({
+    ...byId.get(it.id),
+    ...it,
+    size: known.get(it.id),
+    directories: logDirectories.filter(({ brokerId }) => brokerId === it.id),
+  }));
   return { brokers, unknown };
 }
 
@@ -137,7 +144,7 @@ export async function brokerView(route, read) {
     settingsCard(read, `brokers/${broker.id}`, "Settings"),
   ]);
   const error = broker.size?.error ? `Failed to measure this broker: ${broker.size.error}` : "";
-  return [card(top, details, note(error), listeners(broker)), ...cards];
+  return [card(top, details, note(error), listeners(broker)), ...directoryCards(broker), ...cards];
 }
 
 /** @param {Broker} broker */
@@ -149,4 +156,20 @@ function listeners({ listeners: rows = [] }) {
     { title: "Protocol", cell: ({ securityProtocol }) => securityProtocol },
   ];
   return table({ label: "Listeners", columns, rows, key: ({ name }) => name, empty: "" });
+}
+
+/** @param {Broker} broker */
+function directoryCards({ directories: rows = [] }) {
+  if (!rows.length) return [];
+  /** @type {Column<typeof rows[0]>[]} */
+  const columns = [
+    { title: "Path", cell: ({ path }) => path },
+    { title: "ID", cell: ({ id }) => id },
+    { title: "State", cell: ({ isOffline }) => (isOffline ? badge("bad", "offline") : "online") },
+    { title: "Disk used", cell: ({ percentUsed: used }) => (used === null ? null : `${used}%`) },
+    { title: "Offline replicas", style: "number", cell: (row) => number(row.offlineReplicas) },
+  ];
+  const label = "Log directories";
+  const list = table({ label, columns, rows, key: ({ id, path }) => `${id} ${path}`, empty: "" });
+  return [card({ id: "directories", title: label, isWide: true }, list)];
 }

@@ -5,8 +5,9 @@ import { element } from "../dom.js";
 import { dateTime } from "../format.js";
 import { card } from "../widgets.js";
 
-/** @import { HealthEvent, RoleEvent } from "../types.js" */
+/** @import { DirectoryEvent, HealthEvent, RoleEvent } from "../types.js" */
 /** @import { Tone } from "../widgets.js" */
+/** @typedef {{events: HealthEvent[], offlineDirectories?: DirectoryEvent[]}} HealthEvents */
 /** @typedef {{key: string, timestamp: number, tone: Tone, text: string}} Line */
 
 /** @type {Record<string, [tone: Tone, subject: string, predicate: string]>} */
@@ -29,9 +30,13 @@ const FENCE_REASONS = {
 };
 
 export async function eventsCard() {
-  /** @type {[{events: RoleEvent[]}, {events: HealthEvent[]}]} */
+  /** @type {[{events: RoleEvent[]}, HealthEvents]} */
   const [roles, health] = await Promise.all([get("quorum/events"), get("quorum/health/events")]);
   const lines = [...roles.events.flatMap(roleLines), ...health.events.map(healthLine)];
+  for (const { timestamp, brokerId, directoryId } of health.offlineDirectories ?? []) {
+    const text = `Log directory ${directoryId} of broker ${brokerId} went offline`;
+    lines.push({ key: `${timestamp} ${directoryId}`, timestamp, tone: "bad", text });
+  }
   lines.sort((a, b) => a.timestamp - b.timestamp).reverse();
   const items = lines.map(({ key, timestamp, tone, text }) => {
     const time = element("time", {}, dateTime(timestamp));
