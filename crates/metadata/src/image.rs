@@ -3,6 +3,7 @@
 
 mod configs;
 mod counts;
+mod isr_changes;
 mod kafka;
 mod update;
 mod usage;
@@ -14,6 +15,7 @@ use imbl::{OrdMap, OrdSet};
 
 pub use self::configs::{ConfigSource, DescribedConfig};
 pub use self::counts::Counts;
+use self::isr_changes::IsrChanges;
 use self::kafka::KafkaState;
 use self::usage::Usage;
 use crate::broker::Broker;
@@ -57,6 +59,7 @@ pub struct Image {
     counts: Counts,
     usage: Usage,
     unclean_elections: u64,
+    isr_changes: IsrChanges,
     hash: StateHash,
 }
 
@@ -91,6 +94,7 @@ impl Image {
             kafka: KafkaState::default(),
             groups: OrdMap::new(),
             unclean_elections: 0,
+            isr_changes: IsrChanges::default(),
             indexes: Indexes::default(),
             counts: Counts::default(),
             usage: Usage::default(),

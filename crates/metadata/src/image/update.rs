@@ -117,6 +117,7 @@ impl Image {
             .insert(partition.key(), Arc::clone(partition));
         if let Some(old) = &old {
             self.unhash(Row::Partition(old));
+            self.isr_changes.record(old, partition);
             self.unclean_elections += u64::from(partition.is_unclean_successor_of(old));
         }
         self.index_move(old.as_deref(), Some(partition));

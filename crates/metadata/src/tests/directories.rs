@@ -334,3 +334,16 @@ fn requested_unclean_election_does_not_need_the_topic_config() {
     cluster.expect(elect("orders", 0, Election::Unclean));
     assert_eq!(state(&cluster, 0), "leader 2 isr [2] epochs 2/3 recovering");
 }
+
+#[test]
+fn isr_counters_ignore_replicas_that_a_reassignment_removes() {
+    let mut cluster = Cluster::with_brokers(3);
+    cluster.expect(assigned("orders", &[&[1, 2]]));
+    cluster.set_isr("orders", 0, &[1]);
+    cluster.set_isr("orders", 0, &[1, 2]);
+    cluster.expect(reassign("orders", 0, &[1, 3]));
+    cluster.set_isr("orders", 0, &[1, 2, 3]);
+    assert_eq!(cluster.partition("orders", 0).isr.len(), 2);
+    let image = &cluster.image;
+    assert_eq!((image.isr_shrinks(), image.isr_expands()), (1, 2));
+}

@@ -98,10 +98,9 @@ pub(crate) async fn get_metrics(State(app): State<App>) -> Result<Response, ApiE
     app.metrics.kafka.observe_directories(&directories);
     app.metrics.observe_status(&status, view.image.counts());
     app.metrics.observe_state(&status, &view.image, states);
-    let unclean = view.image.unclean_elections();
     app.metrics
         .controller
-        .observe(unclean, &status.counters, app.streams.readers());
+        .observe(&view.image, &status.counters, app.streams.readers());
     app.metrics
         .raft
         .unknown_voters

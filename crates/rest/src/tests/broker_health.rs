@@ -124,3 +124,12 @@ async fn partition_without_a_spare_replica_needs_downtime() {
         .await;
     assert_eq!(too_long.status, 422);
 }
+
+#[tokio::test]
+async fn isr_metrics_count_the_replicas_of_a_fenced_broker() {
+    let server = cluster().await;
+    server.member.fence(3);
+    let metrics = server.get("//metrics").await.text;
+    assert!(metrics.contains("dmq_controller_isr_shrinks_total 2\n"));
+    assert!(metrics.contains("dmq_controller_isr_expands_total 0\n"));
+}

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use dmq_metadata::Image;
 use dmq_replica::{Counters, FenceReason};
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
@@ -22,6 +23,8 @@ struct ReasonLabel {
 #[derive(Debug)]
 pub struct ControllerMetrics {
     unclean_elections: Counter,
+    isr_shrinks: Counter,
+    isr_expands: Counter,
     timed_out_sessions: Counter,
     fencings: Family<ReasonLabel, Counter>,
     change_readers: Number,
@@ -41,6 +44,16 @@ impl ControllerMetrics {
                 registry,
                 "unclean_leader_elections",
                 "Unclean partition leader elections applied since this node loaded its metadata",
+            ),
+            isr_shrinks: counter(
+                registry,
+                "isr_shrinks",
+                "Replicas that dropped out of an ISR since this node loaded its metadata",
+            ),
+            isr_expands: counter(
+                registry,
+                "isr_expands",
+                "Replicas that joined an ISR since this node loaded its metadata",
             ),
             timed_out_sessions: counter(
                 registry,
@@ -71,13 +84,15 @@ impl ControllerMetrics {
     }
 
     /// Copies counts that other components maintain.
-    pub fn observe(&self, unclean_elections: u64, counters: &Counters, change_readers: usize) {
-        self.unclean_elections
-            .inner()
-            .store(unclean_elections, Ordering::Relaxed);
-        self.timed_out_sessions
-            .inner()
-            .store(counters.sessions_timed_out, Ordering::Relaxed);
+    pub fn observe(&self, image: &Image, counters: &Counters, change_readers: usize) {
+        for (counter, count) in [
+            (&self.unclean_elections, image.unclean_elections()),
+            (&self.isr_shrinks, image.isr_shrinks()),
+            (&self.isr_expands, image.isr_expands()),
+            (&self.timed_out_sessions, counters.sessions_timed_out),
+        ] {
+            counter.inner().store(count, Ordering::Relaxed);
+        }
         for (reason, count) in FenceReason::ALL.into_iter().zip(counters.fenced) {
             let reason = reason.name();
             let counter = self.fencings.get_or_create(&ReasonLabel { reason });

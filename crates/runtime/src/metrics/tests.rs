@@ -42,7 +42,7 @@ fn manual_lists_every_metric() {
         lag: Some(0),
     };
     metrics.kafka.observe(&image, 0, &[broker]);
-    metrics.controller.observe(0, &status.counters, 0);
+    metrics.controller.observe(&image, &status.counters, 0);
     let mut directory = LogDirectory::default();
     (directory.is_offline, directory.percent_used) = (true, Some(1));
     metrics.kafka.observe_directories(&[directory]);
