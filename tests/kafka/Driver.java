@@ -28,10 +28,12 @@ public class Driver {
     /** Only guards against hangs. */
     static final Duration TIMEOUT = Duration.ofSeconds(120);
     static final Duration POLL = Duration.ofMillis(100);
+    static final ObjectMapper JSON = new ObjectMapper();
 
     static String brokers;
     static Admin admin;
     static Load load;
+    static Writers writers = new Writers();
 
     public static void main(String[] arguments) throws IOException {
         // Keeps log lines out of the captured output of tools.
@@ -39,16 +41,15 @@ public class Driver {
         org.slf4j.LoggerFactory.getLogger(Driver.class);
         PrintStream responses = System.out;
         System.setOut(System.err);
-        ObjectMapper json = new ObjectMapper();
         BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = commands.readLine()) != null; ) {
             Map<String, String> response;
             try {
-                response = Map.of("output", run(json.readValue(line, String[].class)));
+                response = Map.of("output", run(JSON.readValue(line, String[].class)));
             } catch (Exception | AssertionError error) {
                 response = Map.of("error", describe(error));
             }
-            responses.println(json.writeValueAsString(response));
+            responses.println(JSON.writeValueAsString(response));
         }
         Runtime.getRuntime().halt(0);
     }
@@ -90,6 +91,13 @@ public class Driver {
             case "load-progress" -> load.awaitProgress();
             case "load-verify" -> { return load.verify(); }
             case "load-finish" -> { return load.finish(); }
+            case "writers-start" ->
+                writers.start(words[1], Integer.parseInt(words[2]), Integer.parseInt(words[3]));
+            case "writers-counts" -> { return JSON.writeValueAsString(writers.acknowledged); }
+            case "writers-stop" -> {
+                writers.stop();
+                writers = new Writers();
+            }
             default -> throw new IllegalArgumentException("unknown command " + words[0]);
         }
         return "";
@@ -622,6 +630,52 @@ public class Driver {
                 checkFails(user.createTopics(List.of(Tools.topic("denied", 1))).all(),
                     TopicAuthorizationException.class);
             }
+        }
+    }
+
+    /**
+     * Writes "TOPIC-PARTITION:N" with `acks=all`, and retries each record until it is acknowledged.
+     * Unlike `Load`, it carries on when a log loses records, so the caller decides what that means.
+     */
+    static class Writers {
+        static final String PADDING = "x".repeat(8_000);
+
+        /** The number of acknowledged records in each partition. */
+        final Map<String, Integer> acknowledged = new ConcurrentHashMap<>();
+        final ExecutorService threads = Executors.newCachedThreadPool();
+        KafkaProducer<String, String> producer;
+
+        /** The first `large` records of each partition are padded, and written at full speed. */
+        void start(String topic, int partitions, int large) {
+            if (producer == null) {
+                producer = new KafkaProducer<>(client("acks", "all", "enable.idempotence", "false",
+                    "request.timeout.ms", "5000", "retry.backoff.ms", "500"));
+            }
+            for (int id = 0; id < partitions; id++) {
+                var partition = new TopicPartition(topic, id);
+                acknowledged.put(partition.toString(), 0);
+                threads.submit(() -> write(partition, large));
+            }
+        }
+
+        Void write(TopicPartition to, int large) throws InterruptedException {
+            for (int number = 0; ; ) {
+                String key = number < large ? PADDING : null, value = to + ":" + number;
+                var record = new ProducerRecord<>(to.topic(), to.partition(), key, value);
+                try {
+                    producer.send(record).get();
+                    acknowledged.put(to.toString(), ++number);
+                    if (number < large) continue;
+                } catch (ExecutionException error) {
+                    System.err.println("retrying " + value + ": " + error.getCause());
+                }
+                Thread.sleep(250);
+            }
+        }
+
+        void stop() {
+            threads.shutdownNow();
+            producer.close(Duration.ZERO);
         }
     }
 

@@ -5,7 +5,7 @@
 use dmq_harness::local::{Quorum, QuorumOptions};
 
 use crate::cluster::Cluster;
-use crate::{access, clients, defaults, faults, moves, rebuild, restore, secure, soak};
+use crate::{access, clients, defaults, faults, moves, rebuild, restore, secure};
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
@@ -140,28 +140,6 @@ async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker(
             &workstation,
         ))
         .await?;
-        faults::finish_load(cluster).await
-    };
-    cluster.test(steps).await
-}
-
-#[tokio::test]
-#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
-async fn soak_with_random_faults_loses_no_record() -> anyhow::Result<()> {
-    let options = QuorumOptions::default()
-        .with("kafka.kept-records", faults::KEPT_RECORDS.to_string())
-        .with("kafka.super-users", "User:ANONYMOUS");
-    let cluster = Cluster::new(Quorum::start(&options.with_kafka().with_links()).await?)?;
-    let steps = async |cluster: &mut Cluster| {
-        cluster.add_mixed_brokers()?;
-        for broker in &mut cluster.brokers {
-            let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-            broker.set("authorizer.class.name", authorizer);
-            broker.set("super.users", "User:ANONYMOUS");
-        }
-        cluster.start_brokers().await?;
-        faults::start_load(cluster).await?;
-        soak::run(cluster).await?;
         faults::finish_load(cluster).await
     };
     cluster.test(steps).await

@@ -135,7 +135,8 @@ impl Cluster {
         addresses.join(",")
     }
 
-    fn check(&mut self) -> anyhow::Result<()> {
+    /// Fails if a broker or a node has.
+    pub(crate) fn check(&mut self) -> anyhow::Result<()> {
         check(&mut self.brokers, &mut self.quorum)
     }
 

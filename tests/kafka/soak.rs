@@ -1,49 +1,85 @@
-//! Injects random faults into nodes and brokers for a given time, and reports the nodes' memory.
+//! Runs documented procedures under load, with faults that overlap them and each other.
+//!
+//! A round fails if it loses an acknowledged record that a replica still had, if the cluster does
+//! not heal once the faults have ended, or if `check` reports `healthy` while writes stall.
+//!
+//! Reading order: `round` (what a seed selects), `trial` (the course of a round), `procedures`,
+//! `outages` (the faults), `advice` and `records` (what must survive).
+#![allow(clippy::print_stdout, reason = "test output reports each round")]
 
+mod advice;
+mod outages;
+mod procedures;
+mod records;
+mod round;
+mod trial;
+
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use anyhow::Context as _;
-use dmq_api::rest::topics::TopicList;
-use dmq_ids::SeededRng;
+use anyhow::{Context as _, ensure};
+use dmq_harness::kafka::{Broker, Distribution};
+use dmq_harness::local::{Quorum, QuorumOptions};
 
-use crate::cluster::Cluster;
+use self::round::{Round, epoch_without_records, known_losses};
+use self::trial::Trial;
+use crate::cluster::{BOOTSTRAP_SERVERS, Cluster};
 use crate::faults;
 
-/// The time between faults, in which the cluster only runs under load.
-const INTERVAL: Duration = Duration::from_secs(20);
+/// The variable with the server that an upgrade starts from.
+const PREVIOUS_RELEASE: &str = "DMQ_RELEASE_4_BIN";
+/// Keeps the rounds of different values of `DMQ_TEST_SEED` apart.
+const ROUNDS_PER_SEED: u64 = 1000;
 
-#[derive(Clone, Copy, Debug)]
-enum Fault {
-    PauseController,
-    IsolateController,
-    WipeBroker,
-    KillAllBrokers,
-    RestartBrokers,
-    Reassign,
-    LagBeyondKeptLog,
-    KillController,
-    KillControllerAndBroker,
-    KillAllNodes,
-    RestartNodes,
+const BROKER_PROPERTIES: [(&str, &str); 9] = [
+    (
+        "authorizer.class.name",
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ),
+    ("super.users", "User:ANONYMOUS"),
+    ("auto.create.topics.enable", "false"),
+    ("controller.socket.timeout.ms", "10000"),
+    // A throttle must slow down even a small partition, so that faults strike during its copy.
+    ("replica.fetch.max.bytes", "32768"),
+    ("replication.quota.window.num", "2"),
+    // This write is how a broker notices that a directory has failed.
+    ("replica.high.watermark.checkpoint.interval.ms", "2000"),
+    // After either timeout, a broker without a controller exits.
+    ("log.dir.failure.timeout.ms", "3600000"),
+    ("initial.broker.registration.timeout.ms", "3600000"),
+];
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn known_overlaps_lose_no_record() -> anyhow::Result<()> {
+    Box::pin(run(known_losses()?.into_iter())).await
 }
 
-/// The faults that leave the nodes' processes running.
-const WITHOUT_RESTARTS: [Fault; 7] = [
-    Fault::PauseController,
-    Fault::IsolateController,
-    Fault::WipeBroker,
-    Fault::KillAllBrokers,
-    Fault::RestartBrokers,
-    Fault::Reassign,
-    Fault::LagBeyondKeptLog,
-];
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn epoch_without_records_wins_no_election() -> anyhow::Result<()> {
+    Box::pin(run(std::iter::once(epoch_without_records()?))).await
+}
 
-const WITH_RESTARTS: [Fault; 4] = [
-    Fault::KillController,
-    Fault::KillControllerAndBroker,
-    Fault::KillAllNodes,
-    Fault::RestartNodes,
-];
+/// Runs the rounds in `DMQ_SOAK_ROUNDS`, or those of `DMQ_TEST_SEED` for `DMQ_SOAK_MINUTES`.
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn random_rounds_lose_no_record() -> anyhow::Result<()> {
+    if let Ok(list) = std::env::var("DMQ_SOAK_ROUNDS") {
+        let seeds = list.split(',').map(|seed| seed.trim().parse::<u64>());
+        let seeds = seeds.collect::<Result<Vec<_>, _>>();
+        let seeds = seeds.context("DMQ_SOAK_ROUNDS must be a list such as 1004,1017")?;
+        return Box::pin(run(seeds.into_iter())).await;
+    }
+    let duration = Duration::from_mins(number("DMQ_SOAK_MINUTES", 3)?);
+    let first = number("DMQ_TEST_SEED", 1)?.wrapping_mul(ROUNDS_PER_SEED);
+    let started = Instant::now();
+    let seeds = (first..u64::MAX).take_while(|_| started.elapsed() < duration);
+    // No node restarts in the last quarter, so that a leak would show.
+    let is_allowed =
+        |seed: &u64| started.elapsed() < duration * 3 / 4 || !Round::new(*seed).restarts_nodes();
+    Box::pin(run(seeds.filter(is_allowed))).await
+}
 
 /// Returns the number in an environment variable, or `default` if it is not set.
 fn number(variable: &str, default: u64) -> anyhow::Result<u64> {
@@ -54,58 +90,78 @@ fn number(variable: &str, default: u64) -> anyhow::Result<u64> {
     parsed.with_context(|| format!("{variable} must be a whole number"))
 }
 
-/// Runs for `DMQ_SOAK_MINUTES`. No node restarts in the second half, so that a leak would show.
-pub(crate) async fn run(cluster: &mut Cluster) -> anyhow::Result<()> {
-    let duration = Duration::from_mins(number("DMQ_SOAK_MINUTES", 1)?);
-    let seed = number("DMQ_TEST_SEED", 1)?;
-    cluster.step(&format!("soaking for {duration:?} with the seed {seed}"));
-    let (mut rng, started) = (SeededRng::new(seed), Instant::now());
-    while started.elapsed() < duration {
-        report_memory(cluster)?;
-        let mut choices = WITHOUT_RESTARTS.to_vec();
-        if started.elapsed() < duration / 2 {
-            choices.extend(WITH_RESTARTS);
-        }
-        let fault = choices[rng.below(choices.len())];
-        inject(cluster, fault, rng.below(cluster.brokers.len())).await?;
-        delete_other_topics(cluster).await?;
-        let action = ["--add", "--remove --force"][rng.below(2)];
-        let acl = format!("--allow-principal User:u{} --topic load", rng.below(10));
-        let arguments = format!("{action} {acl}");
-        cluster.tool("AclCommand", &arguments).await?;
-        tokio::time::sleep(INTERVAL).await;
-    }
-    report_memory(cluster)
-}
-
-async fn inject(cluster: &mut Cluster, fault: Fault, broker: usize) -> anyhow::Result<()> {
-    match fault {
-        Fault::PauseController => faults::pause_controller(cluster).await,
-        Fault::IsolateController => faults::isolate_controller(cluster).await,
-        Fault::WipeBroker => faults::wipe_broker(cluster).await,
-        Fault::KillAllBrokers => faults::kill_all_brokers(cluster).await,
-        Fault::RestartBrokers => faults::restart_brokers(cluster).await,
-        Fault::Reassign => faults::reassign(cluster).await,
-        Fault::LagBeyondKeptLog => faults::lag_beyond_kept_log(cluster).await,
-        Fault::KillController => faults::kill_controller(cluster).await,
-        Fault::KillControllerAndBroker => faults::kill_controller_and_broker(cluster, broker).await,
-        Fault::KillAllNodes => faults::kill_all_nodes(cluster).await,
-        Fault::RestartNodes => faults::restart_nodes(cluster).await,
-    }
-}
-
-/// Deletes the topics that a fault has created, so that it can create them again.
-async fn delete_other_topics(cluster: &mut Cluster) -> anyhow::Result<()> {
-    let list = cluster.rest().await?.get("/topics").await?.success()?;
-    for topic in list.body::<TopicList>()?.topics {
-        let name = topic.topic_name;
-        if name != faults::LOAD && !name.starts_with("__") {
-            let arguments = format!("--delete --if-exists --topic {name}");
-            cluster.tool("TopicCommand", &arguments).await?;
-            cluster.is_gone(&name).await?;
+/// Rounds share a cluster. Only an upgrade, and the round after a failure, get a new one.
+async fn run(mut seeds: impl Iterator<Item = u64>) -> anyhow::Result<()> {
+    let (mut passed, mut records, mut failures) = (0_u32, 0_usize, Vec::new());
+    let mut next = seeds.next();
+    while let Some(mut seed) = next.take() {
+        let quorum = Box::pin(start_quorum(Round::new(seed).is_upgrade())).await?;
+        let steps = async |cluster: &mut Cluster| {
+            cluster.quorum.keep_files(true);
+            Box::pin(start_brokers(cluster)).await?;
+            loop {
+                records += Box::pin(Trial::new(cluster, seed)?.run()).await?;
+                passed += 1;
+                report_memory(cluster)?;
+                next = seeds.next();
+                match next.take_if(|it| !Round::new(*it).is_upgrade()) {
+                    Some(following) => seed = following,
+                    None => break,
+                }
+            }
+            cluster.quorum.keep_files(false);
+            anyhow::Ok(())
+        };
+        let result = Box::pin(Cluster::new(quorum)?.test(steps)).await;
+        if let Err(error) = result {
+            let round = Round::new(seed);
+            let failure = format!("FAILED: DMQ_SOAK_ROUNDS={seed} {round:?}\n{error:#}");
+            println!("{failure}");
+            failures.push(failure);
+            next = next.or_else(|| seeds.next());
         }
     }
+    println!("{passed} rounds passed, with {records} records read back");
+    ensure!(failures.is_empty(), "{}", failures.join("\n\n"));
     Ok(())
+}
+
+async fn start_quorum(is_previous_release: bool) -> anyhow::Result<Quorum> {
+    let options = QuorumOptions {
+        standby: 2,
+        ..QuorumOptions::default()
+    };
+    let options = options
+        .with("kafka.kept-records", faults::KEPT_RECORDS.to_string())
+        .with("kafka.super-users", "User:ANONYMOUS")
+        .with("kafka.sizes.listener", "PLAINTEXT");
+    let mut quorum = Quorum::prepare(&options.with_kafka().with_links()).await?;
+    if is_previous_release {
+        let server = std::env::var_os(PREVIOUS_RELEASE).map(PathBuf::from);
+        let server = server.with_context(|| format!("{PREVIOUS_RELEASE} is not set"))?;
+        for node in quorum.nodes() {
+            node.set_program(Some(&server));
+        }
+    }
+    quorum.start_all()?;
+    quorum.registered().await?;
+    quorum.serves_kafka(&[1, 2, 3]).await?;
+    Ok(quorum)
+}
+
+/// Starts one broker of each version with one log directory, and one of each with two.
+async fn start_brokers(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.add_mixed_brokers()?;
+    let mut fourth = Broker::new(&Distribution::oldest()?, 3, &cluster.quorum.dir())?;
+    fourth.set(BOOTSTRAP_SERVERS, &cluster.quorum.kafka_bootstrap_servers());
+    fourth.add_log_dir();
+    cluster.brokers.push(fourth);
+    for broker in &mut cluster.brokers {
+        for (key, value) in BROKER_PROPERTIES {
+            broker.set(key, value);
+        }
+    }
+    cluster.start_brokers().await
 }
 
 fn report_memory(cluster: &mut Cluster) -> anyhow::Result<()> {

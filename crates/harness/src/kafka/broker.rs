@@ -146,6 +146,17 @@ impl Broker {
         self.server.process().is_ok()
     }
 
+    /// Whether the broker is running, and had finished starting at the last [`Self::check`].
+    pub fn is_ready(&self) -> bool {
+        self.is_running() && self.server.has_started
+    }
+
+    /// Accepts publishing faults until the next start. A broker logs one if a directory fails
+    /// while it is creating a log there.
+    pub fn tolerate_publishing_faults(&mut self) {
+        self.server.tolerates_publishing_faults = true;
+    }
+
     /// Fails if the broker has logged a metadata fault or has exited unexpectedly.
     pub fn check(&mut self) -> anyhow::Result<()> {
         self.server.check()

@@ -11,11 +11,8 @@ use super::{CLUSTER_ID, Distribution};
 use crate::local::{Process, wait_until};
 
 /// Only the first of these ends the process. After the others, it runs on with wrong metadata.
-const FAULTS: [&str; 3] = [
-    "fatal fault",
-    "metadata loading fault",
-    "metadata publishing fault",
-];
+const FAULTS: [&str; 3] = ["fatal fault", "metadata loading fault", PUBLISHING_FAULT];
+const PUBLISHING_FAULT: &str = "metadata publishing fault";
 
 const STARTED: &str = "Kafka Server started";
 
@@ -29,7 +26,8 @@ pub(super) struct Server {
     process: Option<Process>,
     /// The number of bytes of the log that have been checked.
     checked: u64,
-    has_started: bool,
+    pub(super) has_started: bool,
+    pub(super) tolerates_publishing_faults: bool,
 }
 
 impl Server {
@@ -49,6 +47,7 @@ impl Server {
             process: None,
             checked: 0,
             has_started: false,
+            tolerates_publishing_faults: false,
         })
     }
 
@@ -102,6 +101,7 @@ impl Server {
         command.arg("kafka.Kafka").arg(self.write_properties()?);
         self.process = Some(Process::start(&mut command, self.log_path())?);
         self.has_started = false;
+        self.tolerates_publishing_faults = false;
         Ok(())
     }
 
@@ -117,7 +117,10 @@ impl Server {
 
     /// Fails if the server has logged a metadata fault since the last check, or has exited.
     pub(super) fn check(&mut self) -> anyhow::Result<()> {
-        let text = self.read_new_lines()?;
+        let mut text = self.read_new_lines()?;
+        if self.tolerates_publishing_faults {
+            text = text.replace(PUBLISHING_FAULT, "");
+        }
         self.has_started |= text.contains(STARTED);
         if let Some(fault) = first_fault(&text) {
             bail!("{} logged a metadata fault:\n{fault}", self.name);

@@ -73,6 +73,14 @@ impl Quorum {
         Ok(std::fs::rename(new, self.configuration_file(id))?)
     }
 
+    /// Kills a node that has left the quorum, deletes its data and makes it a standby again.
+    pub fn retire(&mut self, id: u32) -> anyhow::Result<()> {
+        self.node(id)?.kill()?;
+        let retired = self.nodes.extract_if(.., |node| node.id == id);
+        self.standbys.extend(retired);
+        Ok(std::fs::remove_dir_all(self.data_directory(id))?)
+    }
+
     /// Wipes the disk of a killed node and restarts it with a new directory ID.
     pub async fn wipe(&mut self, id: u32) -> anyhow::Result<()> {
         self.wipe_for(id, FIRST).await

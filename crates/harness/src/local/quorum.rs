@@ -160,6 +160,13 @@ impl Quorum {
         self.dir.clone()
     }
 
+    /// Sets whether the directory outlives the quorum.
+    pub fn keep_files(&mut self, keep: bool) {
+        if let Some(dir) = &mut self.temporary {
+            dir.disable_cleanup(keep);
+        }
+    }
+
     /// Returns a node's data directory, `<log-dir>/node-<id>`.
     pub fn data_directory(&self, id: u32) -> PathBuf {
         let volume = place(&self.options.places, id).map(|place| place.volume.clone());

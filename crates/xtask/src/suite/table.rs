@@ -204,8 +204,8 @@ pub(super) const SUITES: [Suite; 25] = [
         about: "Apache Kafka's brokers, clients and tools on a real quorum, also under faults",
         needs: &[Need::Server, Need::Memory, Need::Kafka, Need::Openssl],
         long: Form {
-            needs: &[Need::KafkaTests],
-            ..Form::whole(1800)
+            needs: &[Need::KafkaTests, Need::Release(Release::NEWEST)],
+            ..Form::whole(2400)
         },
         short: Some(Form {
             arguments: &[
@@ -216,8 +216,8 @@ pub(super) const SUITES: [Suite; 25] = [
                 "stray_process",
                 "port_metrics",
                 "overtakes",
-                "rebuild_after_losing_every_node",
                 "migration_with_sasl_plain",
+                "known_overlaps",
             ],
             ..Form::whole(180)
         }),
