@@ -232,6 +232,50 @@ async fn minimum_isr_is_restored_by_a_new_controller_after_dmqctl_was_killed() -
 
 #[tokio::test]
 #[ignore = "needs a server: cargo xtask test ctl"]
+async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> anyhow::Result<()> {
+    let (mut quorum, shell) = sample_quorum(1).await?;
+    let rest = quorum.rest(1)?;
+    shell.out("dmqctl configs set brokers default min.insync.replicas=2")?;
+    for name in ["even", "mixed"] {
+        let topic = json!({"topicName": name, "assignments": vec![[101]; 4]});
+        rest.post("/topics", &topic).await?.success()?;
+    }
+    let raise = |name: &str| format!("topics alter {name} --replication-factor 2 --wave-size 1");
+    finish(&rest, &mut start(&shell, "waves", &raise("even")).await?, 1).await?;
+
+    start(&shell, "killed", &raise("mixed")).await?.kill()?;
+    complete(&rest, "mixed").await?;
+    write_plan(&shell, "plan.json", &[("mixed", 3, &[103])])?;
+    let skipped = ["cannot move", "--accept-lower-min-isr"];
+    let printed = shell.exits(1, "dmqctl reassignments execute plan.json")?;
+    assert!(!printed.contains("to resume"), "{printed}");
+    assert!(!printed.contains("lowers it"), "{printed}");
+    has(&printed, &skipped);
+    assert!(moving(&rest).await?.is_empty());
+    let strict = format!("dmqctl {} --strict", raise("mixed"));
+    has(&shell.exits(1, &strict)?, &["--accept-lower-min-isr"]);
+    let accepted = "dmqctl reassignments execute plan.json --accept-lower-min-isr --dry-run";
+    has(&shell.out(accepted)?, &["1 partition to reassign"]);
+    let plan = shell.out("dmqctl reassignments execute plan.json --dry-run -o json")?;
+    let plan: Value = serde_json::from_str(&plan)?;
+    let brokers = plan["brokers"].as_array().context("no brokers")?;
+    assert!(brokers.iter().all(|it| it["before"] == it["after"]));
+
+    // A lowering that is already in effect does not excuse another command.
+    let mut resumed = start(&shell, "resumed", &raise("mixed")).await?;
+    for command in ["brokers drain 101", "rebalance"] {
+        let line = format!("dmqctl {command} --topic mixed --dry-run -o json");
+        has(&shell.out(&line)?, &skipped);
+    }
+    for command in ["check", "brokers wait --caught-up 101 --max-wait 0"] {
+        let printed = shell.out(&format!("dmqctl {command} 2>&1 || true"))?;
+        has(&printed, &["topic mixed is lowered from 2 to 1"]);
+    }
+    finish(&rest, &mut resumed, 1).await
+}
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
 async fn plan_file_is_validated_throttled_and_rolled_back() -> anyhow::Result<()> {
     let (mut quorum, shell) = sample_quorum(1).await?;
     let rest = quorum.rest(1)?;

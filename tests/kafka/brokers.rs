@@ -110,6 +110,18 @@ async fn secured_cluster_authenticates_brokers_and_enforces_acls() -> anyhow::Re
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn move_followed_by_a_second_fault_loses_no_record() -> anyhow::Result<()> {
+    let cluster = Cluster::new(Quorum::start(&single_node()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        Box::pin(moves::move_keeps_eligible_replicas(cluster)).await
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn restore_deletes_no_broker_data_until_it_is_confirmed() -> anyhow::Result<()> {
     let cluster = Cluster::new(Quorum::start(&single_node()).await?)?;
     let steps = async |cluster: &mut Cluster| {

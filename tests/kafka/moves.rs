@@ -8,6 +8,7 @@ use dmq_api::client::{ChangePosition, Client};
 use dmq_api::rest::changes::ChangedRow;
 use dmq_harness::local::Process;
 use dmq_harness::terminal::Shell;
+use serde_json::json;
 
 use crate::cluster::{Cluster, Partition};
 use crate::faults::LOAD;
@@ -166,6 +167,51 @@ pub(crate) async fn single_replica_stays_writable(cluster: &mut Cluster) -> anyh
     Ok(())
 }
 
+/// Broker 1 is eligible for partition 0, and is the only one to keep its records.
+pub(crate) async fn move_keeps_eligible_replicas(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("moving one replica beside a partition that has an eligible one");
+    cluster.create("mixed", "0,2").await?;
+    let file = cluster.quorum.dir().join("mixed.json");
+    let plan = |partition: u32, replicas: &[u32]| {
+        let row = json!({"topic": "mixed", "partition": partition, "replicas": replicas});
+        std::fs::write(
+            &file,
+            json!({"version": 1, "partitions": [row]}).to_string(),
+        )
+    };
+    let execute = format!("reassignments execute {}", file.display());
+    plan(0, &[0, 1])?;
+    dmqctl(cluster, &execute).await?;
+    let is_restored = async |it: &mut Cluster| {
+        let (client, _) = controller(it).await?;
+        Ok(client.topic("mixed").await?.body.min_insync_replicas == 2)
+    };
+    cluster.until("the minimum is 2", is_restored).await?;
+    cluster.in_sync("mixed").await?;
+    let values = "a b c d e f g h i j k l";
+    cluster.run(&["produce", "mixed", values]).await?;
+    cluster.brokers[1].stop().await?;
+    plan(1, &[0])?;
+    let moved = dmqctl(cluster, &format!("{execute} --strict")).await;
+
+    cluster.brokers[0].kill()?;
+    let segment = cluster.brokers[0].log_dirs()[0].join("mixed-0/00000000000000000000.log");
+    ensure!(segment.metadata()?.len() > 0, "partition 0 has no records");
+    std::fs::write(segment, "")?;
+    for broker in &mut cluster.brokers[..2] {
+        broker.start()?;
+        broker.wait_until_ready().await?;
+    }
+    cluster.in_sync("mixed").await?;
+    // This write also brings the new leader's high watermark up to date.
+    cluster.run(&["produce", "mixed", values]).await?;
+    let twice: Vec<&str> = values.split(' ').flat_map(|it| [it, it]).collect();
+    cluster.expect_values("mixed", &twice.join(" ")).await?;
+    let error = moved.err().context("the move was not skipped")?.to_string();
+    ensure!(error.contains("--accept-lower-min-isr"), "{error}");
+    Ok(())
+}
+
 /// Starts a slow copy, kills `dmqctl`, and writes with `acks=all` while the leader is alone in sync.
 async fn write_during_interrupted_copy(
     cluster: &mut Cluster,
@@ -233,7 +279,7 @@ pub(crate) fn shell(cluster: &mut Cluster) -> anyhow::Result<Shell> {
     Shell::new(&format!("127.0.0.1:{}", cluster.quorum.node(1)?.rest_port))
 }
 
-async fn dmqctl(cluster: &mut Cluster, arguments: &str) -> anyhow::Result<()> {
+pub(crate) async fn dmqctl(cluster: &mut Cluster, arguments: &str) -> anyhow::Result<()> {
     run(&shell(cluster)?, arguments).await
 }
 

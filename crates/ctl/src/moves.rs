@@ -13,6 +13,7 @@ pub(crate) mod flags;
 pub(crate) mod leftovers;
 pub(crate) mod limit;
 pub(crate) mod meter;
+mod min_isr;
 pub(crate) mod progress;
 pub(crate) mod replicas;
 mod report;
@@ -34,6 +35,7 @@ use self::execution::Execution;
 use self::file::Assignment;
 pub(crate) use self::flags::{Flags, PlanFlags, Topics};
 use self::limit::{Choice, Decision};
+use self::min_isr::MinIsrGuard;
 use self::replicas::{Key, copies, steps};
 use self::rollback::Verdict;
 use self::source::Source;
@@ -127,6 +129,8 @@ impl<'a> Job<'a> {
         format: Format,
     ) -> anyhow::Result<()> {
         let (api, flags) = (self.api, self.flags);
+        let mut guard = MinIsrGuard::default();
+        Box::pin(guard.review(api, source, flags, &mut plan)).await?;
         let throttle = Box::pin(self.review(source, &mut plan)).await?;
         report::warn(&plan, source);
         if let Some(note) = &throttle.note {
@@ -152,7 +156,7 @@ impl<'a> Job<'a> {
         if flags.no_throttle {
             Box::pin(api.lift_throttles(|key, it| source.adopts(key, it))).await?;
         }
-        let mut execution = Execution::new(api, source, flags, &plan, throttle.limit);
+        let mut execution = Execution::new(api, source, flags, &plan, throttle.limit, guard);
         let outcome = until_signal(Box::pin(execution.run())).await;
         let (completed, advice) = (execution.completed(), execution.how_to_continue());
         // Clear the progress bar before printing.

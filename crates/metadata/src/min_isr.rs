@@ -71,6 +71,12 @@ impl Lowering {
         own_value(topic) == Some(self.value)
     }
 
+    /// Returns the value that the copies in progress need. It is never lower than the recorded one,
+    /// because no client has accepted that for a copy that Kafka's tools have started.
+    fn needed(self, running: &Floors) -> Option<u32> {
+        Some(self.value.max(*running.get(&self.topic)?))
+    }
+
     fn store(self, value: Option<u32>) -> Option<Operation> {
         Some(put(ConfigResource::Scope(self.scope()?), CONFIG, value))
     }
@@ -91,20 +97,58 @@ pub fn configured(image: &Image, topic: &Topic, lowering: Option<&Lowering>) -> 
     previous(topic, lowering).or_else(inherited).unwrap_or(1)
 }
 
+/// Returns the topics whose minimum is lowered now, each with its configured one.
+pub fn lowered(image: &Image) -> BTreeMap<TopicId, u32> {
+    let in_effect = lowerings(image).into_iter().filter_map(|(id, lowering)| {
+        let minimum = configured(image, image.topic_by_id(id)?, Some(&lowering));
+        (image.min_insync_replicas(id) < minimum).then_some((id, minimum))
+    });
+    in_effect.collect()
+}
+
+/// Returns the ISR size that protects a partition as its topic was configured to. The replicas
+/// that it is still copying do not count.
+pub fn intended(partition: &Partition, configured: u32) -> u32 {
+    configured.min(original_count(partition))
+}
+
+/// Rejects a transaction for which [`keep_writable`] would lower the minimum of another partition,
+/// and so erase its eligible replicas.
+///
+/// A move that gains replicas passes, because the partitions with more may be the earlier waves of
+/// the same increase. Only the client knows that.
+pub fn check_others(image: &Image, transaction: &Transaction) -> Result<(), Rejection> {
+    let moves = starting(image, transaction);
+    let moves = moves.filter(|(partition, target)| target.len() <= original(partition).len());
+    let lowerings = lowerings(image);
+    for (id, floor) in floors(moves) {
+        let Some(topic) = image.topic_by_id(id) else {
+            continue;
+        };
+        let minimum = configured(image, topic, lowerings.get(&id));
+        if floor < minimum
+            && image
+                .partitions_of(id)
+                .any(|row| original_count(row) > floor)
+        {
+            let rule = "the copy would also lower it for partitions with more replicas, which can \
+                        then lose records; to accept that, set acceptLowerMinIsr=true, or pass \
+                        --accept-lower-min-isr to dmqctl 0.4 or later";
+            let code = RejectionCode::InvalidRequest;
+            return Err(Rejection::new(code, MIN_INSYNC_REPLICAS, &topic.name, rule));
+        }
+    }
+    Ok(())
+}
+
 /// Extends a transaction so that the reassignments in its `then` branch block no writes. The added
 /// conditions fail if the minimum of such a topic is no longer the one in `image`.
 ///
 /// # Errors
 /// Fails if the transaction also edits that minimum, because the edit would be lost.
 pub fn keep_writable(image: &Image, transaction: &mut Transaction) -> Result<(), Rejection> {
-    let starting = transaction.then.iter().filter_map(|operation| {
-        let Operation::AlterReassignment(alter) = operation else {
-            return None;
-        };
-        let partition = image.partition(image.topic(&alter.topic)?.id, alter.partition_id)?;
-        Some((&**partition, alter.target.as_slice()))
-    });
-    let (starting, running, lowerings) = (floors(starting), running(image), lowerings(image));
+    let starting = floors(starting(image, transaction));
+    let (running, lowerings) = (running(image), lowerings(image));
     for (id, floor) in starting {
         let (Some(topic), lowering) = (image.topic_by_id(id), lowerings.get(&id)) else {
             continue;
@@ -123,7 +167,8 @@ pub fn keep_writable(image: &Image, transaction: &mut Transaction) -> Result<(),
             let code = RejectionCode::InvalidRequest;
             return Err(Rejection::new(code, MIN_INSYNC_REPLICAS, &topic.name, rule));
         }
-        let floor = running.get(&id).map_or(floor, |other| floor.min(*other));
+        let other = lowering.and_then(|lowering| lowering.needed(&running));
+        let floor = other.map_or(floor, |other| floor.min(other));
         let change = change(image, topic, lowering, Some(floor));
         transaction.compare.extend(change.compare);
         transaction.then.extend(change.then);
@@ -160,7 +205,7 @@ pub fn due(image: &Image) -> Vec<Transaction> {
             return Some(forget);
         };
         let minimum = configured(image, topic, Some(&lowering));
-        let floor = running.get(&topic.id).copied().filter(|it| *it < minimum);
+        let floor = lowering.needed(&running).filter(|it| *it < minimum);
         let change = || change(image, topic, Some(&lowering), floor);
         if lowering.is_in_effect(topic) {
             (floor != Some(lowering.value)).then(change)
@@ -215,6 +260,28 @@ fn previous(topic: &Topic, lowering: Option<&Lowering>) -> Option<u32> {
     }
 }
 
+fn starting<'a>(
+    image: &'a Image,
+    transaction: &'a Transaction,
+) -> impl Iterator<Item = (&'a Partition, &'a [BrokerId])> {
+    transaction.then.iter().filter_map(move |operation| {
+        let Operation::AlterReassignment(alter) = operation else {
+            return None;
+        };
+        let partition = image.partition(image.topic(&alter.topic)?.id, alter.partition_id)?;
+        Some((&**partition, alter.target.as_slice()))
+    })
+}
+
+fn original(partition: &Partition) -> &[BrokerId] {
+    let moving = partition.reassignment.as_ref();
+    moving.map_or(&partition.replicas, |moving| &moving.original)
+}
+
+fn original_count(partition: &Partition) -> u32 {
+    u32::try_from(original(partition).len()).unwrap_or(u32::MAX)
+}
+
 fn running(image: &Image) -> Floors {
     floors(image.moving_partitions().map(|row| (&**row, row.target())))
 }
@@ -223,10 +290,8 @@ fn running(image: &Image) -> Floors {
 fn floors<'a>(moves: impl Iterator<Item = (&'a Partition, &'a [BrokerId])>) -> Floors {
     let mut floors = Floors::new();
     for (partition, target) in moves {
-        let moving = partition.reassignment.as_ref();
-        let original = moving.map_or(&partition.replicas, |moving| &moving.original);
-        if target.iter().any(|id| !original.contains(id)) {
-            let count = u32::try_from(original.len()).unwrap_or(u32::MAX);
+        if target.iter().any(|id| !original(partition).contains(id)) {
+            let count = original_count(partition);
             let floor = floors.entry(partition.topic_id).or_insert(count);
             *floor = count.min(*floor);
         }

@@ -19,6 +19,7 @@ pub(crate) mod health;
 pub(crate) mod kafka;
 pub(crate) mod load;
 mod log_directories;
+mod lowerings;
 pub(crate) mod membership;
 mod operation;
 pub(crate) mod pagination;

@@ -190,6 +190,9 @@ pub struct BrokerPreRestart {
     pub blocking_partitions: u64,
     /// The first 100 of them, such as `orders-3`.
     pub partitions: Vec<String>,
+    /// Describes each topic whose `min.insync.replicas` a move has lowered. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Response to `GET /brokers/{id}/probe/post-restart`.
@@ -213,4 +216,7 @@ pub struct BrokerPostRestart {
     pub partitions: Vec<String>,
     /// The leaders of those partitions, from which the broker has to catch up.
     pub leaders: Vec<u32>,
+    /// Describes each topic whose `min.insync.replicas` a move has lowered. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }

@@ -28,11 +28,16 @@ pub struct ReplicaRangesQuery {
 
 /// Response to `GET /replica-ranges`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct ReplicaRanges {
     /// The ranges by topic name. In any other topic, all partitions have `replicationFactor`
     /// replicas.
     pub topics: BTreeMap<String, ReplicaRange>,
+    /// The configured `min.insync.replicas` of those of these topics for which a move has lowered
+    /// it. Omitted if empty.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub configured_min_isr: BTreeMap<String, u32>,
 }
 
 /// The fewest and the most replicas among a topic's partitions. A partition that is being

@@ -17,6 +17,7 @@ use dmq_api::rest::controller::CompactClusterResponse;
 use dmq_api::rest::planning::{Goal, Plan, PlanSpec};
 use dmq_api::rest::plans::{BrokerLoad, PlannedMove};
 use dmq_api::rest::progress::Progress;
+use dmq_api::rest::replica_ranges::ReplicaRanges;
 use dmq_api::rest::summary::PartitionList;
 use dmq_api::rest::topics::{ConfigValue, PartitionResponse, TopicResponse};
 use dmq_api::rest::transaction::{
@@ -38,8 +39,9 @@ use crate::hints::has_code;
 use crate::sizes;
 
 const CONCURRENT_READS: usize = 16;
-/// Asks the controller to lower `min.insync.replicas` for as long as a copy would block writes.
-const KEEP_WRITABLE: &str = "keepWritable";
+/// These ask the controller to lower `min.insync.replicas` for as long as a copy would block writes.
+/// `min_isr` has already skipped the moves that the user has not accepted. The newest comes first.
+const START_OPTIONS: [&str; 2] = ["acceptLowerMinIsr", "keepWritable"];
 
 pub(crate) type Partitions = BTreeMap<Key, PartitionResponse>;
 
@@ -133,6 +135,11 @@ impl<'a> Api<'a> {
         self.read("/cluster?compact=true").await
     }
 
+    /// A node that is too old to list them never lowers a minimum either.
+    pub(super) async fn replica_ranges(self) -> anyhow::Result<ReplicaRanges> {
+        Ok(found(self.read::<ReplicaRanges>("/replica-ranges").await)?.unwrap_or_default())
+    }
+
     pub(crate) async fn brokers(self) -> anyhow::Result<Brokers> {
         let brokers: Vec<BrokerResponse> = self.read("/brokers").await?;
         Ok(brokers.into_iter().map(|it| (it.id, it)).collect())
@@ -198,13 +205,19 @@ impl<'a> Api<'a> {
             then: Some(then.collect()),
             otherwise: None,
         };
-        let path = format!("/txn?{KEEP_WRITABLE}=true&");
-        let response: TransactionResponse = match self.write(Method::POST, &path, &request).await {
-            // The plan of an older node warns about the moves that block writes.
-            Err(ClientError::Refused(problem)) if problem.detail.contains(KEEP_WRITABLE) => {
-                self.write(Method::POST, "/txn?", &request).await?
+        let mut options = START_OPTIONS.as_slice();
+        let response: TransactionResponse = loop {
+            let query: Vec<String> = options.iter().map(|it| format!("{it}=true&")).collect();
+            let path = format!("/txn?{}", query.concat());
+            match self.write(Method::POST, &path, &request).await {
+                // An older node rejects the options that it does not know.
+                Err(ClientError::Refused(problem))
+                    if options.iter().any(|it| problem.detail.contains(*it)) =>
+                {
+                    options = &options[1..];
+                }
+                outcome => break outcome?,
             }
-            outcome => outcome?,
         };
         let partitions = response.results.into_iter().filter_map(|it| it.partition);
         Ok(response.succeeded.then(|| partitions.collect()))

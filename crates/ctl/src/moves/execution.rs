@@ -19,6 +19,7 @@ use dmq_api::rest::topics::PartitionResponse;
 use super::Flags;
 use super::api::{Api, Partitions, by_id, found};
 use super::limit::{self, Limit};
+use super::min_isr::{self, MinIsrGuard};
 use super::progress::{Overdue, Progress};
 use super::replicas::{Key, is_moving, is_same_set, key, sources, steps, target};
 use super::source::Source;
@@ -54,6 +55,7 @@ pub(super) struct Execution<'a> {
     limit: Option<Limit>,
     /// The moves that were throttled last.
     throttled: Vec<PlannedMove>,
+    guard: MinIsrGuard,
     progress: Progress,
 }
 
@@ -64,6 +66,7 @@ impl<'a> Execution<'a> {
         flags: &'a Flags,
         plan: &Plan,
         limit: Option<Limit>,
+        guard: MinIsrGuard,
     ) -> Self {
         let mut progress = Progress::start();
         progress.meter.plan(plan);
@@ -85,6 +88,7 @@ impl<'a> Execution<'a> {
             is_outdated: false,
             limit,
             throttled: Vec::new(),
+            guard,
             progress,
         }
     }
@@ -128,10 +132,15 @@ impl<'a> Execution<'a> {
             .limit
             .as_ref()
             .map(|it| format!(", with {}", limit::flag(it.rate())));
-        lines.push(format!(
-            "Run the same command again to resume{}.",
-            flag.unwrap_or_default()
-        ));
+        let is_idle = self.running.is_empty() && self.pending.is_empty();
+        let needs_consent =
+            self.skipped > 0 && self.warnings.iter().any(|it| it.contains(min_isr::FLAG));
+        if !(is_idle && needs_consent) {
+            lines.push(format!(
+                "Run the same command again to resume{}.",
+                flag.unwrap_or_default()
+            ));
+        }
         for id in self.source.brokers() {
             lines.push(format!(
                 "Broker {id} stays cordoned until you run `brokers uncordon {id}`."
@@ -166,7 +175,12 @@ impl<'a> Execution<'a> {
             self.skipped == 0,
             "failed to move {}:\n{}",
             counted(self.skipped, "partition"),
-            listed(self.warnings.iter().cloned())
+            listed(
+                self.warnings
+                    .iter()
+                    .filter(|it| !it.contains(min_isr::LOWERING))
+                    .cloned()
+            )
         );
         Ok(())
     }
@@ -307,7 +321,12 @@ impl<'a> Execution<'a> {
             "no move could start after {FRUITLESS_PLANS_MAX} plans; check whether another client \
              is reassigning the same partitions"
         );
-        let plan = self.api.plan_again(request).await?;
+        let mut plan = self.api.plan_again(request).await?;
+        Box::pin(
+            self.guard
+                .review(self.api, self.source, self.flags, &mut plan),
+        )
+        .await?;
         if !plan.moves.is_empty() {
             let mut checks = plan.checks.clone();
             checks.retain(|check| !self.checks.iter().any(|it| is_same_kind(it, check)));

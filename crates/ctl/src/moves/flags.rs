@@ -55,6 +55,10 @@ pub(crate) struct Flags {
     /// How full the moves may leave a broker's disks, in percent. 100 means no limit [default: 85].
     #[arg(long, value_name = "PERCENT", value_parser = percent)]
     pub(super) max_disk_percent: Option<u8>,
+    /// Copy a partition even if that lowers min.insync.replicas for others that have more replicas.
+    /// They can lose acknowledged records if a broker fails during the copy.
+    #[arg(long)]
+    pub(super) accept_lower_min_isr: bool,
 }
 
 /// Selects the topics that a command applies to.
@@ -78,6 +82,7 @@ impl From<PlanFlags> for Flags {
             wave_size: WAVE_SIZE,
             per_broker: PER_BROKER,
             max_disk_percent: None,
+            accept_lower_min_isr: false,
         }
     }
 }

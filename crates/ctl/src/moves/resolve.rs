@@ -105,8 +105,8 @@ fn min_isr_warnings(moves: &[PlannedMove], topics: &BTreeMap<&str, &TopicRespons
         format!(
             "a partition of {name} would reject writes with acks=all while being copied, because \
              min.insync.replicas exceeds its number of replicas; a quorum of version 0.3 or later \
-             therefore lowers it for the whole topic until the copy ends, but on an older one you \
-             must lower it yourself first"
+             therefore lowers it for the whole topic until the copy ends, unless the move is \
+             skipped, but on an older one you must lower it yourself first"
         )
     };
     names.into_iter().map(warning).collect()

@@ -160,3 +160,16 @@ fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
         }
     }
 }
+
+#[test]
+fn copy_that_did_not_ask_for_a_lowering_does_not_deepen_one() {
+    let mut cluster = cluster(&[&[1], &[1]]);
+    cluster.expect(reassign("t", 0, &[1, 2]));
+    catch_up(&mut cluster, 0);
+    cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
+    cluster.expect(reassign("t", 1, &[2]));
+    start(&mut cluster, 0, &[1, 3]);
+    assert_eq!(own(&cluster), Some(2));
+    settle(&mut cluster);
+    assert_eq!(own(&cluster), Some(2));
+}

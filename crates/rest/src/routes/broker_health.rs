@@ -69,5 +69,7 @@ fn assess(image: &Image) -> BrokerHealth {
     health.offline_partitions = counts.offline.into();
     health.under_min_isr_partitions = counts.under_min_isr.into();
     health.under_replicated_partitions = counts.under_replicated.into();
-    health.with_problems()
+    let mut health = health.with_problems();
+    super::lowerings::report(image, &mut health);
+    health
 }

@@ -13,13 +13,14 @@ use dmq_api::rest::broker_health::{
 };
 use dmq_api::rest::query::Consistency;
 use dmq_metadata::kafka::HoldCause;
-use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, StopImpact};
+use dmq_metadata::{BrokerId, Image, Partition, Rejection, RejectionCode, StopImpact, min_isr};
 use dmq_runtime::handle::Handle;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 use utoipa_axum::routes;
 
 use super::brokers::{BrokerPath, check_broker_id};
+use super::lowerings;
 use super::summary::on_scan_thread;
 use crate::error::ApiError;
 use crate::extract::{Params, Path, read_request};
@@ -117,8 +118,13 @@ fn pre_restart(
         ));
     }
     let (mut premature, mut unavoidable) = (Vec::new(), Vec::new());
+    let lowered = min_isr::lowered(image);
     for partition in image.partitions_on_any(&[id]) {
-        match partition.stop_impact(id, image.min_insync_replicas(partition.topic_id)) {
+        let mut minimum = image.min_insync_replicas(partition.topic_id);
+        if let Some(configured) = lowered.get(&partition.topic_id) {
+            minimum = minimum.max(min_isr::intended(partition, *configured));
+        }
+        match partition.stop_impact(id, minimum) {
             StopImpact::Premature => premature.push(partition),
             StopImpact::Unavoidable if !accepts_downtime => unavoidable.push(partition),
             StopImpact::Unavoidable | StopImpact::Harmless => {}
@@ -140,6 +146,7 @@ fn pre_restart(
         } else {
             describe(blocking.len(), &probe.partitions, problem)
         };
+    probe.warnings = lowerings::warnings(image);
     probe.safe = probe.reason.is_none();
     Ok(probe)
 }
@@ -163,6 +170,7 @@ fn post_restart(image: &Image, id: BrokerId) -> BrokerPostRestart {
         Some(_) if leaders.is_empty() => describe(blocking.len(), &probe.partitions, "no leader"),
         Some(_) => describe(blocking.len(), &probe.partitions, "an ISR that lacks it"),
     };
+    probe.warnings = lowerings::warnings(image);
     probe.caught_up = probe.reason.is_none();
     probe.leaders = leaders.into_iter().collect();
     probe

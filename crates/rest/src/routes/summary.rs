@@ -13,7 +13,7 @@ use dmq_api::rest::health::{
 use dmq_api::rest::replica_ranges::{ReplicaRange, ReplicaRanges, ReplicaRangesQuery};
 use dmq_api::rest::summary::{TOPICS_MAX, TopicHealth, TopicPartition};
 use dmq_api::status::Code;
-use dmq_metadata::{BrokerId, Image, Partition, PartitionState, Rejection, TopicName};
+use dmq_metadata::{BrokerId, Image, Partition, PartitionState, Rejection, TopicName, min_isr};
 use dmq_replica::View;
 use dmq_runtime::handle::Handle;
 use serde::Serialize;
@@ -197,6 +197,7 @@ fn summary(
 
 fn replica_ranges(image: &Image, prefix: &str) -> ReplicaRanges {
     let mut ranges = ReplicaRanges::default();
+    let lowered = min_isr::lowered(image);
     for topic in image.topics_with_prefix(prefix, None) {
         let counts = image.partitions_of(topic.id).flat_map(|row| {
             let adding = row.reassignment.as_ref().map_or(0, |it| it.adding().len());
@@ -207,6 +208,10 @@ fn replica_ranges(image: &Image, prefix: &str) -> ReplicaRanges {
         });
         if let Some(range) = ReplicaRange::of_counts(counts) {
             ranges.topics.insert(topic.name.to_string(), range);
+            let minimum = lowered
+                .get(&topic.id)
+                .map(|it| (topic.name.to_string(), *it));
+            ranges.configured_min_isr.extend(minimum);
         }
     }
     ranges

@@ -49,6 +49,10 @@ struct TransactionQuery {
     /// If `then` copies a partition that has fewer replicas than `min.insync.replicas`, lower that
     /// config of its topic until the copy ends, so that it keeps accepting writes.
     keep_writable: Option<bool>,
+    /// Let `keepWritable` do so even if other partitions of the topic have more replicas. They can
+    /// then lose acknowledged records if their leader fails. A move that gains replicas is allowed
+    /// without this, although it has the same risk.
+    accept_lower_min_isr: Option<bool>,
 }
 
 impl WriteParams for TransactionQuery {
@@ -112,6 +116,9 @@ async fn transact(
     if write.query.keep_writable == Some(true) {
         let view = app.handle.read(linearizable(&request)).await?;
         if let Command::Transaction(transaction) = &mut request.command {
+            if write.query.accept_lower_min_isr != Some(true) {
+                min_isr::check_others(&view.image, transaction)?;
+            }
             min_isr::keep_writable(&view.image, transaction)?;
         }
         request.command.check()?;

@@ -199,6 +199,39 @@ async fn transaction_lowers_the_minimum_isr_only_on_request_and_the_controller_r
 }
 
 #[tokio::test]
+async fn lowering_that_affects_another_partition_needs_consent_and_is_reported() {
+    let server = cluster().await;
+    let reassign = |id: u32| json!({"then": [{"reassign": {"topicName": "b", "partitionId": 1, "replicas": [id]}}]});
+    expect(&server, "POST", "/txn", &reassign(2)).await;
+    expect(&server, "DELETE", "/topics/a", &json!({})).await;
+    let minimum = json!({"set": {"min.insync.replicas": 2}});
+    expect(&server, "PATCH", "/configs/brokers/default", &minimum).await;
+    let (path, start) = ("/txn?keepWritable=true", reassign(3));
+    let rejected = server.json("POST", path, &start.to_string()).await;
+    assert!(rejected.text.contains("acceptLowerMinIsr"), "{rejected:?}");
+    expect(
+        &server,
+        "POST",
+        &format!("{path}&acceptLowerMinIsr=true"),
+        &start,
+    )
+    .await;
+
+    let (health, probe) = ("/broker-health", "/brokers/1/probe/pre-restart");
+    for path in [health, probe, "/brokers/1/probe/post-restart"] {
+        let text = server.get(path).await.text;
+        assert!(text.contains("topic b is lowered from 2 to 1"), "{text}");
+    }
+    let ranges = server.get("/replica-ranges").await.json();
+    assert_eq!(ranges["configuredMinIsr"], json!({"b": 2}));
+    assert_eq!(server.get(probe).await.json()["partitions"], json!(["b-0"]));
+    assert_eq!(server.get(health).await.json()["problems"], json!([]));
+    server.member.fence(1);
+    let text = server.get(health).await.text;
+    assert!(text.contains("configured minimum ISR: 1"), "{text}");
+}
+
+#[tokio::test]
 async fn large_plan_is_streamed_as_one_document() {
     let server = cluster().await;
     let body = json!({"topicName": "c", "assignments": vec![[1]; 3_000]});

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::commands::wait::{Outcome, until};
 use crate::connect::Connection;
 use crate::moves::api::found;
-use crate::output::{Format, line, suppress_notice};
+use crate::output::{Format, line, print_stderr, suppress_notice};
 
 #[derive(clap::Args)]
 #[command(group = clap::ArgGroup::new("condition").required(true))]
@@ -34,14 +34,21 @@ impl Command {
             (None, None) => bail!("pass --safe-to-restart or --caught-up"),
         };
         suppress_notice();
+        let mut shown: Vec<String> = Vec::new();
         let check = async || {
-            let reason = if self.caught_up.is_some() {
-                post_restart(connection, id).await?.reason
+            let (reason, warnings) = if self.caught_up.is_some() {
+                let probe = post_restart(connection, id).await?;
+                (probe.reason, probe.warnings)
             } else {
-                pre_restart(connection, id, self.accept_downtime)
-                    .await?
-                    .reason
+                let probe = pre_restart(connection, id, self.accept_downtime).await?;
+                (probe.reason, probe.warnings)
             };
+            for warning in &warnings {
+                if !shown.contains(warning) {
+                    print_stderr(&format!("warning: {warning}"));
+                }
+            }
+            shown = warnings;
             Ok(reason.map_or(Outcome::Met, Outcome::Pending))
         };
         let message = until(&format!("broker {id}"), goal, self.max_wait, check).await?;

@@ -27,6 +27,7 @@ const COORDINATOR_TOPICS: [&str; 3] = [
     mut_arg("throttle", |arg| arg.requires("replication_factor")),
     mut_arg("no_throttle", |arg| arg.requires("replication_factor")),
     mut_arg("max_disk_percent", |arg| arg.requires("replication_factor")),
+    mut_arg("accept_lower_min_isr", |arg| arg.requires("replication_factor")),
     mut_arg("save_plan", |arg| arg.requires("replication_factor")),
     mut_arg("save_rollback", |arg| arg.requires("replication_factor"))
 )]

@@ -178,7 +178,7 @@ impl PlanWithState {
             &self.blocking,
             "would reject writes with acks=all while being copied, because min.insync.replicas \
              exceeds the number of replicas; dmqctl 0.3 and later therefore lowers it for the \
-             whole topic until the copy ends",
+             whole topic until the copy ends, unless it skips the move",
         );
         warn(
             &self.unmeasured,
