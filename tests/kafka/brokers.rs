@@ -115,7 +115,8 @@ async fn move_followed_by_a_second_fault_loses_no_record() -> anyhow::Result<()>
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
         cluster.start_brokers().await?;
-        Box::pin(moves::move_keeps_eligible_replicas(cluster)).await
+        Box::pin(moves::move_keeps_eligible_replicas(cluster)).await?;
+        Box::pin(restore::drained_replica_never_leads(cluster)).await
     };
     cluster.test(steps).await
 }

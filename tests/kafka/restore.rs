@@ -1,11 +1,12 @@
-//! Steps that restore and recover one node under one running broker.
+//! Steps that restore and recover one node under running brokers.
 
 use std::fs;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use serde_json::json;
 
 use crate::cluster::{Cluster, seen_by};
+use crate::moves::dmqctl;
 
 const ALARM: &str = "KAFKA_BROKERS_HELD";
 
@@ -44,7 +45,54 @@ pub(crate) async fn restore_older_backup(cluster: &mut Cluster) -> anyhow::Resul
     run_server(cluster, &["backup", "--url", &url, "backup"])?;
     cluster.create("newer", "0").await?;
     cluster.run(&["produce", "newer", "x y"]).await?;
+    restore(cluster)
+}
 
+/// The backup has broker 0 as the leader of both topics, and as the only replica of one.
+pub(crate) async fn drained_replica_never_leads(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("backing up, draining broker 0 and restoring");
+    let topics = [("pair", "0:1"), ("alone", "0")];
+    for (topic, replicas) in topics {
+        cluster.create(topic, replicas).await?;
+        cluster.run(&["produce", topic, "a b"]).await?;
+    }
+    let url = format!("http://127.0.0.1:{}", cluster.quorum.node(1)?.rest_port);
+    run_server(cluster, &["backup", "--url", &url, "backup"])?;
+    dmqctl(cluster, "brokers drain 0").await?;
+    for (topic, _) in topics {
+        cluster.in_sync(topic).await?;
+        cluster.run(&["produce", topic, "c"]).await?;
+    }
+    restore(cluster)?;
+    let are_held = async |cluster: &mut Cluster| Ok(held(cluster).await? == (3, true));
+    cluster.until("the brokers are held", are_held).await?;
+
+    cluster.step("confirming with the newest copy");
+    let status = cluster.quorum.kafka_status().await?;
+    let newest = (0..3_usize).max_by_key(|id| status["heldBrokers"][*id]["offset"].as_u64());
+    let copy = &cluster.brokers[newest.context("no broker")?].log_dirs()[0];
+    let confirm = format!("kafka confirm-recovery --broker-copy {}", copy.display());
+    let preview = dmqctl(cluster, &confirm).await.err();
+    let preview = preview.context("the preview has confirmed")?.to_string();
+    for part in [
+        "pair-0: broker 0 can lead",
+        "alone-0: broker 0 can lead",
+        "Keep --broker-copy",
+    ] {
+        ensure!(preview.contains(part), "no `{part}` in: {preview}");
+    }
+    dmqctl(cluster, &format!("{confirm} --force-cluster-id=dmq")).await?;
+    // Every broker that sees this topic has loaded the restored state.
+    cluster.create("released", "0:1:2").await?;
+    for (topic, _) in topics {
+        cluster.in_sync(topic).await?;
+        cluster.run(&["produce", topic, "d"]).await?;
+        cluster.expect_values(topic, "a b c d").await?;
+    }
+    Ok(())
+}
+
+fn restore(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.quorum.node(1)?.kill()?;
     let data = cluster.quorum.data_directory(1);
     fs::remove_dir_all(&data)?;

@@ -17,7 +17,7 @@ pub use dmq_kafka::migrate::import::Files;
 
 pub use self::backup::{Backup, parent_of, read_backup, write_backup};
 pub use self::directory::{Directory, META_PROPERTIES, QUORUM_STATE, same_cluster};
-pub use self::losses::Losses;
+pub use self::losses::{BrokerCopy, Losses};
 pub use self::rebuild::{Rebuild, Rebuilt};
 pub use self::report::{contents, list};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use dmq_metadata::kafka::{Acl, Permission};
-use dmq_metadata::{BrokerId, Image, Partition, Topic};
+use dmq_metadata::{AdoptedPartition, BrokerId, Image, Partition, Topic};
 
 use crate::list;
 
@@ -16,8 +16,47 @@ pub(crate) const LISTED_MAX: usize = 20;
 pub struct Losses {
     topics: Listing,
     partitions: Listing,
+    /// The partitions that can lose all their records.
+    emptied: Vec<String>,
     retention: Listing,
     access: Listing,
+}
+
+/// How a held broker's copy of the metadata differs from the quorum's state.
+#[derive(Debug)]
+pub struct BrokerCopy {
+    pub end_offset: u64,
+    /// The cost of confirming without this copy.
+    pub losses: Losses,
+    /// The partitions that are at risk unless the quorum adopts their replicas.
+    pub partitions: Vec<AdoptedPartition>,
+    /// The names of the partitions that are at risk even then.
+    pub unprotected: Vec<String>,
+}
+
+impl BrokerCopy {
+    pub(crate) fn of(newer: &Image, older: &Image, stale: &[u32]) -> Self {
+        let stale: Vec<_> = stale.iter().copied().map(BrokerId).collect();
+        let (mut partitions, mut unprotected) = (Vec::new(), Vec::new());
+        for topic in newer.topics_by_name(None) {
+            for new in newer.partitions_of(topic.id) {
+                let old = older.partition(topic.id, new.partition_id);
+                match old.filter(|old| is_at_risk(new, old)) {
+                    Some(old) if older.can_adopt_replicas(old, &stale) => {
+                        partitions.extend(AdoptedPartition::of(new));
+                    }
+                    Some(_) => unprotected.push(format!("{}-{}", topic.name, new.partition_id)),
+                    None => {}
+                }
+            }
+        }
+        Self {
+            end_offset: newer.kafka_offset(),
+            losses: Losses::between(newer, older),
+            partitions,
+            unprotected,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -40,6 +79,11 @@ impl Losses {
         let mut losses = Self::default();
         for topic in newer.topics_by_name(None) {
             let name = &topic.name;
+            for new in newer.partitions_of(topic.id) {
+                let cause = total_loss(new, older);
+                let line = cause.map(|cause| format!("{name}-{}: {cause}", new.partition_id));
+                losses.emptied.extend(line);
+            }
             if let Some(old) = older.topic_by_id(topic.id) {
                 losses.partitions(newer, older, topic);
                 losses.retention((newer, topic), (older, old));
@@ -107,6 +151,25 @@ impl Losses {
     }
 }
 
+/// Returns why the older state can cost a partition all its records, if it can.
+fn total_loss(new: &Partition, older: &Image) -> Option<String> {
+    let Some(old) = older.partition(new.topic_id, new.partition_id) else {
+        return Some("it is deleted".to_owned());
+    };
+    let can_lead = |id: BrokerId| {
+        old.has_committed_records(id)
+            || old.last_known_leader() == Some(id)
+            || older.allows_unclean(old.topic_id)
+    };
+    let mut candidates = old.replicas.iter().copied().filter(|id| can_lead(*id));
+    let moving = new.reassignment.as_ref();
+    let original = moving.map_or(&new.replicas, |moving| &moving.original);
+    let empty = candidates.find(|id| !original.contains(id) && !new.has_committed_records(*id))?;
+    Some(format!(
+        "broker {empty} can lead, but its replica was removed"
+    ))
+}
+
 /// Whether the leader or the replicas change, or a replica that lacks records could be elected.
 fn is_at_risk(new: &Partition, old: &Partition) -> bool {
     let is_stale =
@@ -137,7 +200,8 @@ fn rule(acl: &Acl) -> String {
     )
 }
 
-/// Each line starts with a line break, so that the list can follow a heading.
+/// Each line starts with a line break, so that the list can follow a heading. The alternate form
+/// names every partition that can lose all its records.
 impl fmt::Display for Losses {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (heading, Listing { count, first }) in [
@@ -156,6 +220,15 @@ impl fmt::Display for Losses {
             if *count > first.len() {
                 write!(f, "\n    and {} more", count - first.len())?;
             }
+        }
+        let count = self.emptied.len();
+        let shown = if f.alternate() { count } else { LISTED_MAX };
+        write!(f, "\n  partitions that can lose all records: {count}")?;
+        for item in self.emptied.iter().take(shown) {
+            write!(f, "\n    {item}")?;
+        }
+        if count > shown {
+            write!(f, "\n    and {} more", count - shown)?;
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use dmq_metadata::{BrokerId, ClusterId, Image, Term};
 use indicatif::ProgressBar;
 
 use self::history::{History, LogCopy};
-use crate::{DEFAULT_ID_BASE, Directory, Error, Losses, contents, list, same_cluster};
+use crate::{BrokerCopy, DEFAULT_ID_BASE, Directory, Error, Losses, contents, list, same_cluster};
 
 /// Voters with IDs up to this far above the default base are taken to use it.
 const NODE_ID_MAX: i32 = 999;
@@ -182,9 +182,9 @@ impl Rebuild<'_> {
     }
 }
 
-impl Losses {
+impl BrokerCopy {
     /// Compares the copy in a broker's metadata directory with an older state of its cluster.
-    pub fn of_broker(directory: PathBuf, older: &Image) -> Result<Self, Error> {
+    pub fn read(directory: PathBuf, older: &Image, stale_brokers: &[u32]) -> Result<Self, Error> {
         let rebuild = Rebuild {
             directories: &[directory],
             id_base: Some(older.kafka_id_base()),
@@ -193,7 +193,7 @@ impl Losses {
         let newer = rebuild.run()?.cluster.image;
         let backup = Some(older);
         Rebuild { backup, ..rebuild }.check_backup(newer.cluster_id())?;
-        Ok(Self::between(&newer, older))
+        Ok(Self::of(&newer, older, stale_brokers))
     }
 }
 

@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 57"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -105,6 +105,8 @@ pub mod envelope {
         UpdateKafkaHolds(super::UpdateKafkaHolds),
         #[prost(message, tag = "50")]
         CordonDirectories(super::CordonDirectories),
+        #[prost(message, tag = "57")]
+        AdoptReplicas(super::AdoptReplicas),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -484,6 +486,30 @@ pub struct KafkaFeatureUpdate {
     pub level: i32,
     #[prost(bool, tag = "3")]
     pub allow_downgrade: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AdoptReplicas {
+    #[prost(uint64, tag = "1")]
+    pub offset: u64,
+    #[prost(bool, tag = "2")]
+    pub accepts_older: bool,
+    #[prost(message, repeated, tag = "3")]
+    pub partitions: ::prost::alloc::vec::Vec<AdoptedPartition>,
+    #[prost(uint32, repeated, tag = "4")]
+    pub stale_brokers: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AdoptedPartition {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
+    #[prost(uint32, repeated, tag = "3")]
+    pub replicas: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "4")]
+    pub complete: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, tag = "5")]
+    pub leader: u32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfirmKafkaRecovery {}

@@ -1,6 +1,7 @@
 //! The commands that change the metadata. Each command has an entry in the table below and a file
 //! in `command/` with its body, validation, logic, protobuf encoding and tests.
 
+mod adopt_replicas;
 mod allocate_producer_ids;
 mod alter_acls;
 mod alter_configs;
@@ -38,6 +39,7 @@ mod update_leader;
 mod update_partition;
 mod weight;
 
+pub use self::adopt_replicas::{AdoptReplicas, AdoptedPartition};
 pub use self::allocate_producer_ids::{AllocateProducerIds, PRODUCER_ID_BLOCK};
 pub use self::alter_acls::{ACL_CHANGES_MAX, AlterAcls};
 pub use self::alter_configs::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
@@ -150,6 +152,8 @@ table::commands! { context:
     UPDATE_KAFKA_HOLDS since 7: UpdateKafkaHolds(update: UpdateKafkaHolds) => update.decide(context);
     /// Replaces the list of a broker's cordoned log directories.
     CORDON_DIRECTORIES since 7: CordonDirectories(cordon: CordonDirectories) => cordon.decide(context);
+    /// Gives restored partitions the replicas that a held Kafka broker knows them to have.
+    ADOPT_REPLICAS since 8: AdoptReplicas(adopt: AdoptReplicas) => adopt.decide(context);
 }
 
 impl Command {

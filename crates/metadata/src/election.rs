@@ -61,7 +61,7 @@ pub(crate) fn after_assignment(
     successor(image, old, with_leader_and_isr(image, &row, new))
 }
 
-fn with_leader_and_isr(image: &Image, old: &Partition, new: LeaderAndIsr) -> Partition {
+pub(crate) fn with_leader_and_isr(image: &Image, old: &Partition, new: LeaderAndIsr) -> Partition {
     // After an unclean election the other replicas truncate their logs to match the new leader.
     let is_clean = (new.leader).is_none_or(|leader| old.has_committed_records(leader));
     let keeps_eligible = is_clean && eligibility::applies(image, old);

@@ -267,6 +267,7 @@ json_bodies! {
     dmq_api::rest::batch::ReassignRequest,
     dmq_api::rest::batch::CancelReassignmentsRequest,
     dmq_api::rest::configs::AlterConfigsRequest,
+    dmq_api::rest::kafka::AdoptReplicasRequest,
     dmq_api::rest::kafka::AlterAclsRequest,
     dmq_api::rest::kafka::AlterQuotasRequest,
     dmq_api::rest::scram::AlterScramRequest,

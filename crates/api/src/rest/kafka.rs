@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
+use uuid::Uuid;
 
 use super::query::Consistency;
 use super::topics::ConfigValue;
@@ -72,6 +73,49 @@ pub struct HeldBroker {
 pub struct ConfirmRecoveryResponse {
     /// False if there was no restore or recovery to confirm.
     pub confirmed: bool,
+}
+
+/// Body of `POST /kafka:adopt-replicas`: part of a held broker's copy of the metadata.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct AdoptReplicasRequest {
+    /// The end offset of the copy.
+    pub offset: u64,
+    /// Use the copy even if a newer state may exist. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept_older_copy: Option<bool>,
+    /// Brokers that follow this quorum only because they were reinstalled or behind. Their
+    /// partitions are adopted too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stale_brokers: Option<Vec<u32>>,
+    /// At most 1000 partitions.
+    pub partitions: Vec<CopiedPartition>,
+}
+
+/// A partition in a broker's copy of the metadata.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[non_exhaustive]
+pub struct CopiedPartition {
+    /// Topic ID.
+    pub topic_id: Uuid,
+    /// Partition number.
+    pub partition_id: u32,
+    /// The assigned brokers, with the preferred leader first.
+    pub replicas: Vec<u32>,
+    /// The replicas that are in sync or eligible.
+    pub complete_replicas: Vec<u32>,
+    /// The current or last leader.
+    pub leader_id: u32,
+}
+
+/// Response to `POST /kafka:adopt-replicas`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct AdoptReplicasResponse {
+    /// Number of partitions that changed.
+    pub changed: u32,
 }
 
 /// Query parameters of `GET /kafka/acls`.

@@ -1,15 +1,15 @@
 //! The `kafka` subcommand.
 
-use std::path::{Path, PathBuf};
+mod broker_copy;
+
+use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use clap::Subcommand;
 use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::kafka::{ConfirmRecoveryResponse, KafkaResponse, KafkaStatusResponse};
 use dmq_api::rest::quorum::QuorumResponse;
-use dmq_import::{Losses, read_backup};
 
-use super::backup::download;
 use crate::connect::Connection;
 use crate::output::{Format, joined, key_values, line, print_stderr};
 use crate::table::Table;
@@ -26,10 +26,12 @@ pub(crate) enum Command {
         /// would happen.
         #[arg(long, value_name = "CLUSTER ID", allow_hyphen_values = true)]
         force_cluster_id: Option<String>,
-        /// A held broker's metadata directory, or a copy of it. The command then lists what
-        /// confirming would cost.
-        #[arg(long, value_name = "DIR", conflicts_with = "force_cluster_id")]
+        /// A held broker's metadata directory, or a copy of it. Partitions then keep the replicas
+        /// that they have in it. Without --force-cluster-id, lists what confirming would cost.
+        #[arg(long, value_name = "DIR")]
         broker_copy: Option<PathBuf>,
+        #[command(flatten)]
+        overrides: broker_copy::Overrides,
     },
 }
 
@@ -47,6 +49,7 @@ impl Command {
         let Self::ConfirmRecovery {
             force_cluster_id,
             broker_copy,
+            overrides,
         } = self
         else {
             return show(&whole, format);
@@ -59,7 +62,11 @@ impl Command {
         if whole.kafka.recovery_unconfirmed {
             let cluster = &quorum.cluster_id;
             match (force_cluster_id, broker_copy) {
-                (Some(given), _) if given == *cluster => {}
+                (Some(given), copy) if given == *cluster => {
+                    if let Some(copy) = copy {
+                        Box::pin(broker_copy::adopt(connection, copy, &overrides)).await?;
+                    }
+                }
                 (Some(given), _) => {
                     bail!("nothing was changed: this is cluster {cluster}, not {given}")
                 }
@@ -69,7 +76,8 @@ impl Command {
                 ),
                 (None, None) => bail!(consequences(&whole, cluster, None)),
                 (None, Some(copy)) => {
-                    let losses = losses(connection, &copy).await?;
+                    let losses =
+                        Box::pin(broker_copy::preview(connection, copy, &overrides)).await?;
                     bail!(consequences(&whole, cluster, Some(&losses)))
                 }
             }
@@ -132,29 +140,21 @@ fn unchecked(status: &KafkaStatusResponse) -> String {
     }
 }
 
-/// Compares a broker's copy of the metadata with the quorum's current state.
-async fn losses(connection: &Connection, copy: &Path) -> anyhow::Result<Losses> {
-    let scratch = tempfile::tempdir()?;
-    let file = scratch.path().join("quorum.backup");
-    download(connection, &file, false).await?;
-    let ours = read_backup(&file)?.into_image();
-    Ok(Losses::of_broker(copy.to_owned(), &ours)?)
-}
-
 /// Whether confirming loses nothing. Only the controller's own list of unchecked brokers shows that.
 fn is_harmless(status: &KafkaStatusResponse) -> bool {
     status.kafka.held_brokers.is_empty() && status.unchecked_brokers == Some(Vec::new())
 }
 
 /// Explains what confirming does, and how to avoid it.
-fn consequences(status: &KafkaStatusResponse, cluster: &str, losses: Option<&Losses>) -> String {
+fn consequences(status: &KafkaStatusResponse, cluster: &str, losses: Option<&str>) -> String {
     let (held, unchecked) = (held(&status.kafka), unchecked(status));
     let cost = match losses {
-        Some(losses) => format!("Compared with that broker's metadata, confirming costs:{losses}"),
+        Some(losses) => losses.to_owned(),
         None => {
             "Without a broker's copy of the metadata (--broker-copy), this command cannot know \
                  what confirming costs. Each broker deletes the data of the topics that the quorum \
-                 does not have, and records of any partition can be lost."
+                 does not have, and records of any partition can be lost. Confirm with \
+                 --broker-copy, so that partitions keep the replicas that have their records."
                 .to_owned()
         }
     };

@@ -9,13 +9,13 @@ use dmq_metadata::kafka::{
     ScramUser,
 };
 use dmq_metadata::{
-    AlterAcls, AlterScramCredentials, BrokerId, Command, DeleteTopic, Image, Noop,
-    PARTITION_EPOCH_GAP, Scope, SetCordon, TopicRef,
+    AlterAcls, AlterReassignment, AlterScramCredentials, BrokerId, Command, DeleteTopic, Image,
+    Noop, PARTITION_EPOCH_GAP, PartitionId, Scope, SetCordon, TopicRef,
 };
 
 use self::fixture::{Copies, Quorum};
 use super::{Rebuild, Rebuilt};
-use crate::{Losses, read_backup, write_backup};
+use crate::{BrokerCopy, Losses, read_backup, write_backup};
 
 fn error(rebuild: Rebuild<'_>) -> String {
     rebuild.run().err().unwrap().to_string()
@@ -357,6 +357,31 @@ fn topic_config_that_only_one_checkpoint_has_is_left_out() {
 }
 
 #[test]
+fn preview_marks_each_partition_that_can_lose_everything() {
+    let mut quorum = Quorum::new(9_000);
+    let backup = Quorum::restored(quorum.image.clone()).image;
+    quorum.create("new", 25);
+    let target = vec![BrokerId(2), BrokerId(3)];
+    quorum.run(Command::AlterReassignment(AlterReassignment {
+        topic: TopicRef::Name("orders".parse().unwrap()),
+        partition_id: PartitionId(1),
+        target: target.clone(),
+    }));
+    let copies = Copies::of_all(&quorum);
+    let copy = BrokerCopy::read(copies.directories[0].clone(), &backup, &[]).unwrap();
+    let text = format!("{:#}", copy.losses);
+    for part in [
+        "all records: 26",
+        "new-24: it is deleted",
+        "orders-1: broker 1 can lead",
+    ] {
+        assert!(text.contains(part), "no `{part}` in: {text}");
+    }
+    assert_eq!(copy.end_offset, quorum.image.kafka_offset());
+    assert!(copy.partitions.iter().map(|it| &it.complete).eq([&target]));
+}
+
+#[test]
 fn losses_list_what_an_old_backup_would_undo() {
     let acl = |permission| Acl {
         resource_type: ResourceType::Topic,
@@ -388,7 +413,7 @@ fn losses_list_what_an_old_backup_would_undo() {
     quorum.run(password(1));
     let backup = quorum.image.clone();
     let none = Losses::between(&quorum.image, &backup).to_string();
-    assert_eq!(none.matches(": 0").count(), 4, "{none}");
+    assert_eq!(none.matches(": 0").count(), 5, "{none}");
 
     let topic = TopicRef::Name("again".parse().unwrap());
     quorum.run(Command::DeleteTopic(DeleteTopic { topic }));
@@ -403,8 +428,8 @@ fn losses_list_what_an_old_backup_would_undo() {
     ));
     quorum.run(password(2));
     let copy = Copies::of_all(&quorum);
-    let losses = Losses::of_broker(copy.directories[0].clone(), &backup);
-    let losses = losses.unwrap().to_string();
+    let losses = BrokerCopy::read(copy.directories[0].clone(), &backup, &[]);
+    let losses = losses.unwrap().losses.to_string();
     for part in [
         "topics deleted: 1\n    again, which was recreated",
         "leader or replicas change: 2\n    orders-0: leader",

@@ -136,7 +136,7 @@ fn moving(image: &Image, old: &Partition, original: &[BrokerId], target: &[Broke
 }
 
 /// Updates the topic's replication factor, which follows partition 0 as in Kafka.
-fn resized(topic: &Topic, partition: &Partition) -> Option<Change> {
+pub(super) fn resized(topic: &Topic, partition: &Partition) -> Option<Change> {
     let replication_factor = count(partition.target().len());
     let is_new =
         partition.partition_id == PartitionId(0) && replication_factor != topic.replication_factor;

@@ -24,7 +24,9 @@ impl Command {
             Self::AlterConfigs(alter) => alter.edits_min_isr(),
             Self::Batch(batch) => any(&batch.operations),
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
-            Self::CreateTopic(_)
+            // An adoption moves leadership to where the held brokers already have it.
+            Self::AdoptReplicas(_)
+            | Self::CreateTopic(_)
             | Self::DeleteTopic(_)
             | Self::CreatePartitions(_)
             | Self::SetFeatureLevel(_)

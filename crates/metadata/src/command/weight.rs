@@ -42,6 +42,7 @@ impl Command {
             Self::AlterAcls(it) => SECURITY_ROWS * (it.create.len() + it.delete.len()),
             Self::AlterScramCredentials(it) => SECURITY_ROWS * (it.upsert.len() + it.delete.len()),
             Self::AlterClientQuotas(it) => SECURITY_ROWS * it.entities.len(),
+            Self::AdoptReplicas(it) => it.partitions.len(),
             Self::UnregisterBroker(_) => UNBOUNDED,
             _ => 0,
         };

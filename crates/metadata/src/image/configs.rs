@@ -266,7 +266,7 @@ impl Image {
     }
 
     /// Whether unclean leader election is enabled for the topic.
-    pub(crate) fn allows_unclean(&self, topic: TopicId) -> bool {
+    pub fn allows_unclean(&self, topic: TopicId) -> bool {
         self.setting_of(topic, UNCLEAN_LEADER_ELECTION) == Some("true")
     }
 

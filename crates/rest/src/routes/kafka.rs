@@ -1,5 +1,6 @@
 //! Routes for the state of the Kafka listener, and for confirming a recovery.
 
+mod adopt;
 mod alter;
 mod lists;
 mod scram;
@@ -31,6 +32,7 @@ pub(crate) fn routes() -> Vec<Routes> {
     let mut all = vec![
         routes!(get_kafka),
         routes!(confirm_recovery),
+        adopt::routes(),
         scram::routes(),
     ];
     all.extend(lists::routes());

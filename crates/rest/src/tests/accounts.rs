@@ -19,7 +19,7 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 33] = [
+const CHANGES: [(&str, &str); 34] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
     ("PATCH /configs/{type}/{name}", "writer"),
@@ -44,6 +44,7 @@ const CHANGES: [(&str, &str); 33] = [
     ("POST /brokers", "broker"),
     ("POST /brokers/{id}/heartbeat", "broker"),
     ("POST /heartbeat/{id}", "broker"),
+    ("POST /kafka:adopt-replicas", "admin"),
     ("POST /kafka:confirm-recovery", "admin"),
     ("POST /quorum/leader:transfer", "admin"),
     ("POST /quorum/observers", "admin"),

@@ -63,6 +63,7 @@ fn admin_routes_match_the_expected_list() {
             "PATCH /kafka/quotas",
             "GET /kafka/scram-credentials",
             "PATCH /kafka/scram-credentials",
+            "POST /kafka:adopt-replicas",
             "POST /kafka:confirm-recovery",
             "POST /quorum/leader:transfer",
             "POST /quorum/observers",
