@@ -113,9 +113,9 @@ pub fn plan(
         // This incarnation has never served the broker.
         _ if is_unchecked && image.is_current_offset(offset) => suspect,
         Err(ResponseError::NotLeaderOrFollower) if is_suspect => Content::Undecided,
-        Ok(()) if is_suspect => suspect,
-        // Another history can have had more elections too.
-        Err(ResponseError::UnknownLeaderEpoch) if is_suspect && is_caught_up => Content::Foreign,
+        // Another history can have had more elections too. A broker stays with a node that reports
+        // an unknown epoch, so a follower that did so would hide the broker from the leader.
+        Ok(()) | Err(ResponseError::UnknownLeaderEpoch) if is_suspect => suspect,
         Ok(()) => match content(request, partition, offset, context, log) {
             Content::Snapshot { .. } if is_unchecked => Content::Unchecked,
             content => content,

@@ -76,6 +76,10 @@ pub(super) fn begin_rebuild(
         plan.reject(Problem::new(Reason::RecoveryRejected, message));
         return None;
     }
+    // The plugin withdraws a rejected request, so a missing response only defers it.
+    if observed.leader.is_some() && observed.holds_brokers().is_none() {
+        return None;
+    }
     plan.wait(Reason::RecoveringQuorum, REBUILD_REASON);
     if !matches!(running, RunningOperation::Ended(_)) {
         operation::begin(view, OperationType::Recover, pod, REBUILD_REASON, plan);

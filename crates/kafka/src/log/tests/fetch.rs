@@ -152,6 +152,19 @@ fn follower_names_no_leader_to_a_broker_in_its_epoch_that_may_be_foreign() {
     assert_names_no_leader(&cluster.node.respond(&plan));
 }
 
+/// The broker's last leader is now a follower. The hold lapses unless the broker tries other nodes.
+#[test]
+fn follower_sends_a_foreign_broker_with_a_higher_epoch_to_another_node() {
+    let mut cluster = Cluster::new(100);
+    let mut quorum = cluster.quorum();
+    (quorum.leader, quorum.is_caught_up) = (Some(NodeId(2)), false);
+    let mut request = request_at((1 << 40) + 57);
+    request.topics[0].partitions[0].current_leader_epoch = (1 << 22) + 2;
+    let plan = cluster.node.plan(&request, &quorum);
+    assert_eq!((plan.is_held(), plan.wait()), (false, None));
+    assert_names_no_leader(&cluster.node.respond(&plan));
+}
+
 #[test]
 fn fetch_that_the_node_holds_waits_and_gets_no_records() {
     let mut cluster = Cluster::new(100);

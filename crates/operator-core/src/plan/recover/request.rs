@@ -216,7 +216,7 @@ pub(super) fn rebuild_obstacle(
     if observed.now.as_second() > request.deadline {
         let text = "it has expired. Remove it, or check your clock and run the rebuild again";
         Some(text.to_owned())
-    } else if observed.leader.is_some() && observed.holds_brokers() != Some(true) {
+    } else if observed.holds_brokers() == Some(false) {
         Some("the quorum has a controller, which holds no broker".to_owned())
     } else if observed.has_doomed_log(ordinal) {
         let pod = view.pod_name(ordinal);

@@ -74,6 +74,11 @@ fn rebuild_stops_a_controller_only_if_it_holds_brokers_and_the_request_is_curren
             if it.type_ == OperationType::Recover && it.pod_name == "meta-2")
     };
     assert!(requested.plan().actions.iter().any(begins));
+    let mut unknown = requested.clone();
+    unknown.observed.members.remove(&0);
+    let deferred = unknown.plan();
+    assert!(!deferred.actions.iter().any(begins));
+    assert!(!format!("{deferred:?}").contains("holds no broker"));
     let stopping = requested.operation(OperationType::Recover, 2, 0).plan();
     let stops = |action: &Action| matches!(action, Action::ApplyStatefulSet { replicas: 0, .. });
     assert!(stopping.actions.iter().any(stops), "{stopping:?}");
