@@ -145,6 +145,7 @@ async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker(
     let cluster = Cluster::new(Quorum::start(&options.with_kafka()).await?)?;
     let steps = async |cluster: &mut Cluster| {
         let workstation = rebuild::start(cluster).await?;
+        Box::pin(rebuild::change_directory_id(cluster, &workstation)).await?;
         for round in 0..2 {
             Box::pin(rebuild::lose_and_rebuild(cluster, &workstation, round)).await?;
         }

@@ -95,6 +95,37 @@ pub(crate) async fn start(cluster: &mut Cluster) -> anyhow::Result<Workstation> 
     Ok(workstation)
 }
 
+/// The quorum cannot tell this broker from one of a wiped predecessor, whose offset it has passed.
+pub(crate) async fn change_directory_id(
+    cluster: &mut Cluster,
+    workstation: &Workstation,
+) -> anyhow::Result<()> {
+    cluster.step("giving broker 3 a new directory ID");
+    cluster.brokers[3].stop().await?;
+    let directory = cluster.brokers[3].log_dirs()[0].clone();
+    let identity = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id=3\n");
+    fs::write(directory.join("meta.properties"), identity)?;
+    cluster.brokers[3].start()?;
+    let is_held = async |cluster: &mut Cluster| {
+        Ok(cluster.quorum.kafka_status().await?["heldBrokers"][0]["id"] == 3)
+    };
+    cluster.until("broker 3 is held", is_held).await?;
+    // Frozen leadership would reject this change.
+    let path = format!("/configs/topics/{RECREATED}");
+    let body = json!({"set": {"min.insync.replicas": "1"}});
+    cluster.rest().await?.patch(&path, &body).await?.success()?;
+    let advice = workstation.run("dmqctl kafka status").await?;
+    ensure!(
+        advice.contains("delete its __cluster_metadata-0"),
+        "{advice}"
+    );
+    cluster.brokers[3].kill()?;
+    fs::remove_dir_all(directory.join("__cluster_metadata-0"))?;
+    cluster.brokers[3].start()?;
+    cluster.brokers[3].wait_until_ready().await?;
+    cluster.in_sync(RECREATED).await
+}
+
 async fn acl(cluster: &mut Cluster, action: &str, user: &str) -> anyhow::Result<String> {
     let arguments = format!("{action} --allow-principal User:{user} --topic {LOAD}");
     cluster.tool("AclCommand", &arguments).await

@@ -4,12 +4,12 @@
 use std::fs;
 
 use anyhow::ensure;
-use dmq_harness::kafka::{Connection, FakeBroker};
+use dmq_harness::kafka::{Connection, FETCH_VERSION, FakeBroker};
 use dmq_harness::local::{Quorum, QuorumOptions, wait_until};
 use dmq_harness::terminal::Shell;
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::alter_partition_request::{PartitionData, TopicData};
-use kafka_protocol::messages::{AlterPartitionRequest, BrokerId};
+use kafka_protocol::messages::{AlterPartitionRequest, BrokerId, FetchResponse};
 use serde_json::{Value, json};
 
 /// One node with broker 0, which leads the topic `t`, and broker 1.
@@ -84,6 +84,14 @@ impl Cluster {
         let held = status["heldBrokers"].as_array().into_iter().flatten();
         let held: Vec<&Value> = held.map(|broker| &broker["id"]).collect();
         Ok(json!([held, status["uncheckedBrokers"]]))
+    }
+
+    /// Fetches like a real broker, which names the directory of its metadata log.
+    async fn fetch_as(&mut self, id: u8, offset: i64) -> anyhow::Result<FetchResponse> {
+        self.broker.id = id.into();
+        let mut request = self.broker.fetch_request(offset);
+        request.topics[0].partitions[0].replica_directory_id = uuid::Uuid::from_bytes([id; 16]);
+        self.broker.connection.send(&request, FETCH_VERSION).await
     }
 
     /// Has broker 0 change the ISR, and returns the error code.
@@ -165,6 +173,28 @@ async fn broker_of_a_wiped_quorum_is_not_served_after_a_restart_and_more_records
         assert_eq!(has_records, is_served, "{response:?}");
     }
     Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+async fn broker_of_a_wiped_quorum_is_held_even_if_it_is_behind_at_first_contact()
+-> anyhow::Result<()> {
+    let mut cluster = Cluster::start().await?;
+    let offset = wait_until("the new broker is offered a snapshot", async || {
+        let response = cluster.fetch_as(8, 0).await?;
+        let id = &response.responses[0].partitions[0].snapshot_id;
+        Ok((id.end_offset > 0).then_some(id.end_offset))
+    });
+    let offset = offset.await?;
+    cluster.quorum.node(1)?.kill()?;
+    cluster.start_node().await?;
+    assert_eq!(cluster.fetch_as(8, offset).await?.error_code, 0);
+    wait_until("the old broker is held", async || {
+        let response = cluster.fetch_as(7, offset).await?;
+        assert!(response.responses.is_empty(), "{response:?}");
+        Ok((cluster.brokers().await? == json!([[7], null])).then_some(()))
+    })
+    .await
 }
 
 #[tokio::test]

@@ -99,8 +99,9 @@ pub fn plan(
     };
     let (image, is_caught_up) = (context.image, context.quorum.is_caught_up);
     let broker = u32::try_from(replica).ok().map(dmq_metadata::BrokerId);
-    let is_unchecked = broker.is_some_and(|broker| image.is_unchecked(broker));
     let directory = DirectoryId(partition.replica_directory_id);
+    let is_unchecked = broker
+        .is_some_and(|broker| image.is_unchecked(broker) || image.has_never_served(directory));
     let is_suspect = broker.is_some_and(|broker| image.is_foreign_log(broker, directory, offset))
         || offset > log.end_offset().max(image.kafka_offset());
     // Only a caught-up leader has the image that settles it.

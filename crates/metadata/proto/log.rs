@@ -519,6 +519,8 @@ pub struct UpdateKafkaHolds {
     pub holds: ::prost::alloc::vec::Vec<KafkaHold>,
     #[prost(uint32, repeated, tag = "2")]
     pub checked: ::prost::alloc::vec::Vec<u32>,
+    #[prost(bytes = "vec", repeated, tag = "3")]
+    pub served: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct KafkaHold {

@@ -16,6 +16,7 @@ mod quotas;
 pub(crate) mod record_offsets;
 mod registration;
 mod scram;
+pub(crate) mod served;
 #[cfg(test)]
 pub(crate) mod tests;
 mod value;

@@ -174,6 +174,40 @@ fn held(status: &KafkaResponse) -> String {
     joined(status.held_brokers.iter().map(|broker| broker.id))
 }
 
+/// Returns the held brokers that the user has not decided on in a rebuild.
+fn undecided(status: &KafkaStatusResponse) -> Vec<u32> {
+    let held = status.kafka.held_brokers.iter().map(|broker| broker.id);
+    held.filter(|id| !status.abandoned_brokers.contains(id))
+        .collect()
+}
+
+fn next_step(status: &KafkaStatusResponse) -> Option<String> {
+    let undecided = undecided(status);
+    Some(
+        match (status.abandoned_brokers.is_empty(), undecided.is_empty()) {
+            (true, true) => return None,
+            (true, false) if !status.kafka.recovery_unconfirmed => {
+                "rebuild the quorum from the brokers if it lacks any of your topics. Only if it \
+                 has them all, and you have moved a broker's metadata log or replaced its \
+                 meta.properties: stop that broker, delete its __cluster_metadata-0 and start it"
+                    .to_owned()
+            }
+            (true, false) => {
+                "rebuild the quorum from the brokers, to keep what they have seen".to_owned()
+            }
+            (false, true) => {
+                "confirm the history that you chose, with `dmqctl kafka confirm-recovery`"
+                    .to_owned()
+            }
+            (false, false) => format!(
+                "start brokers {}. If they stay held, rebuild the quorum from the brokers, with their \
+             copies too",
+                joined(undecided)
+            ),
+        },
+    )
+}
+
 fn show(whole: &KafkaStatusResponse, format: Format) -> anyhow::Result<()> {
     let status = &whole.kafka;
     let state = if status.enabled {
@@ -258,6 +292,26 @@ mod tests {
             let status = unconfirmed(&[1][..held], &[2][..unchecked]);
             assert_eq!(is_harmless(&status), expected);
         }
+    }
+
+    #[test]
+    fn advice_is_to_confirm_once_every_held_history_was_rejected() {
+        assert_eq!(next_step(&unconfirmed(&[], &[])), None);
+        for (count, start) in [(0, "rebuild"), (1, "start brokers 2."), (2, "confirm")] {
+            let mut status = unconfirmed(&[0, 2], &[]);
+            status.abandoned_brokers = [0, 2][..count].to_vec();
+            assert!(next_step(&status).unwrap().starts_with(start));
+            let text = consequences(&status, "prod", None);
+            assert_eq!(text.contains("kafka rebuild"), count < 2, "{text}");
+        }
+    }
+
+    /// The brokers of a wiped quorum have the only metadata that is left.
+    #[test]
+    fn advice_for_a_foreign_log_starts_with_the_rebuild() {
+        let mut status = unconfirmed(&[0], &[]);
+        status.kafka.recovery_unconfirmed = false;
+        assert!(next_step(&status).unwrap().starts_with("rebuild"));
     }
 
     #[test]

@@ -116,6 +116,7 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         KafkaValue::IdBase(_)
         | KafkaValue::LostOffsets(_)
         | KafkaValue::Holds(_)
+        | KafkaValue::Served(_)
         | KafkaValue::Unchecked(_) => return None,
     })
 }

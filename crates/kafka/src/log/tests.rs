@@ -80,6 +80,7 @@ impl Cluster {
         self.expect(Command::UpdateKafkaHolds(UpdateKafkaHolds {
             holds,
             checked,
+            served: Vec::new(),
         }));
     }
 

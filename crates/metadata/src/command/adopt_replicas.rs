@@ -339,6 +339,7 @@ mod tests {
         cluster.expect(Command::UpdateKafkaHolds(UpdateKafkaHolds {
             holds,
             checked,
+            served: Vec::new(),
         }));
         let rejection = cluster.reject(Command::AdoptReplicas(copy.clone()));
         assert!(rejection.message.contains("broker 2 has a newer copy"));
@@ -359,6 +360,7 @@ mod tests {
         cluster.expect(Command::UpdateKafkaHolds(UpdateKafkaHolds {
             holds,
             checked,
+            served: Vec::new(),
         }));
         assert_eq!(
             cluster.expect(Command::AdoptReplicas(copy.clone())),

@@ -10,7 +10,7 @@ use crate::ids::FeatureLevel;
 use crate::image::Image;
 #[cfg(test)]
 use crate::kafka::tests as fixtures;
-use crate::kafka::{METADATA_TOPIC, Voter, features, lost_offsets, voters};
+use crate::kafka::{METADATA_TOPIC, Voter, features, lost_offsets, served, voters};
 use crate::names::TopicName;
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
@@ -71,6 +71,7 @@ impl EnableKafka {
         let mut changes = vec![Change::put(Scope::Kafka, voters::ID_BASE, base)];
         changes.extend(voters::put(image, self.id_base, &self.voters));
         changes.extend(lost);
+        changes.extend(served::start(image));
         changes.extend(features::INITIAL_LEVELS.map(|(name, level)| features::put(name, level)));
         changes.extend(default_min_isr(context)?);
         let mut decision = Decision::for_kafka(changes);
@@ -126,7 +127,7 @@ mod tests {
         assert!(!cluster.image.serves_kafka());
         assert_eq!(cluster.image.kafka_features().count(), 0);
         let applied = cluster.apply(&cluster.envelope(enable()));
-        assert_eq!(applied.outcome, Ok(Reply::KafkaUpdated(7)));
+        assert_eq!(applied.outcome, Ok(Reply::KafkaUpdated(8)));
         assert_eq!(applied.changes.kafka, None);
         let image = &cluster.image;
         assert!(image.serves_kafka() && image.lost_offsets().is_empty());

@@ -2,8 +2,8 @@
 
 use super::body::Body;
 use super::decision::{Context, Decision};
-use crate::ids::BrokerId;
-use crate::kafka::{HOLDS_MAX, Hold, holds};
+use crate::ids::{BrokerId, DirectoryId, FeatureLevel};
+use crate::kafka::{HOLDS_MAX, Hold, holds, served};
 use crate::rejection::{Rejection, RejectionCode};
 #[cfg(test)]
 use crate::reply::Reply;
@@ -15,11 +15,25 @@ pub struct UpdateKafkaHolds {
     pub holds: Vec<Hold>,
     /// A broker that is not unchecked is ignored.
     pub checked: Vec<BrokerId>,
+    /// The metadata directories that are about to be served for the first time.
+    pub served: Vec<DirectoryId>,
 }
 
 impl Body for UpdateKafkaHolds {
+    fn since(&self) -> FeatureLevel {
+        if self.served.is_empty() {
+            FeatureLevel::ZERO
+        } else {
+            FeatureLevel::LONGEST_LOG
+        }
+    }
+
     fn check(&self) -> Result<(), Rejection> {
-        let count = self.holds.len().max(self.checked.len());
+        let count = self
+            .holds
+            .len()
+            .max(self.checked.len())
+            .max(self.served.len());
         if count > HOLDS_MAX {
             let rule = format!("at most {HOLDS_MAX} brokers are allowed in each list");
             let code = RejectionCode::InvalidRequest;
@@ -31,7 +45,14 @@ impl Body for UpdateKafkaHolds {
     #[cfg(test)]
     fn example() -> Option<(Self, Reply)> {
         let (holds, checked) = (vec![tests::hold(1, 900)], vec![BrokerId(2)]);
-        Some((Self { holds, checked }, Reply::KafkaUpdated(2)))
+        Some((
+            Self {
+                holds,
+                checked,
+                served: Vec::new(),
+            },
+            Reply::KafkaUpdated(2),
+        ))
     }
 
     #[cfg(test)]
@@ -39,6 +60,7 @@ impl Body for UpdateKafkaHolds {
         Some(Self {
             holds: (0..rng.scaled(3)).map(|id| tests::hold(id, 900)).collect(),
             checked: vec![BrokerId(rng.scaled(6))],
+            served: Vec::new(),
         })
     }
 }
@@ -48,11 +70,12 @@ impl UpdateKafkaHolds {
         let image = context.serving_kafka()?;
         let changes = holds::put(image, &self.holds).into_iter();
         let changes = changes.chain(holds::check(image, &self.checked));
+        let changes = changes.chain(served::add(image, &self.served));
         Ok(Decision::for_kafka(changes.collect()))
     }
 }
 
-wire_struct! { UpdateKafkaHolds = UpdateKafkaHolds { holds, checked } }
+wire_struct! { UpdateKafkaHolds = UpdateKafkaHolds { holds, checked, served } }
 
 #[cfg(test)]
 mod tests {
@@ -60,7 +83,7 @@ mod tests {
     use crate::kafka::HoldCause;
     use crate::kafka::tests::{enable, kafka_broker, recover, serving};
     use crate::tests::fixtures::{Cluster, brokers, register};
-    use crate::{Command, ConfirmKafkaRecovery, DirectoryId, FeatureLevel};
+    use crate::{Command, ConfirmKafkaRecovery};
 
     pub(super) fn hold(broker: u32, offset: u64) -> Hold {
         Hold {
@@ -73,7 +96,11 @@ mod tests {
 
     fn update(holds: &[Hold], checked: &[u32]) -> Command {
         let (holds, checked) = (holds.to_vec(), brokers(checked));
-        Command::UpdateKafkaHolds(UpdateKafkaHolds { holds, checked })
+        Command::UpdateKafkaHolds(UpdateKafkaHolds {
+            holds,
+            checked,
+            served: Vec::new(),
+        })
     }
 
     #[test]
@@ -114,6 +141,34 @@ mod tests {
         assert_eq!(cluster.image.unchecked_brokers(), brokers(&[1]));
         cluster.expect(update(&[], &[1]));
         assert!(cluster.image.unchecked_brokers().is_empty());
+    }
+
+    fn serve(ids: std::ops::Range<u128>) -> Command {
+        Command::UpdateKafkaHolds(UpdateKafkaHolds {
+            served: ids.map(DirectoryId::from_u128).collect(),
+            ..UpdateKafkaHolds::default()
+        })
+    }
+
+    #[test]
+    fn served_directories_are_listed_only_while_the_list_is_complete() {
+        let is_new =
+            |cluster: &Cluster, id| cluster.image.has_never_served(DirectoryId::from_u128(id));
+        let mut cluster = serving(1);
+        cluster.expect(serve(1..1_001));
+        assert_eq!(
+            [0, 7, 5_000].map(|id| is_new(&cluster, id)),
+            [false, false, true]
+        );
+        cluster.expect(serve(1_001..2_001));
+        assert!(!is_new(&cluster, 5_000));
+
+        let mut upgraded = Cluster::at_level(FeatureLevel::STORED_HOLDS);
+        upgraded.expect(enable());
+        upgraded.expect_rejection(serve(1..2), RejectionCode::UnsupportedVersion, "command");
+        upgraded.expect(Command::SetFeatureLevel(FeatureLevel::LONGEST_LOG));
+        upgraded.expect(serve(1..2));
+        assert!(!is_new(&upgraded, 5_000));
     }
 
     /// Nothing could remove a broker from the list at that level.

@@ -10,9 +10,10 @@ use imbl::OrdMap;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::Image;
-use crate::ids::{BrokerId, FeatureLevel, TopicId};
+use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
 use crate::kafka::holds::{HOLDS, UNCHECKED};
 use crate::kafka::lost_offsets::LOST_OFFSETS;
+use crate::kafka::served::SERVED;
 use crate::kafka::voters::{ID_BASE, VOTERS};
 use crate::kafka::{Acl, Hold, KafkaValue, Quota, ScramCredential, Voter};
 use crate::property::Property;
@@ -33,6 +34,7 @@ pub(crate) struct KafkaState {
     pub(crate) lost_offsets: Arc<[Range<u64>]>,
     pub(crate) holds: Arc<[Hold]>,
     pub(crate) unchecked: Arc<[BrokerId]>,
+    pub(crate) served: Arc<[DirectoryId]>,
 }
 
 /// The rows of one scope with their parsed values. They are ordered by the stored name, like the
@@ -102,6 +104,7 @@ impl Image {
             Some(KafkaValue::LostOffsets(ranges)) => kafka.lost_offsets = ranges,
             Some(KafkaValue::Holds(holds)) => kafka.holds = holds,
             Some(KafkaValue::Unchecked(brokers)) => kafka.unchecked = brokers,
+            Some(KafkaValue::Served(directories)) => kafka.served = directories,
             None => {}
         }
         self.properties.insert(row.key(), row);
@@ -120,6 +123,7 @@ impl Image {
             (Scope::Kafka, LOST_OFFSETS) => kafka.lost_offsets = Arc::default(),
             (Scope::Kafka, HOLDS) => kafka.holds = Arc::default(),
             (Scope::Kafka, UNCHECKED) => kafka.unchecked = Arc::default(),
+            (Scope::Kafka, SERVED) => kafka.served = Arc::default(),
             _ => {}
         }
         self.properties.remove(key)

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, LOST_OFFSETS};
+use super::served::{self, SERVED};
 use super::voters::{self, ID_BASE, VOTERS};
 use super::{Acl, Hold, Quota, ScramCredential, Voter, features};
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, DirectoryId};
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::{PropertyKey, Scope};
@@ -28,6 +29,8 @@ pub enum KafkaValue {
     Holds(Arc<[Hold]>),
     /// In ID order.
     Unchecked(Arc<[BrokerId]>),
+    /// In ID order.
+    Served(Arc<[DirectoryId]>),
 }
 
 /// A property that does not have the format of its scope. The value is omitted, because it may be
@@ -64,6 +67,7 @@ impl KafkaValue {
             (Scope::Kafka, LOST_OFFSETS) => lost_offsets::parse(value).map(Self::LostOffsets),
             (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),
             (Scope::Kafka, UNCHECKED) => holds::parse_unchecked(value).map(Self::Unchecked),
+            (Scope::Kafka, SERVED) => served::parse(value).map(Self::Served),
             (Scope::Kafka, _) => None,
             _ => return Ok(None),
         };

@@ -150,6 +150,7 @@ fn any_level_7_command(cluster: &Cluster, rng: &mut Rng) -> Command {
                 ),
             })),
             checked: vec![broker.id],
+            served: Vec::new(),
         }),
         3..=5 => any_level_7_config(rng),
         _ => command,

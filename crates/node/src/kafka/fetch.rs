@@ -201,14 +201,25 @@ impl Service {
             state,
             at: now,
         };
-        let row = context.image.broker(BrokerId(broker)).cloned();
+        let (image, id) = (context.image, BrokerId(broker));
+        let row = image.broker(id).cloned();
+        // The broker got its replicas while it followed this quorum from another directory, so this
+        // log has nothing newer about them that a freeze would protect.
+        let is_duplicate = state == FetchState::Foreign
+            && image.has_never_served(directory)
+            && !image.is_unchecked(id)
+            && image.has_replicas_on(id);
         drop(applied);
         let registered = row.as_ref().map(|row| {
             let registration = row.kafka.as_ref();
             registration.map_or(&[][..], |it| &it.directories)
         });
         // A new hold is urgent. The upkeep reports every other change.
-        let has_changed = positions.record(broker, fetched, registered);
+        let has_changed = if is_duplicate {
+            positions.record_duplicate(broker, fetched)
+        } else {
+            positions.record(broker, fetched, registered)
+        };
         drop(positions);
         self.kafka.fetches.send_replace(());
         if has_changed && plan.is_held() {

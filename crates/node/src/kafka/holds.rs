@@ -8,7 +8,7 @@ use dmq_runtime::handle::CommandRequest;
 
 use super::service::Service;
 
-/// Also how long an unchecked broker waits for its snapshot.
+/// Also how long a new or unchecked broker waits for its snapshot.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs forever. A command that fails is still due at the next check.
@@ -37,5 +37,13 @@ fn due(service: &Service) -> Option<UpdateKafkaHolds> {
     let unchecked = image.unchecked_brokers().iter().copied();
     let checked = unchecked.filter(|id| positions.served_offset(id.0).is_some());
     let checked: Vec<_> = checked.take(HOLDS_MAX).collect();
-    (holds != image.holds() || !checked.is_empty()).then_some(UpdateKafkaHolds { holds, checked })
+    let fetches = positions.iter().map(|(_, position)| position.last);
+    let first = fetches.filter(|it| it.is_served() && image.has_never_served(it.directory));
+    let served: Vec<_> = first.map(|it| it.directory).take(HOLDS_MAX).collect();
+    let is_due = holds != image.holds() || !checked.is_empty() || !served.is_empty();
+    is_due.then_some(UpdateKafkaHolds {
+        holds,
+        checked,
+        served,
+    })
 }

@@ -59,7 +59,7 @@ pub(super) struct Positions {
 }
 
 impl LastFetch {
-    fn is_served(&self) -> bool {
+    pub(super) fn is_served(&self) -> bool {
         matches!(self.state, FetchState::CaughtUp | FetchState::Behind)
     }
 
@@ -106,7 +106,10 @@ impl Positions {
             && !is_registered(&last)
             && before.is_some_and(|before| is_registered(&before.last))
         {
-            return self.duplicates.insert(broker, last).is_none();
+            return self.record_duplicate(broker, last);
+        }
+        if (self.duplicates.get(&broker)).is_some_and(|it| it.directory == last.directory) {
+            self.duplicates.remove(&broker);
         }
         let caught_up_at = match last.state {
             FetchState::CaughtUp => Some(last.at),
@@ -114,6 +117,11 @@ impl Positions {
         };
         let before = self.brokers.insert(broker, Position { last, caught_up_at });
         before.is_none_or(|before| before.last.state != last.state)
+    }
+
+    /// Records a held process that must not pause the cluster, and returns whether it is new.
+    pub(super) fn record_duplicate(&mut self, broker: u32, last: LastFetch) -> bool {
+        self.duplicates.insert(broker, last).is_none()
     }
 
     pub(super) fn record_heartbeat(&mut self, broker: u32, now: Instant) {

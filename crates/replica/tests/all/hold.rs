@@ -84,7 +84,11 @@ fn stored_hold_binds_the_next_controller_without_a_report() {
     let checked = Vec::new();
     for command in [
         create,
-        Command::UpdateKafkaHolds(UpdateKafkaHolds { holds, checked }),
+        Command::UpdateKafkaHolds(UpdateKafkaHolds {
+            holds,
+            checked,
+            served: Vec::new(),
+        }),
     ] {
         assert!(is_admitted(&mut runtime, command));
     }

@@ -147,6 +147,14 @@ fn held_alarm(held: &[HeldBroker], is_lost: impl Fn(u64) -> bool) -> Option<Stri
         )
     });
     let foreign = ids(false).map(|ids| {
+        if held.iter().all(|broker| broker.is_duplicate) {
+            return format!(
+                "processes with the broker IDs {ids} get no metadata, because their metadata log \
+                 is not in the directory that this quorum has served. Failover continues. If you \
+                 have moved the log or replaced `meta.properties`, stop the broker, delete its \
+                 `__cluster_metadata-0` directory and start it. Otherwise stop the stray process"
+            );
+        }
         if !held.iter().any(HeldBroker::freezes_leadership) {
             return format!(
                 "stray processes with the broker IDs {ids} get no metadata, because their metadata \

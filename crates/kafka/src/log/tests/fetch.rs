@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use dmq_ids::{NodeId, Rng, Term};
-use dmq_metadata::{Command, ConfirmKafkaRecovery, Noop};
+use dmq_metadata::{Command, ConfirmKafkaRecovery, DirectoryId, Noop, UpdateKafkaHolds};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{FetchRequest, FetchResponse};
@@ -313,5 +313,28 @@ fn unchecked_broker_is_served_only_from_before_the_incarnation_and_once_it_is_re
         let plan = cluster.node.plan(&broker.fetch_request(), &quorum);
         assert_eq!((plan.is_held(), plan.is_served()), (is_caught_up, false));
         assert!(cluster.node.respond(&plan).responses.is_empty());
+    }
+}
+
+#[test]
+fn directory_is_served_only_if_its_log_was_empty_when_the_quorum_first_saw_it() {
+    let mut cluster = Cluster::new(10);
+    cluster.noops(20);
+    let (old, new) = (DirectoryId::from_u128(100), DirectoryId::from_u128(101));
+    let plan = |cluster: &Cluster, directory: DirectoryId, offset| {
+        let mut request = request_at(offset);
+        request.topics[0].partitions[0].replica_directory_id = directory.0;
+        cluster.node.plan(&request, &cluster.quorum())
+    };
+    let first = plan(&cluster, new, 0);
+    assert!(first.is_served() && !first.needs_snapshot());
+    cluster.expect(Command::UpdateKafkaHolds(UpdateKafkaHolds {
+        served: vec![new],
+        ..UpdateKafkaHolds::default()
+    }));
+    assert!(plan(&cluster, new, 0).needs_snapshot());
+    for offset in 1..=21 {
+        assert!(plan(&cluster, old, offset).is_held(), "{offset}");
+        assert!(plan(&cluster, new, offset).is_served(), "{offset}");
     }
 }
