@@ -154,6 +154,14 @@ async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker(
             &workstation,
         ))
         .await?;
+        for deletes_topic in [false, true] {
+            Box::pin(rebuild::twice_without_a_broker(
+                cluster,
+                &workstation,
+                deletes_topic,
+            ))
+            .await?;
+        }
         faults::finish_load(cluster).await
     };
     cluster.test(steps).await

@@ -237,6 +237,60 @@ pub(crate) async fn rebuild_instead_of_confirming(
     Ok(())
 }
 
+/// Broker 2 is down during two rebuilds, between which a topic is created. If one is deleted too, its
+/// copy may be another history, so the user chooses, and is then advised to confirm.
+pub(crate) async fn twice_without_a_broker(
+    cluster: &mut Cluster,
+    workstation: &Workstation,
+    deletes_topic: bool,
+) -> anyhow::Result<()> {
+    cluster.step("stopping broker 2 for two rebuilds");
+    cluster.brokers[2].stop().await?;
+    destroy(cluster)?;
+    rebuild(cluster, workstation, false).await?;
+    wait_for_brokers(cluster, &[], &[2]).await?;
+    workstation.follow("confirm", "").await?;
+    if deletes_topic {
+        let path = format!("/topics/{RECREATED}");
+        cluster.rest().await?.delete(&path).await?.success()?;
+    }
+    let topic = format!("between-{deletes_topic}");
+    let body = json!({"topicName": topic, "assignments": [[0, 1, 3]]});
+    cluster
+        .rest()
+        .await?
+        .post("/topics", &body)
+        .await?
+        .success()?;
+    cluster.run(&["produce", &topic, "x y"]).await?;
+
+    destroy(cluster)?;
+    let second = rebuild(cluster, workstation, false).await;
+    if deletes_topic {
+        let choice = second.err().context("no choice was required")?.to_string();
+        ensure!(choice.contains(&format!("such as {topic}")), "{choice}");
+        let chosen = "dmq-metadata kafka rebuild --from-broker 0 --output rebuilt.backup broker-*";
+        workstation.run(chosen).await?;
+        workstation.follow("restore", "").await?;
+        cluster.quorum.start_all()?;
+        cluster.brokers[2].start()?;
+        wait_for_brokers(cluster, &[2], &[]).await?;
+        let status = workstation.run("dmqctl kafka status").await?;
+        ensure!(
+            status.contains("confirm the history") && !status.contains("rebuild"),
+            "{status}"
+        );
+    } else {
+        ensure!(second?.contains("will catch up: broker 2"));
+        cluster.brokers[2].start()?;
+        wait_for_brokers(cluster, &[], &[]).await?;
+    }
+    workstation.follow("confirm", "").await?;
+    cluster.brokers[2].wait_until_ready().await?;
+    cluster.in_sync(LOAD).await?;
+    cluster.expect_values(&topic, "x y").await
+}
+
 /// Returns the topic IDs, configs and ACLs that must survive.
 async fn settings(cluster: &mut Cluster) -> anyhow::Result<Value> {
     let rest = cluster.rest().await?;

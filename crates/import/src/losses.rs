@@ -110,6 +110,15 @@ impl Losses {
         }
     }
 
+    /// Returns the number of changes that let someone in, and the first of them.
+    pub(crate) fn restored_access(&self) -> (usize, &[String]) {
+        (self.access.count, &self.access.first)
+    }
+
+    pub(crate) fn shortens_retention(&self) -> bool {
+        self.retention.count > 0
+    }
+
     fn retention(&mut self, newer: (&Image, &Topic), older: (&Image, &Topic)) {
         // A negative limit is no limit.
         let limit = |value: &str| value.parse().unwrap_or(u64::MAX);

@@ -1,6 +1,8 @@
 //! Rebuilds the quorum's state from the brokers' copies of the metadata log. See
 //! `docs/development/kafka-rebuild.md`.
 
+mod ancestry;
+mod choice;
 mod history;
 mod report;
 #[cfg(test)]
@@ -10,9 +12,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use dmq_kafka::migrate::import::{ImportedCluster, Options, Replay};
-use dmq_metadata::{BrokerId, ClusterId, Image, Term};
+use dmq_metadata::kafka::import::Lineage;
+use dmq_metadata::{BrokerId, ClusterId, FeatureLevel, Image, Term};
 use indicatif::ProgressBar;
 
+use self::choice::Choice;
 use self::history::{History, LogCopy};
 use crate::{BrokerCopy, DEFAULT_ID_BASE, Directory, Error, Losses, contents, list, same_cluster};
 
@@ -32,6 +36,8 @@ pub struct Rebuild<'a> {
     pub from_broker: Option<u32>,
     /// The number that the quorum added to its node IDs.
     pub id_base: Option<i32>,
+    /// The highest feature level of the nodes, if they are older than this release.
+    pub level_max: Option<u32>,
 }
 
 /// The newest state that the sources have seen.
@@ -53,20 +59,14 @@ impl Rebuild<'_> {
         let mut lines: Vec<String> = copies.iter().map(report::copy).collect();
         let epoch = self.highest_epoch(&copies);
         copies.retain(|copy| copy.end_offset() > 0);
-        let (chosen, others) = self.choose(History::group(copies)?)?;
-        self.check_current(&chosen)?;
-        let replay = replay(&chosen, &mut lines)?;
-        let options = Options {
-            cluster_id,
-            epoch,
-            id_base: self.id_base(&replay.voters())?,
-            min_insync_replicas: None,
-        };
-        let included = chosen.brokers();
-        let abandoned = others.iter().flat_map(History::copies);
-        let abandoned = abandoned.map(LogCopy::end_offset).collect();
-        let convert = |replay: Replay| {
-            let rebuilt = replay.rebuild(&options, &included, &abandoned, self.backup);
+        let convert = |replay: Replay, lineage: &Lineage| {
+            let options = Options {
+                cluster_id: cluster_id.clone(),
+                epoch,
+                id_base: self.id_base(&replay.voters())?,
+                min_insync_replicas: None,
+            };
+            let rebuilt = replay.rebuild(&options, lineage, self.backup);
             rebuilt.map_err(|problems| {
                 Error(format!(
                     "cannot rebuild the state, which no quorum could have served. To move in from \
@@ -74,14 +74,24 @@ impl Rebuild<'_> {
                 ))
             })
         };
-        let mut cluster = convert(replay)?;
+        let choice = self.choose(History::group(copies)?, |history| {
+            Ok(convert(quietly(&history.newest)?, &Lineage::default())?.image)
+        })?;
+        let lineage = self.lineage(&choice);
+        let Choice {
+            chosen,
+            ancestors,
+            abandoned,
+        } = choice;
+        self.check_current(&chosen)?;
+        let mut cluster = convert(replay(&chosen, &mut lines)?, &lineage)?;
         let backup = self.backup;
         let newer_backup = backup.filter(|it| continues(it, &chosen.newest, &cluster.image));
         if let Some(backup) = newer_backup {
             drop(cluster);
             let replay = Replay::of_image(backup, Term(backup.index().0));
             let replay = replay.map_err(|error| Error(format!("invalid backup: {error}")))?;
-            cluster = convert(replay)?;
+            cluster = convert(replay, &lineage)?;
             lines.push(report::NEWER_BACKUP.to_owned());
         } else {
             lines.push(format!(
@@ -98,14 +108,13 @@ impl Rebuild<'_> {
             let losses = Losses::between(image, backup);
             lines.push(format!("restoring the backup instead would cost:{losses}"));
         }
-        for other in &others {
-            let theirs = convert(quietly(&other.newest)?)?;
-            lines.push(report::abandoned(
-                other,
-                &Losses::between(&theirs.image, image),
-            ));
+        lines.extend(ancestors.iter().flat_map(|it| report::ancestor(it, image)));
+        for other in &abandoned {
+            let losses = Losses::between(&other.state, image);
+            lines.push(report::abandoned(&other.history, &losses));
         }
-        let given = others.iter().flat_map(History::brokers).chain(included);
+        let given = abandoned.iter().flat_map(|it| it.history.brokers());
+        let given = given.chain(lineage.included);
         lines.extend(report::missing(image, &given.collect()));
         let report = lines.join("\n");
         Ok(Rebuilt { cluster, report })
@@ -147,22 +156,17 @@ impl Rebuild<'_> {
         epochs.max().unwrap_or_default()
     }
 
-    /// Returns the history to continue, and the others.
-    fn choose(&self, mut histories: Vec<History>) -> Result<(History, Vec<History>), Error> {
-        let position = match (self.from_broker, histories.len()) {
-            (_, 0) => return Err(Error("none of these brokers has any metadata".to_owned())),
-            (None, 1) => 0,
-            (None, _) => return Err(Error(report::choice(&histories))),
-            (Some(id), _) => {
-                let has_broker = |it: &History| it.brokers().contains(&BrokerId(id));
-                histories.iter().position(has_broker).ok_or_else(|| {
-                    Error(format!(
-                        "--from-broker={id}: no copy of that broker has any metadata"
-                    ))
-                })?
-            }
-        };
-        Ok((histories.remove(position), histories))
+    fn lineage(&self, choice: &Choice) -> Lineage {
+        let ancestors = choice.ancestors.iter().map(|it| &it.history);
+        let included = ancestors.clone().chain([&choice.chosen]);
+        let ancestors = ancestors.map(|it| it.newest.end_offset());
+        let abandoned = choice.abandoned.iter().flat_map(|it| it.history.copies());
+        Lineage {
+            included: included.flat_map(History::brokers).collect(),
+            ancestors: ancestors.collect(),
+            abandoned: abandoned.map(|it| (it.broker(), it.end_offset())).collect(),
+            level_max: self.level_max.map(FeatureLevel),
+        }
     }
 
     /// Brokers know the nodes' Kafka IDs, but not which part of them is the base.

@@ -45,6 +45,9 @@ pub struct KafkaStatusResponse {
     /// changes. Present only on the controller, while a restore or recovery is not confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unchecked_brokers: Option<Vec<u32>>,
+    /// The held brokers whose history was rejected in a rebuild. Confirming releases them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub abandoned_brokers: Vec<u32>,
 }
 
 /// A node's Kafka listener.

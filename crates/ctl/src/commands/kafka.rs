@@ -148,8 +148,14 @@ fn is_harmless(status: &KafkaStatusResponse) -> bool {
 /// Explains what confirming does, and how to avoid it.
 fn consequences(status: &KafkaStatusResponse, cluster: &str, losses: Option<&str>) -> String {
     let (held, unchecked) = (held(&status.kafka), unchecked(status));
+    let is_decided = !status.abandoned_brokers.is_empty() && undecided(status).is_empty();
     let cost = match losses {
         Some(losses) => losses.to_owned(),
+        None if is_decided => {
+            "The report of the rebuild lists what confirming costs. If the rejected \
+             history has moved replicas, preview with --broker-copy and --accept-older-copy."
+                .to_owned()
+        }
         None => {
             "Without a broker's copy of the metadata (--broker-copy), this command cannot know \
                  what confirming costs. Each broker deletes the data of the topics that the quorum \
@@ -158,10 +164,15 @@ fn consequences(status: &KafkaStatusResponse, cluster: &str, losses: Option<&str
                 .to_owned()
         }
     };
+    let alternative = if is_decided {
+        "These brokers have followed a history that you rejected in the rebuild.\nTo confirm that"
+    } else {
+        "To lose nothing, rebuild the quorum from the brokers instead, with `dmq-metadata kafka \
+         rebuild` or `kubectl dmq kafka rebuild`.\nOtherwise"
+    };
     format!(
         "nothing was changed.\nHeld brokers: {held}\nUnchecked brokers: {unchecked}\n{cost}\n\
-         To lose nothing, rebuild the quorum from the brokers instead, with `dmq-metadata kafka \
-         rebuild` or `kubectl dmq kafka rebuild`.\nOtherwise, stop the brokers first: a stopped \
+         {alternative}, stop the brokers first: a stopped \
          broker keeps lost topics as -stray directories, and a running one deletes them. Then \
          run this command again with --force-cluster-id={cluster}\n{FOREIGN_ADVICE}"
     )
@@ -186,12 +197,6 @@ fn next_step(status: &KafkaStatusResponse) -> Option<String> {
     Some(
         match (status.abandoned_brokers.is_empty(), undecided.is_empty()) {
             (true, true) => return None,
-            (true, false) if !status.kafka.recovery_unconfirmed => {
-                "rebuild the quorum from the brokers if it lacks any of your topics. Only if it \
-                 has them all, and you have moved a broker's metadata log or replaced its \
-                 meta.properties: stop that broker, delete its __cluster_metadata-0 and start it"
-                    .to_owned()
-            }
             (true, false) => {
                 "rebuild the quorum from the brokers, to keep what they have seen".to_owned()
             }
@@ -238,10 +243,7 @@ fn summary(whole: &KafkaStatusResponse) -> Vec<(&'static str, String)> {
     let features = status.features.iter();
     pairs.extend(features.map(|(name, level)| ("Feature", format!("{name}={level}"))));
     pairs.push(("Held brokers", held(status)));
-    if !status.held_brokers.is_empty() {
-        let advice = "rebuild the quorum from the brokers, to keep what they have seen";
-        pairs.push(("Next step", advice.to_owned()));
-    }
+    pairs.extend(next_step(whole).map(|advice| ("Next step", advice)));
     if status.recovery_unconfirmed {
         pairs.push(("Unchecked brokers", unchecked(whole)));
         let advice = "not confirmed; see `dmqctl kafka confirm-recovery`";
@@ -304,14 +306,6 @@ mod tests {
             let text = consequences(&status, "prod", None);
             assert_eq!(text.contains("kafka rebuild"), count < 2, "{text}");
         }
-    }
-
-    /// The brokers of a wiped quorum have the only metadata that is left.
-    #[test]
-    fn advice_for_a_foreign_log_starts_with_the_rebuild() {
-        let mut status = unconfirmed(&[0], &[]);
-        status.kafka.recovery_unconfirmed = false;
-        assert!(next_step(&status).unwrap().starts_with("rebuild"));
     }
 
     #[test]

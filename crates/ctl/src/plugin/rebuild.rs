@@ -71,6 +71,7 @@ impl Command {
             backup: state.as_ref(),
             from_broker: self.from_broker,
             id_base: Some(kafka.node_id_base),
+            level_max: level_max(cluster),
         };
         let rebuilt = rebuild.run()?;
         drop(state);
@@ -147,6 +148,15 @@ impl Command {
             ),
         }
     }
+}
+
+/// Returns the feature level of release 0.3 if a member runs it. No earlier one can be rebuilt.
+fn level_max(cluster: &DmqMetadataCluster) -> Option<u32> {
+    let running = cluster.status.as_ref().and_then(|it| it.version.as_ref());
+    let mut versions = running.into_iter().chain(&cluster.spec.version);
+    versions
+        .any(|version| version.starts_with("0.3."))
+        .then_some(7)
 }
 
 /// Sends the file to a running member, and names its pod to the operator. Returns the pod's name

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use dmq_metadata::{BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Scope, min_isr};
 use jiff::Timestamp;
 
+use super::choice::Candidate;
 use super::history::{History, LogCopy};
 use crate::losses::LISTED_MAX;
 use crate::{Losses, list};
@@ -61,16 +62,19 @@ fn end(copy: &LogCopy) -> String {
 }
 
 /// Asks the user to choose between histories.
-pub(super) fn choice(histories: &[History]) -> String {
-    let describe = |history: &History| {
-        let has_met_later = |it: &LogCopy| u64::from(it.directory.epoch >> 22) > it.generation();
-        let held = if history.copies().any(has_met_later) {
-            "; a later quorum was holding them, so this history probably has your records"
-        } else {
-            ""
-        };
+pub(super) fn choice(histories: &[Candidate]) -> String {
+    let describe = |Candidate { history, state }: &Candidate| {
+        let own = state.topics_by_name(None).filter(|topic| {
+            histories
+                .iter()
+                .any(|it| it.state.topic_by_id(topic.id).is_none())
+        });
+        let mut own = list(own.take(LISTED_MAX).map(|topic| &topic.name));
+        if !own.is_empty() {
+            own.insert_str(0, "; has topics that another history lacks, such as ");
+        }
         let brokers = brokers(&history.brokers());
-        format!("\n  - {brokers}: {}{held}", end(&history.newest))
+        format!("\n  - {brokers}: {}{own}", end(&history.newest))
     };
     format!(
         "the brokers have followed different histories:{}\nPass --from-broker with a broker of the \
@@ -156,10 +160,31 @@ fn moves(image: &Image) -> Option<String> {
     })
 }
 
+pub(super) fn ancestor(ancestor: &Candidate, image: &Image) -> Vec<String> {
+    let mut ids = ancestor.history.brokers();
+    let mut lines = vec![format!("only behind, and will catch up: {}", brokers(&ids))];
+    let losses = Losses::between(&ancestor.state, image);
+    let (count, first) = losses.restored_access();
+    if count > 0 {
+        lines.push(format!(
+            "warning: access is wider than in that copy. Check that you made these {count} changes:"
+        ));
+        lines.extend(first.iter().map(|change| format!("  {change}")));
+    }
+    ids.retain(|id| image.broker(*id).is_some_and(|it| !it.fenced));
+    lines.extend(ids.iter().map(|id| {
+        format!(
+            "warning: the copy of broker {id} may be outdated, because that broker was not fenced. \
+             If it is left over from an earlier rebuild, copy the directory again"
+        )
+    }));
+    lines
+}
+
 pub(super) fn abandoned(history: &History, losses: &Losses) -> String {
     format!(
-        "warning: {} followed another history, and will be held. Confirming the recovery \
-         will cost:{losses}",
+        "warning: {} followed another history, and will be held until you confirm the recovery, \
+         which will cost:{losses}",
         brokers(&history.brokers())
     )
 }

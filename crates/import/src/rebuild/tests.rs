@@ -1,5 +1,6 @@
 //! Rebuilds from directories that hold what a quorum has served.
 
+mod ancestors;
 mod fixture;
 
 use std::fs;
@@ -123,7 +124,9 @@ fn earlier_history_is_continued_on_request_and_above_every_later_epoch() {
     copies.add(3, &recovered);
     let choice = error(copies.sources());
     assert!(
-        choice.contains("--from-broker") && choice.contains("was holding them"),
+        choice.contains("--from-broker")
+            && choice.contains("such as during-the-hold")
+            && !choice.contains("probably"),
         "{choice}"
     );
 
@@ -149,6 +152,11 @@ fn earlier_history_is_continued_on_request_and_above_every_later_epoch() {
     );
     assert!(!image.is_lost_offset(old.image.kafka_offset()));
     assert!(image.is_lost_offset(recovered.image.kafka_offset()));
+    assert!(!image.is_abandoned_offset(recovered.image.kafka_offset() + 1));
+    assert!(!image.is_abandoned_offset(old.image.kafka_offset() + 1));
+    let holds = image.active_holds();
+    let holds = holds.map(|it| (it.broker.0, image.is_abandoned_offset(it.offset)));
+    assert!(holds.eq([(2, false), (3, true)]));
 
     let from_broker = Some(3);
     let rebuilt = Rebuild {

@@ -115,6 +115,7 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         KafkaValue::Voters(voters) => Record::Voters(voters.to_vec()),
         KafkaValue::IdBase(_)
         | KafkaValue::LostOffsets(_)
+        | KafkaValue::AbandonedOffsets(_)
         | KafkaValue::Holds(_)
         | KafkaValue::Served(_)
         | KafkaValue::Unchecked(_) => return None,

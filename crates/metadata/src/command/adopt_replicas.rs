@@ -117,7 +117,7 @@ impl AdoptReplicas {
         let offset = self.offset;
         let held = image
             .active_holds()
-            .filter(|it| it.cause == HoldCause::Lost);
+            .filter(|it| it.cause == HoldCause::Lost && !image.is_abandoned_offset(it.offset));
         let newest = held.max_by_key(|it| it.offset);
         let mut unchecked = image.unchecked_brokers().iter().copied();
         let absent = unchecked.find(|id| !is_held(image, *id));
@@ -126,6 +126,10 @@ impl AdoptReplicas {
                 .to_owned()
         } else if self.accepts_older {
             return Ok(());
+        } else if image.is_abandoned_offset(offset) {
+            "the copy is from a history that you rejected in the rebuild; to use its replicas \
+             anyway, pass --accept-older-copy"
+                .to_owned()
         } else if let Some(hold) = newest.filter(|it| it.offset > offset) {
             format!(
                 "broker {} has a newer copy; use that one, or pass --accept-older-copy if it is gone",

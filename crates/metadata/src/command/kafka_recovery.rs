@@ -4,7 +4,7 @@
 use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
-use crate::kafka::lost_offsets::LOST_OFFSETS;
+use crate::kafka::lost_offsets::{ABANDONED_OFFSETS, LOST_OFFSETS};
 use crate::rejection::Rejection;
 #[cfg(test)]
 use crate::reply::Reply;
@@ -29,9 +29,10 @@ impl Body for ConfirmKafkaRecovery {
 
 pub(super) fn decide(context: &Context<'_>) -> Result<Decision, Rejection> {
     let image = context.serving_kafka()?;
-    let lost = image.property(&Scope::Kafka, LOST_OFFSETS);
-    let change = lost.map(|_| Change::DeleteProperty(Scope::Kafka.key(LOST_OFFSETS)));
-    Ok(Decision::for_kafka(Vec::from_iter(change)))
+    let names = [LOST_OFFSETS, ABANDONED_OFFSETS].into_iter();
+    let stored = names.filter(|name| image.property(&Scope::Kafka, name).is_some());
+    let changes = stored.map(|name| Change::DeleteProperty(Scope::Kafka.key(name)));
+    Ok(Decision::for_kafka(changes.collect()))
 }
 
 impl Wire for ConfirmKafkaRecovery {

@@ -12,7 +12,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::Image;
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
 use crate::kafka::holds::{HOLDS, UNCHECKED};
-use crate::kafka::lost_offsets::LOST_OFFSETS;
+use crate::kafka::lost_offsets::{ABANDONED_OFFSETS, LOST_OFFSETS};
 use crate::kafka::served::SERVED;
 use crate::kafka::voters::{ID_BASE, VOTERS};
 use crate::kafka::{Acl, Hold, KafkaValue, Quota, ScramCredential, Voter};
@@ -32,6 +32,7 @@ pub(crate) struct KafkaState {
     pub(crate) id_base: i32,
     pub(crate) voters: Arc<[(i32, Voter)]>,
     pub(crate) lost_offsets: Arc<[Range<u64>]>,
+    pub(crate) abandoned_offsets: Arc<[Range<u64>]>,
     pub(crate) holds: Arc<[Hold]>,
     pub(crate) unchecked: Arc<[BrokerId]>,
     pub(crate) served: Arc<[DirectoryId]>,
@@ -102,6 +103,7 @@ impl Image {
             Some(KafkaValue::IdBase(base)) => kafka.id_base = base,
             Some(KafkaValue::Voters(voters)) => kafka.voters = voters,
             Some(KafkaValue::LostOffsets(ranges)) => kafka.lost_offsets = ranges,
+            Some(KafkaValue::AbandonedOffsets(ranges)) => kafka.abandoned_offsets = ranges,
             Some(KafkaValue::Holds(holds)) => kafka.holds = holds,
             Some(KafkaValue::Unchecked(brokers)) => kafka.unchecked = brokers,
             Some(KafkaValue::Served(directories)) => kafka.served = directories,
@@ -121,6 +123,7 @@ impl Image {
             (Scope::Kafka, ID_BASE) => kafka.id_base = 0,
             (Scope::Kafka, VOTERS) => kafka.voters = Arc::default(),
             (Scope::Kafka, LOST_OFFSETS) => kafka.lost_offsets = Arc::default(),
+            (Scope::Kafka, ABANDONED_OFFSETS) => kafka.abandoned_offsets = Arc::default(),
             (Scope::Kafka, HOLDS) => kafka.holds = Arc::default(),
             (Scope::Kafka, UNCHECKED) => kafka.unchecked = Arc::default(),
             (Scope::Kafka, SERVED) => kafka.served = Arc::default(),

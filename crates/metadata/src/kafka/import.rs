@@ -13,6 +13,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 
 pub use self::configs::{check_config, is_static_in_kraft};
+pub use self::rebuild::Lineage;
 use super::features::{self, FEATURES, INITIAL_LEVELS, KRAFT_VERSION};
 use super::{Acl, Quota, ScramCredential, Voter, voters};
 use crate::changes::Change;
@@ -67,6 +68,8 @@ pub struct Builder {
     epoch_gap: u32,
     /// The controller configs that were changed so that a topic or group could be added.
     adjusted: BTreeSet<&'static str>,
+    /// The highest feature level that the nodes support.
+    level_max: FeatureLevel,
 }
 
 impl Origin {
@@ -114,6 +117,7 @@ impl Builder {
             is_rebuild: false,
             epoch_gap: 0,
             adjusted: BTreeSet::new(),
+            level_max: FeatureLevel::MAX,
         })
     }
 
@@ -216,7 +220,9 @@ impl Builder {
     fn level(&self) -> FeatureLevel {
         let has_level_7_ids = self.image.kafka_id_base() < 0 || self.image.cluster_id().is_padded();
         let has_only_kafka = self.image.brokers().all(|broker| broker.kafka.is_some());
-        if has_only_kafka || has_level_7_ids || self.has_level_7_configs() || self.has_cordons() {
+        if has_only_kafka {
+            self.level_max
+        } else if has_level_7_ids || self.has_level_7_configs() || self.has_cordons() {
             FeatureLevel::STORED_HOLDS
         } else {
             FeatureLevel::DATA_PROTECTION

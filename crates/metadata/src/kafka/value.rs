@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::holds::{self, HOLDS, UNCHECKED};
-use super::lost_offsets::{self, LOST_OFFSETS};
+use super::lost_offsets::{self, ABANDONED_OFFSETS, LOST_OFFSETS};
 use super::served::{self, SERVED};
 use super::voters::{self, ID_BASE, VOTERS};
 use super::{Acl, Hold, Quota, ScramCredential, Voter, features};
@@ -26,6 +26,7 @@ pub enum KafkaValue {
     /// The voters with their Kafka IDs, in ID order.
     Voters(Arc<[(i32, Voter)]>),
     LostOffsets(Arc<[Range<u64>]>),
+    AbandonedOffsets(Arc<[Range<u64>]>),
     Holds(Arc<[Hold]>),
     /// In ID order.
     Unchecked(Arc<[BrokerId]>),
@@ -65,6 +66,9 @@ impl KafkaValue {
             (Scope::Kafka, ID_BASE) => voters::parse_base(value).map(Self::IdBase),
             (Scope::Kafka, VOTERS) => voters::parse(value).map(Self::Voters),
             (Scope::Kafka, LOST_OFFSETS) => lost_offsets::parse(value).map(Self::LostOffsets),
+            (Scope::Kafka, ABANDONED_OFFSETS) => {
+                lost_offsets::parse(value).map(Self::AbandonedOffsets)
+            }
             (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),
             (Scope::Kafka, UNCHECKED) => holds::parse_unchecked(value).map(Self::Unchecked),
             (Scope::Kafka, SERVED) => served::parse(value).map(Self::Served),

@@ -28,8 +28,8 @@ pub(super) fn verdict(observed: &Observed) -> Option<Verdict> {
     let flags = format!("-n {} -q {}", cluster.in_namespace(), cluster.instance());
     let message = format!(
         "Kafka brokers get no metadata, because they have seen changes that this quorum lacks. \
-         List them with `kubectl dmq kafka status {flags}`. To keep those changes and every \
-         record, run `kubectl dmq kafka rebuild {flags}`. {incarnation}"
+         List them with `kubectl dmq kafka status {flags}`. Unless that advises confirming, keep \
+         those changes and every record with `kubectl dmq kafka rebuild {flags}`. {incarnation}"
     );
     let reason = Reason::from(condition::BROKERS_HELD_REASON);
     Some(Verdict::new(type_, "False", reason, &message))

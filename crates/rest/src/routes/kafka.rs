@@ -75,6 +75,9 @@ pub(super) async fn get_kafka(
         let brokers = view.image.brokers().filter(|it| it.kafka.is_some());
         let unchecked = brokers.map(|it| it.id.0).filter(|id| !checked.contains(id));
         body.unchecked_brokers = Some(unchecked.collect());
+        let held = body.kafka.held_brokers.iter();
+        let abandoned = held.filter(|it| view.image.is_abandoned_offset(it.offset));
+        body.abandoned_brokers = abandoned.map(|it| it.id).collect();
     }
     respond::viewed(&view, &body)
 }

@@ -119,8 +119,10 @@ fn alarms(
     rejection: Option<&Rejection>,
 ) -> [(AlarmKind, Option<String>); 2] {
     let (status, view) = (handle.status(), handle.view());
-    let held = held_alarm(&status.held_brokers, |offset| {
-        view.image.is_lost_offset(offset)
+    let held = abandoned_alarm(&status.held_brokers, &view.image).or_else(|| {
+        held_alarm(&status.held_brokers, |offset| {
+            view.image.is_lost_offset(offset)
+        })
     });
     let listener = listener_alarm(&status, &view.image, rejection)
         .or_else(|| super_user_alarm(policy.filter(|_| status.ready)?, view.image.has_acls()));
@@ -128,6 +130,19 @@ fn alarms(
         (AlarmKind::KafkaBrokersHeld, held),
         (AlarmKind::KafkaListener, listener),
     ]
+}
+
+/// Advises confirming, if the user has rejected the history of every held broker.
+fn abandoned_alarm(held: &[HeldBroker], image: &Image) -> Option<String> {
+    let ids: Vec<String> = held.iter().map(|broker| broker.id.to_string()).collect();
+    let is_decided = held.iter().all(|it| image.is_abandoned_offset(it.offset));
+    (is_decided && !ids.is_empty()).then(|| {
+        format!(
+            "Kafka brokers {} get no metadata, because you chose another history in the rebuild. \
+             To release them at the cost that it reported, run `dmqctl kafka confirm-recovery`",
+            ids.join(", ")
+        )
+    })
 }
 
 /// Explains why brokers are held, and what releasing them would delete.

@@ -63,6 +63,10 @@ impl Quorum {
     }
 
     pub(super) fn run(&mut self, command: Command) {
+        self.try_run(command).unwrap();
+    }
+
+    pub(super) fn try_run(&mut self, command: Command) -> dmq_metadata::Outcome {
         let index = self.image.index().next();
         let envelope = Envelope {
             request_id: RequestId::default(),
@@ -78,7 +82,7 @@ impl Quorum {
         let applied = apply(&mut self.image, index, &envelope).unwrap();
         let entry = (index, Term(index.0), &applied.changes);
         self.node.log.append(std::iter::once(entry), &self.image);
-        applied.outcome.unwrap();
+        applied.outcome
     }
 
     pub(super) fn session(&self, id: u32) -> BrokerSession {

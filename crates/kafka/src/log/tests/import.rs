@@ -1,6 +1,7 @@
 //! Imports the snapshots and logs that we serve.
 
 use dmq_ids::Rng;
+use dmq_metadata::kafka::import::Lineage;
 use dmq_metadata::kafka::{
     Acl, AclOperation, EntityName, PatternType, Permission, QuotaEntity, ResourceType,
     ScramCredential, ScramMechanism, ScramUser,
@@ -180,7 +181,7 @@ fn state_rebuilt_from_any_brokers_log_equals_ours_at_its_offset() {
             let backup = rng.once_in(2).then_some(ours);
             let replay = replay(id, &start.1, id.end_offset, &log).unwrap();
             let rebuilt = replay
-                .rebuild(&options, &[], &[].into(), backup)
+                .rebuild(&options, &Lineage::default(), backup)
                 .unwrap()
                 .image;
             let place = format!("seed {seed}, step {step}");

@@ -1,10 +1,12 @@
 //! Moves the replayed state into an image, and finds everything that cannot be carried over.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::mem::take;
 
 use dmq_metadata::kafka::METADATA_VERSION;
-use dmq_metadata::kafka::import::{Builder, Origin, Session, check_config, is_static_in_kraft};
+use dmq_metadata::kafka::import::{
+    Builder, Lineage, Origin, Session, check_config, is_static_in_kraft,
+};
 use dmq_metadata::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, Image, MIN_INSYNC_REPLICAS, Rejection,
     ResourceName, Scope, Term, WallTime,
@@ -68,13 +70,11 @@ impl Replay {
         self.convert(options, Builder::new)?.finish()
     }
 
-    /// Like [`Self::finish`], for a broker's copy of our own log. `included` lists the brokers whose
-    /// copies are prefixes of it, and `abandoned` the offsets at which those of other histories end.
+    /// Like [`Self::finish`], for a broker's copy of our own log.
     pub fn rebuild(
         self,
         options: &Options,
-        included: &[BrokerId],
-        abandoned: &BTreeSet<u64>,
+        lineage: &Lineage,
         backup: Option<&Image>,
     ) -> Result<ImportedCluster, Problems> {
         let mut conversion = self.convert(options, |origin, id_base| {
@@ -84,8 +84,7 @@ impl Replay {
         })?;
         let builder = &mut conversion.builder;
         let result = backup.map_or(Ok(()), |backup| builder.inherit(backup));
-        let result = result.and_then(|()| builder.hold_missing(included));
-        let result = result.and_then(|()| builder.hold_at(abandoned));
+        let result = result.and_then(|()| builder.hold(lineage, backup));
         conversion.check(Fix::Config, "the rebuilt cluster", result);
         conversion.finish()
     }

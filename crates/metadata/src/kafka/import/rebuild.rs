@@ -1,7 +1,6 @@
 //! Completes an image that is rebuilt from a broker's copy of our own log. See
 //! `docs/development/kafka-rebuild.md`.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Builder, Origin};
@@ -12,6 +11,19 @@ use crate::{
     Property, Rejection, Scope, Topic,
 };
 
+/// How the brokers' copies relate to the state that is rebuilt, and what the nodes can store of that.
+#[derive(Clone, Debug, Default)]
+pub struct Lineage {
+    /// The brokers whose copies the state continues.
+    pub included: Vec<BrokerId>,
+    /// The offsets at which those copies end that are from earlier generations.
+    pub ancestors: Vec<u64>,
+    /// The brokers of the histories that the user has rejected, with the ends of their copies.
+    pub abandoned: Vec<(BrokerId, u64)>,
+    /// The highest feature level of the nodes, if they are older than this release. At least 7.
+    pub level_max: Option<FeatureLevel>,
+}
+
 impl Builder {
     /// Like [`Self::new`], for rows that a quorum has accepted before. The origin's epoch may be in
     /// a later generation than its offset.
@@ -21,8 +33,6 @@ impl Builder {
         let gap = skipped.saturating_mul(PARTITION_EPOCH_GAP.into());
         builder.epoch_gap = u32::try_from(gap).unwrap_or(u32::MAX);
         builder.is_rebuild = true;
-        let earlier = lost_offsets::before_generation(origin.end_offset);
-        builder.image.update(earlier.as_slice())?;
         Ok(builder)
     }
 
@@ -54,26 +64,40 @@ impl Builder {
         Ok(self.image.update(&flags)?)
     }
 
-    /// Holds the brokers that fetch from these offsets, at which copies of other histories end.
-    pub fn hold_at(&mut self, offsets: &BTreeSet<u64>) -> Result<(), Rejection> {
-        let change = lost_offsets::including(&self.image, self.end_offset, offsets);
-        Ok(self.image.update(change.as_slice())?)
+    /// Holds every broker that is not known to be behind the state. Call it last.
+    pub fn hold(&mut self, lineage: &Lineage, backup: Option<&Image>) -> Result<(), Rejection> {
+        self.level_max = lineage.level_max.unwrap_or(self.level_max);
+        let (end, ancestors) = (self.end_offset, &lineage.ancestors);
+        let ends: Vec<u64> = lineage.abandoned.iter().map(|it| it.1).collect();
+        let lost = lost_offsets::of_rebuild(end, backup, ancestors, &ends);
+        self.image.update(lost.as_slice())?;
+        if self.level() >= FeatureLevel::LONGEST_LOG {
+            self.image
+                .update(lost_offsets::abandon(end, &ends).as_slice())?;
+        }
+        self.hold_missing(lineage)
     }
 
-    /// Holds the unfenced brokers whose copies are missing, until they fetch or the recovery is
+    /// Holds the unfenced brokers whose copies are not included, until they fetch or the recovery is
     /// confirmed. One of them may be a leader that alone has seen an ISR shrink.
-    pub fn hold_missing(&mut self, included: &[BrokerId]) -> Result<(), Rejection> {
+    fn hold_missing(&mut self, lineage: &Lineage) -> Result<(), Rejection> {
         if self.level() < FeatureLevel::STORED_HOLDS {
             return Ok(());
         }
         let image = &self.image;
         let missing = image.brokers().filter(|broker| {
-            !broker.fenced && !included.contains(&broker.id) && image.has_replicas_on(broker.id)
+            !broker.fenced
+                && !lineage.included.contains(&broker.id)
+                && image.has_replicas_on(broker.id)
         });
+        let end_of = |id| {
+            let known = lineage.abandoned.iter().find(|it| it.0 == id);
+            known.map_or(self.end_offset.saturating_add(1), |it| it.1)
+        };
         let hold = |broker: &Arc<Broker>| Hold {
             broker: broker.id,
             directory: DirectoryId::from_u128(0),
-            offset: self.end_offset.saturating_add(1),
+            offset: end_of(broker.id),
             cause: HoldCause::Lost,
         };
         let change = holds::put(image, &missing.map(hold).collect::<Vec<_>>());

@@ -59,6 +59,7 @@ pub(super) fn rebuild(args: &RebuildArgs) -> Result<(), Failure> {
         backup: backup.as_ref(),
         from_broker: args.from_broker,
         id_base: args.node_id_base,
+        level_max: None,
     };
     let rebuilt = rebuild.run().map_err(unusable)?;
     drop((backup, line));
@@ -78,8 +79,8 @@ fn next_steps(output: &Path, cluster: &ClusterId) -> String {
          1. stop all nodes, and move aside any data directories that still exist\n  \
          2. on every node: dmq-metadata restore --config FILE --node-id N --all-nodes {output}\n  \
          3. start the nodes, at addresses that the brokers know\n  \
-         4. once `dmqctl kafka status` lists no broker as held or unchecked: dmqctl kafka \
-         confirm-recovery --force-cluster-id={cluster}\n  \
+         4. once `dmqctl kafka status` lists no broker as held or unchecked, or advises it: \
+         dmqctl kafka confirm-recovery --force-cluster-id={cluster}\n  \
          5. take a backup of the quorum, and delete this file"
     )
 }
