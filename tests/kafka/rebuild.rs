@@ -86,11 +86,17 @@ pub(crate) async fn start(cluster: &mut Cluster) -> anyhow::Result<Workstation> 
         acl(cluster, "--add", user).await?;
     }
     let workstation = Workstation(shell);
-    let body = json!({"set": {"num.partitions": "5"}});
+    let body = json!({"set": {"num.partitions": "5", "additional.topic.config.names": "future"}});
     let rest = cluster.rest().await?;
     rest.patch("/configs/brokers/default", &body)
         .await?
         .success()?;
+    // Only the oldest brokers keep a config that they do not know in their checkpoints.
+    let (path, body) = (
+        format!("/configs/topics/{LOAD}"),
+        json!({"set": {"future": "1"}}),
+    );
+    rest.patch(&path, &body).await?.success()?;
     workstation.run("dmqctl backup quorum.backup").await?;
     Ok(workstation)
 }

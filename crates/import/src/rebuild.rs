@@ -8,7 +8,7 @@ mod report;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use dmq_kafka::migrate::import::{ImportedCluster, Options, Replay};
@@ -22,7 +22,7 @@ use crate::{BrokerCopy, DEFAULT_ID_BASE, Directory, Error, Losses, contents, lis
 
 /// Voters with IDs up to this far above the default base are taken to use it.
 const NODE_ID_MAX: i32 = 999;
-/// How many other copies must confirm the topic configs of the chosen one.
+/// How many copies from each Kafka release are compared with the chosen one.
 const WITNESSES_MAX: usize = 2;
 
 /// The sources of a rebuild.
@@ -205,28 +205,36 @@ fn quietly(copy: &LogCopy) -> Result<Replay, Error> {
     copy.directory.replay(&ProgressBar::hidden())
 }
 
-/// Replays the newest copy of a history.
+/// Replays the newest copy of a history, and corrects the configs of its checkpoint.
 fn replay(history: &History, lines: &mut Vec<String>) -> Result<Replay, Error> {
-    let mut replay = quietly(&history.newest)?;
-    let since = replay.topic_configs_since();
-    let Some(since) = since.filter(|_| history.newest.directory.has_checkpoint()) else {
+    let (mut replay, own) = (quietly(&history.newest)?, history.newest.broker());
+    if !history.newest.directory.has_checkpoint() {
         return Ok(replay);
-    };
-    let others = history.others.iter();
-    let others = others.filter(|it| it.broker() != history.newest.broker());
-    let mut witnesses = others.filter(|it| it.end_offset() >= since).peekable();
-    if witnesses.peek().is_none() {
-        lines.push(report::UNCONFIRMED_CONFIGS.to_owned());
     }
-    for witness in witnesses.take(WITNESSES_MAX) {
-        let dropped = replay.drop_topic_configs_missing_from(&quietly(witness)?);
-        if dropped > 0 {
-            lines.push(format!(
-                "left out {dropped} topic configs that broker {} does not have, and that an \
-                 earlier topic of the same name had set",
-                witness.broker()
-            ));
+    let since = replay.topic_configs_since();
+    let (mut is_confirmed, mut latest) = (since.is_none(), replay.release_of(own));
+    let mut counts = BTreeMap::<_, usize>::new();
+    for copy in history.others.iter().filter(|it| it.broker() != own) {
+        let (broker, release) = (copy.broker(), replay.release_of(copy.broker()));
+        // A copy that ends before our log may have missed a deletion, so it is the last resort.
+        let is_stale = copy.end_offset() < replay.log_start();
+        let count = counts.entry(release).or_default();
+        if *count == WITNESSES_MAX || (is_stale && release <= latest) {
+            continue;
         }
+        *count += 1;
+        latest = latest.max(release);
+        let witness = quietly(copy)?;
+        if since.is_some_and(|since| copy.end_offset() >= since) {
+            is_confirmed = true;
+            let dropped = replay.drop_topic_configs_missing_from(&witness);
+            lines.extend(report::dropped_configs(broker, &dropped));
+        }
+        let added = replay.add_unknown_configs_from(&witness);
+        lines.extend(report::added_configs(broker, &added, is_stale));
+    }
+    if !is_confirmed {
+        lines.push(report::UNCONFIRMED_CONFIGS.to_owned());
     }
     Ok(replay)
 }

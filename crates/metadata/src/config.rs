@@ -49,6 +49,19 @@ pub struct ConfigSpec {
 const NAME_LENGTH_MAX: usize = 255;
 
 impl ConfigSpec {
+    /// Whether Kafka 4.0, and so every supported broker, knows this topic config.
+    pub fn is_in_every_kafka(name: &str) -> bool {
+        TOPIC_CONFIGS.iter().any(|spec| spec.name == name)
+            || matches!(
+                name,
+                "compression.gzip.level"
+                    | "compression.lz4.level"
+                    | "compression.zstd.level"
+                    | "remote.log.copy.disable"
+                    | "remote.log.delete.on.disable"
+            )
+    }
+
     /// Looks up a topic config by name. Alternative spellings are accepted, such as `retentionMs`
     /// for `retention.ms`.
     pub fn of_topic(name: &str) -> Option<Self> {

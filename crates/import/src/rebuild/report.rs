@@ -34,6 +34,36 @@ pub(super) fn incomplete(history: &History, image: &Image) -> Option<String> {
     ))
 }
 
+pub(super) fn dropped_configs(witness: BrokerId, configs: &[String]) -> Option<String> {
+    (!configs.is_empty()).then(|| {
+        format!(
+            "left out {} topic configs that broker {witness} does not have, and that an earlier \
+             topic of the same name had set: {}",
+            configs.len(),
+            list(configs)
+        )
+    })
+}
+
+pub(super) fn added_configs(
+    witness: BrokerId,
+    configs: &[String],
+    is_stale: bool,
+) -> Option<String> {
+    let warning = if is_stale {
+        "\nwarning: that copy is old, so check that these configs have not changed since"
+    } else {
+        ""
+    };
+    (!configs.is_empty()).then(|| {
+        format!(
+            "took {} configs from broker {witness} that other brokers do not know: {}{warning}",
+            configs.len(),
+            list(configs)
+        )
+    })
+}
+
 fn brokers(ids: &[BrokerId]) -> String {
     let noun = if ids.len() == 1 { "broker" } else { "brokers" };
     format!("{noun} {}", list(ids))

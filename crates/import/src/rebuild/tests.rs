@@ -10,8 +10,8 @@ use dmq_metadata::kafka::{
     ScramUser,
 };
 use dmq_metadata::{
-    AlterAcls, AlterReassignment, AlterScramCredentials, BrokerId, Command, DeleteTopic, Image,
-    Noop, PARTITION_EPOCH_GAP, PartitionId, Scope, SetCordon, TopicRef,
+    AlterAcls, AlterReassignment, AlterScramCredentials, BrokerId, Command, ConfigAction,
+    DeleteTopic, Image, Noop, PARTITION_EPOCH_GAP, PartitionId, Scope, SetCordon, TopicRef,
 };
 
 use self::fixture::{Copies, Quorum};
@@ -362,6 +362,58 @@ fn topic_config_that_only_one_checkpoint_has_is_left_out() {
     let Rebuilt { cluster, report } = copies.rebuild();
     assert!(cluster.image.topics().all(|topic| topic.configs.is_empty()));
     assert!(report.contains("left out 1 topic configs"), "{report}");
+    assert!(report.contains("retention.ms of orders"), "{report}");
+}
+
+/// The older broker has left both configs out of its checkpoint. The lower ID is the chosen copy.
+#[test]
+fn configs_that_an_older_broker_does_not_know_are_kept_with_their_topic() {
+    let (of_topic, of_group) = (
+        "max.decompressed.message.bytes",
+        "streams.num.warmup.replicas",
+    );
+    for (older_id, is_recreated) in [(1, false), (3, false), (1, true)] {
+        let (mut newer, mut older) = (Quorum::new(9_000), Quorum::new(9_000));
+        for (resource, name) in [("orders", of_topic), ("groups/g", of_group)] {
+            newer.set(resource, name, "7");
+            older.run(Command::Noop(Noop));
+        }
+        let (mut older, mut copies) = (Quorum::of(older.image), Copies::new());
+        if is_recreated {
+            let topic = TopicRef::Name("orders".parse().unwrap());
+            older.run(Command::DeleteTopic(DeleteTopic { topic }));
+            older.create("orders", 1);
+        }
+        copies.add(older_id, &older);
+        copies.add(2, &newer);
+        let Rebuilt { cluster, report } = copies.rebuild();
+        let topic = cluster.image.topics().next().unwrap();
+        assert_eq!(
+            topic.configs.own(of_topic).is_none(),
+            is_recreated,
+            "{report}"
+        );
+        let group = Scope::parse("groups/g").unwrap();
+        assert_eq!(cluster.image.setting(&group, of_group), Some("7"));
+        assert_eq!(report.contains(&format!("{of_group} of g")), older_id == 1);
+    }
+}
+
+#[test]
+fn deleted_config_does_not_return_from_a_copy_that_is_behind() {
+    let name = "max.decompressed.message.bytes";
+    for has_checkpoint in [false, true] {
+        let (mut quorum, mut copies) = (Quorum::new(9_000), Copies::new());
+        quorum.set("orders", name, "7");
+        copies.add(2, &quorum);
+        quorum.edit("orders", ConfigAction::Delete, name, "");
+        if has_checkpoint {
+            quorum = Quorum::of(quorum.image);
+        }
+        copies.add(1, &quorum);
+        let image = copies.rebuild().cluster.image;
+        assert!(image.topics().all(|topic| topic.configs.is_empty()));
+    }
 }
 
 #[test]

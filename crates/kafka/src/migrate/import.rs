@@ -16,6 +16,7 @@ mod state;
 #[cfg(test)]
 mod tests;
 mod translate;
+mod witness;
 
 pub use self::batches::{BatchId, Position, ReadError, Scan};
 pub use self::convert::{ImportedCluster, Options};

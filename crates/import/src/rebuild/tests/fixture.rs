@@ -104,10 +104,14 @@ impl Quorum {
     }
 
     pub(super) fn set(&mut self, resource: &str, name: &str, value: &str) {
+        self.edit(resource, ConfigAction::Set, name, value);
+    }
+
+    pub(super) fn edit(&mut self, resource: &str, action: ConfigAction, name: &str, value: &str) {
         let topic = |_| ConfigResource::Topic(TopicRef::Name(resource.parse().unwrap()));
         let edit = ConfigEdit {
             name: name.to_owned(),
-            action: ConfigAction::Set,
+            action,
             value: value.to_owned(),
         };
         self.run(Command::AlterConfigs(AlterConfigs {

@@ -27,6 +27,10 @@ pub struct Replay {
     pub(super) static_configs: Vec<(String, String)>,
     /// An end offset from which on the topic configs have not changed.
     topic_configs_since: u64,
+    /// The end offset of the checkpoint, or 0 if there is none.
+    pub(super) log_start: u64,
+    /// The resources and names of the configs that the log has deleted since.
+    pub(super) deleted_configs: BTreeSet<((i8, String), String)>,
     /// The latest time in any batch.
     pub(super) timestamp: i64,
     /// The records that were skipped because they are unknown.
@@ -57,24 +61,6 @@ impl Replay {
         let mut replay = Self::default();
         replay.read_checkpoint(id, &snapshot.bytes[..])?;
         Ok(replay)
-    }
-
-    /// Drops the topic configs that another copy of the same log lacks, and returns their number.
-    ///
-    /// If a Kafka 4.0 broker applies a topic's creation and deletion together, it keeps the topic's
-    /// configs, and writes them to its checkpoints. They would pass to the next topic of that name.
-    pub fn drop_topic_configs_missing_from(&mut self, other: &Self) -> usize {
-        let mut dropped = 0;
-        self.state.configs.retain(|resource, configs| {
-            let theirs = other.state.configs.get(resource);
-            let before = configs.len();
-            if resource.0 == TOPIC {
-                configs.retain(|config| theirs.is_some_and(|theirs| theirs.contains(config)));
-            }
-            dropped += before - configs.len();
-            !configs.is_empty()
-        });
-        dropped
     }
 
     /// Returns the lowest end offset at which a copy of the same log has the same topic configs, or
@@ -140,6 +126,7 @@ impl Replay {
             return Err(ReadError { byte: size, reason });
         }
         self.scan = Scan::after(id);
+        self.log_start = id.end_offset;
         self.topic_configs_since = id.end_offset;
         Ok(())
     }
@@ -213,6 +200,10 @@ impl Replay {
     }
 
     fn apply(&mut self, record: Record) -> Result<(), &'static str> {
+        if let Record::Config(resource, name, None) = &record {
+            self.deleted_configs
+                .insert((resource.clone(), name.clone()));
+        }
         let result = self.state.apply(record);
         self.unless_skipped(result)
     }

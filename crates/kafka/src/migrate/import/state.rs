@@ -28,7 +28,7 @@ pub(super) struct State {
     pub(super) features: BTreeMap<String, i16>,
     pub(super) brokers: BTreeMap<BrokerId, Box<BrokerRow>>,
     pub(super) topics: BTreeMap<TopicId, TopicRow>,
-    topic_ids: BTreeMap<String, TopicId>,
+    pub(super) topic_ids: BTreeMap<String, TopicId>,
     /// By the resource's type and name. A resource without configs has no entry.
     pub(super) configs: BTreeMap<(i8, String), Vec<(String, String)>>,
     pub(super) acls: BTreeMap<Uuid, Box<Acl>>,
