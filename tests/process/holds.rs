@@ -245,11 +245,53 @@ async fn rebuilt_file_is_received_whole_and_replaces_the_data_directory_once() -
     shell.exits(2, &cluster.restore_command("--incarnation=2-ab received"))?;
     shell.exits(3, &restore)?;
     cluster.quorum.node(1)?.kill()?;
+    let contradicted = shell.exits(3, &format!("DMQ_KAFKA_NODE_ID_BASE=8999 {restore}"))?;
+    ensure!(
+        contradicted.contains("--node-id-base=8999"),
+        "{contradicted}"
+    );
     ensure!(shell.out(&restore)?.contains("old directory is kept"));
     ensure!(shell.out(&restore)?.contains("unchanged"));
     cluster.start_node().await?;
     let status = cluster.quorum.rest(1)?.get("/quorum").await?.json;
     assert_eq!(status["incarnation"], "3-00000000000000ab");
     assert_eq!(cluster.brokers().await?, json!([[0, 1], []]));
+    Ok(())
+}
+
+#[tokio::test]
+#[ignore = "needs the server binary: cargo xtask test process"]
+async fn rebuilt_state_is_not_served_with_a_base_that_contradicts_the_configuration()
+-> anyhow::Result<()> {
+    let options = QuorumOptions::of(1).with("kafka.node-id-base", "9100");
+    let mut quorum = Quorum::prepare(&options.with_kafka()).await?;
+    quorum.start_all()?;
+    wait_until("Kafka is enabled", async || {
+        Ok((quorum.kafka_status().await?["enabled"] == true).then_some(()))
+    })
+    .await?;
+    let shell = Shell::new(&format!("127.0.0.1:{}", quorum.node(1)?.rest_port))?;
+    shell.out("dmqctl backup backup")?;
+    let export = "--controllers=9101@127.0.0.1:9093 --backup-is-latest --output=copies backup";
+    shell.out(&format!("dmq-metadata kafka export {export}"))?;
+    shell.out("dmq-metadata kafka rebuild --output=rebuilt copies/*")?;
+    quorum.node(1)?.kill()?;
+    fs::remove_dir_all(quorum.data_directory(1))?;
+    let (config, data) = (quorum.configuration_file(1), quorum.dir());
+    let (config, data) = (config.display(), data.display());
+    shell.out(&format!(
+        "DMQ_KAFKA_NODE_ID_BASE=9000 dmq-metadata restore --config={config} \
+         --log-dir={data}/data --node-id=1 rebuilt"
+    ))?;
+    quorum.node(1)?.start()?;
+    wait_until("the alarm names the fix", async || {
+        Ok(quorum
+            .node(1)?
+            .log()
+            .contains("--node-id-base=9100")
+            .then_some(()))
+    })
+    .await?;
+    assert_ne!(quorum.kafka_status().await?["voters"][0]["id"], 9_001);
     Ok(())
 }

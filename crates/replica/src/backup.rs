@@ -98,6 +98,10 @@ impl Backup {
         self.view.image.serves_kafka()
     }
 
+    pub fn image(&self) -> &Image {
+        &self.view.image
+    }
+
     /// Returns the state in the backup.
     pub fn into_image(self) -> Image {
         self.view.image

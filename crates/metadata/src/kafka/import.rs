@@ -30,6 +30,8 @@ use crate::{
 /// A restore starts the next generation, and Kafka's leader epochs have room for 511.
 const GENERATION_MAX: u64 = 510;
 
+const PLACEHOLDER_HOST: &str = "imported.invalid";
+
 /// Where the KRaft cluster stopped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
@@ -261,6 +263,22 @@ impl Builder {
     }
 }
 
+impl Image {
+    /// Rejects a configured base that contradicts an imported or rebuilt state, until that is first
+    /// served. Its base may be a guess, and can never be changed afterwards.
+    pub fn check_kafka_id_base(&self, configured: i32) -> Result<(), Rejection> {
+        let (stored, mut voters) = (self.kafka_id_base(), self.kafka().voters.iter());
+        if stored == configured || !voters.any(|(_, it)| it.host.as_str() == PLACEHOLDER_HOST) {
+            return Ok(());
+        }
+        let rule = format!(
+            "the state was imported or rebuilt with the base {stored}; correct the setting, or \
+             create the file again with --node-id-base={configured} and restore that"
+        );
+        Err(invalid("kafka.node-id-base", configured, &rule))
+    }
+}
+
 /// Returns the voter that the image lists until the first leader replaces it. It has the highest
 /// possible ID, so that it is neither a broker nor a node. Brokers are therefore not served until
 /// then, and never see it.
@@ -274,7 +292,7 @@ fn placeholder(id_base: i32) -> Result<Voter, Rejection> {
         node: NodeId(node),
         directory: DirectoryId::from_u128(0),
         listener: "CONTROLLER".parse()?,
-        host: "imported.invalid".parse()?,
+        host: PLACEHOLDER_HOST.parse()?,
         port: 9093,
     })
 }

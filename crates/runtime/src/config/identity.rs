@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 
 use dmq_metadata::{ClusterId, NodeId};
-use dmq_settings::table::{CLUSTER_ID, POD_INDEX};
+use dmq_settings::table::{CLUSTER_ID, KAFKA_NODE_ID_BASE, POD_INDEX};
 
 use super::load;
 use super::node_id::node_id;
@@ -66,6 +66,8 @@ pub struct RestoreConfig {
     pub log_dir: PathBuf,
     /// See [`IdentityConfig::is_pod`].
     pub is_pod: bool,
+    /// `None` unless it is set explicitly.
+    pub kafka_id_base: Option<i32>,
     pub store_url: String,
     pub store_credentials: dmq_store::Credentials,
 }
@@ -75,9 +77,11 @@ impl RestoreConfig {
         let table = load::table(sources)?;
         let values = Values { table: &table };
         let (node_id, log_dir) = (node_id(&values)?, values.log_dir()?);
+        let base = i32::try_from(values.signed(KAFKA_NODE_ID_BASE)?).ok();
         Ok(Self {
             node_id,
             cluster_id: values.cluster_id()?,
+            kafka_id_base: base.filter(|_| table.contains_key(KAFKA_NODE_ID_BASE.path)),
             is_pod: table.contains_key(POD_INDEX.path),
             store_url: validate::store_url(&values, node_id, &node_dir(&log_dir, node_id))?,
             store_credentials: validate::store_credentials(&values)?,

@@ -10,6 +10,7 @@ use dmq_metadata::{
     Command, EnableKafka, FeatureLevel, Image, MemberId, Rejection, SetKafkaVoters,
 };
 use dmq_replica::{AlarmKind, DriverInput, HeldBroker};
+use dmq_settings::table::KAFKA_NODE_ID_BASE;
 
 use crate::config::KafkaConfig;
 use crate::handle::{CommandRequest, Handle};
@@ -54,6 +55,10 @@ pub async fn reconcile(handle: &Handle, id_base: Option<i32>) -> Result<Duration
     let Some(command) = due(&status, &view.image, id_base) else {
         return Ok(INTERVAL);
     };
+    // The default contradicts nothing, because an import does not require the setting.
+    if let Some(base) = id_base.filter(|base| KAFKA_NODE_ID_BASE.default.parse() != Ok(*base)) {
+        view.image.check_kafka_id_base(base)?;
+    }
     // A rejection lasts until an administrator acts, so its retries must stay out of the log.
     handle.preview(&view.image, CommandRequest::own(command.clone()))?;
     drop(view);

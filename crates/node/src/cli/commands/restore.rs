@@ -169,6 +169,10 @@ fn rejected<E: std::fmt::Display>(error: E) -> Failure {
 }
 
 fn check_cluster(config: &RestoreConfig, backup: &Backup) -> Result<(), Failure> {
+    if let Some(base) = config.kafka_id_base {
+        let checked = backup.image().check_kafka_id_base(base);
+        checked.map_err(|rejection| rejected(rejection.message))?;
+    }
     let found = &backup.info.meta.cluster_id;
     match &config.cluster_id {
         Some(expected) if expected.as_str() != found => Err(rejected(format!(
