@@ -16,6 +16,7 @@ mod driver;
 mod faults;
 mod forwarded;
 mod limits;
+mod longest_log;
 mod migration;
 mod moves;
 mod principals;

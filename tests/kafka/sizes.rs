@@ -219,11 +219,33 @@ async fn sizes_work_over_tls_and_sasl_and_failures_name_their_cause() -> anyhow:
         for (keys, error) in cases {
             expect(cluster, &keys.join(" "), error).await?;
         }
+        expect(cluster, &format!("{open} {dmq} interval-ms=200"), None).await?;
+        grant_log_ends(cluster).await?;
         let log = cluster.quorum.node(1)?.log();
         ensure!(!log.contains("secret-"), "a password is in the log");
         Ok(())
     };
     cluster.test(steps).await
+}
+
+async fn grant_log_ends(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("log ends need the right to read");
+    let rest = cluster.rest().await?;
+    let warns = async |part: &str| {
+        anyhow::Ok(
+            rest.get("/broker-health")
+                .await?
+                .success()?
+                .text
+                .contains(part),
+        )
+    };
+    let is_denied = async |_: &mut Cluster| warns("READ on all topics").await;
+    cluster.until("the denial is reported", is_denied).await?;
+    let acl = "--add --topic * --operation Read --allow-principal User:dmq";
+    cluster.tool("AclCommand", acl).await?;
+    let is_allowed = async |_: &mut Cluster| Ok(!warns("log ends").await?);
+    cluster.until("the warning is gone", is_allowed).await
 }
 
 fn login(user: &str, file: &str) -> String {

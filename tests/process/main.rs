@@ -11,6 +11,7 @@ mod java;
 mod kafka_logins;
 mod listeners;
 mod load;
+mod longest_log;
 mod membership;
 mod minority;
 mod pause;

@@ -10,6 +10,7 @@ pub mod controller;
 pub mod features;
 pub mod health;
 pub mod kafka;
+pub mod log_ends;
 pub mod membership;
 pub mod planning;
 pub mod plans;

@@ -10,6 +10,7 @@ mod cell;
 mod cpu;
 mod disk;
 mod dmq;
+mod elections;
 mod etcd;
 mod failover;
 mod grpc;
@@ -69,6 +70,7 @@ fn run(Options { server, command }: Options) -> anyhow::Result<()> {
         Command::Readers(options) => tasks.block_on(&runtime, readers::run(options)),
         Command::Kafka(options) => tasks.block_on(&runtime, kafka::run(options)),
         Command::Import(options) => tasks.block_on(&runtime, import::run(options)),
+        Command::Elections(options) => tasks.block_on(&runtime, elections::run(options)),
     }
 }
 

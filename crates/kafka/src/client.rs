@@ -1,9 +1,10 @@
-//! The controller as a client of a broker: the opening of a connection, and `DescribeLogDirs`.
+//! The controller as a client of a broker: the opening of a connection, sizes and log ends.
 //!
 //! A connection carries one request at a time. Responses are untrusted, so they are read field by
 //! field, and no allocation depends on a declared length.
 
 pub mod log_dirs;
+pub mod log_ends;
 mod opening;
 #[cfg(test)]
 mod tests;

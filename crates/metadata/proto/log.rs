@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 57"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 57"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -105,6 +105,8 @@ pub mod envelope {
         UpdateKafkaHolds(super::UpdateKafkaHolds),
         #[prost(message, tag = "50")]
         CordonDirectories(super::CordonDirectories),
+        #[prost(message, tag = "51")]
+        SetLogComparison(super::SetLogComparison),
         #[prost(message, tag = "57")]
         AdoptReplicas(super::AdoptReplicas),
     }
@@ -193,7 +195,7 @@ pub struct UpdateLeader {
     pub topic: ::core::option::Option<TopicRef>,
     #[prost(uint32, tag = "2")]
     pub partition_id: u32,
-    /// 1 preferred, 2 unclean, 3 designated.
+    /// 1 preferred, 2 unclean, 3 designated, 4 longest log.
     #[prost(uint32, tag = "3")]
     pub election: u32,
     /// The broker to elect in a designated election.
@@ -203,6 +205,26 @@ pub struct UpdateLeader {
     pub leader_epoch: ::core::option::Option<u32>,
     #[prost(uint32, optional, tag = "6")]
     pub partition_epoch: ::core::option::Option<u32>,
+    /// Set for election 4.
+    #[prost(message, optional, tag = "7")]
+    pub choice: ::core::option::Option<LogChoice>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogChoice {
+    #[prost(uint32, tag = "1")]
+    pub broker: u32,
+    #[prost(uint64, tag = "2")]
+    pub broker_epoch: u64,
+    #[prost(uint32, tag = "3")]
+    pub leader_epoch: u32,
+    /// 0 complete, 1 partial, 2 skipped.
+    #[prost(uint32, tag = "4")]
+    pub coverage: u32,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SetLogComparison {
+    #[prost(bool, tag = "1")]
+    pub enabled: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RegisterBroker {

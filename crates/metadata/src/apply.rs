@@ -11,7 +11,7 @@ use crate::command::{Command, Context, Decision};
 use crate::envelope::Envelope;
 use crate::ids::{FeatureLevel, LeaderEpoch, LogIndex, PartitionEpoch};
 use crate::image::Image;
-use crate::kafka::{MalformedRow, Span, holds, lost_offsets};
+use crate::kafka::{MalformedRow, Span, elections, holds, lost_offsets};
 use crate::partition::Partition;
 use crate::rejection::Rejection;
 use crate::reply::{Outcome, Reply};
@@ -174,7 +174,9 @@ fn check_known(index: LogIndex, envelope: &Envelope) -> Result<(), ApplyError> {
 
 /// Evaluates the command, writes its changes to the image and appends them to `rows`.
 fn execute(image: &mut Image, envelope: &Envelope, rows: &mut Vec<Change>) -> Outcome {
-    let decision = decide(image, image.index(), envelope)?;
+    let mut decision = decide(image, image.index(), envelope)?;
+    let tally = elections::record(image, envelope, &decision.changes);
+    decision.changes.extend(tally);
     // Only a bug could produce a row that does not parse. Rejecting its command keeps the snapshots
     // loadable, whereas stopping here would stop every node at the same entry.
     image.update(&decision.changes)?;

@@ -15,7 +15,7 @@ use crate::ids::{BrokerId, LogIndex};
 use crate::image::Image;
 use crate::kafka::lost_offsets::LOST_OFFSETS;
 use crate::kafka::voters::{self, ID_BASE, VOTERS};
-use crate::kafka::{Acl, Quota, QuotaKey, ScramUser, Voter};
+use crate::kafka::{Acl, ElectionCounts, Quota, QuotaKey, ScramUser, Voter};
 use crate::names::Principal;
 use crate::partition::Partition;
 use crate::scope::Scope;
@@ -37,6 +37,8 @@ pub struct Event {
     named: Vec<String>,
     /// The total number of subjects, including those not in `named`.
     count: usize,
+    /// How the leaders of unclean elections were chosen, if the cluster records that.
+    elections: Option<ElectionCounts>,
 }
 
 /// The kind of an event. An entry's events are sorted in this order.
@@ -97,6 +99,7 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
             partitions: 0,
             named: Vec::new(),
             count: 0,
+            elections: election_counts(action, before, after),
         });
         event.add(partitions, name);
     };
@@ -222,6 +225,13 @@ fn broker_name(action: Action, broker: &Broker) -> String {
     }
 }
 
+fn election_counts(action: Action, before: &Image, after: &Image) -> Option<ElectionCounts> {
+    let recorded = after.kafka().unclean_elections.as_ref();
+    let recorded = recorded.filter(|_| action == Action::UncleanElection)?;
+    let earlier = before.recent_unclean_elections(recorded.latest_at);
+    Some(earlier.map_or(recorded.counts, |it| recorded.counts.minus(it.counts)))
+}
+
 fn is_unclean(before: &Image, new: &Partition) -> bool {
     let old = before.partition(new.topic_id, new.partition_id);
     old.is_some_and(|old| new.is_unclean_successor_of(old))
@@ -280,7 +290,9 @@ impl fmt::Display for Event {
             _ if count == 1 => write!(f, "{verb} {noun} {named}"),
             0 => write!(f, "{verb} {count} {noun}s: {named}"),
             more => write!(f, "{verb} {count} {noun}s: {named} and {more} more"),
-        }
+        }?;
+        self.elections
+            .map_or(Ok(()), |counts| write!(f, "; {counts}"))
     }
 }
 

@@ -4,6 +4,7 @@ use crate::command::{Election, Operation, UpdateLeader};
 use crate::directories::is_available;
 use crate::ids::FeatureLevel;
 use crate::image::Image;
+use crate::longest_log;
 use crate::partition::Partition;
 use crate::scope::Scope;
 use crate::topic::TopicRef;
@@ -35,13 +36,13 @@ pub fn unclean_elections(image: &Image) -> impl Iterator<Item = Operation> {
     let offline = image.offline_partitions().take_while(move |_| is_enabled);
     offline
         .filter(|row| row.replicas.iter().any(|id| is_available(image, row, *id)))
-        .filter(|row| image.allows_unclean(row.topic_id))
+        .filter(|row| image.allows_unclean(row.topic_id) && !longest_log::applies(image, row))
         .map(|row| election(row, Election::Unclean))
 }
 
 /// Builds an election that is conditional on the leader epoch, so that it cannot undo a newer
 /// election.
-fn election(partition: &Partition, election: Election) -> Operation {
+pub(crate) fn election(partition: &Partition, election: Election) -> Operation {
     Operation::UpdateLeader(UpdateLeader {
         topic: TopicRef::Id(partition.topic_id),
         partition_id: partition.partition_id,

@@ -32,6 +32,7 @@ mod register_controller;
 mod set_cordon;
 mod set_feature_level;
 mod set_flags;
+mod set_log_comparison;
 mod table;
 mod transaction;
 mod unregister_broker;
@@ -68,6 +69,7 @@ pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
 pub use self::set_cordon::SetCordon;
 pub use self::set_flags::SetFlags;
+pub use self::set_log_comparison::SetLogComparison;
 pub use self::transaction::{Comparison, Relation, Subject, Transaction};
 pub use self::unregister_broker::UnregisterBroker;
 pub use self::update_leader::{Election, UpdateLeader};
@@ -152,6 +154,8 @@ table::commands! { context:
     UPDATE_KAFKA_HOLDS since 7: UpdateKafkaHolds(update: UpdateKafkaHolds) => update.decide(context);
     /// Replaces the list of a broker's cordoned log directories.
     CORDON_DIRECTORIES since 7: CordonDirectories(cordon: CordonDirectories) => cordon.decide(context);
+    /// Stores whether the controller compares the replicas' logs before an unclean election.
+    SET_LOG_COMPARISON since 8: SetLogComparison(set: SetLogComparison) => set.decide(context);
     /// Gives restored partitions the replicas that a held Kafka broker knows them to have.
     ADOPT_REPLICAS since 8: AdoptReplicas(adopt: AdoptReplicas) => adopt.decide(context);
 }

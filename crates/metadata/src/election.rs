@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::ids::{BrokerId, DirectoryId};
 use crate::image::Image;
 use crate::partition::{LeaderRecovery, Partition};
-use crate::{directories, eligibility, reassignment};
+use crate::{directories, eligibility, longest_log, reassignment};
 
 /// The partition state that elections and ISR changes modify.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -108,6 +108,8 @@ pub(crate) fn successor(image: &Image, old: &Partition, row: Partition) -> Optio
 /// 4. If the topic allows it, the first active replica is elected uncleanly.
 /// 5. The partition goes offline. Its ISR members become eligible replicas, or stay in the ISR if
 ///    the partition does not track those. Either way, the first one to return can lead.
+///
+/// Rules 3 and 4 are skipped where the controller compares logs. See [`longest_log`].
 pub(crate) fn elect(
     image: &Image,
     partition: &Partition,
@@ -142,7 +144,7 @@ pub(crate) fn elect(
     let last_leader = partition.last_known_leader().filter(|_| has_no_candidate);
     let unclean = first_active(&|broker| Some(broker) == last_leader)
         .or_else(|| first_active(&|_| true).filter(|_| image.allows_unclean(partition.topic_id)));
-    if let Some(leader) = unclean {
+    if let Some(leader) = unclean.filter(|_| !longest_log::applies(image, partition)) {
         return alone(leader, LeaderRecovery::Recovering);
     }
     let mut offline = LeaderAndIsr::of(partition);

@@ -242,9 +242,13 @@ impl Image {
 
     /// Whether any partition has a replica on `broker`.
     pub fn has_replicas_on(&self, broker: BrokerId) -> bool {
+        self.first_partition_on(broker).is_some()
+    }
+
+    pub fn first_partition_on(&self, broker: BrokerId) -> Option<PartitionKey> {
         let index = &self.indexes.partitions_by_broker;
-        let first = index.get_next(&(broker, PartitionKey::default()));
-        first.is_some_and(|(id, _)| *id == broker)
+        let (id, key) = index.get_next(&(broker, PartitionKey::default()))?;
+        (*id == broker).then_some(*key)
     }
 
     /// Returns the IDs of the brokers that have replicas, registered or not, in order.

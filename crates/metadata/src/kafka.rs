@@ -7,6 +7,7 @@
 
 mod acls;
 pub(crate) mod configs;
+pub(crate) mod elections;
 pub(crate) mod features;
 pub(crate) mod holds;
 pub mod import;
@@ -26,6 +27,7 @@ pub use self::acls::{
     Acl, AclOperation, CLUSTER_RESOURCE, PatternType, Permission, ResourceType, acl_id,
 };
 pub use self::configs::{config_problems, property_value, property_value_at, topic_configs};
+pub use self::elections::{ElectionCounts, UncleanElections};
 pub use self::features::{FEATURES, FeatureRange, FeatureUpdate, KRAFT_VERSION, METADATA_VERSION};
 pub use self::holds::{HOLDS_MAX, Hold, HoldCause};
 pub use self::property_codec::NAME_LENGTH_MAX;

@@ -11,6 +11,7 @@
 //! - `kafka`: the state and rules of a cluster that serves Kafka brokers.
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
+//! - `longest_log`: how the controller chooses the leader in an unclean election.
 //! - `min_isr`: how the controller keeps a partition writable while it is copied.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
 //! - `health`: the definition of each partition state.
@@ -42,6 +43,7 @@ mod ids;
 mod image;
 pub mod kafka;
 pub mod liveness;
+pub mod longest_log;
 pub mod min_isr;
 mod names;
 mod partition;

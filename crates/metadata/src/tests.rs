@@ -17,6 +17,7 @@ pub(crate) mod generators;
 mod golden;
 mod image;
 mod liveness;
+mod longest_log;
 mod min_isr;
 mod names;
 mod partitions;

@@ -22,7 +22,7 @@ use dmq_replica::{DriverInput, ExitReason};
 use dmq_rest::{Forwarding, Java, Rest};
 use dmq_runtime::accounts::{Accounts, PlainUsers};
 use dmq_runtime::config::{Config, Sources};
-use dmq_runtime::controller::{broker_configs, min_isr};
+use dmq_runtime::controller::{broker_configs, longest_log, min_isr};
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::queue::Sender;
 use dmq_runtime::sizes::Sizes;
@@ -112,6 +112,7 @@ pub async fn serve(
     );
     let mut background = components.background(&config, sources, &options);
     // On the client runtime, so that large responses cannot delay peers or broker heartbeats.
+    background.push(clients.spawn(longest_log::run(components.handle.clone(), sizes.clone())));
     background.push(clients.spawn(sizes.run(components.handle.clone())));
     background.push(components.watch_stalls(brokers, clients));
     tracing::info!(

@@ -24,8 +24,8 @@ use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, configs, controller, events,
-    features, health, kafka, load, membership, partitions, plans, probes, progress, quorum,
-    quorum_health, sizes, snapshots, summary, topics, transaction, ui,
+    features, health, kafka, load, log_ends, membership, partitions, plans, probes, progress,
+    quorum, quorum_health, sizes, snapshots, summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -145,6 +145,7 @@ fn metadata_routes() -> Vec<Routes> {
         plans::routes(),
         progress::routes(),
         sizes::routes(),
+        log_ends::routes(),
         configs::routes(),
         changes::routes(),
         cluster::routes(),

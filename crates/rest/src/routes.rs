@@ -19,6 +19,7 @@ pub(crate) mod health;
 pub(crate) mod kafka;
 pub(crate) mod load;
 mod log_directories;
+pub(crate) mod log_ends;
 mod lowerings;
 pub(crate) mod membership;
 mod operation;

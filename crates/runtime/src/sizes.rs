@@ -6,6 +6,7 @@ mod client;
 mod collector;
 #[cfg(test)]
 mod fixture;
+mod log_ends;
 mod moves;
 mod report;
 mod snapshot;
@@ -16,16 +17,18 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 pub use dmq_kafka::client::log_dirs::{Directory, Space};
-use dmq_metadata::Image;
+use dmq_metadata::{Broker, Image};
 
 use self::client::Client;
+pub(crate) use self::client::TIMEOUT;
 pub use self::client::check_files;
 use self::collector::{Collector, Scope};
+pub(crate) use self::log_ends::LogEndClient;
 pub use self::moves::Copies;
 use self::moves::Moves;
 pub use self::report::Report;
 pub use self::snapshot::Snapshot;
-use self::source::blocking;
+pub(crate) use self::source::blocking;
 use crate::config::SizesConfig;
 use crate::handle::Handle;
 
@@ -48,6 +51,7 @@ const SAMPLE_EXPIRY_PERIODS: u32 = 5;
 pub struct Sizes {
     origin: Origin,
     moves: Arc<ArcSwap<Moves>>,
+    pub(crate) log_ends: Option<Arc<LogEndClient>>,
 }
 
 #[derive(Clone, Default)]
@@ -70,6 +74,7 @@ impl Sizes {
         Self {
             origin,
             moves: Arc::default(),
+            log_ends: config.map(|config| Arc::new(LogEndClient::new(config))),
         }
     }
 
@@ -78,6 +83,7 @@ impl Sizes {
         Self {
             origin: Origin::Fixed(snapshot),
             moves: Arc::default(),
+            log_ends: None,
         }
     }
 
@@ -123,6 +129,11 @@ impl Sizes {
             moves: self.moves.load_full(),
             now: Instant::now(),
         }
+    }
+
+    /// Returns why the latest request for an online broker's log ends failed, if it did.
+    pub fn log_end_error(&self, broker: &Broker) -> Option<String> {
+        self.log_ends.as_ref()?.error(broker)
     }
 
     /// Counts the online brokers for which the latest request failed.

@@ -212,10 +212,13 @@ settings! {
          Kafka's ssl.principal.mapping.rules";
     KAFKA_SIZES_LISTENER = "kafka.sizes.listener", Text, "",
         "Name of the brokers' listener on which the controller asks for the sizes of replicas and \
-         disks; if unset, sizes are unknown";
+         disks, and for log ends; if unset, sizes are unknown and unclean elections do not \
+         compare logs";
     KAFKA_SIZES_INTERVAL_MS = "kafka.sizes.interval-ms", Number(100, 3_600_000), "30000",
         "Interval between the controller's requests for all sizes; plans and listings also \
          trigger one";
+    KAFKA_SIZES_ELECTION_WAIT_MS = "kafka.sizes.election-wait-ms", Number(0, 86_400_000), "300000",
+        "How long an automatic unclean election waits for the log ends of all replicas";
     KAFKA_SIZES_SECURITY_PROTOCOL = "kafka.sizes.security-protocol", OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), "",
         "Protocol of that listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; defaults to \
          SASL_SSL with a SASL user, otherwise to SSL if tls.kafka.mode enables TLS or a TLS file \

@@ -55,6 +55,9 @@ pub enum Command {
     Kafka(KafkaOptions),
     /// Measure the time and peak memory of `kafka import` and `kafka rebuild`.
     Import(ImportOptions),
+    /// Measure how long leaderless Kafka partitions take to recover, with and without comparing
+    /// their logs.
+    Elections(ElectionsOptions),
 }
 
 /// Options for the comparison with etcd.
@@ -208,6 +211,17 @@ pub struct ReadersOptions {
 pub struct ImportOptions {
     /// Number of partitions to import.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
+    pub partitions: u32,
+    /// Data directory, which should be on the disk under test.
+    #[arg(long)]
+    pub dir: Option<PathBuf>,
+}
+
+/// Options for the benchmark of unclean elections.
+#[derive(Debug, Args)]
+pub struct ElectionsOptions {
+    /// Number of partitions.
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub partitions: u32,
     /// Data directory, which should be on the disk under test.
     #[arg(long)]

@@ -1,9 +1,13 @@
-//! Fuzzes what the controller reads from a broker that it asks for sizes.
+//! Fuzzes what the controller reads from a broker that it asks for sizes or log ends.
 
 use dmq_kafka::client::log_dirs::{self, LogDirs};
+use dmq_kafka::client::log_ends::Inquiry;
 use dmq_kafka::client::{ClientError, Login, Opening, Step};
 use dmq_kafka::sasl::Mechanism;
-use dmq_metadata::{BrokerId, Image};
+use dmq_metadata::{
+    BrokerId, Directories, Image, LeaderEpoch, LeaderRecovery, Partition, PartitionEpoch,
+    PartitionId, TopicId,
+};
 
 use crate::{Target, Verdict};
 
@@ -15,17 +19,32 @@ const LOG_DIRS: &str = "00000023 00 00000000 0000 02 0000 022f 02 0261 02 000000
                         0000000000000064 0000000000000000 00 00 00 0000000000001000 \
                         0000000000000800 00 00 00";
 
+/// The first byte of an input whose responses are about log ends.
+const LOG_ENDS: u8 = 0xe1;
+const OFFSETS: &str = "00000002 00 00000000 02 0261 02 00000000 0000 ffffffffffffffff \
+                       0000000000000007 00000001 00 00 00";
+const DIVERGENCE: &str = "00000001 00 00000000 0000 00000000 02 0261 02 00000000 0000 \
+                          0000000000000007 0000000000000007 0000000000000000 00 ffffffff 01 \
+                          01 00 0d 00000000 0000000000000007 00 00 00";
+
 /// The input is the index of a mechanism, or 3 for none, followed by responses. Each has its
 /// length in one byte, except the last.
 pub(super) const TARGET: Target = Target {
     name: "kafka_broker_response",
-    run: |input| match exchange(input) {
-        Ok(found) => Verdict::accepted(&found),
-        Err(error) => Verdict::refused(&error),
+    run: |input| {
+        let verdict = match input {
+            [LOG_ENDS, rest @ ..] => inquire(rest).map(|found| Verdict::accepted(&found)),
+            _ => exchange(input).map(|found| Verdict::accepted(&found)),
+        };
+        verdict.unwrap_or_else(|error| Verdict::refused(&error))
     },
     seeds: || {
         let plain = seed(0, &[VERSIONS, HANDSHAKE, LOGGED_IN]);
-        vec![seed(3, &[VERSIONS]), plain]
+        vec![
+            seed(3, &[VERSIONS]),
+            plain,
+            seed(LOG_ENDS, &[OFFSETS, DIVERGENCE]),
+        ]
     },
     memory_base: 1 << 17,
     memory_factor: 16,
@@ -40,6 +59,31 @@ fn seed(mechanism: u8, opening: &[&str]) -> Vec<u8> {
     }
     input.extend(decode(LOG_DIRS));
     input
+}
+
+fn inquire(mut rest: &[u8]) -> Result<Inquiry, ClientError> {
+    let partition = Partition {
+        topic_id: TopicId::default(),
+        partition_id: PartitionId(0),
+        replicas: vec![BrokerId(1)],
+        isr: Vec::new(),
+        leader: None,
+        leader_epoch: LeaderEpoch(1),
+        partition_epoch: PartitionEpoch(1),
+        recovery: LeaderRecovery::Recovered,
+        reassignment: None,
+        eligible: None,
+        directories: Directories::default(),
+    };
+    let mut inquiry = Inquiry::default();
+    inquiry.add("a", &partition);
+    while inquiry.request()?.is_some() {
+        let (length, tail) = rest.split_first().ok_or(ClientError::Malformed)?;
+        let (response, tail) = tail.split_at(tail.len().min((*length).into()));
+        inquiry.receive(response)?;
+        rest = tail;
+    }
+    Ok(inquiry)
 }
 
 fn exchange(input: &[u8]) -> Result<LogDirs, ClientError> {

@@ -13,6 +13,7 @@ mod controllers;
 pub mod differential;
 mod distribution;
 mod fake_broker;
+mod fake_replicas;
 mod log_reader;
 mod quorum;
 mod sample_data;
@@ -24,6 +25,7 @@ pub use controller::Controller;
 pub use controllers::Controllers;
 pub use distribution::Distribution;
 pub use fake_broker::{FETCH_VERSION, FakeBroker};
+pub use fake_replicas::FakeReplicas;
 pub use log_reader::{FetchedRecords, LogReader};
 pub use server::first_fault;
 

@@ -36,7 +36,7 @@ const VERIFIER: &str = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=";
 const ORDERS: TopicId = TopicId(Uuid::from_u128(100));
 const GB: i64 = 1_000_000_000;
 
-fn response<Q: Request>(body: &Q::Response, version: i16) -> Vec<u8> {
+pub(super) fn response<Q: Request>(body: &Q::Response, version: i16) -> Vec<u8> {
     let mut bytes = Vec::new();
     let header = ResponseHeader::default().with_correlation_id(Q::KEY.into());
     let header_version = <Q::Response as HeaderVersion>::header_version(version);

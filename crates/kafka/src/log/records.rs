@@ -117,6 +117,8 @@ fn of_property(level: FeatureLevel, row: &Property) -> Option<Record<'_>> {
         | KafkaValue::LostOffsets(_)
         | KafkaValue::AbandonedOffsets(_)
         | KafkaValue::Holds(_)
+        | KafkaValue::LogComparison
+        | KafkaValue::UncleanElections(_)
         | KafkaValue::Served(_)
         | KafkaValue::Unchecked(_) => return None,
     })

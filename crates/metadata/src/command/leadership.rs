@@ -1,8 +1,24 @@
-//! Classifies the commands that must wait while a Kafka broker is held.
+//! Classifies the commands that move leadership. They must wait while a Kafka broker is held.
 
-use super::{Command, Operation};
+use super::{Command, Operation, UpdateLeader};
 
 impl Command {
+    /// Returns the elections that the command requests, in either branch of a transaction.
+    pub fn elections_mut(&mut self) -> Vec<&mut UpdateLeader> {
+        match self {
+            Self::UpdateLeader(update) => vec![update],
+            Self::Batch(batch) => {
+                let operations = batch.operations.iter_mut();
+                operations.filter_map(Operation::election_mut).collect()
+            }
+            Self::Transaction(it) => {
+                let operations = it.then.iter_mut().chain(&mut it.otherwise);
+                operations.filter_map(Operation::election_mut).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     /// Whether the command may change the leader, ISR or replicas of an existing partition, after
     /// which replicas truncate their logs to match the leader.
     pub fn may_move_leadership(&self) -> bool {
@@ -22,6 +38,7 @@ impl Command {
             | Self::FailDirectories(_) => true,
             // A reassignment may be waiting only for the minimum ISR.
             Self::AlterConfigs(alter) => alter.edits_min_isr(),
+            Self::SetLogComparison(set) => !set.enabled,
             Self::Batch(batch) => any(&batch.operations),
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
             // An adoption moves leadership to where the held brokers already have it.
@@ -51,6 +68,13 @@ impl Command {
 }
 
 impl Operation {
+    fn election_mut(&mut self) -> Option<&mut UpdateLeader> {
+        match self {
+            Self::UpdateLeader(update) => Some(update),
+            _ => None,
+        }
+    }
+
     fn may_move_leadership(&self) -> bool {
         match self {
             Self::UpdatePartition(_) | Self::UpdateLeader(_) | Self::AlterReassignment(_) => true,

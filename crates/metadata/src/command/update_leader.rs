@@ -5,13 +5,14 @@ use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::directories::{is_available, is_offline};
 use crate::election::{LeaderAndIsr, elect, revise};
-use crate::ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
+use crate::ids::{BrokerId, FeatureLevel, LeaderEpoch, PartitionEpoch, PartitionId};
 use crate::image::Image;
+use crate::longest_log::{self, LogChoice};
 use crate::partition::{LeaderRecovery, Partition};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 use crate::topic::TopicRef;
-use crate::wire::{DecodeError, Wire, message};
+use crate::wire::{DecodeError, Wire, message, present};
 
 /// A request to elect a leader for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,9 +37,19 @@ pub enum Election {
     Unclean,
     /// Elects the given broker, if it is in sync.
     Designated(BrokerId),
+    /// An unclean election whose winner the controller has chosen. Where logs are compared, the
+    /// controller replaces every [`Self::Unclean`] with this.
+    LongestLog(LogChoice),
 }
 
-impl Body for UpdateLeader {}
+impl Body for UpdateLeader {
+    fn since(&self) -> FeatureLevel {
+        match self.election {
+            Election::LongestLog(_) => FeatureLevel::LONGEST_LOG,
+            Election::Preferred | Election::Unclean | Election::Designated(_) => FeatureLevel::ZERO,
+        }
+    }
+}
 
 impl UpdateLeader {
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
@@ -48,7 +59,8 @@ impl UpdateLeader {
         let new = match self.election {
             Election::Preferred => preferred(context.image, partition)?,
             Election::Designated(broker) => designated(context.image, partition, broker)?,
-            Election::Unclean => unclean(context.image, partition)?,
+            Election::Unclean => unclean(context.image, partition, None)?,
+            Election::LongestLog(choice) => unclean(context.image, partition, Some(choice))?,
         };
         Ok(Decision::for_partition(
             partition,
@@ -111,7 +123,11 @@ fn designated(
     Err(Rejection::new(code, "brokerId", broker, &rule))
 }
 
-fn unclean(image: &Image, partition: &Partition) -> Result<LeaderAndIsr, Rejection> {
+fn unclean(
+    image: &Image,
+    partition: &Partition,
+    choice: Option<LogChoice>,
+) -> Result<LeaderAndIsr, Rejection> {
     if let Some(leader) = partition.leader {
         return Err(not_needed("type", "UNCLEAN", leader));
     }
@@ -122,8 +138,17 @@ fn unclean(image: &Image, partition: &Partition) -> Result<LeaderAndIsr, Rejecti
     // In Kafka, the config controls only automatic elections.
     let mut replicas = partition.replicas.iter().copied();
     if image.serves_kafka()
-        && let Some(leader) = replicas.find(|id| is_available(image, partition, *id))
+        && let Some(first) = replicas.find(|id| is_available(image, partition, *id))
     {
+        let leader = match choice {
+            Some(choice) if choice.is_current(image, partition) => choice.broker,
+            None if !longest_log::applies(image, partition) => first,
+            _ => {
+                let rule = "the partition or a broker changed while the logs were compared; retry";
+                let code = RejectionCode::EligibleLeadersNotAvailable;
+                return Err(Rejection::new(code, "type", "UNCLEAN", rule));
+            }
+        };
         return Ok(LeaderAndIsr {
             leader: Some(leader),
             isr: vec![leader],
@@ -173,10 +198,11 @@ impl Wire for UpdateLeader {
     type Message = message::UpdateLeader;
 
     fn to_message(&self) -> message::UpdateLeader {
-        let (election, designated) = match self.election {
-            Election::Preferred => (1, 0),
-            Election::Unclean => (2, 0),
-            Election::Designated(broker) => (3, broker.0),
+        let (election, designated, choice) = match self.election {
+            Election::Preferred => (1, 0, None),
+            Election::Unclean => (2, 0, None),
+            Election::Designated(broker) => (3, broker.0, None),
+            Election::LongestLog(choice) => (4, 0, Some(choice.to_message())),
         };
         message::UpdateLeader {
             topic: self.topic.to_message(),
@@ -185,6 +211,7 @@ impl Wire for UpdateLeader {
             designated,
             leader_epoch: self.leader_epoch.to_message(),
             partition_epoch: self.partition_epoch.to_message(),
+            choice,
         }
     }
 
@@ -193,6 +220,7 @@ impl Wire for UpdateLeader {
             1 => Election::Preferred,
             2 => Election::Unclean,
             3 => Election::Designated(BrokerId(message.designated)),
+            4 => Election::LongestLog(Wire::from_message(present("log choice", message.choice)?)?),
             other => return Err(DecodeError::UnknownEntry(format!("election type {other}"))),
         };
         Ok(Self {

@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::Image;
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, TopicId};
+use crate::kafka::elections::{LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
 use crate::kafka::holds::{HOLDS, UNCHECKED};
 use crate::kafka::lost_offsets::{ABANDONED_OFFSETS, LOST_OFFSETS};
 use crate::kafka::served::SERVED;
@@ -35,6 +36,8 @@ pub(crate) struct KafkaState {
     pub(crate) abandoned_offsets: Arc<[Range<u64>]>,
     pub(crate) holds: Arc<[Hold]>,
     pub(crate) unchecked: Arc<[BrokerId]>,
+    pub(crate) compares_logs: bool,
+    pub(crate) unclean_elections: Option<Arc<UncleanElections>>,
     pub(crate) served: Arc<[DirectoryId]>,
 }
 
@@ -106,6 +109,8 @@ impl Image {
             Some(KafkaValue::AbandonedOffsets(ranges)) => kafka.abandoned_offsets = ranges,
             Some(KafkaValue::Holds(holds)) => kafka.holds = holds,
             Some(KafkaValue::Unchecked(brokers)) => kafka.unchecked = brokers,
+            Some(KafkaValue::LogComparison) => kafka.compares_logs = true,
+            Some(KafkaValue::UncleanElections(it)) => kafka.unclean_elections = Some(it),
             Some(KafkaValue::Served(directories)) => kafka.served = directories,
             None => {}
         }
@@ -126,6 +131,8 @@ impl Image {
             (Scope::Kafka, ABANDONED_OFFSETS) => kafka.abandoned_offsets = Arc::default(),
             (Scope::Kafka, HOLDS) => kafka.holds = Arc::default(),
             (Scope::Kafka, UNCHECKED) => kafka.unchecked = Arc::default(),
+            (Scope::Kafka, LOG_COMPARISON) => kafka.compares_logs = false,
+            (Scope::Kafka, UNCLEAN_ELECTIONS) => kafka.unclean_elections = None,
             (Scope::Kafka, SERVED) => kafka.served = Arc::default(),
             _ => {}
         }

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::elections::{LOG_COMPARISON, UNCLEAN_ELECTIONS, UncleanElections};
 use super::holds::{self, HOLDS, UNCHECKED};
 use super::lost_offsets::{self, ABANDONED_OFFSETS, LOST_OFFSETS};
 use super::served::{self, SERVED};
@@ -30,6 +31,8 @@ pub enum KafkaValue {
     Holds(Arc<[Hold]>),
     /// In ID order.
     Unchecked(Arc<[BrokerId]>),
+    LogComparison,
+    UncleanElections(Arc<UncleanElections>),
     /// In ID order.
     Served(Arc<[DirectoryId]>),
 }
@@ -72,6 +75,10 @@ impl KafkaValue {
             (Scope::Kafka, HOLDS) => holds::parse(value).map(Self::Holds),
             (Scope::Kafka, UNCHECKED) => holds::parse_unchecked(value).map(Self::Unchecked),
             (Scope::Kafka, SERVED) => served::parse(value).map(Self::Served),
+            (Scope::Kafka, LOG_COMPARISON) => (value == "true").then_some(Self::LogComparison),
+            (Scope::Kafka, UNCLEAN_ELECTIONS) => {
+                UncleanElections::parse(value).map(|it| Self::UncleanElections(Arc::new(it)))
+            }
             (Scope::Kafka, _) => None,
             _ => return Ok(None),
         };

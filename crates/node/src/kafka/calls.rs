@@ -7,6 +7,7 @@ use dmq_kafka::{
     Call, Encoded, Failure, FrameError, Outcome, Requires, Respond, Responder, ResponseError,
 };
 use dmq_metadata::{Command, Principal};
+use dmq_runtime::controller::longest_log::choose_leaders;
 use dmq_runtime::handle::CommandRequest;
 
 use super::lanes::Workers;
@@ -100,13 +101,15 @@ impl Service {
     }
 
     /// Fails if the command was not decided.
-    async fn propose(&self, command: Command, sender: &Principal) -> Result<Outcome, Failure> {
+    async fn propose(&self, mut command: Command, sender: &Principal) -> Result<Outcome, Failure> {
         let registering = match &command {
             Command::RegisterBroker(register) => Some(register.broker_id.0),
             _ => None,
         };
         let outcome = match command.check() {
             Ok(()) => {
+                let chosen = choose_leaders(&self.handle, &self.sizes, &mut command).await;
+                chosen.map_err(|error| self.failure(error))?;
                 let write = self.handle.propose(request(command, sender)).await;
                 write.map_err(|error| self.failure(error))?.outcome
             }

@@ -11,6 +11,7 @@ use dmq_metadata::Term;
 use dmq_replica::{ReadRequest, RequestError, View};
 use dmq_runtime::handle::{Handle, HandleError};
 use dmq_runtime::ids::new_topic_id;
+use dmq_runtime::sizes::Sizes;
 use dmq_runtime::status::PublishedStatus;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -25,6 +26,7 @@ const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(super) struct Service {
     pub(super) handle: Handle,
+    pub(super) sizes: Sizes,
     pub(super) kafka: Arc<Kafka>,
     pub(super) lanes: Arc<Lanes>,
 }

@@ -58,7 +58,7 @@ impl Servers {
             forwarding: components.forwarding(config),
             directory: config.node_dir(),
             has_page: config.server.has_page,
-            sizes,
+            sizes: sizes.clone(),
         };
         let rest = {
             let _on_clients = clients.enter();
@@ -103,11 +103,10 @@ impl Servers {
             &config.kafka,
             brokers,
         ) {
-            let authentication =
-                authentication(kafka, components, users.accounts, users.plain, rate_limit);
+            let login = authentication(kafka, components, users.accounts, users.plain, rate_limit);
             let (handle, budget) = (components.handle.clone(), config.memory.kafka_budget());
             let serving =
-                crate::kafka::serve(listener, handle, state, authentication, budget, stopped);
+                crate::kafka::serve(listener, handle, sizes, state, login, budget, stopped);
             tasks.push(brokers.spawn(serving));
         }
         Self { rest, stop, tasks }

@@ -36,9 +36,9 @@ pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> Method
             let methods = methods.route_layer(from_fn_with_state(app.clone(), require_controller));
             methods.route_layer(from_fn_with_state(app.clone(), by_controller))
         }
-        Some("/sizes" | "/sizes/topics" | "/reassignments/progress" | "/broker-health") => {
-            methods.route_layer(from_fn_with_state(app.clone(), prefer_controller))
-        }
+        Some(
+            "/sizes" | "/sizes/topics" | "/log-ends" | "/reassignments/progress" | "/broker-health",
+        ) => methods.route_layer(from_fn_with_state(app.clone(), prefer_controller)),
         _ => methods,
     }
 }

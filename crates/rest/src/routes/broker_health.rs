@@ -7,8 +7,8 @@ use dmq_api::rest::query::ReadQuery;
 use dmq_metadata::{BrokerId, Image, Partition};
 use utoipa_axum::routes;
 
-use super::log_directories;
 use super::summary::scan;
+use super::{log_directories, log_ends};
 use crate::error::ApiError;
 use crate::extract::{Params, freshness};
 use crate::openapi::{ReadErrors, ValidationFailed};
@@ -33,6 +33,7 @@ async fn get_broker_health(
     let verdict = move |image: &Image| {
         let mut health = assess(image);
         log_directories::assess(&mut health, image, sizes.as_ref());
+        log_ends::assess(&mut health, image, &app.sizes);
         health
     };
     scan(view, verdict).await

@@ -7,6 +7,7 @@ use dmq_api::rest::query::TryWriteQuery;
 use dmq_api::status::Code;
 use dmq_metadata::{Command, DedupKey, FeatureLevel, KeyedWrite, Rejection, RejectionCode, Reply};
 use dmq_replica::{CommittedWrite, ReadRequest};
+use dmq_runtime::controller::longest_log::choose_leaders;
 use dmq_runtime::controller::quota;
 use dmq_runtime::handle::{CommandRequest, Handle};
 use serde::Serialize;
@@ -19,8 +20,9 @@ use crate::state::App;
 /// Proposes a command and waits for its outcome. A rejection carries the index at which it was
 /// decided: the command's own entry, or the current state's index if the command was rejected
 /// before reaching the log.
-pub(crate) async fn submit(app: &App, request: CommandRequest) -> Result<Submitted, ApiError> {
+pub(crate) async fn submit(app: &App, mut request: CommandRequest) -> Result<Submitted, ApiError> {
     check_level(&app.handle, &request).await?;
+    choose_leaders(&app.handle, &app.sizes, &mut request.command).await?;
     let cost = charge(app, &request)?;
     let user = request.principal.clone();
     let item_costs = match &request.command {
@@ -164,19 +166,20 @@ pub(super) async fn submit_or_dry_run<B: Sync, T: Serialize>(
 ) -> Result<Response, ApiError> {
     let request = write.command(command)?;
     if write.query.validate_only == Some(true) {
-        return dry_run(&app.handle, request, show).await;
+        return dry_run(app, request, show).await;
     }
     submit(app, request).await?.respond(show)
 }
 
 /// Responds as if the command were the next log entry, without writing anything.
 pub(super) async fn dry_run<T: Serialize>(
-    handle: &Handle,
-    request: CommandRequest,
+    app: &App,
+    mut request: CommandRequest,
     show: impl FnOnce(&Reply) -> Option<T>,
 ) -> Result<Response, ApiError> {
-    let view = handle.read(linearizable(&request)).await?;
-    match handle.preview(&view.image, request) {
+    let view = app.handle.read(linearizable(&request)).await?;
+    choose_leaders(&app.handle, &app.sizes, &mut request.command).await?;
+    match app.handle.preview(&view.image, request) {
         Ok(reply) => respond::viewed(&view, &show(&reply).ok_or_else(unexpected_reply)?),
         Err(rejection) => Err(ApiError::from(rejection).at(view.last.index, view.last.term)),
     }

@@ -76,7 +76,7 @@ pub(super) async fn create_topic(
     if write.query.validate_only == Some(true) {
         let configs = requested_configs(&write.body);
         let min_insync = own_min.unwrap_or_else(|| default_min_insync(&app.handle.view().image));
-        return dry_run(&app.handle, request, |reply| {
+        return dry_run(&app, request, |reply| {
             dry_run_body(reply, configs, min_insync)
         })
         .await;

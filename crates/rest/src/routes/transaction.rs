@@ -124,7 +124,7 @@ async fn transact(
         request.command.check()?;
     }
     if is_dry_run {
-        return dry_run(&app.handle, request, show).await;
+        return dry_run(&app, request, show).await;
     }
     submit(&app, request).await?.respond(show)
 }

@@ -4,7 +4,7 @@ use dmq_metadata::kafka::{BrokerFeature, FEATURES, Registration, Voter};
 use dmq_metadata::{
     AssignDirectories, BrokerId, BrokerIncarnation, BrokerSession, Command, CreateTopic,
     DirectoryAssignment, DirectoryId, EnableKafka, FailDirectories, Listener, NodeId, PartitionId,
-    RegisterBroker, Reply, TopicConfigs, TopicId, TopicLayout,
+    RegisterBroker, Reply, SetLogComparison, TopicConfigs, TopicId, TopicLayout,
 };
 use dmq_runtime::sizes::{Directory, Report, Sizes, Space};
 use serde_json::{Value, json};
@@ -134,6 +134,8 @@ async fn full_directory_is_a_warning_although_its_broker_has_room() {
         });
     }
     let (server, _) = cluster(Sizes::fixed([(BrokerId(1), report)].into_iter().collect()));
+    let compare = Command::SetLogComparison(SetLogComparison { enabled: true });
+    server.member.commit(compare);
     let health = server.get("/broker-health").await.json();
     assert_eq!(health["problems"], json!([]));
     let expected = [

@@ -9,10 +9,10 @@ use dmq_settings::Setting;
 use dmq_settings::sizes::{self, Conflict, ListenerTls, Protocol};
 use dmq_settings::table::{
     KAFKA_SIZES_CA_FILE as CA_FILE, KAFKA_SIZES_CERTIFICATE_FILE as CERTIFICATE_FILE,
-    KAFKA_SIZES_INTERVAL_MS, KAFKA_SIZES_KEY_FILE as KEY_FILE, KAFKA_SIZES_LISTENER as LISTENER,
-    KAFKA_SIZES_SASL_MECHANISM as MECHANISM, KAFKA_SIZES_SASL_PASSWORD_FILE as PASSWORD_FILE,
-    KAFKA_SIZES_SASL_USER as USER, KAFKA_SIZES_SECURITY_PROTOCOL as PROTOCOL,
-    KAFKA_SIZES_VERIFY_HOSTNAME,
+    KAFKA_SIZES_ELECTION_WAIT_MS, KAFKA_SIZES_INTERVAL_MS, KAFKA_SIZES_KEY_FILE as KEY_FILE,
+    KAFKA_SIZES_LISTENER as LISTENER, KAFKA_SIZES_SASL_MECHANISM as MECHANISM,
+    KAFKA_SIZES_SASL_PASSWORD_FILE as PASSWORD_FILE, KAFKA_SIZES_SASL_USER as USER,
+    KAFKA_SIZES_SECURITY_PROTOCOL as PROTOCOL, KAFKA_SIZES_VERIFY_HOSTNAME,
 };
 
 use super::values::Values;
@@ -23,6 +23,7 @@ use super::{ConfigError, TlsConfig, TlsFile};
 pub struct SizesConfig {
     pub listener: ListenerName,
     pub interval: Duration,
+    pub election_wait: Duration,
     pub tls: Option<BrokerTls>,
     pub login: Option<BrokerLogin>,
 }
@@ -72,6 +73,7 @@ pub(super) fn read(
     Ok(Some(SizesConfig {
         listener,
         interval: values.millis(KAFKA_SIZES_INTERVAL_MS)?,
+        election_wait: values.millis(KAFKA_SIZES_ELECTION_WAIT_MS)?,
         login: has_sasl.then(|| login(values)).transpose()?,
         tls: tls.transpose()?,
     }))

@@ -8,7 +8,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use dmq_api::files::text;
 use dmq_kafka::client::log_dirs::{self, Version};
+use dmq_kafka::client::log_ends::Inquiry;
 use dmq_kafka::client::{ClientError, Login, Opening, RESPONSE_BYTES_MAX, Step};
+use dmq_metadata::longest_log::SHORT_WAIT;
 use dmq_metadata::{Broker, Listener};
 use dmq_settings::table::{
     KAFKA_SIZES_LISTENER, KAFKA_SIZES_SASL_PASSWORD_FILE, KAFKA_SIZES_SECURITY_PROTOCOL,
@@ -27,7 +29,7 @@ use crate::config::{SizesConfig, authority, file_watcher, without_brackets};
 use crate::net::tls::kafka::client as tls;
 
 /// Covers connecting, logging in and the response.
-const TIMEOUT: Duration = Duration::from_secs(15);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
 const OPENING_BYTES_MAX: u32 = 64 << 10;
 const PASSWORD_BYTES_MAX: u32 = 16 << 10;
 
@@ -99,10 +101,7 @@ impl Source for Client {
         let fetched = timeout(TIMEOUT, self.fetch(connection, listener, &question)).await;
         let fetched =
             fetched.unwrap_or_else(|_| Err(format!("timed out after {TIMEOUT:?}").into()));
-        let (version, response) = fetched.map_err(|failure| {
-            let address = authority(without_brackets(listener.host.as_str()), listener.port);
-            format!("{address}: {}", self.explain(failure))
-        })?;
+        let (version, response) = fetched.map_err(|failure| self.explain_at(listener, failure))?;
         let decode = move || {
             let read = log_dirs::read(version, &response, &question.image, question.broker.id);
             read.map(Report::from).map_err(|error| error.to_string())
@@ -117,6 +116,31 @@ impl Client {
             config: Arc::new(config.clone()),
             core: OneCore::new(),
         }
+    }
+
+    /// Runs the inquiries on a connection of their own, so that no request for sizes delays them.
+    /// After a failure, they keep what they have found. Only a responsive broker gets all of `wait`.
+    pub(super) async fn inquire(
+        &self,
+        broker: &Broker,
+        inquiries: &mut [Inquiry],
+        wait: Duration,
+    ) -> Result<(), String> {
+        let listener = listener(&self.config, broker)?;
+        let exchanges = async {
+            let mut stream = within(SHORT_WAIT, Box::pin(self.connect(listener)))
+                .await?
+                .stream;
+            for inquiry in inquiries {
+                while let Some(request) = inquiry.request()? {
+                    let response = exchange(&mut stream, &request, RESPONSE_BYTES_MAX);
+                    inquiry.receive(&within(SHORT_WAIT, response).await?)?;
+                }
+            }
+            Ok::<(), Failure>(())
+        };
+        let done = within(wait, Box::pin(exchanges)).await;
+        done.map_err(|failure| self.explain_at(listener, failure))
     }
 
     /// Leaves a connection in `kept` only after a complete exchange.
@@ -173,6 +197,11 @@ impl Client {
         }
     }
 
+    fn explain_at(&self, listener: &Listener, failure: Failure) -> String {
+        let address = authority(without_brackets(listener.host.as_str()), listener.port);
+        format!("{address}: {}", self.explain(failure))
+    }
+
     fn explain(&self, failure: Failure) -> String {
         match (failure, &self.config.tls) {
             (Failure::Other(reason), _) => reason,
@@ -186,6 +215,14 @@ impl Client {
             }
         }
     }
+}
+
+async fn within<T>(
+    wait: Duration,
+    work: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let done = timeout(wait, work).await;
+    done.unwrap_or_else(|_| Err("timed out".to_owned().into()))
 }
 
 /// A registration chooses the address, but never the protocol.
@@ -275,6 +312,7 @@ mod tests {
         let mut config = SizesConfig {
             listener: "BROKER".parse().unwrap(),
             interval: Duration::ZERO,
+            election_wait: Duration::ZERO,
             tls: None,
             login: None,
         };

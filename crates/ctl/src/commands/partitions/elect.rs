@@ -1,9 +1,10 @@
 //! `partitions elect`: runs preferred or unclean leader elections.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, ensure};
 use dmq_api::rest::batch::{BatchResponse, ElectionItem, ElectionsRequest, OperationResult};
+use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::summary::TopicPartition;
 use dmq_api::rest::topics::ElectionType;
 use http::Method;
@@ -11,7 +12,8 @@ use serde::Serialize;
 
 use super::{list_latest, rows_of};
 use crate::commands::topic_lookup;
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
+use crate::moves::api::found;
 use crate::output::{Format, counted, line, or_dash, print_stderr, write};
 use crate::table::Table;
 
@@ -33,7 +35,8 @@ pub(crate) struct Elect {
     #[arg(long, conflicts_with = "topic")]
     all: bool,
     /// Elect leaders for offline partitions, even replicas that are out of sync. Acknowledged
-    /// records that the new leader lacks are lost.
+    /// records that the new leader lacks are lost. Shows the log ends and elects the longest log if
+    /// the nodes have `kafka.sizes.listener` and the right to read the topic.
     #[arg(long)]
     unclean: bool,
     /// Show the result without changing anything.
@@ -62,7 +65,12 @@ impl Elect {
     pub(super) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
         let selected = self.selected(connection).await?;
         let items: Vec<ElectionItem> = selected.iter().filter_map(|row| self.item(row)).collect();
+        let mut shown = Vec::new();
         if self.unclean && !items.is_empty() {
+            match Box::pin(self.show_log_ends(connection)).await {
+                Ok(replicas) => shown = replicas,
+                Err(error) => print_stderr(&format!("warning: failed to get log ends: {error:#}")),
+            }
             print_stderr(
                 "warning: unclean elections lose the records that the new leaders do not have.",
             );
@@ -83,6 +91,7 @@ impl Elect {
                 outcome.record(item, result);
             }
         }
+        outcome.warn_of_changes(&shown);
         if self.dry_run {
             print_stderr("Nothing was changed. The result would be:");
         }
@@ -90,6 +99,53 @@ impl Elect {
         // Report failures even if printing failed on a closed pipe.
         ensure!(outcome.failed.is_empty(), outcome.explain_failures());
         printed
+    }
+
+    /// Writes to standard error, because scripts parse the result.
+    async fn show_log_ends(&self, connection: &Connection) -> anyhow::Result<Vec<ReplicaLogEnd>> {
+        let path = match (&self.topic, self.partition) {
+            (Some(topic), Some(number)) => format!("/log-ends?topic={topic}&partition={number}"),
+            (Some(topic), None) => format!("/log-ends?topic={topic}"),
+            (None, _) => "/log-ends".to_owned(),
+        };
+        // Earlier releases do not have the route.
+        let list = found(
+            connection
+                .read_at::<LogEndList>(&path, Freshness::Latest)
+                .await,
+        )?;
+        let list = list.unwrap_or_default();
+        if let Some(reason) = &list.unknown_reason {
+            print_stderr(&format!("warning: the logs are not compared: {reason}."));
+        }
+        let rows = list.replicas.iter().map(|replica| {
+            let notes = [
+                replica.is_chosen.then_some("chosen"),
+                replica.error.as_deref(),
+            ];
+            vec![
+                replica.topic_name.clone(),
+                replica.partition_id.to_string(),
+                replica.broker_id.to_string(),
+                or_dash(replica.last_epoch),
+                or_dash(replica.end_offset),
+                notes.into_iter().flatten().collect::<Vec<_>>().join("; "),
+            ]
+        });
+        let table = Table::new("TOPIC PARTITION BROKER LAST-EPOCH LOG-END NOTE", "", rows);
+        if !table.is_empty() {
+            print_stderr(table.render(false, None).trim_end());
+        }
+        if list.omitted_partitions > 0 {
+            let omitted = counted(list.omitted_partitions, "more partition");
+            print_stderr(&format!(
+                "and {omitted}; select them with --topic and --partition"
+            ));
+        }
+        if list.replicas.iter().any(|it| it.error.is_some()) {
+            print_stderr("warning: a replica whose log end is unknown may have more records.");
+        }
+        Ok(list.replicas)
     }
 
     async fn selected(&self, connection: &Connection) -> anyhow::Result<Vec<TopicPartition>> {
@@ -141,6 +197,25 @@ impl Outcome {
                 partition,
             }),
             _ => self.not_needed += 1,
+        }
+    }
+
+    /// The election asks the brokers again, so its winner can differ from the one that was shown.
+    fn warn_of_changes(&self, shown: &[ReplicaLogEnd]) {
+        let chosen = shown.iter().filter(|it| it.is_chosen);
+        let chosen: BTreeMap<_, _> = chosen
+            .map(|it| ((&it.topic_name, it.partition_id), it.broker_id))
+            .collect();
+        for row in &self.elected {
+            let (topic, number) = (&row.topic_name, row.partition.partition_id);
+            if let Some(&broker) = chosen.get(&(topic, number))
+                && row.partition.leader_id != Some(broker)
+            {
+                print_stderr(&format!(
+                    "warning: {topic}:{number}: broker {broker} is no longer the choice, because \
+                     the replicas' responses changed."
+                ));
+            }
         }
     }
 

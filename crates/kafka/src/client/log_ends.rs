@@ -1,0 +1,259 @@
+//! Finds where a broker's logs end, on followers and without a leader.
+//!
+//! `ListOffsets` returns the offset, but no request returns the epoch of the last record. A `Fetch`
+//! past the end reports where its `lastFetchedEpoch` ends. If that is before the log's end, a later
+//! epoch has records, so a search finds the last. Such a fetch never returns a record.
+//!
+//! An epoch without records must not count: a broker that restarts before it is fenced adds its
+//! leader epoch to whatever is left of its log.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use dmq_metadata::longest_log::LogEnd;
+use dmq_metadata::{LeaderEpoch, Partition, PartitionKey, TopicId};
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use kafka_protocol::messages::{BrokerId, FetchRequest, ListOffsetsRequest, TopicName};
+
+use super::{ClientError, TAGS, body, error_code, frame};
+use crate::length_check::{Field, Reader};
+
+const LIST_OFFSETS_VERSION: i16 = 6;
+/// The first version with `lastFetchedEpoch`, and the last that names topics.
+const FETCH_VERSION: i16 = 12;
+/// Makes a follower respond, and with its log end instead of the high watermark.
+const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
+const LATEST: i64 = -1;
+const NO_SESSION: i32 = -1;
+const DIVERGING_EPOCH_TAG: usize = 0;
+/// What follows the offsets of a fetched partition: the aborted transactions, the preferred replica
+/// and the records.
+const FETCHED: [Field; 3] = [
+    Field::Array(&Field::Struct(&[Field::Fixed(16)])),
+    Field::Fixed(4),
+    Field::Text,
+];
+
+/// The exchanges with one broker about a batch of partitions. Each request covers all that are left.
+#[derive(Debug, Default)]
+pub struct Inquiry {
+    /// Lacks the partitions that the broker has not loaded at the current leader epoch, or denied.
+    pub ends: Vec<(PartitionKey, LogEnd)>,
+    /// The topics for which the broker denied a request.
+    pub denied: BTreeSet<TopicId>,
+    open: BTreeMap<String, BTreeMap<i32, Search>>,
+    has_offsets: bool,
+}
+
+#[derive(Debug)]
+struct Search {
+    key: PartitionKey,
+    /// The broker must have this one, which proves that it has stopped appending and truncating.
+    leader_epoch: i32,
+    has_leader: bool,
+    offset: u64,
+    /// The last record's epoch is at least `floor`, and below `ceiling`.
+    floor: Option<u32>,
+    ceiling: u32,
+    /// Doubles until there is a floor. Most logs are current, but a restore skips a million epochs.
+    step: u32,
+}
+
+impl Inquiry {
+    /// Adds a partition before the first request. One that has a leader only tests the rights, and
+    /// gets no result.
+    pub fn add(&mut self, topic: &str, partition: &Partition) {
+        let has_leader = partition.leader.is_some();
+        let search = Search {
+            key: partition.key(),
+            leader_epoch: partition.leader_epoch.0.cast_signed(),
+            has_leader,
+            offset: 0,
+            floor: None,
+            ceiling: if has_leader {
+                1
+            } else {
+                partition.leader_epoch.0
+            },
+            step: 1,
+        };
+        self.keep(topic, search);
+    }
+
+    /// Returns the next frame to send, or `None` when the inquiry is complete.
+    pub fn request(&self) -> Result<Option<Vec<u8>>, ClientError> {
+        if self.open.is_empty() {
+            Ok(None)
+        } else if self.has_offsets {
+            frame(&self.fetch(), FETCH_VERSION).map(Some)
+        } else {
+            frame(&self.list_offsets(), LIST_OFFSETS_VERSION).map(Some)
+        }
+    }
+
+    /// Handles a response without its length prefix.
+    pub fn receive(&mut self, response: &[u8]) -> Result<(), ClientError> {
+        let mut asked = std::mem::take(&mut self.open);
+        let is_fetch = std::mem::replace(&mut self.has_offsets, true);
+        let mut reader = topics(response, is_fetch)?;
+        for _ in 1..reader.varint()? {
+            let topic = str::from_utf8(reader.text()?).map_err(|_| ClientError::Malformed)?;
+            for _ in 1..reader.varint()? {
+                let index = i32::from_be_bytes(reader.array()?);
+                let search = asked.get_mut(topic).and_then(|it| it.remove(&index));
+                let mut search = search.ok_or(ClientError::Malformed)?;
+                let error = error_code(&mut reader)?;
+                let has_advanced = if is_fetch {
+                    search.read_epoch(error, &mut reader)?
+                } else {
+                    search.read_offset(error, &mut reader)?
+                };
+                if error == Some(ResponseError::TopicAuthorizationFailed) {
+                    self.denied.insert(search.key.0);
+                } else if has_advanced {
+                    self.continue_with(topic, search);
+                }
+            }
+            reader.skip(&TAGS)?;
+        }
+        Ok(())
+    }
+
+    fn continue_with(&mut self, topic: &str, search: Search) {
+        if search.floor.map_or(0, |floor| floor + 1) < search.ceiling {
+            self.keep(topic, search);
+        } else if !search.has_leader {
+            let (epoch, offset) = (search.floor.map(LeaderEpoch), search.offset);
+            self.ends.push((search.key, LogEnd { epoch, offset }));
+        }
+    }
+
+    fn keep(&mut self, topic: &str, search: Search) {
+        let (_, id) = search.key;
+        let searches = self.open.entry(topic.to_owned()).or_default();
+        searches.insert(id.0.cast_signed(), search);
+    }
+
+    fn list_offsets(&self) -> ListOffsetsRequest {
+        let topics = self.open.iter().map(|(name, searches)| {
+            let partitions = searches.iter().map(|(index, search)| {
+                ListOffsetsPartition::default()
+                    .with_partition_index(*index)
+                    .with_current_leader_epoch(search.leader_epoch)
+                    .with_timestamp(LATEST)
+            });
+            ListOffsetsTopic::default()
+                .with_name(TopicName(name.clone().into()))
+                .with_partitions(partitions.collect())
+        });
+        ListOffsetsRequest::default()
+            .with_replica_id(DEBUGGING_REPLICA)
+            .with_topics(topics.collect())
+    }
+
+    fn fetch(&self) -> FetchRequest {
+        let topics = self.open.iter().map(|(name, searches)| {
+            let partitions = searches.iter().map(|(index, search)| {
+                FetchPartition::default()
+                    .with_partition(*index)
+                    .with_current_leader_epoch(search.leader_epoch)
+                    .with_fetch_offset(i64::MAX)
+                    .with_last_fetched_epoch(search.guess().saturating_sub(1).cast_signed())
+            });
+            FetchTopic::default()
+                .with_topic(TopicName(name.clone().into()))
+                .with_partitions(partitions.collect())
+        });
+        FetchRequest::default()
+            .with_max_bytes(0)
+            .with_session_epoch(NO_SESSION)
+            .with_topics(topics.collect())
+    }
+}
+
+/// Returns a reader at the response's list of topics.
+fn topics(response: &[u8], is_fetch: bool) -> Result<Reader<'_>, ClientError> {
+    let mut reader = if is_fetch {
+        body::<FetchRequest>(response, FETCH_VERSION)?
+    } else {
+        body::<ListOffsetsRequest>(response, LIST_OFFSETS_VERSION)?
+    };
+    let _throttle_time: [u8; 4] = reader.array()?;
+    if is_fetch {
+        if let Some(error) = error_code(&mut reader)? {
+            return Err(ClientError::Other(error));
+        }
+        let _session: [u8; 4] = reader.array()?;
+    }
+    Ok(reader)
+}
+
+impl Search {
+    /// The next fetch finds out whether this epoch or a later one has records.
+    fn guess(&self) -> u32 {
+        match self.floor {
+            Some(floor) => floor.midpoint(self.ceiling),
+            None => self.ceiling.saturating_sub(self.step),
+        }
+    }
+
+    /// Returns whether the broker reported the offset.
+    fn read_offset(
+        &mut self,
+        error: Option<ResponseError>,
+        reader: &mut Reader<'_>,
+    ) -> Result<bool, ClientError> {
+        let _timestamp: [u8; 8] = reader.array()?;
+        let offset = u64::try_from(i64::from_be_bytes(reader.array()?));
+        let _leader_epoch: [u8; 4] = reader.array()?;
+        reader.skip(&TAGS)?;
+        let (None, Ok(offset)) = (error, offset) else {
+            return Ok(false);
+        };
+        self.offset = offset;
+        if offset == 0 && !self.has_leader {
+            self.ceiling = 0;
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the response narrowed the search.
+    fn read_epoch(
+        &mut self,
+        error: Option<ResponseError>,
+        reader: &mut Reader<'_>,
+    ) -> Result<bool, ClientError> {
+        let _watermarks: [u8; 16] = reader.array()?;
+        let log_start = i64::from_be_bytes(reader.array()?);
+        FETCHED.iter().try_for_each(|field| reader.skip(field))?;
+        let mut previous_end = None;
+        for _ in 0..reader.varint()? {
+            let (tag, size) = (reader.varint()?, reader.varint()?);
+            if tag == DIVERGING_EPOCH_TAG {
+                let _epoch: [u8; 4] = reader.array()?;
+                previous_end = Some(i64::from_be_bytes(reader.array()?));
+                reader.skip(&TAGS)?;
+            } else {
+                reader.skip(&Field::Fixed(size))?;
+            }
+        }
+        let (guess, log_end) = (self.guess(), self.offset.cast_signed());
+        let has_records = match (error, previous_end) {
+            // Epoch 0 has no predecessor to ask about.
+            (None, Some(end)) => log_start < log_end && (guess == 0 || end < log_end),
+            (Some(ResponseError::OffsetOutOfRange), _) => false,
+            _ => return Ok(false),
+        };
+        if has_records {
+            self.floor = Some(guess);
+        } else {
+            self.ceiling = guess;
+            self.step = self.step.saturating_mul(2);
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,309 @@
+//! Unclean elections that compare the replicas' logs.
+
+use std::time::Duration;
+
+use dmq_ids::Rng;
+use uuid::Uuid;
+
+use super::fixtures::{Cluster, assigned, elect, set};
+use crate::RejectionCode::{EligibleLeadersNotAvailable, UnsupportedVersion};
+use crate::kafka::tests::{kafka_broker, serving_at};
+use crate::longest_log::{Elector, LogEnd};
+use crate::{
+    Batch, BrokerId, BrokerIncarnation, Command, Election, Envelope, FeatureLevel, LeaderEpoch,
+    MIN_INSYNC_REPLICAS, RegisterBroker, SetLogComparison, WallTime, audit, balance,
+};
+
+const TIMEOUT: u64 = 300;
+const UNCLEAN: &str = "unclean.leader.election.enable";
+
+/// The topic `t` on brokers 1 to 3, with a minimum ISR of 2.
+struct Scene {
+    cluster: Cluster,
+    elector: Elector,
+    /// What each broker responds, if anything.
+    logs: [Option<LogEnd>; 3],
+    /// The latest audit event.
+    event: String,
+}
+
+fn end(epoch: u32, offset: u64) -> LogEnd {
+    let epoch = (offset > 0).then_some(LeaderEpoch(epoch));
+    LogEnd { epoch, offset }
+}
+
+fn compare(enabled: bool) -> Command {
+    Command::SetLogComparison(SetLogComparison { enabled })
+}
+
+impl Scene {
+    fn at(level: FeatureLevel) -> Self {
+        let mut cluster = serving_at(level, 3);
+        cluster.expect(assigned("t", &[&[1, 2, 3]]));
+        cluster.expect(set("t", MIN_INSYNC_REPLICAS, "2"));
+        Self {
+            cluster,
+            elector: Elector::default(),
+            logs: [end(0, 5), end(0, 8), end(0, 9)].map(Some),
+            event: String::new(),
+        }
+    }
+
+    fn new() -> Self {
+        let mut scene = Self::at(FeatureLevel::MAX);
+        scene.run(compare(true));
+        scene.tick(0);
+        scene
+    }
+
+    fn run(&mut self, command: Command) {
+        let (before, envelope) = (self.cluster.image.clone(), self.cluster.envelope(command));
+        assert_eq!(Envelope::decode(&envelope.encode()).as_ref(), Ok(&envelope));
+        let applied = self.cluster.apply(&envelope);
+        applied.outcome.unwrap();
+        let (after, rows) = (&self.cluster.image, &applied.changes.rows);
+        if let Some(event) = audit::events(&before, after, &envelope.principal, rows).last() {
+            self.event = event.to_string();
+        }
+    }
+
+    fn cut_power(&mut self) {
+        self.run(Command::FenceBrokers(self.cluster.sessions(&[1, 2, 3])));
+    }
+
+    fn register(&mut self, id: u32) {
+        let run = Uuid::from_u64_pair(1, self.cluster.image.index().0);
+        self.run(Command::RegisterBroker(RegisterBroker {
+            incarnation: Some(BrokerIncarnation(run)),
+            ..kafka_broker(id)
+        }));
+    }
+
+    /// All brokers crash and register again, but only some finish their log recovery.
+    fn crash(&mut self, recovered: &[u32]) {
+        self.cut_power();
+        for id in 1..=3 {
+            self.register(id);
+        }
+        self.run(Command::UnfenceBrokers(self.cluster.sessions(recovered)));
+    }
+
+    fn ask(&mut self, now: Duration) {
+        let image = &self.cluster.image;
+        for (broker, keys) in self.elector.observe(image, now) {
+            if let Some(end) = self.logs[broker.0 as usize - 1] {
+                self.elector.ends.record(image, broker, keys[0], end);
+            }
+        }
+    }
+
+    /// Runs one round of the controller, and returns the leader.
+    fn tick(&mut self, second: u64) -> Option<u32> {
+        let [now, timeout] = [second, TIMEOUT].map(Duration::from_secs);
+        self.ask(now);
+        let operations = self.elector.due(&self.cluster.image, now, timeout);
+        self.run(Command::Batch(Batch { operations }));
+        self.leader()
+    }
+
+    fn leader(&self) -> Option<u32> {
+        self.cluster.partition("t", 0).leader.map(|id| id.0)
+    }
+
+    #[track_caller]
+    fn expect_event(&self, suffix: &str) {
+        assert!(self.event.ends_with(suffix), "{}", self.event);
+    }
+}
+
+#[test]
+fn longest_log_is_by_epoch_and_then_by_offset() {
+    let expired = |offset| LogEnd {
+        epoch: None,
+        offset,
+    };
+    for (logs, winner) in [
+        ([end(0, 5), end(0, 9), end(0, 9)], 2),
+        ([end(1, 90), end(2, 8), end(2, 9)], 3),
+        ([end(0, 0), end(0, 0), end(0, 1)], 3),
+        ([end(0, 0), end(0, 0), end(0, 0)], 1),
+        ([end(4, 5), expired(9), expired(7)], 2),
+        ([expired(9), end(4, 9), expired(7)], 2),
+    ] {
+        let mut scene = Scene::new();
+        scene.logs = logs.map(Some);
+        scene.crash(&[1, 2, 3]);
+        assert_eq!(
+            (scene.leader(), scene.tick(0)),
+            (None, Some(winner)),
+            "{logs:?}"
+        );
+        scene.expect_event("; 1 chose the longest log of all replicas");
+    }
+}
+
+#[test]
+fn timeout_elects_by_what_is_known() {
+    let (partial, skipped) = ("that responded", "; 1 did not compare logs");
+    for (offsets, winner, event) in [
+        ([None, None, None], 1, skipped),
+        ([Some(0), Some(4), None], 2, partial),
+        ([Some(0), None, Some(0)], 2, skipped),
+        ([None, Some(4), Some(5)], 3, partial),
+        ([None, Some(4), None], 1, skipped),
+    ] {
+        let mut scene = Scene::new();
+        scene.logs = offsets.map(|it| it.map(|offset| end(0, offset)));
+        scene.crash(&[1, 2, 3]);
+        let leaders = [0, TIMEOUT - 1, TIMEOUT].map(|second| scene.tick(second));
+        assert_eq!(leaders, [None, None, Some(winner)], "{offsets:?}");
+        scene.expect_event(event);
+    }
+}
+
+#[test]
+fn wait_starts_only_when_the_last_leader_is_back() {
+    let mut scene = Scene::new();
+    scene.crash(&[2]);
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+    scene.cluster.unfence(1);
+    assert_eq!(
+        [scene.tick(9_000), scene.tick(9_000 + TIMEOUT)],
+        [None, Some(2)]
+    );
+}
+
+#[test]
+fn absent_eligible_replica_is_awaited_without_limit() {
+    let mut scene = Scene::new();
+    scene.cut_power();
+    scene.register(1);
+    scene.cluster.unfence(1);
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+}
+
+#[test]
+fn topic_that_allows_unclean_elections_fails_over_at_once() {
+    let mut scene = Scene::new();
+    scene.run(set("t", MIN_INSYNC_REPLICAS, "1"));
+    scene.run(set("t", UNCLEAN, "true"));
+    scene.cluster.set_isr("t", 0, &[1]);
+    scene.cluster.fence(1);
+    assert_eq!(balance::unclean_elections(&scene.cluster.image).count(), 0);
+    assert_eq!(scene.tick(0), Some(3));
+}
+
+#[test]
+fn empty_log_waits_for_absent_replicas_until_the_topic_allows_the_loss() {
+    let mut scene = Scene::new();
+    scene.logs[0] = Some(end(0, 0));
+    scene.crash(&[]);
+    scene.tick(0);
+    scene.cluster.unfence(1);
+    assert_eq!([scene.tick(0), scene.tick(9_000)], [None, None]);
+    scene.run(set("t", UNCLEAN, "true"));
+    assert_eq!(scene.tick(9_000), Some(1));
+}
+
+#[test]
+fn topic_that_allows_unclean_elections_waits_a_minute_only_after_an_outage() {
+    for (was_allowed, leaders) in [("true", [None, None, Some(2)]), ("false", [Some(2); 3])] {
+        let mut scene = Scene::new();
+        scene.run(set("t", UNCLEAN, was_allowed));
+        scene.crash(&[]);
+        scene.tick(0);
+        scene.cluster.unfence(2);
+        scene.run(set("t", UNCLEAN, "true"));
+        assert_eq!([0, 59, 60].map(|second| scene.tick(second)), leaders);
+    }
+}
+
+#[test]
+fn denial_shortens_the_wait() {
+    let mut scene = Scene::new();
+    scene.logs = [None; 3];
+    scene.crash(&[1, 2]);
+    scene.elector.denied.insert(scene.cluster.topic("t").id);
+    assert_eq!([scene.tick(0), scene.tick(5)], [None, Some(1)]);
+}
+
+#[test]
+fn single_replica_needs_no_comparison() {
+    let mut scene = Scene::new();
+    scene.run(assigned("single", &[&[1]]));
+    scene.crash(&[1]);
+    assert_eq!(
+        scene.cluster.partition("single", 0).leader,
+        Some(BrokerId(1))
+    );
+}
+
+#[test]
+fn election_without_a_current_choice_is_rejected() {
+    let mut scene = Scene::new();
+    scene.crash(&[1, 2, 3]);
+    scene.ask(Duration::ZERO);
+    let partition = scene.cluster.partition("t", 0);
+    let choice = scene.elector.ends.choose(&scene.cluster.image, &partition);
+    let stale = elect("t", 0, Election::LongestLog(choice.unwrap()));
+    let mut old = Scene::at(FeatureLevel::STORED_HOLDS).cluster;
+    old.expect_rejection(stale.clone(), UnsupportedVersion, "command");
+    scene.crash(&[1, 2, 3]);
+    for command in [stale, elect("t", 0, Election::Unclean)] {
+        scene
+            .cluster
+            .expect_rejection(command, EligibleLeadersNotAvailable, "type");
+    }
+}
+
+#[test]
+fn disabling_the_comparison_elects_the_last_leader() {
+    let mut scene = Scene::new();
+    scene.crash(&[1, 2, 3]);
+    scene.run(compare(false));
+    scene.expect_event("(leader 1); 1 did not compare logs");
+}
+
+#[test]
+fn unclean_elections_are_counted_for_a_day_from_level_8() {
+    for (level, expected) in [(7, None), (8, Some("2 did not compare logs"))] {
+        let mut scene = Scene::at(FeatureLevel(level));
+        scene.crash(&[1]);
+        scene.crash(&[1]);
+        scene.expect_event(expected.map_or("(leader 1)", |_| "; 1 did not compare logs"));
+        let after = |hours: i64| {
+            let now = WallTime(1_700_000_000_000 + hours * 3_600_000);
+            let recent = scene.cluster.image.recent_unclean_elections(now);
+            recent.map(|it| it.counts.to_string())
+        };
+        assert_eq!((after(23).as_deref(), after(24)), (expected, None));
+    }
+}
+
+#[test]
+fn longest_log_wins_despite_further_crashes_and_failovers() {
+    for seed in 0..200 {
+        let (mut rng, mut scene) = (Rng::new(seed), Scene::new());
+        scene.run(set("t", UNCLEAN, &rng.once_in(2).to_string()));
+        scene.cut_power();
+        let leader = (0..TIMEOUT).find_map(|step| {
+            let leader = scene.tick(step / 10);
+            if leader.is_some() {
+                return leader;
+            }
+            if rng.once_in(5) {
+                scene.elector = Elector::default();
+            }
+            let id = 1 + rng.scaled(3);
+            scene.cluster.fence(id);
+            scene.logs[id as usize - 1] = Some(end(rng.scaled(3), rng.between(0, 5)));
+            scene.register(id);
+            if !rng.once_in(4) {
+                scene.cluster.unfence(id);
+            }
+            None
+        });
+        let elected = scene.logs[leader.unwrap() as usize - 1];
+        assert!(scene.logs.iter().all(|log| *log <= elected), "seed {seed}");
+    }
+}

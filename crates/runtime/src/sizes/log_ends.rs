@@ -1,0 +1,127 @@
+//! Asks brokers where their logs end, and remembers why that failed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use dmq_kafka::client::log_ends::Inquiry;
+use dmq_metadata::longest_log::{LogEnd, Questions};
+use dmq_metadata::{Broker, BrokerEpoch, BrokerId, Image, PartitionKey, TopicId};
+use futures::future::join_all;
+
+use super::client::Client;
+use crate::config::SizesConfig;
+
+/// Bounds how long one request occupies a broker's handler thread.
+const BATCH_PARTITIONS: usize = 1_000;
+
+type Errors = BTreeMap<BrokerId, (BrokerEpoch, String)>;
+
+#[derive(Default)]
+pub(crate) struct Found {
+    pub(crate) ends: Vec<(BrokerId, PartitionKey, LogEnd)>,
+    pub(crate) denied: BTreeSet<TopicId>,
+}
+
+pub(crate) struct LogEndClient {
+    pub(crate) election_wait: Duration,
+    pub(crate) interval: Duration,
+    client: Client,
+    errors: Mutex<Errors>,
+}
+
+impl LogEndClient {
+    pub(super) fn new(config: &SizesConfig) -> Self {
+        Self {
+            election_wait: config.election_wait,
+            interval: config.interval,
+            client: Client::new(config),
+            errors: Mutex::default(),
+        }
+    }
+
+    /// Asks all brokers at once, and returns what they have reported within `wait`.
+    pub(crate) async fn ask(&self, image: &Image, questions: Questions, wait: Duration) -> Found {
+        let mut requests = Vec::new();
+        for (id, keys) in questions {
+            if let Some(broker) = image.broker(id) {
+                requests.push(self.ask_broker(image, broker, keys, wait));
+            }
+        }
+        let mut all = Found::default();
+        for found in join_all(requests).await {
+            all.ends.extend(found.ends);
+            all.denied.extend(found.denied);
+        }
+        all
+    }
+
+    /// Drops the errors of the brokers that are no longer asked.
+    pub(crate) fn forget_others(&self, questions: &Questions) {
+        self.errors().retain(|id, _| questions.contains_key(id));
+    }
+
+    pub(super) fn error(&self, broker: &Broker) -> Option<String> {
+        let errors = self.errors();
+        let (epoch, error) = errors.get(&broker.id)?;
+        (broker.is_active() && *epoch == broker.epoch).then(|| error.clone())
+    }
+
+    async fn ask_broker(
+        &self,
+        image: &Image,
+        broker: &Broker,
+        keys: Vec<PartitionKey>,
+        wait: Duration,
+    ) -> Found {
+        let mut inquiries = Vec::new();
+        for batch in keys.chunks(BATCH_PARTITIONS) {
+            inquiries.push(inquiry(image, batch));
+            tokio::task::yield_now().await;
+        }
+        let outcome = self.client.inquire(broker, &mut inquiries, wait).await;
+        let denied: BTreeSet<TopicId> = inquiries
+            .iter()
+            .flat_map(|it| &it.denied)
+            .copied()
+            .collect();
+        let topic = denied.first().and_then(|id| image.topic_by_id(*id));
+        let denial = topic.map(|topic| {
+            let topic = &topic.name;
+            format!(
+                "the broker denied access to topic {topic}; allow the nodes' principal the \
+                 operation READ on all topics"
+            )
+        });
+        self.record(broker, denial.or(outcome.err()));
+        let ends = inquiries.into_iter().flat_map(|it| it.ends);
+        let ends = ends.map(|(key, end)| (broker.id, key, end)).collect();
+        Found { ends, denied }
+    }
+
+    fn record(&self, broker: &Broker, error: Option<String>) {
+        let Some(error) = error else {
+            self.errors().remove(&broker.id);
+            return;
+        };
+        if self.error(broker).as_ref() != Some(&error) {
+            let broker = broker.id.0;
+            tracing::warn!(broker, %error, "failed to get log ends from a Kafka broker");
+        }
+        self.errors().insert(broker.id, (broker.epoch, error));
+    }
+
+    fn errors(&self) -> MutexGuard<'_, Errors> {
+        self.errors.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn inquiry(image: &Image, keys: &[PartitionKey]) -> Inquiry {
+    let mut inquiry = Inquiry::default();
+    for &(topic, id) in keys {
+        if let Some((topic, partition)) = image.topic_by_id(topic).zip(image.partition(topic, id)) {
+            inquiry.add(topic.name.as_str(), partition);
+        }
+    }
+    inquiry
+}
