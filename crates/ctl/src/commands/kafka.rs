@@ -197,6 +197,12 @@ fn next_step(status: &KafkaStatusResponse) -> Option<String> {
     Some(
         match (status.abandoned_brokers.is_empty(), undecided.is_empty()) {
             (true, true) => return None,
+            (true, false) if !status.kafka.recovery_unconfirmed => {
+                "rebuild the quorum from the brokers if it lacks any of your topics. Only if it \
+                 has them all, and you have moved a broker's metadata log or replaced its \
+                 meta.properties: stop that broker, delete its __cluster_metadata-0 and start it"
+                    .to_owned()
+            }
             (true, false) => {
                 "rebuild the quorum from the brokers, to keep what they have seen".to_owned()
             }
@@ -306,6 +312,14 @@ mod tests {
             let text = consequences(&status, "prod", None);
             assert_eq!(text.contains("kafka rebuild"), count < 2, "{text}");
         }
+    }
+
+    /// The brokers of a wiped quorum have the only metadata that is left.
+    #[test]
+    fn advice_for_a_foreign_log_starts_with_the_rebuild() {
+        let mut status = unconfirmed(&[0], &[]);
+        status.kafka.recovery_unconfirmed = false;
+        assert!(next_step(&status).unwrap().starts_with("rebuild"));
     }
 
     #[test]
