@@ -373,3 +373,14 @@ start_broker_102() {
 expect_broker_102_in_sync() {
   expect "the ISR" '[101,102]' "$(partition events '.isr | sort')"
 }
+
+# Gives the listener and three brokers one key and certificate.
+create_kafka_keystores() {
+  local request=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
+  "${request[@]}" -subj /CN=kafka-ca -keyout kafka-ca.key -out kafka-ca.pem
+  "${request[@]}" -subj /CN=kafka -keyout kafka.key -out kafka.pem \
+    -CA kafka-ca.pem -CAkey kafka-ca.key -addext basicConstraints=CA:FALSE
+  cat kafka.key kafka.pem >broker.pem
+  printf 'ssl.%s\n' {key,trust}store.type=PEM keystore.location=broker.pem \
+    truststore.location=kafka-ca.pem | tee broker-{0,1,2}.properties
+}
