@@ -7,7 +7,7 @@ use std::fmt;
 use crate::changes::Change;
 use crate::command::{Command, Election};
 use crate::envelope::Envelope;
-use crate::ids::{FeatureLevel, WallTime};
+use crate::ids::{FeatureLevel, LogTime};
 use crate::image::Image;
 use crate::longest_log::Coverage;
 use crate::names::TopicName;
@@ -19,12 +19,13 @@ pub(crate) const LOG_COMPARISON: &str = "log.comparison";
 /// The property in [`Scope::Kafka`] of the form `TIME TOPIC COMPLETE PARTIAL SKIPPED`.
 pub(crate) const UNCLEAN_ELECTIONS: &str = "unclean.elections";
 
-const RECENT_MS: i64 = 24 * 60 * 60 * 1_000;
+const RECENT_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The unclean elections since the last full day without one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncleanElections {
-    pub latest_at: WallTime,
+    /// In log time, because the entries that fence and unfence brokers carry no wall clock.
+    pub latest_at: LogTime,
     pub latest_topic: TopicName,
     pub counts: ElectionCounts,
 }
@@ -44,7 +45,7 @@ impl Image {
     }
 
     /// Returns `None` unless the latest unclean election was less than a day before `now`.
-    pub fn recent_unclean_elections(&self, now: WallTime) -> Option<&UncleanElections> {
+    pub fn recent_unclean_elections(&self, now: LogTime) -> Option<&UncleanElections> {
         let recorded = self.kafka().unclean_elections.as_deref();
         recorded.filter(|it| now.0.saturating_sub(it.latest_at.0) < RECENT_MS)
     }
@@ -54,7 +55,7 @@ impl UncleanElections {
     pub(super) fn parse(value: &str) -> Option<Self> {
         let mut words = value.split(' ');
         let parsed = Self {
-            latest_at: WallTime(words.next()?.parse().ok()?),
+            latest_at: LogTime(words.next()?.parse().ok()?),
             latest_topic: TopicName::parse(words.next()?).ok()?,
             counts: ElectionCounts {
                 complete: words.next()?.parse().ok()?,
@@ -114,7 +115,7 @@ pub(crate) fn record(image: &Image, envelope: &Envelope, changes: &[Change]) -> 
     // A batch can write a partition more than once.
     let elected: BTreeMap<PartitionKey, usize> = elected.collect();
     let (topic, _) = elected.keys().next_back()?;
-    let (now, topic) = (envelope.wall_clock, &image.topic_by_id(*topic)?.name);
+    let (now, topic) = (image.log_time(), &image.topic_by_id(*topic)?.name);
     let earlier = image.recent_unclean_elections(now);
     let mut counts = earlier.map(|it| it.counts).unwrap_or_default();
     let compared = coverages(image, envelope.command.clone());

@@ -11,7 +11,7 @@ use crate::kafka::tests::{kafka_broker, serving_at};
 use crate::longest_log::{Elector, LogEnd};
 use crate::{
     Batch, BrokerId, BrokerIncarnation, Command, Election, Envelope, FeatureLevel, LeaderEpoch,
-    MIN_INSYNC_REPLICAS, RegisterBroker, SetLogComparison, WallTime, audit, balance,
+    LogTime, MIN_INSYNC_REPLICAS, RegisterBroker, SetLogComparison, audit, balance,
 };
 
 const TIMEOUT: u64 = 300;
@@ -271,8 +271,8 @@ fn unclean_elections_are_counted_for_a_day_from_level_8() {
         scene.crash(&[1]);
         scene.crash(&[1]);
         scene.expect_event(expected.map_or("(leader 1)", |_| "; 1 did not compare logs"));
-        let after = |hours: i64| {
-            let now = WallTime(1_700_000_000_000 + hours * 3_600_000);
+        let after = |hours: u64| {
+            let now = LogTime(hours * 3_600_000);
             let recent = scene.cluster.image.recent_unclean_elections(now);
             recent.map(|it| it.counts.to_string())
         };

@@ -33,7 +33,7 @@ async fn get_broker_health(
     let verdict = move |image: &Image| {
         let mut health = assess(image);
         log_directories::assess(&mut health, image, sizes.as_ref());
-        log_ends::assess(&mut health, image, &app.sizes);
+        log_ends::assess(&mut health, image, &app);
         health
     };
     scan(view, verdict).await

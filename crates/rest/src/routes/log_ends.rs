@@ -11,7 +11,6 @@ use dmq_api::rest::query::Consistency;
 use dmq_metadata::longest_log::{self, LogEnds, candidates};
 use dmq_metadata::{BrokerId, FeatureLevel, Image, Partition, PartitionKey, TopicId};
 use dmq_runtime::controller::longest_log::log_ends;
-use dmq_runtime::ids::now;
 use dmq_runtime::sizes::Sizes;
 use serde::Deserialize;
 use utoipa_axum::routes;
@@ -140,7 +139,8 @@ fn why_off(image: &Image) -> Option<&'static str> {
 }
 
 /// Adds the choice that waiting partitions pose, what prevents a comparison, and recent elections.
-pub(super) fn assess(health: &mut BrokerHealth, image: &Image, sizes: &Sizes) {
+pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
+    let sizes = &app.sizes;
     if !image.serves_kafka() {
         return;
     }
@@ -164,7 +164,8 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, sizes: &Sizes) {
         );
         health.warnings.push(BrokerProblem::new(message, HELP));
     }
-    if let Some(recent) = image.recent_unclean_elections(now()) {
+    let now = app.handle.status().log_time.max(image.log_time());
+    if let Some(recent) = image.recent_unclean_elections(now) {
         let (counts, topic) = (recent.counts, &recent.latest_topic);
         let message =
             format!("recent unclean leader elections: {counts}; the latest was in topic {topic}");
