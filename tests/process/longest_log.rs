@@ -105,7 +105,8 @@ async fn last_leader_is_elected_if_the_brokers_cannot_be_asked() -> anyhow::Resu
 #[ignore = "needs the server binary: cargo xtask test process"]
 async fn controller_without_the_connection_ends_the_wait_and_warns() -> anyhow::Result<()> {
     let options = QuorumOptions::of(1).with(LISTENER, "PLAINTEXT");
-    let (mut quorum, _brokers) = after_power_cut(options).await?;
+    let (mut quorum, mut brokers) = after_power_cut(options).await?;
+    let port = quorum.kafka_port(1)?;
     let node = quorum.node(1)?;
     node.kill()?;
     node.unset(LISTENER);
@@ -113,5 +114,14 @@ async fn controller_without_the_connection_ends_the_wait_and_warns() -> anyhow::
     node.wait_until_ready().await?;
     let rest = node.rest()?;
     expect(&rest, "/topics/t/partitions/0", r#""leaderId":2"#).await?;
-    expect(&rest, "/broker-health", "do not compare the replicas' logs").await
+    expect(&rest, "/broker-health", "do not compare the replicas' logs").await?;
+
+    // These elections are part of the entry that unfences the broker.
+    brokers[2].fence(port).await?;
+    brokers[2].register(port).await?;
+    brokers[2].unfence(port).await?;
+    let path = "/broker-health?consistency=linearizable";
+    let health = rest.get(path).await?.success()?.text;
+    ensure!(health.contains("6 did not compare logs"), "{health}");
+    Ok(())
 }
