@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::{Broker, Connection};
@@ -11,6 +12,7 @@ use kafka_protocol::messages::{ElectLeadersRequest, TopicName};
 use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
+use crate::restore::wait_for_records;
 
 const SEGMENT: &str = "00000000000000000000.log";
 const TOPICS: [(&str, &str); 4] = [
@@ -52,6 +54,55 @@ async fn power_cut_loses_no_record_that_a_replica_still_has() -> anyhow::Result<
     cluster.test(steps).await
 }
 
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn election_waits_for_a_log_recovery_that_outlasts_its_timeout() -> anyhow::Result<()> {
+    let options = QuorumOptions::of(1).with_kafka();
+    let options = options.with("kafka.sizes.listener", "PLAINTEXT");
+    let options = options.with("kafka.sizes.election-wait-ms", "15000");
+    let cluster = Cluster::new(Quorum::start(&options).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.brokers.truncate(2);
+        cluster.start_brokers().await?;
+        cluster.create("cut", "0:1").await?;
+        for value in ["a", "b", "c"] {
+            cluster.run(&["produce", "cut", value]).await?;
+        }
+        let last = kill_all(cluster).await?;
+        halve(&cluster.brokers[last], "cut")?;
+
+        cluster.step("the intact broker blocks in log recovery");
+        let checkpoint =
+            cluster.brokers[1 - last].log_dirs()[0].join("log-start-offset-checkpoint");
+        fs::remove_file(&checkpoint)?;
+        ensure!(Command::new("mkfifo").arg(&checkpoint).status()?.success());
+        cluster.brokers.iter_mut().try_for_each(Broker::start)?;
+        let is_awaited = async |cluster: &mut Cluster| {
+            let problems = get(cluster, "/broker-health").await?["problems"].to_string();
+            Ok(problems.contains("finish starting"))
+        };
+        cluster.until("the partition waits", is_awaited).await?;
+        // These take longer than the timeout.
+        wait_for_records(cluster, 40).await?;
+        let leader = cluster.partitions("cut").await?[0].leader;
+        ensure!(leader.is_none(), "{leader:?} was elected");
+
+        cluster.step("its recovery continues");
+        let pipe = fs::File::options()
+            .read(true)
+            .write(true)
+            .open(&checkpoint)?;
+        fs::remove_file(&checkpoint)?;
+        drop(pipe);
+        cluster.brokers[1 - last].wait_until_ready().await?;
+        cluster.in_sync("cut").await?;
+        cluster.run(&["produce", "cut", "d"]).await?;
+        cluster.expect_values("cut", "a b c d").await
+    };
+    cluster.test(steps).await
+}
+
 async fn get(cluster: &mut Cluster, path: &str) -> anyhow::Result<Value> {
     Ok(cluster.rest().await?.get(path).await?.success()?.json)
 }
@@ -79,7 +130,8 @@ async fn write_three_epochs(cluster: &mut Cluster) -> anyhow::Result<()> {
         .map(drop)
 }
 
-async fn cut_power(cluster: &mut Cluster) -> anyhow::Result<()> {
+/// Returns the last known leader of the topic `cut`.
+async fn kill_all(cluster: &mut Cluster) -> anyhow::Result<usize> {
     cluster.step("cutting the power");
     cluster.brokers.iter_mut().try_for_each(Broker::kill)?;
     let is_dark = async |cluster: &mut Cluster| {
@@ -87,12 +139,19 @@ async fn cut_power(cluster: &mut Cluster) -> anyhow::Result<()> {
     };
     cluster.until("all brokers are fenced", is_dark).await?;
     let last = get(cluster, "/topics/cut/partitions/0").await?["lastKnownLeaderId"].as_u64();
-    let last = usize::try_from(last.context("no last known leader")?)?;
-    for (broker, topic) in [(last, "cut"), (0, "asked")] {
-        let segment = replica(&cluster.brokers[broker], topic)?.join(SEGMENT);
-        let bytes = fs::read(&segment)?;
-        fs::write(&segment, &bytes[..bytes.len() / 2])?;
-    }
+    Ok(usize::try_from(last.context("no last known leader")?)?)
+}
+
+fn halve(broker: &Broker, topic: &str) -> anyhow::Result<()> {
+    let segment = replica(broker, topic)?.join(SEGMENT);
+    let bytes = fs::read(&segment)?;
+    Ok(fs::write(&segment, &bytes[..bytes.len() / 2])?)
+}
+
+async fn cut_power(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let last = kill_all(cluster).await?;
+    halve(&cluster.brokers[last], "cut")?;
+    halve(&cluster.brokers[0], "asked")?;
     for broker in &cluster.brokers[..2] {
         let stale = replica(broker, &format!("stale-on-{}", broker.id))?;
         for file in [SEGMENT, "leader-epoch-checkpoint"] {

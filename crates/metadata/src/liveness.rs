@@ -186,6 +186,17 @@ impl Sessions {
         self.last_seen.get(&broker).is_some_and(|it| it.has_crashed)
     }
 
+    /// Returns the brokers whose heartbeats show that they are still starting, sorted by ID. A Kafka
+    /// broker asks to stay fenced until it has recovered its logs.
+    pub fn starting(&self, now: u64, runs: &Incarnations) -> Vec<BrokerId> {
+        let starting = self.last_seen.iter().filter(|(id, last_seen)| {
+            matches!(last_seen.intent, Some(Intent::Fence))
+                && !runs.was_unfenced(**id)
+                && !self.has_ended(now, last_seen)
+        });
+        starting.map(|(id, _)| *id).collect()
+    }
+
     fn has_ended(&self, now: u64, last_seen: &LastSeen) -> bool {
         let has_timed_out = now.saturating_sub(last_seen.at) >= self.timeout
             && last_seen.redial_until.is_none_or(|until| now >= until);

@@ -19,6 +19,9 @@ use crate::{balance, eligibility};
 pub const SHORT_WAIT: Duration = Duration::from_secs(5);
 /// How long a topic that allows unclean elections waits for the other brokers after an outage.
 const OUTAGE_WAIT: Duration = Duration::from_mins(1);
+/// How many timeouts a partition waits in total for brokers that are starting. A broker with a hung
+/// disk would otherwise keep it offline forever.
+const STARTUP_TIMEOUTS: u32 = 12;
 
 /// Where a replica's log ends. A later epoch is greater at any offset, because its leader had every
 /// committed record of the earlier ones.
@@ -189,6 +192,8 @@ pub struct Elector {
     pub ends: LogEnds,
     /// The topics for which a broker denied the latest request.
     pub denied: BTreeSet<TopicId>,
+    /// The brokers that are alive, but cannot respond until they have recovered their logs.
+    pub starting: BTreeSet<BrokerId>,
     /// `None` before the first observation.
     waits: Option<BTreeMap<PartitionKey, Wait>>,
 }
@@ -198,9 +203,20 @@ struct Wait {
     leader_epoch: LeaderEpoch,
     /// Since when the partition would have a leader without the comparison.
     since: Option<Duration>,
+    /// When the broker of a replica was last seen starting.
+    starting_at: Option<Duration>,
     /// Whether all replicas may have been down while the topic allowed unclean elections. The first
     /// to return is then an arbitrary one.
     follows_outage: bool,
+}
+
+impl Wait {
+    /// Extends the timeout so that it runs only from the end of the replicas' log recovery.
+    fn extended(&self, timeout: Duration) -> Duration {
+        let times = self.starting_at.zip(self.since);
+        let startup = times.map_or(Duration::ZERO, |(at, since)| at.saturating_sub(since));
+        (startup + timeout).min(timeout * STARTUP_TIMEOUTS)
+    }
 }
 
 impl Elector {
@@ -215,9 +231,16 @@ impl Elector {
             let old = old.filter(|it| it.leader_epoch == partition.leader_epoch);
             let has_candidate = candidates(image, partition).next().is_some();
             let since = old.and_then(|it| it.since).unwrap_or(now);
+            let is_starting = partition
+                .replicas
+                .iter()
+                .any(|id| self.starting.contains(id));
             let wait = Wait {
                 leader_epoch: partition.leader_epoch,
                 since: has_fallback(image, partition).then_some(since),
+                starting_at: is_starting
+                    .then_some(now)
+                    .or(old.and_then(|it| it.starting_at)),
                 follows_outage: image.allows_unclean(partition.topic_id)
                     && (before.is_none()
                         || !has_candidate
@@ -242,7 +265,7 @@ impl Elector {
             let is_due = choice.coverage == Coverage::Complete
                 || (has_fallback(image, partition)
                     && now.saturating_sub(wait.since?)
-                        >= self.limit(image, partition, wait, choice)?.min(timeout));
+                        >= self.limit(image, partition, wait, choice, timeout)?);
             is_due.then(|| balance::election(partition, Election::LongestLog(choice)))
         };
         self.waits.iter().flatten().filter_map(election).collect()
@@ -256,6 +279,7 @@ impl Elector {
         partition: &Partition,
         wait: &Wait,
         choice: LogChoice,
+        timeout: Duration,
     ) -> Option<Duration> {
         let allows_unclean = image.allows_unclean(partition.topic_id);
         // Such a topic fails over without waiting for its old leader.
@@ -272,14 +296,14 @@ impl Elector {
         if !partition.replicas.iter().any(is_missing) {
             Some(Duration::ZERO)
         } else if is_failover || is_denied {
-            Some(SHORT_WAIT)
+            Some(SHORT_WAIT.min(timeout))
         } else if allows_unclean {
-            Some(OUTAGE_WAIT)
+            Some(OUTAGE_WAIT.min(timeout))
         } else {
             // An empty log is the quickest to recover, and electing it would erase all others.
             end(choice.broker)
                 .is_none_or(|it| it.offset > 0)
-                .then_some(Duration::MAX)
+                .then(|| wait.extended(timeout))
         }
     }
 }

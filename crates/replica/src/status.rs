@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use dmq_metadata::{FeatureLevel, Incarnation, LogTime};
+use dmq_metadata::{BrokerId, FeatureLevel, Incarnation, LogTime};
 use dmq_raft::{Configuration, EntryId, LogIndex, MemberId, NodeId, PeerStatus, Role, Term};
 
 use crate::{AlarmKind, Claim, FenceReason, FenceReasons, HeldBroker, ProjectionHealth, ReportRow};
@@ -77,6 +77,9 @@ pub struct Status {
     pub is_leadership_frozen: bool,
     /// Empty unless this member is the controller.
     pub fence_reasons: FenceReasons,
+    /// The brokers that send heartbeats but are not ready yet, for example because they are
+    /// recovering their logs. Empty unless this member is the controller.
+    pub starting_brokers: Vec<BrokerId>,
     /// The number of pending requests.
     pub waiting: usize,
     pub counters: Counters,
@@ -117,6 +120,7 @@ impl Status {
             held_brokers: Vec::new(),
             fence_reasons: FenceReasons::default(),
             is_leadership_frozen: false,
+            starting_brokers: Vec::new(),
             waiting: 0,
             counters: Counters::default(),
         }

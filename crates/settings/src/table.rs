@@ -218,7 +218,7 @@ settings! {
         "Interval between the controller's requests for all sizes; plans and listings also \
          trigger one";
     KAFKA_SIZES_ELECTION_WAIT_MS = "kafka.sizes.election-wait-ms", Number(0, 86_400_000), "300000",
-        "How long an automatic unclean election waits for the log ends of all replicas";
+        "How long an automatic unclean election waits for a replica, or 12 times that in log recovery";
     KAFKA_SIZES_SECURITY_PROTOCOL = "kafka.sizes.security-protocol", OneOf(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]), "",
         "Protocol of that listener: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL; defaults to \
          SASL_SSL with a SASL user, otherwise to SSL if tls.kafka.mode enables TLS or a TLS file \

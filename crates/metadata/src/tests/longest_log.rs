@@ -174,6 +174,19 @@ fn wait_starts_only_when_the_last_leader_is_back() {
 }
 
 #[test]
+fn timeout_runs_from_the_end_of_log_recovery_up_to_a_limit() {
+    let limit = 12 * TIMEOUT;
+    for (last_seen, due) in [(1_000, 1_000 + TIMEOUT), (limit - 1, limit)] {
+        let mut scene = Scene::new();
+        scene.crash(&[1, 2]);
+        scene.elector.starting.insert(BrokerId(3));
+        assert_eq!([scene.tick(0), scene.tick(last_seen)], [None, None]);
+        scene.elector.starting.clear();
+        assert_eq!([scene.tick(due - 1), scene.tick(due)], [None, Some(2)]);
+    }
+}
+
+#[test]
 fn absent_eligible_replica_is_awaited_without_limit() {
     let mut scene = Scene::new();
     scene.cut_power();

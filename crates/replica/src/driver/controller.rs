@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use dmq_metadata::{BrokerSession, Command, Envelope, LogTime, Principal, RequestId, WallTime};
+use dmq_metadata::{
+    BrokerId, BrokerSession, Command, Envelope, LogTime, Principal, RequestId, WallTime,
+};
 use dmq_raft::Term;
 
 use super::Driver;
@@ -103,6 +105,13 @@ impl Driver {
         match &self.controller {
             ControllerState::Active(active) => active.sessions.reasons(),
             ControllerState::Follower => FenceReasons::default(),
+        }
+    }
+
+    pub(super) fn starting_brokers(&self) -> Vec<BrokerId> {
+        match &self.controller {
+            ControllerState::Active(active) => active.sessions.starting(&self.image),
+            ControllerState::Follower => Vec::new(),
         }
     }
 

@@ -107,6 +107,10 @@ impl Sessions {
         Arc::clone(&self.reasons)
     }
 
+    pub(super) fn starting(&self, image: &ImageState) -> Vec<BrokerId> {
+        self.alive.starting(self.clock, &image.runs)
+    }
+
     /// Ends a session. Its broker is fenced once no crash has been reported for `window` ticks.
     pub(super) fn crash(&mut self, session: BrokerSession, window: u64) {
         if self.alive.crash(session) {

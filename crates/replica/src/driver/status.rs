@@ -49,6 +49,7 @@ impl Driver {
             },
             is_leadership_frozen: self.is_leadership_frozen(),
             fence_reasons: self.fence_reasons(),
+            starting_brokers: self.starting_brokers(),
             waiting: self.waiting(),
             counters: self.out.counters,
         }

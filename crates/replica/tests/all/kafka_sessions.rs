@@ -81,6 +81,25 @@ fn fail_over(runtime: &mut Runtime) -> usize {
 }
 
 #[test]
+fn broker_is_starting_only_while_a_new_run_keeps_asking_to_stay_fenced() {
+    let mut runtime = serving();
+    crash(&mut runtime, 0, 1);
+    assert!(registers(&mut runtime, 0, 1, 2));
+    assert_eq!(runtime.status(0).starting_brokers, []);
+    for broker in [1, 2] {
+        let request = Heartbeat {
+            want_fence: true,
+            ..heartbeat(broker)
+        };
+        let pending = send(&mut runtime, 0, request);
+        runtime.wait_for_response(&pending);
+    }
+    assert_eq!(runtime.status(0).starting_brokers, [BrokerId(1)]);
+    (0..=SESSION).for_each(|_| runtime.tick());
+    assert_eq!(runtime.status(0).starting_brokers, []);
+}
+
+#[test]
 fn late_heartbeat_neither_unfences_a_crashed_broker_nor_blocks_its_restart() {
     for (fails_over, is_alive) in [(false, false), (false, true), (true, false), (true, true)] {
         let mut runtime = serving();

@@ -144,7 +144,10 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
     if !image.serves_kafka() {
         return;
     }
-    health.problems.extend(waiting(image));
+    let status = app.handle.status();
+    health
+        .problems
+        .extend(waiting(image, &status.starting_brokers));
     let kafka_brokers = image.brokers().filter(|it| it.kafka.is_some()).count();
     if let Some(reason) = why_off(image).filter(|_| kafka_brokers > 1) {
         let message = format!(
@@ -164,7 +167,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
         );
         health.warnings.push(BrokerProblem::new(message, HELP));
     }
-    let now = app.handle.status().log_time.max(image.log_time());
+    let now = status.log_time.max(image.log_time());
     if let Some(recent) = image.recent_unclean_elections(now) {
         let (counts, topic) = (recent.counts, &recent.latest_topic);
         let message =
@@ -178,7 +181,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
 }
 
 /// Covers the offline partitions that could have a leader now.
-fn waiting(image: &Image) -> Option<BrokerProblem> {
+fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
     let (mut brokers, mut count, mut may_time_out) = (BTreeSet::new(), 0_usize, false);
     for partition in image.offline_partitions() {
         if candidates(image, partition).next().is_some() {
@@ -189,16 +192,20 @@ fn waiting(image: &Image) -> Option<BrokerProblem> {
         }
     }
     let alternative = if image.compares_logs() && may_time_out {
-        "the longest remaining log, as the controller may do by itself within \
-         `kafka.sizes.election-wait-ms`"
+        "the longest remaining log, as the controller may do by itself after a timeout"
     } else if image.compares_logs() {
         "the longest remaining log"
     } else {
         "a remaining replica"
     };
+    let remedy = if brokers.iter().all(|id| starting.contains(id)) {
+        "let the absent replicas finish starting"
+    } else {
+        "bring the absent replicas back"
+    };
     let message = format!(
-        "partitions that wait for {}: {count}; bring the absent replicas back to keep their \
-         records, or elect {alternative}",
+        "partitions that wait for {}: {count}; {remedy} to keep their records, or elect \
+         {alternative}",
         named(&brokers)
     );
     (count > 0).then(|| BrokerProblem::new(message, PREVIEW))

@@ -68,6 +68,7 @@ async fn lead(handle: &Handle, client: Option<&LogEndClient>) -> Result<(), Stri
         let Some(client) = client.filter(|_| !status.is_leadership_frozen) else {
             return Ok(());
         };
+        elector.starting = status.starting_brokers.iter().copied().collect();
         elector = round(handle, client, elector, started.elapsed()).await?;
         sleep(INTERVAL + INTERVAL_PER_PARTITION * offline).await;
     }
