@@ -243,7 +243,10 @@ async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> any
     let raise = |name: &str| format!("topics alter {name} --replication-factor 2 --wave-size 1");
     finish(&rest, &mut start(&shell, "waves", &raise("even")).await?, 1).await?;
 
-    start(&shell, "killed", &raise("mixed")).await?.kill()?;
+    let mut stopped = start(&shell, "stopped", &raise("mixed")).await?;
+    stopped.signal(Signal::TERM)?;
+    stopped.wait().await?;
+    has(&stopped.output(), &["that needs --accept-lower-min-isr"]);
     complete(&rest, "mixed").await?;
     write_plan(&shell, "plan.json", &[("mixed", 3, &[103])])?;
     let skipped = ["cannot move", "--accept-lower-min-isr"];
@@ -252,8 +255,9 @@ async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> any
     assert!(!printed.contains("lowers it"), "{printed}");
     has(&printed, &skipped);
     assert!(moving(&rest).await?.is_empty());
-    let strict = format!("dmqctl {} --strict", raise("mixed"));
-    has(&shell.exits(1, &strict)?, &["--accept-lower-min-isr"]);
+    let increase = format!("dmqctl {} --max-wait 5", raise("mixed"));
+    has(&shell.exits(1, &increase)?, &skipped);
+    assert!(moving(&rest).await?.is_empty());
     let accepted = "dmqctl reassignments execute plan.json --accept-lower-min-isr --dry-run";
     has(&shell.out(accepted)?, &["1 partition to reassign"]);
     let plan = shell.out("dmqctl reassignments execute plan.json --dry-run -o json")?;
@@ -261,10 +265,16 @@ async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> any
     let brokers = plan["brokers"].as_array().context("no brokers")?;
     assert!(brokers.iter().all(|it| it["before"] == it["after"]));
 
-    // A lowering that is already in effect does not excuse another command.
+    // A lowering that is in effect lets the increase resume, but excuses no other command.
+    let accepted = format!("{} --accept-lower-min-isr", raise("mixed"));
+    start(&shell, "accepted", &accepted).await?.kill()?;
     let mut resumed = start(&shell, "resumed", &raise("mixed")).await?;
-    for command in ["brokers drain 101", "rebalance"] {
-        let line = format!("dmqctl {command} --topic mixed --dry-run -o json");
+    for command in [
+        "brokers drain 101 --topic",
+        "rebalance --topic",
+        "topics alter -r 3",
+    ] {
+        let line = format!("dmqctl {command} mixed --dry-run -o json");
         has(&shell.out(&line)?, &skipped);
     }
     for command in ["check", "brokers wait --caught-up 101 --max-wait 0"] {

@@ -140,6 +140,21 @@ impl<'a> Execution<'a> {
                 "Run the same command again to resume{}.",
                 flag.unwrap_or_default()
             ));
+            let is_increase = self
+                .source
+                .spec()
+                .is_some_and(|it| it.replication_factor.is_some());
+            if is_increase
+                && self
+                    .warnings
+                    .iter()
+                    .any(|it| it.contains(min_isr::LOWERING))
+            {
+                lines.push(format!(
+                    "Once the running copies have finished, that needs {}.",
+                    min_isr::FLAG
+                ));
+            }
         }
         for id in self.source.brokers() {
             lines.push(format!(

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::Flags;
 use super::api::{Api, by_id, found};
-use super::replicas::{added, copies, key, sources};
+use super::replicas::{added, copies, key, sources, target};
 use super::source::Source;
 use crate::output::counted;
 
@@ -48,16 +48,10 @@ impl MinIsrGuard {
                 && let Some(topic) = found(api.topic(&by_id(step.topic_id)).await)?
             {
                 let configured = ranges.configured_min_isr.get(&step.topic_name).copied();
+                // An interrupted increase resumes under the lowering that it left in effect.
+                let configured =
+                    configured.filter(|_| !factor.is_some_and(|it| is_growing(&topic, it)));
                 partitions = pinned(&topic, configured.unwrap_or(topic.min_insync_replicas));
-                if !partitions.is_empty() && factor.is_some_and(|it| is_half_raised(&topic, it)) {
-                    partitions.clear();
-                    plan.checks.push(format!(
-                        "the partitions of {} that already have the new replication factor will \
-                         have a lower min.insync.replicas during the copies, and can lose records \
-                         if a broker fails; {FLAG} accepts that",
-                        topic.topic_name
-                    ));
-                }
             }
             self.0.insert(step.topic_id, partitions);
         }
@@ -101,14 +95,10 @@ fn pinned(topic: &TopicResponse, minimum: u32) -> Pinned {
     all
 }
 
-/// Whether the topic looks as an interrupted increase to `factor` leaves it, and has no eligible
-/// replicas to lose. Repeating that command must resume it, and nothing records that it ran.
-fn is_half_raised(topic: &TopicResponse, factor: u32) -> bool {
-    let fewest = topic.partitions.iter().map(|it| sources(it).len()).min();
-    topic.partitions.iter().all(|it| {
-        let count = sources(it).len();
-        Some(count) == fewest || (count == factor as usize && it.isr.len() >= count)
-    })
+/// Whether a partition is being copied to reach the replication factor.
+fn is_growing(topic: &TopicResponse, factor: u32) -> bool {
+    let (mut partitions, factor) = (topic.partitions.iter(), factor as usize);
+    partitions.any(|it| sources(it).len() < factor && target(it).len() == factor)
 }
 
 /// Removes the announcements that are only about skipped moves. A node has one for the whole plan,
@@ -177,14 +167,6 @@ mod tests {
             assert_eq!(plan.skipped, u64::from(is_harmful), "{plan:?}");
             assert_eq!(plan.moves.len(), 2 - usize::from(is_harmful));
         }
-    }
-
-    #[test]
-    fn increase_resumes_only_if_the_finished_partitions_are_in_sync() {
-        let with = |isr: &[u32]| topic(&[json!({"isr": isr}), json!({"replicas": [1]})]);
-        assert!(is_half_raised(&with(&[1, 2]), 2));
-        assert!(!is_half_raised(&with(&[1]), 2));
-        assert!(!is_half_raised(&with(&[1, 2]), 3));
     }
 
     #[test]
