@@ -139,6 +139,18 @@ async fn restore_deletes_no_broker_data_until_it_is_confirmed() -> anyhow::Resul
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn wiped_quorum_holds_an_old_broker_that_is_behind() -> anyhow::Result<()> {
+    let cluster = Cluster::new(Quorum::start(&single_node()).await?)?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_single_broker()?;
+        cluster.start_brokers().await?;
+        restore::wipe_and_rebuild(cluster).await
+    };
+    cluster.test(steps).await
+}
+
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
 async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker()
 -> anyhow::Result<()> {
     let options = QuorumOptions::default().with("kafka.super-users", "User:ANONYMOUS");

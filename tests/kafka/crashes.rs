@@ -1,5 +1,5 @@
-//! Crashes and restarts of real brokers under load. Sessions last an hour, so that a broker can only
-//! be fenced early.
+//! Crashes and restarts of real brokers under load. Most sessions last an hour, so that a broker can
+//! only be fenced early.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -14,6 +14,7 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::faults::{self, progress, recover};
+use crate::restore::wait_for_records;
 
 const CRASHED: &str = r#"reason="CRASHED""#;
 /// Several times as long as any early fencing takes.
@@ -207,12 +208,7 @@ async fn live_broker_is_never_fenced_early() -> anyhow::Result<()> {
     if std::env::var_os(ISOLATED).is_none() {
         return run_isolated("crashes::live_broker_is_never_fenced_early");
     }
-    ensure!(
-        Command::new("ip")
-            .args(["link", "set", "lo", "up"])
-            .status()?
-            .success()
-    );
+    enable_loopback()?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
         let (port, mut forwarder) = (free_port()?, Command::new("socat"));
@@ -277,6 +273,52 @@ async fn survive_firewall_in_both_directions(cluster: &mut Cluster) -> anyhow::R
     filter("both", "")?;
     // The nodes reach the brokers again after their backoff.
     tokio::time::sleep(3 * OBSERVATION).await;
+    Ok(())
+}
+
+/// Whether a broker dials the dead address again is a matter of chance, so this has several rounds.
+#[tokio::test]
+#[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
+async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
+    if std::env::var_os(ISOLATED).is_none() {
+        return run_isolated("crashes::vanished_controller_gets_no_broker_fenced");
+    }
+    enable_loopback()?;
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        faults::start_load(cluster).await?;
+        for _ in 0..4 {
+            cluster.step("the controller's host vanishes");
+            let old = cluster.quorum.controller().await?;
+            let port = cluster.quorum.kafka_port(old)?;
+            filter("inbound", &format!("tcp dport {port} drop"))?;
+            filter("outbound", &format!("tcp sport {port} drop"))?;
+            cluster.quorum.node(old)?.pause()?;
+            let others = cluster.quorum.others(old);
+            let new = cluster.quorum.controller_among(&others).await?;
+            cluster.quorum.node(old)?.kill()?;
+            // These take longer than the controller waits for a first heartbeat.
+            wait_for_records(cluster, 44).await?;
+            let log = cluster.quorum.node(new)?.log();
+            ensure!(!log.contains("SESSION_TIMEOUT"), "a live broker was fenced");
+            filter("inbound", "")?;
+            filter("outbound", "")?;
+            cluster.quorum.node(old)?.start()?;
+            cluster.quorum.node(old)?.wait_until_ready().await?;
+            progress(cluster).await?;
+        }
+        faults::finish_load(cluster).await
+    };
+    let quorum = Quorum::start(&QuorumOptions::default().with_kafka()).await?;
+    Cluster::new(quorum)?.test(steps).await
+}
+
+fn enable_loopback() -> anyhow::Result<()> {
+    let status = Command::new("ip")
+        .args(["link", "set", "lo", "up"])
+        .status()?;
+    ensure!(status.success(), "failed to enable the loopback interface");
     Ok(())
 }
 

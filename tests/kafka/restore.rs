@@ -9,6 +9,7 @@ use crate::cluster::{Cluster, seen_by};
 use crate::moves::dmqctl;
 
 const ALARM: &str = "KAFKA_BROKERS_HELD";
+const BACKUP: &[&str] = &["--last-incarnation=1", "backup"];
 
 /// Runs an offline command of the server in the quorum's directory.
 fn run_server(cluster: &mut Cluster, arguments: &[&str]) -> anyhow::Result<()> {
@@ -45,7 +46,7 @@ pub(crate) async fn restore_older_backup(cluster: &mut Cluster) -> anyhow::Resul
     run_server(cluster, &["backup", "--url", &url, "backup"])?;
     cluster.create("newer", "0").await?;
     cluster.run(&["produce", "newer", "x y"]).await?;
-    restore(cluster)
+    restore(cluster, BACKUP)
 }
 
 /// The backup has broker 0 as the leader of both topics, and as the only replica of one.
@@ -63,7 +64,7 @@ pub(crate) async fn drained_replica_never_leads(cluster: &mut Cluster) -> anyhow
         cluster.in_sync(topic).await?;
         cluster.run(&["produce", topic, "c"]).await?;
     }
-    restore(cluster)?;
+    restore(cluster, BACKUP)?;
     let are_held = async |cluster: &mut Cluster| Ok(held(cluster).await? == (3, true));
     cluster.until("the brokers are held", are_held).await?;
 
@@ -92,18 +93,53 @@ pub(crate) async fn drained_replica_never_leads(cluster: &mut Cluster) -> anyhow
     Ok(())
 }
 
-fn restore(cluster: &mut Cluster) -> anyhow::Result<()> {
+/// Only its directory ID shows that the broker has followed another quorum, because the new log has
+/// the same epoch and has grown past the broker's offset.
+pub(crate) async fn wipe_and_rebuild(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("wiping the quorum while the broker is down");
+    cluster.create("kept", "0").await?;
+    cluster.run(&["produce", "kept", "a b"]).await?;
+    cluster.brokers[0].stop().await?;
+    let old_end = cluster.end_offset().await?;
+    wipe(cluster)?;
+    cluster.quorum.node(1)?.start()?;
+    cluster.quorum.serves_kafka(&[1]).await?;
+    let rest = cluster.rest().await?;
+    while cluster.end_offset().await? <= old_end {
+        let end = cluster.end_offset().await?;
+        let config = json!({"set": {"log.retention.bytes": end.to_string()}});
+        rest.patch("/configs/brokers/default", &config)
+            .await?
+            .success()?;
+    }
+    cluster.brokers[0].start()?;
+    let is_held = async |cluster: &mut Cluster| Ok(held(cluster).await?.0 == 1);
+    cluster.until("the broker is held", is_held).await?;
+
+    cluster.step("rebuilding the quorum from it");
+    cluster.brokers[0].kill()?;
+    let copy = cluster.brokers[0].log_dirs()[0].display().to_string();
+    run_server(cluster, &["kafka", "rebuild", "--output=rebuilt", &copy])?;
+    restore(cluster, &["rebuilt"])?;
+    cluster.start_brokers().await?;
+    cluster.in_sync("kept").await?;
+    cluster.run(&["produce", "kept", "c"]).await?;
+    cluster.expect_values("kept", "a b c").await
+}
+
+fn wipe(cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.quorum.node(1)?.kill()?;
     let data = cluster.quorum.data_directory(1);
     fs::remove_dir_all(&data)?;
-    fs::create_dir(&data)?;
+    Ok(fs::create_dir(&data)?)
+}
+
+fn restore(cluster: &mut Cluster, source: &[&str]) -> anyhow::Result<()> {
+    wipe(cluster)?;
     let file = cluster.quorum.configuration_file(1);
     let config = format!("--config={}", file.display());
-    let last = "--last-incarnation=1";
-    run_server(
-        cluster,
-        &["restore", &config, "--node-id=1", last, "backup"],
-    )?;
+    let command = ["restore", &config, "--node-id=1"];
+    run_server(cluster, &[&command, source].concat())?;
     cluster.quorum.node(1)?.start()
 }
 
