@@ -12,6 +12,8 @@ use crate::cluster::{Cluster, Partition};
 use crate::sized_moves::{dmqctl, expect};
 
 const TOPIC: &str = "disks";
+/// The soak test rebalances when `check` prints this.
+pub(crate) const REBALANCE_ADVICE: &str = "and a rebalance";
 
 #[tokio::test]
 #[ignore = "needs Apache Kafka: cargo xtask test kafka"]
@@ -78,7 +80,10 @@ async fn expect_named(cluster: &mut Cluster, path: &str, id: &str) -> anyhow::Re
         };
         cluster.until("the directory is named", is_named).await?;
     }
-    expect(&dmqctl(cluster, 1, "check").await?, &[&cause])?;
+    expect(
+        &dmqctl(cluster, 1, "check").await?,
+        &[&cause, REBALANCE_ADVICE],
+    )?;
     expect(
         &dmqctl(cluster, 0, "brokers list").await?,
         &["Degraded", path],

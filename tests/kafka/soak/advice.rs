@@ -87,7 +87,7 @@ impl Trial<'_> {
     /// Follows the advice of `check` while these brokers still have their faults.
     async fn mitigate(&mut self, report: &str, faulty: &[usize]) -> anyhow::Result<()> {
         self.step(report);
-        if report.contains("or a rebalance") {
+        if report.contains(crate::directories::REBALANCE_ADVICE) {
             let flags = "--max-disk-percent 100 --no-throttle --max-wait 15s";
             self.show(&format!("dmqctl rebalance {flags}")).await?;
         }
