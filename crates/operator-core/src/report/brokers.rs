@@ -1,6 +1,8 @@
 //! The conditions about brokers. The messages of `BrokersOnline` and `PartitionsAvailable` are
 //! terse, because they are columns of `kubectl get`. `BrokersHealthy` has the details.
 
+use std::collections::BTreeSet;
+
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_crd::condition::{BROKERS_HEALTHY, BROKERS_ONLINE, PARTITIONS_AVAILABLE};
 use dmq_crd::{DmqMetadataClusterStatus as Status, Reason};
@@ -72,11 +74,22 @@ pub(super) fn directory_event(last: &Status, next: &Status) -> Option<EventNote>
         let condition = status.condition(BROKERS_HEALTHY);
         condition.filter(|it| it.reason == DIRECTORY_OFFLINE)
     });
-    let new = now.filter(|_| before.is_none())?;
+    let known = before.map(|it| offline_directories(&it.message));
+    let new = now.filter(|it| {
+        known.is_none_or(|known| !offline_directories(&it.message).is_subset(&known))
+    })?;
     Some(EventNote::warning(
         Reason::from(DIRECTORY_OFFLINE),
         &new.message,
     ))
+}
+
+/// Only the condition's message records which directories have been reported.
+fn offline_directories(message: &str) -> BTreeSet<&str> {
+    let findings = message.split("; ");
+    findings
+        .filter_map(|it| Some(it.split_once(" is offline")?.0))
+        .collect()
 }
 
 #[cfg(test)]
@@ -107,6 +120,12 @@ mod tests {
         let event = directory_event(&Status::default(), &status).unwrap();
         assert_eq!(event.note, "/b is offline");
         assert_eq!(directory_event(&status, &status), None);
+        for (finding, is_new) in [("broker 1 is fenced", false), ("/c is offline", true)] {
+            let mut next = status.clone();
+            next.conditions[0].message = format!("/b is offline; {finding}");
+            assert_eq!(directory_event(&status, &next).is_some(), is_new);
+            assert_eq!(directory_event(&next, &status), None);
+        }
     }
 
     #[test]
