@@ -273,3 +273,22 @@ async fn not_following(connection: &Connection) -> anyhow::Result<Option<String>
         .collect();
     Ok((!brokers.is_empty()).then(|| joined(brokers)))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn level_is_limited_while_any_member_may_run_the_previous_release() {
+        for (running, wanted, level) in [
+            ("0.3.0", "0.4.0", Some(7)),
+            ("0.4.0", "0.3.1", Some(7)),
+            ("0.4.0", "0.4.0", None),
+        ] {
+            let cluster = serde_json::json!({
+                "metadata": {}, "spec": {"version": wanted}, "status": {"version": running},
+            });
+            assert_eq!(level_max(&serde_json::from_value(cluster).unwrap()), level);
+        }
+    }
+}

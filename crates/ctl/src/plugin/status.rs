@@ -49,21 +49,22 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             let mut problems = problems(&status);
             problems.extend(brokers.problems.iter().cloned());
             problems.extend(outdated(&status, cluster.metadata.generation, &views));
-            line(if problems.is_empty() {
-                "Nothing needs attention."
-            } else {
-                "Needs attention:"
-            })?;
-            problems
-                .iter()
-                .try_for_each(|problem| line(&format!("  {problem}")))?;
-            for warning in &brokers.warnings {
-                line(&format!("Warning: {warning}"))?;
-            }
+            findings(&problems, &brokers.warnings).try_for_each(|it| line(&it))?;
             line("")?;
             format.table(&event_table(&events, now))
         },
     )
+}
+
+fn findings(problems: &[String], warnings: &[String]) -> impl Iterator<Item = String> {
+    let headline = if problems.is_empty() {
+        "Nothing needs attention."
+    } else {
+        "Needs attention:"
+    };
+    std::iter::once(headline.to_owned())
+        .chain(problems.iter().map(|it| format!("  {it}")))
+        .chain(warnings.iter().map(|it| format!("Warning: {it}")))
 }
 
 /// Queries the nodes. Failures only produce a warning, because `status` is needed most during an
@@ -256,6 +257,15 @@ fn age(since: Timestamp, now: Timestamp) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn warnings_are_shown_even_without_problems() {
+        let lines: Vec<_> = findings(&[], &["/b is 93% full".to_owned()]).collect();
+        assert_eq!(
+            lines,
+            ["Nothing needs attention.", "Warning: /b is 93% full"]
+        );
+    }
 
     #[test]
     fn status_shows_the_current_operation_and_only_actionable_conditions() {
