@@ -166,6 +166,8 @@ fn controller(broker: &Value) -> [Value; 5] {
             "image": IMAGE,
             "command": ["/bin/sh", "-ec", RUN_CONTROLLER, CLUSTER_ID],
             "env": [{"name": "KAFKA_HEAP_OPTS", "value": "-Xmx256m"}],
+            // Without a CPU request, the brokers that wait for it would starve it on a busy node.
+            "resources": broker["containers"][0]["resources"],
             "securityContext": broker["containers"][0]["securityContext"],
             "volumeMounts": [
                 {"name": "config", "mountPath": "/config"},
