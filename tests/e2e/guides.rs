@@ -87,6 +87,7 @@ const KAFKA: Steps = &[
     ("apply", Skip("e2e::kafka applies it with another image")),
     ("wait", NEEDS_BROKERS),
     ("verify", NEEDS_BROKERS),
+    ("sizes", NEEDS_BROKERS),
     ("rotate-ca", NEEDS_BROKERS),
     ("delete", Skip("e2e::kafka deletes its namespace instead")),
 ];
@@ -228,13 +229,13 @@ fn kubernetes_guides_work_as_written() -> anyhow::Result<()> {
     Ok(())
 }
 
-struct Block {
+pub(crate) struct Block {
     tag: String,
     body: String,
 }
 
 /// Returns the shell blocks of each guide. Fails if [`GUIDES`] omits a guide or a block.
-fn read_guides() -> anyhow::Result<Vec<Vec<Block>>> {
+pub(crate) fn read_guides() -> anyhow::Result<Vec<Vec<Block>>> {
     let directory = checkout().join("docs/guides");
     for entry in fs::read_dir(&directory)? {
         let name = entry?.file_name().to_string_lossy().into_owned();

@@ -44,6 +44,13 @@ pub(crate) fn run_line(line: &str) -> anyhow::Result<String> {
     Ok(text)
 }
 
+/// Only the long form runs the guides, but a new block should fail the short form too.
+#[test]
+#[ignore = "belongs to the Kubernetes guides: cargo xtask test e2e"]
+fn every_block_of_the_guides_is_listed() -> anyhow::Result<()> {
+    crate::guides::read_guides().map(drop)
+}
+
 #[test]
 #[ignore = "needs a Kubernetes cluster: cargo xtask test e2e"]
 fn kubernetes_tour_commands_succeed() -> anyhow::Result<()> {
