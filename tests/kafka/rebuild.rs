@@ -15,7 +15,8 @@ use crate::faults::LOAD;
 
 const GUIDE: &str = "docs/guides/rebuild-kafka.md";
 /// Runs every machine's commands on this one. The test starts the nodes itself.
-const MACHINES: &str = r#"ssh() { shift 2; [ "$1" != -u ] || shift 2; "$@"; }
+/// `tar` exits with 1 if a running broker deletes an old segment, which the guide calls harmless.
+const MACHINES: &str = r#"ssh() { shift 2; [ "$1" != -u ] || shift 2; "$@" || [ "$1 $?" = "tar 1" ]; }
 systemctl() { :; }
 push() { :; }"#;
 const RECREATED: &str = "recreated";
