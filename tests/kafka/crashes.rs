@@ -276,7 +276,7 @@ async fn survive_firewall_in_both_directions(cluster: &mut Cluster) -> anyhow::R
     Ok(())
 }
 
-/// Whether a broker dials the dead address again is a matter of chance, so this has several rounds.
+/// Kafka adds jitter to its connection timeout, so this has several rounds.
 #[tokio::test]
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
@@ -286,6 +286,8 @@ async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
     enable_loopback()?;
     let steps = async |cluster: &mut Cluster| {
         cluster.add_mixed_brokers()?;
+        // Its heartbeat then times out before it knows the new leader, so it dials the old one.
+        cluster.brokers[1].set("controller.quorum.fetch.timeout.ms", "6000");
         cluster.start_brokers().await?;
         faults::start_load(cluster).await?;
         for _ in 0..4 {
