@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 57"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 57"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -101,6 +101,8 @@ pub mod envelope {
         AlterClientQuotas(super::AlterClientQuotas),
         #[prost(message, tag = "48")]
         SetCordon(super::SetCordon),
+        #[prost(message, tag = "70")]
+        DemoteBroker(super::DemoteBroker),
         #[prost(message, tag = "49")]
         UpdateKafkaHolds(super::UpdateKafkaHolds),
         #[prost(message, tag = "50")]
@@ -658,6 +660,11 @@ pub struct QuotaUpdate {
 pub struct AlterClientQuotas {
     #[prost(message, repeated, tag = "1")]
     pub entities: ::prost::alloc::vec::Vec<QuotaUpdate>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DemoteBroker {
+    #[prost(uint32, tag = "1")]
+    pub broker_id: u32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetCordon {

@@ -55,6 +55,7 @@ pub enum Action {
     BrokerUnfenced,
     BrokerUnregistered,
     BrokerCordoned,
+    BrokerDemoted,
     BrokerUncordoned,
     /// A replica that may be missing committed records became leader.
     UncleanElection,
@@ -129,18 +130,9 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
             Change::PutPartition(new) if has_unclean && is_unclean(before, new) => {
                 add(Action::UncleanElection, 1, &|| partition_name(before, new));
             }
-            Change::PutProperty(cordon) if cordon.scope == Scope::Cordons => {
-                add(Action::BrokerCordoned, 0, &|| cordon.name.clone());
-            }
-            Change::DeleteProperty(key) if key.scope == Scope::Cordons => {
-                // Unregistering a broker also removes its cordon, but has its own event.
-                let id = key.name.parse().ok().map(BrokerId);
-                if id.and_then(|id| after.broker(id)).is_some() {
-                    add(Action::BrokerUncordoned, 0, &|| key.name.clone());
-                }
-            }
             _ => {
-                if let Some((action, name)) = security_subject(row) {
+                let subject = security_subject(row).or_else(|| cordon_subject(before, after, row));
+                if let Some((action, name)) = subject {
                     add(action, 0, &|| name.clone());
                 } else if let Some((action, names)) = kafka_subjects(before, row) {
                     for name in names {
@@ -206,6 +198,24 @@ fn kafka_subjects(before: &Image, change: &Change) -> Option<(Action, Vec<String
     })
 }
 
+fn cordon_subject(before: &Image, after: &Image, change: &Change) -> Option<(Action, String)> {
+    match change {
+        Change::PutProperty(row) if row.scope == Scope::Cordons => {
+            Some((Action::BrokerCordoned, row.name.clone()))
+        }
+        Change::PutProperty(row) if row.scope == Scope::Demotions => {
+            Some((Action::BrokerDemoted, row.name.clone()))
+        }
+        Change::DeleteProperty(key) if matches!(key.scope, Scope::Cordons | Scope::Demotions) => {
+            // Unregistering a broker also removes its cordon, but has its own event.
+            let id = after.broker(BrokerId(key.name.parse().ok()?))?.id;
+            let is_first = key.scope == Scope::Cordons || !before.is_cordoned(id);
+            is_first.then(|| (Action::BrokerUncordoned, key.name.clone()))
+        }
+        _ => None,
+    }
+}
+
 fn broker_action(before: &Image, new: &Broker) -> Action {
     match before.broker(new.id).filter(|old| old.epoch == new.epoch) {
         None => Action::BrokerRegistered,
@@ -269,6 +279,7 @@ impl fmt::Display for Event {
             Action::BrokerUnfenced => ("unfenced", "broker"),
             Action::BrokerUnregistered => ("unregistered", "broker"),
             Action::BrokerCordoned => ("cordoned", "broker"),
+            Action::BrokerDemoted => ("demoted", "broker"),
             Action::BrokerUncordoned => ("uncordoned", "broker"),
             Action::UncleanElection => (
                 "unclean leader election may have lost acknowledged records of",
@@ -355,6 +366,8 @@ mod tests {
         check(cluster, unfence, &["unfenced broker 2 [2]"]);
         check(cluster, cordon(2, true), &["cordoned broker 2 [0]"]);
         check(cluster, cordon(2, true), &[]);
+        let demote = Command::demote(&cluster.image, BrokerId(2));
+        check(cluster, demote, &["demoted broker 2 [0]"]);
         check(cluster, cordon(2, false), &["uncordoned broker 2 [0]"]);
         cluster.expect(cordon(2, true));
         let broker_id = BrokerId(2);

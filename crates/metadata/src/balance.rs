@@ -19,12 +19,17 @@ pub fn interval_seconds(image: &Image) -> Option<u64> {
     seconds.filter(|_| setting("auto.leader.rebalance.enable") == Some("true"))
 }
 
-/// Returns the preferred leader elections that would currently succeed.
+/// Returns the preferred leader elections that would currently succeed, except of demoted brokers.
 pub fn elections(image: &Image) -> impl Iterator<Item = Operation> {
+    let demoted = image.demoted_brokers();
     let imbalanced = image.partitions().filter(|row| !row.has_preferred_leader());
     let imbalanced = imbalanced.take(image.counts().preferred_leader_imbalance);
     imbalanced
         .filter(|row| can_elect_preferred(row))
+        .filter(move |row| {
+            row.preferred_leader()
+                .is_some_and(|id| !demoted.contains(&id))
+        })
         .map(|row| election(row, Election::Preferred))
 }
 

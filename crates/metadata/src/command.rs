@@ -67,7 +67,7 @@ pub use self::kafka_voters::SetKafkaVoters;
 pub use self::operation::{OPERATIONS_MAX, Operation};
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
-pub use self::set_cordon::SetCordon;
+pub use self::set_cordon::{DemoteBroker, SetCordon};
 pub use self::set_flags::SetFlags;
 pub use self::set_log_comparison::SetLogComparison;
 pub use self::transaction::{Comparison, Relation, Subject, Transaction};
@@ -154,6 +154,8 @@ table::commands! { context:
     UPDATE_KAFKA_HOLDS since 7: UpdateKafkaHolds(update: UpdateKafkaHolds) => update.decide(context);
     /// Replaces the list of a broker's cordoned log directories.
     CORDON_DIRECTORIES since 7: CordonDirectories(cordon: CordonDirectories) => cordon.decide(context);
+    /// Keeps new leadership off a broker.
+    DEMOTE_BROKER since 8: DemoteBroker(demote: DemoteBroker) => demote.decide(context);
     /// Stores whether the controller compares the replicas' logs before an unclean election.
     SET_LOG_COMPARISON since 8: SetLogComparison(set: SetLogComparison) => set.decide(context);
     /// Gives restored partitions the replicas that a held Kafka broker knows them to have.

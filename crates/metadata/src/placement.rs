@@ -24,6 +24,8 @@ pub(crate) struct Candidate {
     pub(crate) rack: Option<Rack>,
     /// A fenced broker can be a follower but not a leader.
     pub(crate) fenced: bool,
+    /// A demoted broker comes last, and leads only if no other can.
+    pub(crate) demoted: bool,
 }
 
 /// Returns the replicas of each partition, with the leader first. `candidates` must be sorted by
@@ -39,9 +41,14 @@ pub(crate) fn place(
 ) -> Result<Vec<Vec<BrokerId>>, Rejection> {
     check_brokers(candidates, replication_factor)?;
     let mut placer = Placer::new(seed, candidates);
-    Ok((0..partitions)
-        .map(|_| placer.place(replication_factor))
-        .collect())
+    let demoted = candidates.iter().filter(|broker| broker.demoted);
+    let demoted: Vec<BrokerId> = demoted.map(|broker| broker.id).collect();
+    let next = |_| {
+        let mut replicas = placer.place(replication_factor);
+        replicas[1..].sort_by_key(|id| demoted.contains(id));
+        replicas
+    };
+    Ok((0..partitions).map(next).collect())
 }
 
 fn check_brokers(candidates: &[Candidate], replication_factor: u32) -> Result<(), Rejection> {
@@ -71,6 +78,7 @@ struct Slot {
     id: BrokerId,
     rack: usize,
     fenced: bool,
+    may_lead: bool,
     /// The number of replicas assigned so far.
     replicas: u32,
 }
@@ -84,10 +92,12 @@ impl Placer {
                 .or_default()
                 .push(broker);
         }
+        let needs_demoted = candidates.iter().all(|it| it.fenced || it.demoted);
         let slot = |rack: usize, broker: &Candidate| Slot {
             id: broker.id,
             rack,
             fenced: broker.fenced,
+            may_lead: !broker.fenced && (needs_demoted || !broker.demoted),
             replicas: 0,
         };
         let racks = by_rack.into_values().enumerate();
@@ -120,8 +130,7 @@ impl Placer {
         replicas
     }
 
-    /// Returns the position of the next unfenced broker, starting a new round at the end of the
-    /// ring.
+    /// Returns the position of the next leader, starting a new round at the end of the ring.
     fn next_leader(&mut self) -> usize {
         loop {
             if self.next == self.ring.len() {
@@ -130,7 +139,7 @@ impl Placer {
             }
             let position = self.next;
             self.next += 1;
-            if !self.ring[position].fenced {
+            if self.ring[position].may_lead {
                 return position;
             }
         }

@@ -56,7 +56,7 @@ pub enum Reply {
     Noop(Noop),
     /// The number of rows that a Kafka command changed.
     KafkaUpdated(u32),
-    /// Whether the broker's cordon changed.
+    /// Whether the broker's cordon or demotion changed.
     CordonSet(bool),
 }
 

@@ -33,6 +33,8 @@ pub enum Scope {
     Kafka,
     /// The levels of Kafka's features.
     KafkaFeatures,
+    /// The demotions, with one row per demoted broker.
+    Demotions,
     /// The cordons, with one row per cordoned broker.
     Cordons,
     /// The feature flags, with one row per enabled flag. This scope must sort last.
@@ -50,7 +52,7 @@ wire_struct! { PropertyKey = PropertyKey { scope, name } }
 impl Scope {
     /// Parses `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `groups/NAME`,
     /// `client-metrics/NAME`, `acls`, `client-quotas`, `scram-credentials`, `controllers/1`,
-    /// `kafka`, `kafka-features`, `cordons` or `flags`.
+    /// `kafka`, `kafka-features`, `demotions`, `cordons` or `flags`.
     ///
     /// # Errors
     /// Returns `INVALID_REQUEST` on field `name` or `principal`.
@@ -76,6 +78,7 @@ impl Scope {
             None if text == "scram-credentials" => Ok(Self::ScramCredentials),
             None if text == "kafka" => Ok(Self::Kafka),
             None if text == "kafka-features" => Ok(Self::KafkaFeatures),
+            None if text == "demotions" => Ok(Self::Demotions),
             None if text == "cordons" => Ok(Self::Cordons),
             None if text == "flags" => Ok(Self::Flags),
             _ => Err(invalid(
@@ -109,6 +112,7 @@ impl fmt::Display for Scope {
             Self::Controller(id) => write!(f, "controllers/{id}"),
             Self::Kafka => f.write_str("kafka"),
             Self::KafkaFeatures => f.write_str("kafka-features"),
+            Self::Demotions => f.write_str("demotions"),
             Self::Cordons => f.write_str("cordons"),
             Self::Flags => f.write_str("flags"),
         }

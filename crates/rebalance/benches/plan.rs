@@ -149,6 +149,7 @@ fn build(partitions: u32, brokers: u32, racks: &[u32], start: Start, has_sizes: 
         rack: Some(rack(id).to_string()),
         is_online: true,
         is_cordoned: false,
+        is_demoted: false,
         headroom: has_sizes.then_some(headroom),
     };
     let mut cluster = Cluster::new((0..brokers).map(broker).collect());

@@ -19,8 +19,11 @@ pub(crate) struct Info {
     pub(crate) is_registered: bool,
     pub(crate) is_online: bool,
     pub(crate) is_drained: bool,
+    /// Whether this plan demotes the broker.
     pub(crate) is_demoted: bool,
-    /// Whether the broker may get new replicas and leaders.
+    /// Whether this plan or an earlier one has demoted it.
+    pub(crate) only_follows: bool,
+    /// Whether the broker may get new replicas.
     pub(crate) is_open: bool,
     pub(crate) headroom: Option<i64>,
 }
@@ -60,6 +63,7 @@ impl Brokers {
                 is_online: broker.is_some_and(|broker| broker.is_online),
                 is_drained,
                 is_demoted,
+                only_follows: is_demoted || broker.is_some_and(|broker| broker.is_demoted),
                 headroom: broker.and_then(|broker| broker.headroom),
                 is_open: !is_drained
                     && !is_demoted

@@ -10,6 +10,8 @@ pub struct Broker {
     /// False if the broker is fenced or shutting down.
     pub is_online: bool,
     pub is_cordoned: bool,
+    /// A demoted broker gets new replicas, but becomes a preferred leader only if no other can.
+    pub is_demoted: bool,
     /// How many bytes a plan may copy to the broker. If it is negative, the broker does not even
     /// get an empty partition. `None` means no limit.
     pub headroom: Option<i64>,

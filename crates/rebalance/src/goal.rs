@@ -40,7 +40,7 @@ impl Subject<'_> {
     /// Whether a replica could take over from a demoted broker right now.
     fn can_succeed(&self, brokers: &Brokers, slot: Slot) -> bool {
         let broker = brokers.get(slot);
-        broker.is_online && !broker.is_demoted && self.isr.contains(&broker.id)
+        broker.is_online && !broker.only_follows && self.isr.contains(&broker.id)
     }
 
     /// Whether a demoted broker leads or would lead, unless the preferred leader changes.
@@ -112,6 +112,13 @@ impl Goal {
             if is_affected && !subject.failed.is_empty() {
                 replace_failed(brokers, subject, choice);
             }
+        }
+        // A single replica is the leader.
+        let only_follows = |slot: &Slot| brokers.get(*slot).only_follows;
+        let may_lead = |slot: Slot| !only_follows(&slot) && !choice.barred.contains(&slot);
+        if choice.size == 1 && choice.is_open && brokers.open().any(may_lead) {
+            let others = brokers.open().filter(|slot| !replicas.contains(slot));
+            choice.barred.extend(others.filter(only_follows));
         }
     }
 
@@ -227,8 +234,12 @@ impl Goal {
             }
         };
         let may_stay = kept.filter(|_| self.rebalances());
-        let is_open = |slot: &&Slot| brokers.get(**slot).is_open && is_fit(slot);
+        let may_lead = |slot: &&Slot| !brokers.get(**slot).only_follows && is_fit(slot);
+        let is_open = |slot: &&Slot| brokers.get(**slot).is_open && may_lead(slot);
         options.extend((target.iter()).filter(|slot| may_stay == Some(slot) || is_open(slot)));
+        if options.is_empty() {
+            options.extend(target.iter().filter(may_lead));
+        }
         if options.is_empty() {
             options.extend(target.iter().filter(is_fit));
         }

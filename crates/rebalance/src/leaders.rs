@@ -35,6 +35,13 @@ pub(crate) fn choose(problem: &Problem<'_>, after: &mut Lists<Slot>) {
         if let Some(position) = replicas.iter().position(|slot| Some(*slot) == *leader) {
             replicas[..=position].rotate_right(1);
         }
+        // The order of the followers decides which of them takes over after a failure.
+        if *replicas != *problem.before.get(index) {
+            replicas[1..].sort_by_key(|slot| {
+                let broker = problem.brokers.get(*slot);
+                (broker.is_demoted, broker.only_follows)
+            });
+        }
     }
 }
 

@@ -12,7 +12,7 @@ pub(crate) struct Choice {
     pub(crate) homes: usize,
     /// Whether every open broker is an option too.
     pub(crate) is_open: bool,
-    /// The exceptions to `is_open`. A broker that stayed would keep its failed replica.
+    /// The exceptions to `is_open`, such as a broker that would keep its failed replica.
     pub(crate) barred: Vec<Slot>,
 }
 

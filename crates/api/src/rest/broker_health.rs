@@ -21,6 +21,9 @@ pub struct BrokerHealth {
     pub fenced_brokers: Vec<u32>,
     /// The brokers that have replicas, but are not registered.
     pub unregistered_brokers: Vec<u32>,
+    /// The demoted brokers, which are not a problem. Omitted if empty.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub demoted_brokers: Vec<u32>,
     /// Number of reassignments that wait for one of those brokers.
     pub stuck_reassignments: u64,
     /// Number of partitions that have no leader.

@@ -38,7 +38,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         flags: moves::Flags,
     },
-    /// Cordon brokers and move the leadership of their partitions away. They keep their replicas.
+    /// Move leadership away from brokers until they are uncordoned. They keep their replicas.
     Demote {
         #[command(flatten)]
         brokers: vacate::Selection,
@@ -50,7 +50,7 @@ pub(crate) enum Command {
         /// Broker ID.
         id: u32,
     },
-    /// Allow new replicas on a cordoned broker again.
+    /// End a broker's cordon or demotion.
     Uncordon {
         /// Broker ID.
         id: u32,
@@ -74,6 +74,8 @@ struct Row {
     /// Omitted if the node does not report it.
     #[serde(flatten)]
     usage: Option<Usage>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    demoted: bool,
     size: BrokerSize,
     #[serde(rename = "logDirectories", skip_serializing_if = "Vec::is_empty")]
     directories: Vec<LogDirectory>,
@@ -115,7 +117,7 @@ impl Row {
         broker: BrokerResponse,
         load: &[BrokerLoad],
         sizes: &OfBrokers,
-        directories: &[LogDirectory],
+        health: &BrokerHealth,
     ) -> Self {
         let own = load.iter().find(|load| load.id == broker.id);
         let usage = own.map(|load| Usage {
@@ -126,9 +128,13 @@ impl Row {
             only_copies: load.only_copies,
         });
         let size = sizes.of(broker.id);
-        let directories = directories.iter().filter(|it| it.broker_id == broker.id);
+        let directories = health
+            .log_directories
+            .iter()
+            .filter(|it| it.broker_id == broker.id);
         let directories = directories.cloned().collect();
         Self {
+            demoted: health.demoted_brokers.contains(&broker.id),
             broker,
             usage,
             size,
@@ -143,8 +149,8 @@ async fn load(connection: &Connection) -> Vec<BrokerLoad> {
     load.unwrap_or_default().brokers
 }
 
-/// Read these after the sizes, which refreshes their paths and usage. Older nodes report none.
-async fn directories(connection: &Connection) -> Vec<LogDirectory> {
+/// Read this after the sizes, which refreshes the log directories. Older nodes report nothing.
+async fn health(connection: &Connection) -> BrokerHealth {
     let health = connection.read::<BrokerHealth>("/broker-health").await;
     let health = found(health).unwrap_or_else(|error| {
         print_stderr(&format!(
@@ -152,21 +158,21 @@ async fn directories(connection: &Connection) -> Vec<LogDirectory> {
         ));
         None
     });
-    health.unwrap_or_default().log_directories
+    health.unwrap_or_default()
 }
 
 async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
     let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
     let load = load(connection).await;
     let sizes = OfBrokers::read(connection, format).await;
-    let directories = directories(connection).await;
+    let health = health(connection).await;
     let rows = brokers
         .into_iter()
-        .map(|it| Row::new(it, &load, &sizes, &directories));
+        .map(|it| Row::new(it, &load, &sizes, &health));
     let rows: Vec<Row> = rows.collect();
     format.list(&rows, &table(&rows, format), "brokers")?;
     if matches!(format, Format::Table | Format::Wide) {
-        for directory in directories.iter().filter(|it| it.is_offline) {
+        for directory in health.log_directories.iter().filter(|it| it.is_offline) {
             let (name, id) = (directory.name(), directory.broker_id);
             print_stderr(&format!("Log directory {name} of broker {id} is offline."));
         }
@@ -178,8 +184,8 @@ async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
 async fn get(connection: &Connection, id: u32, format: Format) -> anyhow::Result<()> {
     let broker = connection.read(&format!("/brokers/{id}")).await?;
     let sizes = OfBrokers::read(connection, format).await;
-    let directories = directories(connection).await;
-    let row = Row::new(broker, &load(connection).await, &sizes, &directories);
+    let health = health(connection).await;
+    let row = Row::new(broker, &load(connection).await, &sizes, &health);
     format.list(&row, &table(std::slice::from_ref(&row), format), "brokers")?;
     if matches!(format, Format::Table | Format::Wide) && !row.broker.listeners.is_empty() {
         line("")?;
@@ -265,6 +271,7 @@ fn table(rows: &[Row], format: Format) -> Table {
         let Row {
             broker,
             usage,
+            demoted,
             size,
             directories,
         } = row;
@@ -284,7 +291,11 @@ fn table(rows: &[Row], format: Format) -> Table {
             cells.extend([broker.broker_epoch.to_string(), time(broker.registered_at)]);
         }
         cells.extend([
-            or_dash(usage.map(|it| if it.cordoned { "yes" } else { "no" })),
+            or_dash(usage.map(|it| match (it.cordoned, demoted) {
+                (true, _) => "yes",
+                (false, true) => "demoted",
+                (false, false) => "no",
+            })),
             or_dash(usage.map(|it| it.replicas)),
             or_dash(usage.map(|it| it.leaders)),
             bytes_cell(size.bytes),

@@ -130,7 +130,7 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
     });
     let users = image.properties();
     let users = users.filter(|row| matches!(row.scope, Scope::User(_)));
-    let cordons = image.cordoned_brokers();
+    let cordons = &image.cordoned_brokers() | &image.demoted_brokers();
     let mut lines = vec![
         match backup {
             Some(_) => "from the backup, without any later changes:".to_owned(),
@@ -144,7 +144,7 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
             if ranges.is_empty() { "none" } else { &ranges }
         ),
         format!(
-            "  cordoned brokers: {}",
+            "  cordoned or demoted brokers: {}",
             if cordons.is_empty() {
                 "none".to_owned()
             } else {

@@ -295,6 +295,7 @@ fn backup_supplies_only_what_brokers_are_never_sent() {
         broker_id,
         cordoned,
     }));
+    quorum.run(Command::demote(&quorum.image, broker_id));
     let backup = quorum.image.clone();
     quorum.set("brokers/default", "log.retention.ms", "9000");
     let copies = Copies::of_all(&quorum);
@@ -318,6 +319,7 @@ fn backup_supplies_only_what_brokers_are_never_sent() {
             (image.default_partitions(), image.is_cordoned(broker_id)),
             expected
         );
+        assert_eq!(image.is_demoted(broker_id), expected.1);
         assert_eq!(
             image.setting(&Scope::Broker(None), "log.retention.ms"),
             Some("9000")

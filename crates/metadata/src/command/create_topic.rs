@@ -214,6 +214,13 @@ pub(super) fn lay_out(
 fn candidates(image: &Image, replication_factor: u32) -> Result<Vec<Candidate>, Rejection> {
     let cordoned = closed_brokers(image);
     let open = image.brokers().filter(|row| !cordoned.contains(&row.id));
+    let demoted = image.demoted_brokers();
+    let candidate = |broker: &Arc<Broker>| Candidate {
+        id: broker.id,
+        rack: broker.rack.clone(),
+        fenced: !broker.is_active(),
+        demoted: demoted.contains(&broker.id),
+    };
     let open: Vec<Candidate> = open.map(candidate).collect();
     let Some(first) = cordoned.first() else {
         return Ok(open);
@@ -238,14 +245,6 @@ fn candidates(image: &Image, replication_factor: u32) -> Result<Vec<Candidate>, 
     };
     let (code, field) = (RejectionCode::InvalidReplicationFactor, "replicationFactor");
     Err(Rejection::new(code, field, replication_factor, &rule))
-}
-
-fn candidate(broker: &Arc<Broker>) -> Candidate {
-    Candidate {
-        id: broker.id,
-        rack: broker.rack.clone(),
-        fenced: !broker.is_active(),
-    }
 }
 
 pub(super) fn check_registered(image: &Image, assigned: &[Vec<BrokerId>]) -> Result<(), Rejection> {

@@ -49,6 +49,7 @@ impl Command {
             | Self::SetFeatureLevel(_)
             | Self::SetFlags(_)
             | Self::SetCordon(_)
+            | Self::DemoteBroker(_)
             | Self::CordonDirectories(_)
             | Self::AllocateProducerIds(_)
             | Self::FindOrCreateGroup(_)

@@ -1,16 +1,18 @@
 //! `SET_CORDON` cordons or uncordons a broker. A cordoned broker keeps its replicas and its
-//! leadership, but gets no new replicas.
+//! leadership, but gets no new replicas. After `DEMOTE_BROKER`, it gets new replicas only as a
+//! follower. Uncordoning ends both.
 //!
-//! A cordon is a property in [`Scope::Cordons`], named after the broker's ID. It is kept apart from
-//! the broker's registration and configs, because both of those can be replaced as a whole.
+//! Each is a property in a scope of its own, named after the broker's ID. It is kept apart from the
+//! broker's registration and configs, because both of those can be replaced as a whole.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use super::Command;
 use super::body::Body;
 use super::decision::{Context, Decision};
 use crate::changes::Change;
-use crate::ids::BrokerId;
+use crate::ids::{BrokerId, FeatureLevel};
 use crate::image::Image;
 use crate::kafka::Registration;
 use crate::property::Property;
@@ -45,27 +47,74 @@ impl Body for SetCordon {
     }
 }
 
-impl SetCordon {
-    pub(super) fn decide(self, context: &Context<'_>) -> Result<Decision, Rejection> {
-        context.registered(self.broker_id)?;
-        let change = cordon_change(context.image, self.broker_id, self.cordoned);
-        let reply = Reply::CordonSet(change.is_some());
-        Ok(Decision::new(reply, change.into_iter().collect()))
+/// A request to demote a registered broker. It moves no leader, and leaves a cordon in place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DemoteBroker {
+    pub broker_id: BrokerId,
+}
+
+impl Body for DemoteBroker {
+    #[cfg(test)]
+    fn example() -> Option<(Self, Reply)> {
+        let broker_id = BrokerId(1);
+        Some((Self { broker_id }, Reply::CordonSet(true)))
+    }
+
+    #[cfg(test)]
+    fn draw(rng: &mut dmq_ids::Rng) -> Option<Self> {
+        let broker_id = BrokerId(rng.scaled(6));
+        Some(Self { broker_id })
     }
 }
 
-/// Returns the change that adds or removes a cordon, or `None` if there is nothing to do.
-pub(super) fn cordon_change(image: &Image, broker: BrokerId, cordoned: bool) -> Option<Change> {
-    let name = broker.to_string();
-    match (image.is_cordoned(broker), cordoned) {
-        (false, true) => Some(Change::PutProperty(Arc::new(Property {
-            scope: Scope::Cordons,
-            name,
-            value: "true".to_owned(),
-        }))),
-        (true, false) => Some(Change::DeleteProperty(Scope::Cordons.key(&name))),
-        _ => None,
+impl Command {
+    /// Returns the command that demotes a broker, or a cordon if the level has no demotions.
+    pub fn demote(image: &Image, broker_id: BrokerId) -> Self {
+        if image.feature_level() >= FeatureLevel::LONGEST_LOG {
+            return Self::DemoteBroker(DemoteBroker { broker_id });
+        }
+        Self::SetCordon(SetCordon {
+            broker_id,
+            cordoned: true,
+        })
     }
+}
+
+impl SetCordon {
+    pub(super) fn decide(self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        context.registered(self.broker_id)?;
+        if self.cordoned {
+            return Ok(mark(context.image, Scope::Cordons, self.broker_id));
+        }
+        let changes = uncordon(context.image, self.broker_id);
+        Ok(Decision::new(
+            Reply::CordonSet(!changes.is_empty()),
+            changes,
+        ))
+    }
+}
+
+impl DemoteBroker {
+    pub(super) fn decide(self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        context.registered(self.broker_id)?;
+        Ok(mark(context.image, Scope::Demotions, self.broker_id))
+    }
+}
+
+fn mark(image: &Image, scope: Scope, broker: BrokerId) -> Decision {
+    let (name, value) = (broker.to_string(), "true".to_owned());
+    let is_new = image.property(&scope, &name).is_none();
+    let change = is_new.then(|| Change::PutProperty(Arc::new(Property { scope, name, value })));
+    Decision::new(Reply::CordonSet(is_new), change.into_iter().collect())
+}
+
+/// Returns the changes that remove a broker's cordon and demotion.
+pub(super) fn uncordon(image: &Image, broker: BrokerId) -> Vec<Change> {
+    let name = broker.to_string();
+    let scopes = [Scope::Cordons, Scope::Demotions].into_iter();
+    let set = scopes.filter(|scope| image.property(scope, &name).is_some());
+    set.map(|scope| Change::DeleteProperty(scope.key(&name)))
+        .collect()
 }
 
 /// Returns the registered brokers that [accept no replicas](Image::accepts_replicas).
@@ -105,3 +154,4 @@ pub(super) fn check_not_cordoned<'a>(
 }
 
 wire_struct! { SetCordon = SetCordon { broker_id, cordoned } }
+wire_struct! { DemoteBroker = DemoteBroker { broker_id } }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::body::Body;
 use super::decision::{Context, Decision, count};
 use super::groups::move_to_active;
-use super::set_cordon::cordon_change;
+use super::set_cordon::uncordon;
 use crate::changes::Change;
 use crate::election::{after_data_loss, elect, revise};
 use crate::eligibility;
@@ -58,7 +58,7 @@ impl UnregisterBroker {
         let mut active = context.image.active_brokers();
         active.retain(|id| *id != broker.id);
         changes.extend(move_to_active(context.image, &active, context.wall_clock));
-        changes.extend(cordon_change(context.image, broker.id, false));
+        changes.extend(uncordon(context.image, broker.id));
         changes.push(Change::DeleteBroker(broker.id));
         Ok(Decision::new(reply, changes))
     }

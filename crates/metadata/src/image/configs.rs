@@ -111,7 +111,27 @@ impl Image {
 
     /// Returns the cordoned brokers, all of which are registered.
     pub fn cordoned_brokers(&self) -> BTreeSet<BrokerId> {
-        let rows = self.configs_in(&Scope::Cordons);
+        self.brokers_in(&Scope::Cordons)
+    }
+
+    /// Whether the broker is demoted, so that it gets new replicas only as a follower.
+    pub fn is_demoted(&self, broker: BrokerId) -> bool {
+        let name = broker.to_string();
+        self.property(&Scope::Demotions, &name).is_some()
+    }
+
+    /// Whether a job may move leadership to the broker.
+    pub fn accepts_leadership(&self, broker: BrokerId) -> bool {
+        !self.is_cordoned(broker) && !self.is_demoted(broker)
+    }
+
+    /// Returns the demoted brokers, all of which are registered.
+    pub fn demoted_brokers(&self) -> BTreeSet<BrokerId> {
+        self.brokers_in(&Scope::Demotions)
+    }
+
+    fn brokers_in(&self, scope: &Scope) -> BTreeSet<BrokerId> {
+        let rows = self.configs_in(scope);
         rows.filter_map(|row| row.name.parse().ok().map(BrokerId))
             .collect()
     }

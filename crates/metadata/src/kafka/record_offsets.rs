@@ -131,6 +131,10 @@ fn is_published(scope: &Scope, name: &str) -> bool {
         | Scope::ScramCredentials
         | Scope::KafkaFeatures => true,
         Scope::Kafka => name == VOTERS,
-        Scope::User(_) | Scope::Controller(_) | Scope::Cordons | Scope::Flags => false,
+        Scope::User(_)
+        | Scope::Controller(_)
+        | Scope::Demotions
+        | Scope::Cordons
+        | Scope::Flags => false,
     }
 }

@@ -15,6 +15,7 @@ fn broker(id: u32, rack: Option<u32>, fenced: bool) -> Candidate {
         id: BrokerId(id),
         rack,
         fenced,
+        demoted: false,
     }
 }
 

@@ -1,4 +1,4 @@
-//! Tests of cordons, which keep new replicas off a broker.
+//! Tests of cordons, which keep new replicas off a broker, and of demotions.
 
 use super::fixtures::{
     Cluster, assigned, brokers, by_name, cordon, create, reassign, reassignment, set,
@@ -6,7 +6,10 @@ use super::fixtures::{
 use crate::RejectionCode::{
     BrokerIdNotRegistered, InvalidConfig, InvalidReplicaAssignment, InvalidReplicationFactor,
 };
-use crate::{Batch, BrokerId, Command, CreatePartitions, Operation, Reply, UnregisterBroker};
+use crate::{
+    Batch, BrokerId, Command, CreatePartitions, FeatureLevel, Operation, Reply, UnregisterBroker,
+    balance,
+};
 
 fn grow(count: u32, replicas: Option<&[u32]>) -> Command {
     Command::CreatePartitions(CreatePartitions {
@@ -118,4 +121,81 @@ fn reassignment_may_keep_or_restore_replicas_on_cordoned_brokers() {
     assert_eq!(cluster.partition("a", 0).replicas, brokers(&[1, 2]));
     let again = reassign("a", 0, &[2, 3]);
     cluster.expect_rejection(again, InvalidReplicaAssignment, "replicas");
+}
+
+fn demote(cluster: &mut Cluster, id: u32) -> Reply {
+    cluster.expect(Command::demote(&cluster.image, BrokerId(id)))
+}
+
+#[test]
+fn demoted_brokers_are_placed_last_and_lead_only_if_no_other_can() {
+    for seed in 0..200 {
+        let mut rng = dmq_ids::Rng::new(seed);
+        let mut cluster = Cluster::with_brokers(4);
+        for id in 1..=4 {
+            if rng.once_in(2) {
+                demote(&mut cluster, id);
+            }
+            if id > 1 && rng.once_in(4) {
+                cluster.fence(id);
+            }
+        }
+        let factor = 1 + rng.scaled(4);
+        cluster.expect(create("a", 5, factor));
+        cluster.expect(grow(9, None));
+        let image = &cluster.image;
+        let is_demoted = |id: &BrokerId| image.is_demoted(*id);
+        let active = image.active_brokers();
+        for row in image.partitions() {
+            let leads = is_demoted(&row.leader.unwrap());
+            assert_eq!(leads, active.iter().all(is_demoted), "seed {seed}");
+            assert!(
+                row.replicas[1..].is_sorted_by_key(is_demoted),
+                "seed {seed}"
+            );
+            assert_eq!(
+                row.isr.len(),
+                active.len().min(factor as usize),
+                "seed {seed}"
+            );
+        }
+    }
+}
+
+#[test]
+fn demotion_keeps_a_cordon_and_ends_with_it() {
+    let mut cluster = Cluster::with_brokers(1);
+    let hash = cluster.image.state_hash();
+    for cordoned in [false, true] {
+        cluster.expect(cordon(1, cordoned));
+        for changed in [true, false] {
+            assert_eq!(demote(&mut cluster, 1), Reply::CordonSet(changed));
+        }
+        assert_eq!(cluster.image.accepts_replicas(BrokerId(1)), !cordoned);
+        assert!(!cluster.image.accepts_leadership(BrokerId(1)));
+        assert_eq!(cluster.expect(cordon(1, false)), Reply::CordonSet(true));
+        assert_eq!(cluster.image.state_hash(), hash);
+    }
+}
+
+#[test]
+fn demotion_is_a_cordon_below_level_8() {
+    let mut cluster = Cluster::at_level_with_brokers(FeatureLevel(7), 1);
+    demote(&mut cluster, 1);
+    assert!(cluster.image.is_cordoned(BrokerId(1)));
+    assert!(!cluster.image.is_demoted(BrokerId(1)));
+}
+
+#[test]
+fn demoted_broker_is_skipped_by_balancing_but_takes_over_after_a_failure() {
+    let mut cluster = Cluster::with_brokers(2);
+    cluster.expect(assigned("a", &[&[1, 2]]));
+    cluster.fence(1);
+    cluster.unfence(1);
+    cluster.set_isr("a", 0, &[1, 2]);
+    assert_eq!(balance::elections(&cluster.image).count(), 1);
+    demote(&mut cluster, 1);
+    assert_eq!(balance::elections(&cluster.image).count(), 0);
+    cluster.fence(2);
+    assert_eq!(cluster.partition("a", 0).leader, Some(BrokerId(1)));
 }

@@ -483,6 +483,9 @@ fn check_epochs(before: &Image, after: &Image) {
 
 /// Checks that only registered brokers are cordoned, and that none of them gained a replica.
 fn check_cordons(before: &Image, after: &Image) {
+    for id in after.demoted_brokers() {
+        assert!(after.broker(id).is_some(), "{id}");
+    }
     for id in after.cordoned_brokers() {
         assert!(after.broker(id).is_some(), "{id}");
         for row in after.partitions_on_any(&[id]) {

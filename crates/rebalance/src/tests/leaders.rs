@@ -86,3 +86,42 @@ fn reordering_goals_copy_nothing_and_choose_fit_leaders() {
         assert_eq!(after.plan(&goal).unwrap().moves, [], "seed {seed}");
     }
 }
+
+#[test]
+fn demoted_broker_gets_followers_and_a_single_replica_only_if_no_other_can() {
+    let counted = Model::new("---").with(0, 4, &[0, 1]).with(1, 4, &[0]);
+    let sized = Model::new("---").with_sizes(0, &[50; 4], &[0, 1]);
+    for mut model in [counted, sized.with_sizes(1, &[50; 4], &[0])] {
+        model.brokers[2].is_demoted = true;
+        let drain = Goal::Drain(vec![0]);
+        for goal in [&drain, &Goal::Rebalance, &Goal::ReplicationFactor(3)] {
+            let after = model.apply(&model.plan(goal).unwrap());
+            assert!(after.spread(0).0[2] > 0, "{goal:?}");
+            assert!(
+                after.rows.iter().all(|row| row.replicas[0] != 2),
+                "{goal:?}"
+            );
+            assert_eq!(after.plan(goal).unwrap().moves, [], "{goal:?}");
+        }
+        model.brokers[1].is_cordoned = true;
+        let after = model.apply(&model.plan(&drain).unwrap());
+        assert_eq!(after.spread(0).1, [0, 4, 0]);
+        assert_eq!(after.spread(1).1, [0, 0, 4]);
+    }
+}
+
+#[test]
+fn demoted_broker_is_last_in_every_move_that_has_another_leader() {
+    for seed in 0..300 {
+        let (mut model, goal) = draw(Kind::Any, seed, 12, 100);
+        model.brokers[0].is_demoted = true;
+        let id = model.brokers[0].id;
+        for step in model.plan(&goal).unwrap_or_default().moves {
+            let (old, new) = (&model.rows[step.partition], &step.replicas);
+            let can_lead = |it: &u32| *it != id && model.is_online(*it) && !old.failed.contains(it);
+            let is_promoted = new[0] == id && old.replicas[0] != id;
+            assert!(!(is_promoted && new.iter().any(can_lead)), "seed {seed}");
+            assert!(new[1..].is_sorted_by_key(|it| *it == id), "seed {seed}");
+        }
+    }
+}

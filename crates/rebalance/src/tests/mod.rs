@@ -38,6 +38,7 @@ impl Model {
             rack: (rack != '-').then(|| rack.to_string()),
             is_online: true,
             is_cordoned: false,
+            is_demoted: false,
             headroom: None,
         };
         Self {

@@ -54,6 +54,7 @@ pub(super) fn awaited_brokers(
 fn assess(image: &Image) -> BrokerHealth {
     let mut health = BrokerHealth::default();
     health.brokers = image.brokers().count() as u64;
+    health.demoted_brokers = image.demoted_brokers().iter().map(|id| id.0).collect();
     health.online_brokers = image.brokers().filter(|it| !it.fenced).count() as u64;
     for id in image.brokers_with_replicas() {
         match image.broker(id) {

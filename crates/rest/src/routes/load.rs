@@ -52,7 +52,7 @@ async fn cordon_broker(
     set_cordon(&app, &write, BrokerId(path.id), true).await
 }
 
-/// Uncordons a broker, so that it can get new replicas again.
+/// Uncordons a broker, so that it can get new replicas again, and ends its demotion.
 #[utoipa::path(
     delete, path = CORDON, tag = "brokers", operation_id = "uncordonBroker",
     params(BrokerPath, WriteQuery, IdempotencyKey),

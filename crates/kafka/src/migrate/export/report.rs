@@ -34,6 +34,9 @@ pub fn left_behind(image: &Image) -> Vec<String> {
     lines.extend(image.cordoned_brokers().iter().map(|id| {
         format!("the cordon of broker {id} is dropped, so KRaft will place new replicas on it")
     }));
+    lines.extend(image.demoted_brokers().iter().map(|id| {
+        format!("the demotion of broker {id} is dropped, so it will lead new partitions")
+    }));
     let groups = image.groups().count();
     if groups > 0 {
         lines.push(format!(

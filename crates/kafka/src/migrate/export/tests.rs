@@ -175,6 +175,8 @@ fn report_names_what_is_left_behind_but_no_controller_config() {
         cordoned: true,
     };
     run(&mut image, Command::SetCordon(cordon));
+    let demote = Command::demote(&image, BrokerId(7));
+    run(&mut image, demote);
 
     let lines = left_behind(&image);
     let starts = [
@@ -182,6 +184,7 @@ fn report_names_what_is_left_behind_but_no_controller_config() {
         "users/default: controller_mutation_rate=5",
         "broker 7 registered over REST",
         "the cordon of broker 7 is dropped",
+        "the demotion of broker 7 is dropped",
     ];
     assert_eq!(lines.len(), starts.len(), "{lines:?}");
     for (line, start) in lines.iter().zip(starts) {

@@ -74,6 +74,16 @@ impl Builder {
         if self.level() >= FeatureLevel::LONGEST_LOG {
             self.image
                 .update(lost_offsets::abandon(end, &ends).as_slice())?;
+            // Only now is it known that the nodes can store demotions.
+            for id in backup.into_iter().flat_map(Image::demoted_brokers) {
+                let row = self.image.broker(id).map(|_| Property {
+                    scope: Scope::Demotions,
+                    name: id.to_string(),
+                    value: "true".to_owned(),
+                });
+                self.image
+                    .update(row.map(Arc::new).map(Change::PutProperty).as_slice())?;
+            }
         }
         self.hold_missing(lineage)
     }
@@ -113,8 +123,9 @@ fn is_inherited(image: &Image, backup: &Image, row: &Property) -> bool {
         }
         Scope::User(_) => true,
         Scope::Cordons => (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some()),
-        // Flags are handled separately, the nodes register again, and brokers have the rest.
+        // Flags and demotions come later, the nodes register again, and brokers have the rest.
         Scope::Flags
+        | Scope::Demotions
         | Scope::Controller(_)
         | Scope::Group(_)
         | Scope::ClientMetrics(_)

@@ -116,6 +116,7 @@ fn is_internal(scope: &Scope) -> bool {
             | Scope::ClientQuotas
             | Scope::ScramCredentials
             | Scope::Controller(_)
+            | Scope::Demotions
             | Scope::Cordons
             | Scope::Kafka
             | Scope::KafkaFeatures
@@ -201,6 +202,7 @@ mod tests {
             (Scope::Acls, false),
             (Scope::ClientQuotas, false),
             (Scope::ScramCredentials, false),
+            (Scope::Demotions, false),
             (Scope::Cordons, false),
             (Scope::User(None), true),
         ] {

@@ -292,6 +292,7 @@ fn input(
         rack: rack_of(image, broker.id),
         is_online: broker.is_active(),
         is_cordoned: !image.accepts_replicas(broker.id),
+        is_demoted: image.is_demoted(broker.id),
         headroom: disks.headroom(broker.id),
     });
     let mut cluster = Cluster::new(brokers.collect());
