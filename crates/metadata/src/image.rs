@@ -24,6 +24,7 @@ use crate::dedup::{DedupEntry, DedupKey};
 use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
+use crate::log_dirs::ReplicaIndex;
 use crate::names::{ClusterId, TopicName};
 use crate::partition::{Partition, PartitionKey};
 use crate::property::Property;
@@ -238,6 +239,10 @@ impl Image {
         keys.iter()
             .filter_map(|key| self.partitions.get(key))
             .collect()
+    }
+
+    pub fn replica_index(&self) -> ReplicaIndex {
+        ReplicaIndex(self.indexes.partitions_by_broker.clone())
     }
 
     /// Whether any partition has a replica on `broker`.

@@ -43,6 +43,7 @@ mod ids;
 mod image;
 pub mod kafka;
 pub mod liveness;
+pub mod log_dirs;
 pub mod longest_log;
 pub mod min_isr;
 mod names;

@@ -62,6 +62,7 @@
 mod assignment;
 mod brokers;
 mod cluster;
+pub mod disks;
 mod even_load;
 mod goal;
 mod graph;
@@ -71,6 +72,7 @@ mod outcome;
 mod partitions;
 mod problem;
 mod search;
+pub mod sizes;
 mod solver;
 mod spread;
 mod tally;

@@ -8,16 +8,14 @@ mod collector;
 mod fixture;
 mod log_ends;
 mod moves;
-mod report;
-mod snapshot;
 mod source;
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
-pub use dmq_kafka::client::log_dirs::{Directory, Space};
 use dmq_metadata::{Broker, Image};
+pub use dmq_rebalance::sizes::{Directory, Report, Snapshot, Space};
 
 use self::client::Client;
 pub(crate) use self::client::TIMEOUT;
@@ -26,8 +24,6 @@ use self::collector::{Collector, Scope};
 pub(crate) use self::log_ends::LogEndClient;
 pub use self::moves::Copies;
 use self::moves::Moves;
-pub use self::report::Report;
-pub use self::snapshot::Snapshot;
 pub(crate) use self::source::blocking;
 use crate::config::SizesConfig;
 use crate::handle::Handle;
@@ -95,7 +91,7 @@ impl Sizes {
     /// Returns sizes for a plan. Those of every responsive broker are measured after this call,
     /// and any other broker has an error.
     pub async fn fresh(&self) -> Snapshot {
-        let started = Instant::now();
+        let started = uptime();
         let mut snapshot = self.not_older_than(Duration::ZERO, PLAN_WAIT).await;
         if matches!(self.origin, Origin::Brokers(..)) {
             snapshot.flag_reports_before(started);
@@ -195,7 +191,10 @@ impl Sizes {
 
     fn snapshot(&self, scope: Scope) -> Snapshot {
         match &self.origin {
-            Origin::Off => Snapshot::unknown(OFF),
+            Origin::Off => Snapshot {
+                reason: OFF.to_owned(),
+                ..Snapshot::default()
+            },
             Origin::Fixed(snapshot) => snapshot.clone(),
             Origin::Brokers(collector, interval) => {
                 let expiry = match scope {
@@ -206,6 +205,12 @@ impl Sizes {
             }
         }
     }
+}
+
+/// The clock of reports and snapshots.
+pub fn uptime() -> Duration {
+    static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    ORIGIN.elapsed()
 }
 
 fn period(partitions: usize) -> Duration {

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+pub use dmq_metadata::log_dirs::{Directory, LogDirs, Space};
 use dmq_metadata::{BrokerId, DirectoryId, Image, PartitionId, PartitionKey, TopicName};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -15,53 +16,14 @@ use crate::length_check::Reader;
 const DIRECTORIES_MAX: usize = 1_000;
 /// Paths end up in messages and metric labels.
 const PATH_CHARS_MAX: usize = 255;
-/// A broker measures its directories one after another, so the free space of one volume can differ
-/// between them by this share of its capacity.
-const DRIFT_DIVISOR: u64 = 1_000;
 
 /// A version of the request. Version 4 added the volumes, and version 5 the cordons.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version(i16);
 
-/// The capacity and free space of one or more volumes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Space {
-    pub capacity_bytes: u64,
-    pub free_bytes: u64,
-}
-
-/// What a broker has in its online log directories.
-#[derive(Debug, PartialEq, Eq)]
-pub struct LogDirs {
-    /// The replicas that are assigned to it, without stray logs and moves between its directories.
-    pub replicas: Vec<(PartitionKey, u64)>,
-    pub space: Option<Space>,
-    /// Like `space`, without the volumes whose directories are all cordoned.
-    pub open_space: Option<Space>,
-    /// Includes the offline ones.
-    pub directories: Vec<Directory>,
-}
-
-/// One log directory. The response does not have its ID.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Directory {
-    pub path: String,
-    pub is_offline: bool,
-    pub space: Option<Space>,
-}
-
 /// Formats a directory's ID as it appears in `meta.properties` and in the broker's log.
 pub fn format_directory_id(id: DirectoryId) -> String {
     URL_SAFE_NO_PAD.encode(id.0)
-}
-
-/// A log directory, or all those that share a volume.
-#[derive(Clone, Copy)]
-struct Volume {
-    space: Space,
-    /// The size of all logs, whether they are assigned or not.
-    log_bytes: u64,
-    is_open: bool,
 }
 
 impl Version {
@@ -110,57 +72,50 @@ pub fn read(
         (None, count) if count > DIRECTORIES_MAX => return Err(ClientError::Malformed),
         (None, count) => count,
     };
-    let (mut replicas, mut online, mut directories) = (Vec::new(), Vec::new(), Vec::new());
-    for _ in 0..count {
+    let mut found = LogDirs::default();
+    for position in (0..=u16::MAX).take(count) {
         let (error, path) = (error_code(&mut reader)?, reader.text()?);
         let path = String::from_utf8_lossy(path)
             .chars()
             .take(PATH_CHARS_MAX)
             .collect();
-        let before = replicas.len();
-        let log_bytes = read_topics(&mut reader, image, broker, &mut replicas)?;
+        let mut replicas = Vec::new();
+        let (logs, log_bytes) = read_topics(&mut reader, image, broker, &mut replicas)?;
         let (capacity, free) = (size(&mut reader)?, size(&mut reader)?);
-        let is_open = version.0 < 5 || reader.array()? == [0];
+        let is_cordoned = version.0 >= 5 && reader.array()? != [0];
         reader.skip(&TAGS)?;
         let sizes = capacity.filter(|bytes| *bytes > 0).zip(free);
         let space = sizes.map(|(capacity_bytes, free)| Space {
             capacity_bytes,
             free_bytes: free.min(capacity_bytes),
         });
-        directories.push(Directory {
+        found.directories.push(Directory {
             path,
             is_offline: error == Some(ResponseError::KafkaStorageError),
+            is_cordoned,
             space,
-        });
-        if error.is_some() {
-            replicas.truncate(before);
-            continue;
-        }
-        online.push(space.map(|space| Volume {
-            space,
+            logs,
             log_bytes,
-            is_open,
-        }));
+        });
+        if error.is_none() {
+            let located = replicas
+                .into_iter()
+                .map(|(key, bytes)| (key, bytes, position));
+            found.replicas.extend(located);
+        }
     }
     reader.skip(&TAGS)?;
-    let online: Option<Vec<Volume>> = online.into_iter().collect();
-    let volumes = volumes(online.unwrap_or_default());
-    Ok(LogDirs {
-        replicas,
-        space: total(volumes.iter()),
-        open_space: total(volumes.iter().filter(|volume| volume.is_open)),
-        directories,
-    })
+    Ok(found)
 }
 
-/// Adds a directory's replicas to `replicas`, and returns the size of all its logs.
+/// Adds a directory's replicas to `replicas`, and returns the number and size of all its logs.
 fn read_topics(
     reader: &mut Reader<'_>,
     image: &Image,
     broker: BrokerId,
     replicas: &mut Vec<(PartitionKey, u64)>,
-) -> Result<u64, ClientError> {
-    let mut log_bytes = 0_u64;
+) -> Result<(u64, u64), ClientError> {
+    let (mut logs, mut log_bytes) = (0, 0_u64);
     for _ in 0..length(reader)? {
         let name = str::from_utf8(reader.text()?).ok();
         let name = name.and_then(|name| TopicName::parse(name).ok());
@@ -171,6 +126,7 @@ fn read_topics(
             let _offset_lag: [u8; 8] = reader.array()?;
             let is_future = reader.array()? != [0];
             reader.skip(&TAGS)?;
+            logs += 1;
             log_bytes = log_bytes.saturating_add(bytes);
             let partition = topic.and_then(|topic| image.partition(topic, id));
             let assigned = partition.filter(|it| !is_future && it.is_replica(broker));
@@ -178,41 +134,7 @@ fn read_topics(
         }
         reader.skip(&TAGS)?;
     }
-    Ok(log_bytes)
-}
-
-/// Merges the directories that seem to share a volume, which the response does not identify. In
-/// doubt they are merged, because that understates the free space.
-fn volumes(directories: Vec<Volume>) -> Vec<Volume> {
-    let mut volumes: Vec<Volume> = Vec::new();
-    for directory in directories {
-        match volumes.iter_mut().find(|it| it.may_hold(&directory)) {
-            Some(volume) => {
-                volume.log_bytes = volume.log_bytes.saturating_add(directory.log_bytes);
-                volume.is_open |= directory.is_open;
-            }
-            None => volumes.push(directory),
-        }
-    }
-    volumes
-}
-
-impl Volume {
-    fn may_hold(&self, other: &Self) -> bool {
-        let (capacity, free) = (self.space.capacity_bytes, self.space.free_bytes);
-        let drift = capacity / DRIFT_DIVISOR;
-        // Two evenly filled disks look alike, but the logs of both do not fit into one's usage.
-        capacity == other.space.capacity_bytes
-            && free.abs_diff(other.space.free_bytes) <= drift
-            && self.log_bytes.saturating_add(other.log_bytes) <= capacity - free + drift
-    }
-}
-
-fn total<'a>(volumes: impl Iterator<Item = &'a Volume>) -> Option<Space> {
-    volumes.map(|volume| volume.space).reduce(|sum, it| Space {
-        capacity_bytes: sum.capacity_bytes.saturating_add(it.capacity_bytes),
-        free_bytes: sum.free_bytes.saturating_add(it.free_bytes),
-    })
+    Ok((logs, log_bytes))
 }
 
 fn length(reader: &mut Reader<'_>) -> Result<usize, ClientError> {

@@ -234,8 +234,10 @@ fn only_current_assigned_replicas_in_online_directories_count() {
         directory(10 * GB, 9 * GB, &[("orders", 1, 20, false)]),
     ]);
     let found = found.unwrap();
-    assert_eq!(found.replicas, [(key(0), 10), (key(1), 20)]);
-    assert_eq!(gigabytes(found.space), Some((110, 49)));
+    assert_eq!(found.replicas, [(key(0), 10, 0), (key(1), 20, 2)]);
+    // Kafka counts future and stray logs when it picks a directory.
+    let first = &found.directories[0];
+    assert_eq!((first.logs, first.log_bytes), (5, 135));
     let each = found.directories.iter();
     let each = each.map(|it| (it.path.as_str(), it.is_offline, gigabytes(it.space)));
     assert!(each.eq([
@@ -246,19 +248,7 @@ fn only_current_assigned_replicas_in_online_directories_count() {
 }
 
 #[test]
-fn directories_on_one_volume_count_once() {
-    let space = |second_free, logs| {
-        let disk = |free| directory(100 * GB, free, &[("orders", 0, logs, false)]);
-        gigabytes(read(&[disk(40 * GB), disk(second_free)]).unwrap().space)
-    };
-    assert_eq!(space(40 * GB - 4096, 30 * GB), Some((100, 40)));
-    assert_eq!(space(40 * GB, 60 * GB), Some((200, 80)));
-    assert_eq!(space(50 * GB, GB), Some((200, 90)));
-    assert_eq!(space(-1, GB), None);
-}
-
-#[test]
-fn cordoned_volume_is_not_open() {
+fn cordon_is_read_for_each_directory() {
     let mut bytes = encode(
         0,
         &[directory(100 * GB, 40 * GB, &[]), directory(GB, GB, &[])],
@@ -268,8 +258,8 @@ fn cordoned_volume_is_not_open() {
     bytes.insert(end, 0);
     bytes.insert(end - 21, 1);
     let found = log_dirs::read(version(5), &bytes, &image(), BrokerId(1)).unwrap();
-    assert_eq!(gigabytes(found.space), Some((101, 41)));
-    assert_eq!(gigabytes(found.open_space), Some((1, 1)));
+    let cordons = found.directories.iter().map(|it| it.is_cordoned);
+    assert!(cordons.eq([true, false]));
 }
 
 #[test]
@@ -296,12 +286,9 @@ fn damaged_response_is_rejected_or_names_only_assigned_replicas() {
         bytes[usize::from(first) % valid.len()] = value;
         bytes[usize::from(second) % valid.len()] = 0xff;
         if let Ok(found) = log_dirs::read(version, &bytes, &image, BrokerId(1)) {
-            assert!(found.replicas.iter().all(|(it, _)| *it < key(3)));
-            assert!(
-                found
-                    .space
-                    .is_none_or(|it| it.free_bytes <= it.capacity_bytes)
-            );
+            assert!(found.replicas.iter().all(|(it, ..)| *it < key(3)));
+            let mut spaces = found.directories.iter().filter_map(|it| it.space);
+            assert!(spaces.all(|it| it.free_bytes <= it.capacity_bytes));
         }
     }
 }

@@ -142,7 +142,7 @@ mod tests {
             let reported = [0_usize, 1, 2].map(|at| Directory {
                 path: format!("/{at}"),
                 is_offline: at < failed,
-                space: None,
+                ..Directory::default()
             });
             merge(BrokerId(1), online, &offline, &reported)
                 .remove(0)

@@ -57,7 +57,7 @@ fn broker_size(sizes: &Snapshot, id: BrokerId) -> BrokerSize {
     size.bytes = report.map(Report::total_bytes);
     size.capacity_bytes = space.map(|space| space.capacity_bytes);
     size.free_bytes = space.map(|space| space.free_bytes);
-    size.age_ms = report.map(|report| millis(report.age()));
+    size.age_ms = report.map(|report| millis(sizes.age_of(report)));
     size.error = sizes.error(id).map(str::to_owned);
     size
 }
@@ -180,7 +180,7 @@ impl Listing {
                 let report = self.sizes.broker(*id);
                 let own = report.map(|it| it.replica_bytes(partition.key()).unwrap_or(0));
                 size.replica_bytes = size.replica_bytes.saturating_add(own.unwrap_or(bytes));
-                oldest = oldest.max(report.map(Report::age));
+                oldest = oldest.max(report.map(|it| self.sizes.age_of(it)));
             }
         }
         size.age_ms = millis(oldest?);

@@ -126,11 +126,11 @@ async fn full_directory_is_a_warning_although_its_broker_has_room() {
     for (path, free_bytes) in [("/a", 70), ("/b", 150), ("/c", 1_000)] {
         report.directories.push(Directory {
             path: path.to_owned(),
-            is_offline: false,
             space: Some(Space {
                 capacity_bytes: 1_000,
                 free_bytes,
             }),
+            ..Directory::default()
         });
     }
     let (server, _) = cluster(Sizes::fixed([(BrokerId(1), report)].into_iter().collect()));

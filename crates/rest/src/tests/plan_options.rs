@@ -1,7 +1,7 @@
 //! Tests plans with sizes, checks, topic patterns and the goals for leaders.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use dmq_api::rest::planning::{Plan, PlanSpec, matches};
 use dmq_api::rest::plans::PlanResponse;
@@ -111,7 +111,7 @@ async fn outdated_or_missing_reports_are_checks_if_the_plan_copies() {
     let (disks, partitions) = ([Some((10, 1_000)); 2], [(1, 10)]);
     let drain = json!({"goal": "DRAIN", "brokers": [1]});
     let outdated = sized_with(&disks, &partitions, |sizes| {
-        sizes.flag_reports_before(Instant::now() + Duration::from_secs(1));
+        sizes.flag_reports_before(Duration::from_secs(1));
     });
     let risky = plan(&outdated, &drain).await;
     assert!(checks(&risky, &["broker 2", "not responded in time"]));

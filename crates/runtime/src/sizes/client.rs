@@ -23,7 +23,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
-use super::report::Report;
+use super::Report;
 use super::source::{Connection, Question, Source, Stream, blocking};
 use crate::config::{SizesConfig, authority, file_watcher, without_brackets};
 use crate::net::tls::kafka::client as tls;
@@ -104,7 +104,11 @@ impl Source for Client {
         let (version, response) = fetched.map_err(|failure| self.explain_at(listener, failure))?;
         let decode = move || {
             let read = log_dirs::read(version, &response, &question.image, question.broker.id);
-            read.map(Report::from).map_err(|error| error.to_string())
+            let found = read.map_err(|error| error.to_string());
+            found.map(|found| match question.only {
+                Some(_) => Report::from(found),
+                None => Report::of(found, &question.image, question.broker.id),
+            })
         };
         self.core.run(decode).await?
     }

@@ -12,9 +12,8 @@ use futures::future::join_all;
 use tokio::sync::OwnedMutexGuard;
 use tokio::task::JoinHandle;
 
-use super::report::Report;
-use super::snapshot::Snapshot;
 use super::source::{Connection, Question, Source};
+use super::{Report, Snapshot, uptime};
 
 const NOT_CONTROLLER: &str =
     "only the controller has them, and this node could not forward the request to it";
@@ -118,6 +117,7 @@ impl Collector {
             return Snapshot::unknown(NOT_CONTROLLER);
         };
         let mut snapshot = Snapshot::unknown(NO_BROKER);
+        snapshot.now = uptime();
         for broker in image.brokers() {
             let (report, error) = match slots.get(&broker.id) {
                 Some(slot) => slot.latest(scope, expiry),
@@ -215,7 +215,7 @@ impl Slot {
     fn latest(&self, scope: Scope, expiry: Duration) -> (Option<Arc<Report>>, Option<String>) {
         let mut state = lock(&self.state);
         let report = state.latest(scope).report.clone();
-        let report = report.filter(|it| it.age() < expiry);
+        let report = report.filter(|it| uptime().saturating_sub(it.asked_at) < expiry);
         let error = state.error().map(str::to_owned);
         let error = error.or_else(|| report.is_none().then(|| NO_RESPONSE.to_owned()));
         (report, error)
@@ -231,7 +231,9 @@ impl Slot {
         let latest = state.latest(scope);
         match outcome {
             Ok(mut report) => {
-                report.asked_at = started;
+                // In this order, the result is never earlier than the request.
+                let (took, now) = (started.elapsed(), uptime());
+                report.stamp(now.saturating_sub(took), latest.report.as_deref());
                 (latest.report, latest.failure) = (Some(Arc::new(report)), None);
             }
             Err(error) => latest.failure = Some((error, started.elapsed())),

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use dmq_api::rest::progress::CopyProgress;
 use dmq_metadata::{BrokerId, Image, Partition, PartitionKey};
 
-use super::snapshot::Snapshot;
+use super::Snapshot;
 
 /// How long an observation keeps most of its weight. Kafka's throttle averages over 11 seconds,
 /// and sends in bursts within them.

@@ -7,7 +7,7 @@ use dmq_kafka::client::log_dirs::Version;
 use dmq_metadata::{Broker, Image, PartitionKey};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::report::Report;
+use super::Report;
 
 pub(super) struct Question {
     pub(super) broker: Arc<Broker>,

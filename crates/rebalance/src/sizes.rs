@@ -1,20 +1,27 @@
 //! The latest reports of all brokers, and the sizes that follow from them.
+//! A time is a `Duration` since an origin that the caller chooses.
+
+mod report;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+pub use dmq_metadata::log_dirs::{Directory, LogDirs, Space};
 use dmq_metadata::{BrokerId, Partition, PartitionKey};
 
-use super::report::Report;
+pub use self::report::Report;
 
-/// The sizes at one time. It never changes, and clones share the reports.
+/// The sizes at one time. Clones share the reports. By default, sizes are not collected.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
-    pub(super) reports: BTreeMap<BrokerId, Arc<Report>>,
-    pub(super) errors: BTreeMap<BrokerId, String>,
-    /// Applies only while there is no report.
-    pub(super) reason: String,
+    pub reports: BTreeMap<BrokerId, Arc<Report>>,
+    pub errors: BTreeMap<BrokerId, String>,
+    /// Why there is no report. Applies only while there is none.
+    pub reason: String,
+    pub now: Duration,
+    /// Whether the nodes are set up to collect sizes, so that users expect moves to respect them.
+    pub is_collected: bool,
 }
 
 impl Snapshot {
@@ -22,12 +29,13 @@ impl Snapshot {
     pub fn unknown(reason: impl Into<String>) -> Self {
         Self {
             reason: reason.into(),
+            is_collected: true,
             ..Self::default()
         }
     }
 
     /// Records an error for each broker whose report was requested before `time`.
-    pub fn flag_reports_before(&mut self, time: Instant) {
+    pub fn flag_reports_before(&mut self, time: Duration) {
         for (id, _) in self.reports.iter().filter(|(_, it)| it.asked_at < time) {
             let error = || "it has not responded in time".to_owned();
             self.errors.entry(*id).or_insert_with(error);
@@ -41,7 +49,14 @@ impl Snapshot {
 
     /// Returns the age of the oldest report.
     pub fn age(&self) -> Option<Duration> {
-        self.reports.values().map(|report| report.age()).max()
+        self.reports
+            .values()
+            .map(|report| self.age_of(report))
+            .max()
+    }
+
+    pub fn age_of(&self, report: &Report) -> Duration {
+        self.now.saturating_sub(report.asked_at)
     }
 
     /// Returns a broker's latest report, unless the broker is down or the report has expired.
