@@ -172,6 +172,41 @@ mod tests {
     }
 
     #[test]
+    fn duration_flags_accept_units_and_bare_numbers() {
+        let words = ["ms", "seconds", "days", "timeout", "wait", "interval"];
+        let (mut commands, mut checked) =
+            (vec![Args::command(), crate::plugin::Args::command()], 0);
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            for flag in command.get_arguments() {
+                let name = flag.get_long().unwrap_or_default();
+                if !flag.get_action().takes_values()
+                    || !name.split('-').any(|it| words.contains(&it))
+                {
+                    continue;
+                }
+                let value = clap::Arg::new("value").value_parser(flag.get_value_parser().clone());
+                let parser = clap::Command::new("test").arg(value);
+                for text in ["90", "90s", "1m30s", "90000ms"] {
+                    let parsed = parser.clone().try_get_matches_from(["test", text]);
+                    assert!(parsed.is_ok(), "{command} --{name} {text}");
+                }
+                checked += 1;
+            }
+        }
+        assert!(checked > 9);
+    }
+
+    #[test]
+    fn every_resource_can_be_described() {
+        for cli in [Args::command(), crate::plugin::Args::command()] {
+            for resource in cli.get_subcommands().filter(|it| it.has_subcommands()) {
+                assert!(resource.find_subcommand("describe").is_some(), "{resource}");
+            }
+        }
+    }
+
+    #[test]
     fn manual_documents_every_command() {
         let directory = std::env::var("CARGO_MANIFEST_DIR").unwrap();
         let manual =

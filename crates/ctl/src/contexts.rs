@@ -26,6 +26,7 @@ const URL_DEFAULT: &str = "localhost:8080";
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// List contexts.
+    #[command(alias = "describe")]
     List,
     /// Save --url, --token-file, --ca-file, --cert-file and --key-file as a named context.
     Set {

@@ -47,14 +47,13 @@ pub(crate) struct Options {
     #[arg(long, global = true)]
     pub(crate) local: bool,
     /// Timeout for each request, including retries.
-    #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = seconds, global = true)]
+    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = seconds, global = true)]
     pub(crate) timeout: u64,
 }
 
-/// Parses seconds with an optional `s` suffix, since `kubectl` users tend to write `30s`.
 fn seconds(text: &str) -> Result<u64, &'static str> {
-    let number = text.strip_suffix('s').unwrap_or(text).parse().ok();
+    let number = dmq_settings::units::duration_in(text, 1_000).ok();
     number
         .filter(|number| (1..=3600).contains(number))
-        .ok_or("expected a whole number of seconds from 1 to 3600")
+        .ok_or("expected whole seconds from 1s to 1h, such as 30s or 2m")
 }

@@ -4,31 +4,23 @@ pub(crate) mod values;
 
 use std::time::Duration;
 
+use dmq_settings::units::{Decimal, milliseconds};
+
 /// A lower rate is almost certainly a number whose unit was forgotten.
 const RATE_MIN: u128 = 1_000;
 const RATE_MAX: u128 = 1 << 50;
 const EXPECTED_RATE: &str = "expected bytes per second, such as 50000000, 50MB, 50MiB or 1.5G/s";
-const EXPECTED_DURATION: &str = "expected a duration in ms, s, m, h, d or w, such as 90s or 1h30m";
 /// Far enough below the limit of `Instant` that a caller can add it to the current time.
-const DURATION_MAX_MS: u64 = 3_650 * DAY_MS;
-const DAY_MS: u64 = 86_400_000;
-
-/// A non-negative decimal number, held exactly.
-#[derive(Clone, Copy)]
-struct Decimal {
-    digits: u128,
-    scale: u128,
-}
+const DURATION_MAX: Duration = Duration::from_hours(3_650 * 24);
 
 /// Parses a duration such as `90s`, `10m` or `7d`. A bare number is seconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, &'static str> {
-    let millis = match Decimal::split(text.trim()) {
-        Some((seconds, "")) => seconds.exactly(1_000)?,
-        _ => milliseconds(text)?,
+    let duration = match (text.parse(), Decimal::split(text.trim())) {
+        (Ok(seconds), _) => Duration::from_secs(seconds),
+        (_, Some((seconds, ""))) => Duration::from_millis(seconds.exactly(1_000)?),
+        _ => Duration::from_millis(milliseconds(text)?),
     };
-    let millis = Some(millis).filter(|millis| *millis <= DURATION_MAX_MS);
-    let duration = millis.map(Duration::from_millis);
-    duration.ok_or("the duration cannot exceed 3650d")
+    Ok(duration.min(DURATION_MAX))
 }
 
 /// Parses bytes per second. `K`, `M` and `G` are powers of 1000, and `Ki`, `Mi` and `Gi` of 1024.
@@ -44,37 +36,6 @@ pub(crate) fn rate(text: &str) -> Result<u64, &'static str> {
     }
     let rate = u64::try_from(rate).ok().filter(|_| rate <= RATE_MAX);
     rate.ok_or("the rate is too high; omit --throttle to copy at full speed")
-}
-
-/// Adds up terms that each have a unit, such as `1h30m`.
-fn milliseconds(text: &str) -> Result<u64, &'static str> {
-    let (mut rest, mut total) = (text.trim(), 0_u64);
-    loop {
-        let (number, tail) = Decimal::split(rest).ok_or(EXPECTED_DURATION)?;
-        let end = tail.find(|c: char| !c.is_ascii_alphabetic());
-        let (unit, tail) = tail.split_at(end.unwrap_or(tail.len()));
-        if unit == "M" {
-            return Err("M could mean minutes or months; write m for minutes, or use days");
-        }
-        let factor = milliseconds_in(&unit.to_ascii_lowercase()).ok_or(EXPECTED_DURATION)?;
-        let sum = total.checked_add(number.exactly(factor)?);
-        (rest, total) = (tail.trim_start(), sum.ok_or(Decimal::TOO_LARGE)?);
-        if rest.is_empty() {
-            return Ok(total);
-        }
-    }
-}
-
-fn milliseconds_in(unit: &str) -> Option<u64> {
-    Some(match unit {
-        "ms" => 1,
-        "s" | "sec" | "secs" | "second" | "seconds" => 1_000,
-        "m" | "min" | "mins" | "minute" | "minutes" => 60_000,
-        "h" | "hr" | "hrs" | "hour" | "hours" => 3_600_000,
-        "d" | "day" | "days" => DAY_MS,
-        "w" | "week" | "weeks" => 7 * DAY_MS,
-        _ => return None,
-    })
 }
 
 fn bytes_in(unit: &str) -> Option<u64> {
@@ -105,30 +66,6 @@ fn without_per_second(unit: &str) -> &str {
     size.unwrap_or(unit).trim_end()
 }
 
-impl Decimal {
-    const TOO_LARGE: &str = "the value is too large";
-
-    /// Splits text into the number that it starts with, and the rest.
-    fn split(text: &str) -> Option<(Self, &str)> {
-        let end = text.find(|c: char| !c.is_ascii_digit() && c != '.');
-        let (number, rest) = text.split_at(end.unwrap_or(text.len()));
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        // With at most 18 decimals, a product that saturates is still too large for any caller.
-        let scale = 10_i64.checked_pow(fraction.len().try_into().ok()?)?;
-        let scale = scale.unsigned_abs().into();
-        let digits = [whole, fraction].concat().parse().ok()?;
-        Some((Self { digits, scale }, rest.trim_start()))
-    }
-
-    /// Multiplies the number by `factor`, without rounding.
-    fn exactly(self, factor: u64) -> Result<u64, &'static str> {
-        let product = self.digits.saturating_mul(factor.into());
-        let whole = u64::try_from(product / self.scale).map_err(|_| Self::TOO_LARGE)?;
-        let whole = Some(whole).filter(|_| product.is_multiple_of(self.scale));
-        whole.ok_or("the value is not a whole number of the unit in which it is stored")
-    }
-}
-
 #[cfg(test)]
 pub(crate) mod tests {
     use proptest::prelude::*;
@@ -151,6 +88,7 @@ pub(crate) mod tests {
         ] {
             assert_eq!(duration(text).map(|it| it.as_secs()), Ok(5_400), "{text}");
         }
+        assert_eq!(duration(&u64::MAX.to_string()), Ok(DURATION_MAX));
         assert_eq!(duration("7d"), duration("1w"));
         assert_eq!(duration("0.25"), Ok(Duration::from_millis(250)));
     }
@@ -160,7 +98,6 @@ pub(crate) mod tests {
         for (text, cause) in [
             ("1M", "months"),
             ("0.5ms", "whole number"),
-            ("3651d", "cannot exceed"),
             ("99999999999999999999d", "too large"),
             ("1h30", "expected"),
             ("1y", "expected"),

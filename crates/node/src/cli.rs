@@ -12,6 +12,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Arg, ArgMatches, Args, Command, Parser, Subcommand};
 use dmq_metadata::Incarnation;
 use dmq_settings::table::{CLUSTER_ID, LOG_DIR, NODE_ID, NODE_ID_BASE, POD_INDEX, SETTINGS};
+use dmq_settings::units::duration_in;
 use dmq_settings::{Kind, Setting};
 
 pub use self::examples::parse;
@@ -87,8 +88,8 @@ pub struct DevArgs {
     /// With --kafka, the client port of broker 0; the other brokers use the following ports
     #[arg(long, default_value_t = 19_092, value_parser = clap::value_parser!(u16).range(1..=65000))]
     pub broker_port: u16,
-    /// Election timeout in milliseconds
-    #[arg(long, default_value_t = 1000)]
+    /// Election timeout in milliseconds, or with a unit such as 2s
+    #[arg(long, default_value_t = 1000, value_parser = |text: &str| duration_in(text, 1))]
     pub election_timeout_ms: u64,
 }
 
@@ -132,6 +133,7 @@ impl Args for KeyFlags {
         SETTINGS.iter().fold(command, |command, key| {
             let help = format!("{} [env: {}]", key.about(), key.environment_variable());
             let value_name = match key.kind {
+                _ if key.unit_ms().is_some() => "DURATION",
                 Kind::Number(..) | Kind::Signed(..) => "NUMBER",
                 Kind::Nodes => "LIST",
                 _ => "TEXT",
@@ -154,8 +156,13 @@ impl Args for KeyFlags {
 
 impl clap::FromArgMatches for KeyFlags {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let given = |path: &str| matches.get_one::<String>(path).cloned();
-        let pair = |key: &Setting| Some((key.path.to_owned(), given(key.path)?));
+        let pair = |key: &Setting| {
+            let text = matches.get_one::<String>(key.path)?;
+            // An invalid duration is left to the configuration, whose error states the range.
+            let number = key.unit_ms().and_then(|unit| duration_in(text, unit).ok());
+            let value = number.map_or_else(|| text.clone(), |number| number.to_string());
+            Some((key.path.to_owned(), value))
+        };
         Ok(Self(SETTINGS.iter().filter_map(pair).collect()))
     }
 
@@ -373,4 +380,55 @@ pub enum SnapshotCommand {
 pub struct DirectoryArgs {
     /// Data directory, `<log-dir>/node-<id>` (`snapshot dump` also accepts a snapshot file)
     pub path: PathBuf,
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory as _;
+
+    use super::*;
+
+    #[test]
+    fn duration_flags_accept_units_and_bare_numbers() {
+        let words = ["ms", "seconds", "days", "timeout", "wait", "interval"];
+        let (mut commands, mut checked) = (vec![Cli::command()], 0);
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            for flag in command.get_arguments() {
+                let name = flag.get_long().unwrap_or_default();
+                if !flag.get_action().takes_values()
+                    || !name.split('-').any(|it| words.contains(&it))
+                {
+                    continue;
+                }
+                let value = Arg::new("value").value_parser(flag.get_value_parser().clone());
+                let parser = Command::new("test").arg(value);
+                for text in ["90", "90s", "1m30s", "90000ms"] {
+                    let parsed = parser.clone().try_get_matches_from(["test", text]);
+                    assert!(parsed.is_ok(), "{command} --{name} {text}");
+                }
+                let key = SETTINGS.iter().find(|key| key.path == name);
+                assert!(key.is_none_or(|key| key.unit_ms().is_some()), "{name}");
+                checked += 1;
+            }
+        }
+        assert!(checked > 9);
+    }
+
+    #[test]
+    fn duration_is_converted_to_the_unit_of_its_key() {
+        for (flag, expected) in [
+            ("--broker.session-timeout-ms=1.5m", "90000"),
+            ("--broker.session-timeout-ms=900", "900"),
+            ("--kafka.quota-burst-seconds=2m", "120"),
+            ("--kafka.quota-burst-seconds=1500ms", "1500ms"),
+            ("--server.port=1s", "1s"),
+        ] {
+            let cli = Cli::try_parse_from(["dmq-metadata", "serve", flag]).unwrap();
+            assert!(
+                matches!(cli.command, CliCommand::Serve(it) if it.keys.0[0].1 == expected),
+                "{flag}"
+            );
+        }
+    }
 }

@@ -66,8 +66,8 @@ pub struct Args {
     /// Namespace of the Lease. Defaults to the operator's namespace.
     #[arg(long, env = "DMQ_OPERATOR_LEASE_NAMESPACE", global = true)]
     pub lease_namespace: Option<String>,
-    /// Seconds without a Lease renewal before another replica takes over (5 to 300).
-    #[arg(long, env = "DMQ_OPERATOR_LEASE_SECONDS", default_value_t = 10, value_parser = clap::value_parser!(u64).range(5..=300))]
+    /// Time without a Lease renewal before another replica takes over (5s to 5m).
+    #[arg(long, env = "DMQ_OPERATOR_LEASE_SECONDS", default_value_t = 10, value_parser = lease_seconds)]
     pub lease_seconds: u64,
     /// Port that serves /livez, /readyz and /metrics.
     #[arg(long, env = "DMQ_OPERATOR_HEALTH_PORT", default_value_t = 8081)]
@@ -125,6 +125,12 @@ const MODULES: [&str; 15] = [
     "tokio",
     "tower",
 ];
+
+fn lease_seconds(text: &str) -> Result<u64, &'static str> {
+    let seconds = dmq_settings::units::duration_in(text, 1_000).ok();
+    let seconds = seconds.filter(|seconds| (5..=300).contains(seconds));
+    seconds.ok_or("expected whole seconds from 5s to 5m")
+}
 
 fn log_filter(text: &str) -> Result<String, &'static str> {
     dmq_settings::log_filter::parse(text, &MODULES).ok_or(dmq_settings::log_filter::RULE)

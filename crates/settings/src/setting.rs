@@ -69,6 +69,15 @@ impl Setting {
         }
     }
 
+    /// Returns the milliseconds in the unit of a duration, or `None` for any other setting.
+    pub fn unit_ms(&self) -> Option<u32> {
+        match self.path.rsplit('-').next()? {
+            "ms" => Some(1),
+            "seconds" => Some(1_000),
+            _ => None,
+        }
+    }
+
     /// Describes a valid value, for error messages.
     pub fn rule(&self) -> String {
         match self.kind {

@@ -24,6 +24,7 @@ const EXACT_PRINCIPAL: &str = "A principal is case-sensitive and has a type, as 
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// List Kafka ACLs, optionally only those of some resources or principals.
+    #[command(alias = "describe")]
     List {
         #[command(flatten)]
         resources: Resources,

@@ -25,6 +25,7 @@ pub(crate) enum Command {
     /// List registered brokers, with their replicas, leaders and disk usage.
     List,
     /// Describe a broker, with its listeners, replicas, leaders and disk usage.
+    #[command(alias = "describe")]
     Get {
         /// Broker ID.
         id: u32,

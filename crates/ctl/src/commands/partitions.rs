@@ -23,6 +23,7 @@ use crate::table::Table;
 pub(crate) enum Command {
     /// List partitions, sorted by topic and partition number. If you select several states, a
     /// partition in any of them is listed.
+    #[command(alias = "describe")]
     List(Filter),
     /// Move leadership back to the preferred replicas, or elect leaders for offline partitions.
     Elect(Elect),

@@ -53,9 +53,15 @@ pub(crate) enum ConnectedCommand {
         /// same ID. Safe to run again.
         #[arg(long)]
         voter: bool,
-        /// With --voter, give up after this many seconds without progress.
-        #[arg(long, value_name = "SECONDS", default_value_t = 30, requires = "voter")]
-        progress_timeout: u64,
+        /// With --voter, give up after this long without progress.
+        #[arg(
+            long,
+            value_name = "DURATION",
+            default_value = "30s",
+            requires = "voter"
+        )]
+        #[arg(value_parser = crate::units::duration)]
+        progress_timeout: Duration,
     },
     /// Remove an observer or a voter. On Kubernetes, change spec.replicas instead.
     Remove {
@@ -121,7 +127,7 @@ impl ConnectedCommand {
                 voter,
                 progress_timeout,
             } => {
-                let timeout = voter.then(|| Duration::from_secs(progress_timeout));
+                let timeout = voter.then_some(progress_timeout);
                 crate::commands::members::add(connection, &address, timeout, format).await
             }
             Self::Remove { node } => {

@@ -23,6 +23,7 @@ use crate::units;
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// List the partitions that are moving, and any unfinished drain or leftover throttle.
+    #[command(alias = "describe")]
     List,
     /// Wait until no partition is moving, and then remove any throttle that dmqctl set.
     Wait {

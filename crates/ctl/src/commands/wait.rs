@@ -29,9 +29,9 @@ pub(crate) struct Command {
     /// Wait until this node is running and has applied everything that is committed.
     #[arg(long, value_name = "NODE", group = "condition")]
     caught_up: Option<u32>,
-    /// Fail after this many seconds instead of waiting indefinitely. With 0, check once.
-    #[arg(long, value_name = "SECONDS")]
-    max_wait: Option<u64>,
+    /// Fail after this long, such as 10m, instead of waiting indefinitely. With 0, check once.
+    #[arg(long, value_name = "DURATION", value_parser = crate::units::duration)]
+    max_wait: Option<Duration>,
 }
 
 #[derive(Clone, Copy)]
@@ -69,7 +69,7 @@ impl Command {
 pub(super) async fn until(
     subject: &str,
     goal: &str,
-    max_wait: Option<u64>,
+    max_wait: Option<Duration>,
     mut check: impl AsyncFnMut() -> anyhow::Result<Outcome>,
 ) -> anyhow::Result<String> {
     let started = Instant::now();
@@ -82,7 +82,7 @@ pub(super) async fn until(
             Err(error) => reason_to_retry(error)?,
         };
         let waited = started.elapsed().as_secs();
-        if max_wait.is_some_and(|limit| waited >= limit) {
+        if max_wait.is_some_and(|limit| started.elapsed() >= limit) {
             bail!("{subject} is not {goal} after {waited} s: {reason}");
         }
         let is_due = reported

@@ -1,8 +1,9 @@
 //! Converts config and quota values with units, such as `7d`, to the numbers that Kafka stores.
 
 use anyhow::anyhow;
+use dmq_settings::units::{Decimal, milliseconds, milliseconds_in};
 
-use super::{Decimal, bytes_in, is_bits, milliseconds, milliseconds_in, without_per_second};
+use super::{bytes_in, is_bits, without_per_second};
 use crate::output::print_stderr;
 
 /// The topic configs that have a unit. A node lists the configs of a topic only once it exists.

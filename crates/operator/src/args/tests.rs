@@ -100,3 +100,29 @@ fn empty_proxy_is_treated_as_unset() {
     assert_eq!(egress.https_proxy, None);
     assert_eq!(egress.no_proxy.as_deref(), Some(".svc"));
 }
+
+#[test]
+fn duration_flags_accept_units_and_bare_numbers() {
+    let words = ["ms", "seconds", "days", "timeout", "wait", "interval"];
+    let (mut commands, mut checked) = (vec![<Args as clap::CommandFactory>::command()], 0);
+    while let Some(command) = commands.pop() {
+        commands.extend(command.get_subcommands().cloned());
+        for flag in command.get_arguments() {
+            let name = flag.get_long().unwrap_or_default();
+            if !flag.get_action().takes_values() || !name.split('-').any(|it| words.contains(&it)) {
+                continue;
+            }
+            let value = clap::Arg::new("value").value_parser(flag.get_value_parser().clone());
+            let parser = clap::Command::new("test").arg(value);
+            for text in ["90", "90s", "1m30s", "90000ms"] {
+                let parsed = parser.clone().try_get_matches_from(["test", text]);
+                assert!(parsed.is_ok(), "{command} --{name} {text}");
+            }
+            checked += 1;
+        }
+    }
+    assert!(checked > 0);
+    for text in ["120", "2m"] {
+        assert_eq!(parse(&["--lease-seconds", text]).lease_seconds, 120);
+    }
+}

@@ -1,5 +1,7 @@
 //! `brokers wait`: polls a broker's restart probes.
 
+use std::time::Duration;
+
 use anyhow::{Context as _, bail, ensure};
 use dmq_api::rest::broker_health::{BrokerPostRestart, BrokerPreRestart};
 use serde_json::json;
@@ -21,9 +23,9 @@ pub(crate) struct Command {
     /// Ignore the partitions that have too few replicas to stay available during any restart.
     #[arg(long, conflicts_with = "caught_up")]
     accept_downtime: bool,
-    /// Fail after this many seconds instead of waiting indefinitely. With 0, check once.
-    #[arg(long, value_name = "SECONDS")]
-    max_wait: Option<u64>,
+    /// Fail after this long, such as 10m, instead of waiting indefinitely. With 0, check once.
+    #[arg(long, value_name = "DURATION", value_parser = crate::units::duration)]
+    max_wait: Option<Duration>,
 }
 
 impl Command {
