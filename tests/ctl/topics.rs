@@ -156,3 +156,44 @@ async fn quota_with_a_unit_is_stored_as_a_number() -> anyhow::Result<()> {
     );
     Ok(())
 }
+
+#[tokio::test]
+#[ignore = "needs a server: cargo xtask test ctl"]
+async fn cluster_defaults_are_suggested_and_used_on_request() -> anyhow::Result<()> {
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1).with_kafka()).await?;
+    let shell = Shell::new(&url(&mut quorum, 1)?)?;
+    shell.out("dmqctl brokers cordon 103")?;
+    shell.out("dmqctl configs set brokers default num.partitions=4")?;
+    check(
+        &shell,
+        &[
+            (
+                1,
+                "topics create xa",
+                "add --cluster-defaults for the cluster's default of 1",
+            ),
+            (0, "topics create xa --cluster-defaults", "created"),
+            (0, "topics create xb --cluster-defaults -p 2", "created"),
+            (0, "topics create xc -r 1", "created"),
+        ],
+    )?;
+    assert_eq!(
+        rows(&shell, "topics list --prefix x")?,
+        ["xa 4 1 -", "xb 2 1 -", "xc 1 1 -"]
+    );
+    assert!(
+        !shell
+            .exits(1, "dmqctl topics create d -r 3")?
+            .contains("built-in")
+    );
+
+    let (_quorum, shell) = sample_quorum(1).await?;
+    check(
+        &shell,
+        &[(
+            1,
+            "topics create a --cluster-defaults",
+            "only a Kafka cluster",
+        )],
+    )
+}

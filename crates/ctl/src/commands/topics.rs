@@ -4,8 +4,10 @@ mod alter;
 mod assignment;
 mod show;
 
+use anyhow::Context as _;
 use clap::Subcommand;
 use dmq_api::client::ClientError;
+use dmq_api::rest::configs::ConfigsResponse;
 use dmq_api::rest::topics::{ConfigValue, CreateTopicRequest};
 use http::HeaderValue;
 use serde_json::json;
@@ -15,7 +17,7 @@ use self::assignment::ReplicaLists;
 use crate::checks;
 use crate::commands::configs::setting;
 use crate::commands::topic_lookup::{get, latest, name};
-use crate::connect::Connection;
+use crate::connect::{Connection, Freshness};
 use crate::hints::has_code;
 use crate::output::{Format, line};
 use crate::units::values::{Unit, stored};
@@ -70,15 +72,18 @@ pub(crate) enum Command {
 pub(crate) struct Create {
     #[command(flatten)]
     write: Write,
-    /// Number of partitions.
-    #[arg(short, long, value_name = "N", default_value_t = 1)]
-    partitions: u32,
-    /// Number of replicas per partition.
-    #[arg(short, long, value_name = "N", default_value_t = 3)]
-    replication_factor: u32,
+    /// Number of partitions. Defaults to 1.
+    #[arg(short, long, value_name = "N")]
+    partitions: Option<u32>,
+    /// Number of replicas per partition. Defaults to 3.
+    #[arg(short, long, value_name = "N")]
+    replication_factor: Option<u32>,
+    /// Default to the cluster's num.partitions and default.replication.factor, as Kafka's tools do.
+    #[arg(long)]
+    cluster_defaults: bool,
     /// The brokers of each partition, preferred leader first: 1:2:3,2:3:1 makes two partitions.
     #[arg(long, value_name = "LISTS", value_parser = assignment::parse)]
-    #[arg(conflicts_with_all = ["partitions", "replication_factor"])]
+    #[arg(conflicts_with_all = ["partitions", "replication_factor", "cluster_defaults"])]
     replica_assignment: Option<ReplicaLists>,
     /// Topic config, such as retention.ms=7d. May be repeated.
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = setting)]
@@ -134,10 +139,21 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
         anyhow::Ok((key, ConfigValue::Text(value)))
     });
     let assignments = args.replica_assignment.map(|lists| lists.0);
+    let (partitions, factor) = if args.cluster_defaults {
+        cluster_defaults(&connection).await?
+    } else {
+        (1, 3)
+    };
+    let is_built_in =
+        !args.cluster_defaults && args.replication_factor.is_none() && assignments.is_none();
     let request = CreateTopicRequest {
         topic_name: Some(name.clone()),
-        num_partitions: assignments.is_none().then_some(args.partitions),
-        replication_factor: assignments.is_none().then_some(args.replication_factor),
+        num_partitions: assignments
+            .is_none()
+            .then_some(args.partitions.unwrap_or(partitions)),
+        replication_factor: assignments
+            .is_none()
+            .then_some(args.replication_factor.unwrap_or(factor)),
         assignments,
         configs: Some(configs.collect::<Result<_, _>>()?),
         ..CreateTopicRequest::default()
@@ -148,9 +164,31 @@ async fn create(mut connection: Connection, args: Create, format: Format) -> any
         Err(error) if args.if_not_exists && is(&error, "TOPIC_ALREADY_EXISTS") => {
             (get(&connection, &name).await?, "exists already")
         }
+        Err(error) if is_built_in && is(&error, "INVALID_REPLICATION_FACTOR") => {
+            let fix = match cluster_defaults(&connection).await {
+                Ok((_, own)) if own < factor => {
+                    format!(" (add --cluster-defaults for the cluster's default of {own})")
+                }
+                _ => String::new(),
+            };
+            let cause = format!("the built-in default of {factor} replicas cannot work{fix}");
+            return Err(error).context(cause);
+        }
         Err(error) => return Err(failed_write(error, &name)),
     };
     format.one(&topic, &name, || line(&format!("topic {name} {done}")))
+}
+
+/// Returns the number of partitions and the replication factor that Kafka's clients get by default.
+async fn cluster_defaults(connection: &Connection) -> anyhow::Result<(u32, u32)> {
+    let read = connection.read_at("/configs/brokers/default", Freshness::Latest);
+    let response: ConfigsResponse = Box::pin(read).await?;
+    let count = |name: &str| {
+        let config = response.configs.iter().find(|it| it.name == name)?;
+        config.value.as_ref()?.parse::<u32>().ok()
+    };
+    let counts = count("num.partitions").zip(count("default.replication.factor"));
+    counts.context("only a Kafka cluster has defaults; pass --partitions and --replication-factor")
 }
 
 /// Warns about one of Kafka's internal topics. `topic` is a name or an ID.
