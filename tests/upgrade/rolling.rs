@@ -189,13 +189,12 @@ async fn report_health(old: &Release) -> anyhow::Result<()> {
 /// An exit code, the arguments of `dmqctl`, and a part of its output.
 type Case = (i32, &'static str, &'static str);
 
-const ON_EVERY_RELEASE: [Case; 11] = [
+const ON_EVERY_RELEASE: [Case; 10] = [
     (0, "topics create new -r 1", "created"),
     (0, "topics list", "new"),
     (0, "topics delete new", "deleted"),
     (0, "topics get orders", "Offline"),
     (0, "topics get orders -o json", "partitionEpoch"),
-    (0, "partitions list --topic orders", "UnderReplicated"),
     (0, "brokers list", "101  Online"),
     (0, "brokers get 103", "103  Fenced"),
     (0, "quorum status", "node 1"),
@@ -246,7 +245,7 @@ const ON_RELEASE_4: [Case; 6] = [
 
 const FROM_LEVEL_5: [Case; 5] = [
     (1, "check", "offline partitions: 1"),
-    (0, "partitions list --offline --broker 103", "Offline"),
+    (0, "partitions list --offline", "Offline"),
     (0, "configs set topics orders retention.ms=1", "1 config"),
     (0, "topics alter orders -p 4", "from 3 to 4"),
     (0, "backup file --token-file admin.txt", "SHA-256"),
@@ -275,7 +274,11 @@ async fn run_dmqctl(old: &Release) -> anyhow::Result<()> {
         ("--reassigning", ""),
     ] {
         let line = format!("dmqctl partitions list --topic orders {flags} -o name");
-        assert_eq!(shell.out(&line)?, expected, "{flags}");
+        if old.has_level_6 {
+            assert_eq!(shell.out(&line)?, expected, "{flags}");
+        } else {
+            assert!(shell.exits(1, &line)?.contains("upgrade it"), "{flags}");
+        }
     }
     let features = quorum.rest(1)?.get("/features").await?;
     if features.number("supportedMax")? < 5 {

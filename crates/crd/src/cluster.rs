@@ -175,7 +175,7 @@ pub struct DmqMetadataClusterSpec {
     pub compat: Option<Compat>,
     /// Lets Apache Kafka brokers use the quorum as their KRaft controllers. Set to `{}` for the
     /// defaults. The brokers' settings are published in the ConfigMap and the Secret
-    /// `<name>-kafka`. Requires version 0.2.0 and feature level 6. Adding this field triggers a
+    /// `<name>-kafka`. Requires feature level 6. Adding this field triggers a
     /// rolling restart, and it cannot be removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kafka: Option<Kafka>,

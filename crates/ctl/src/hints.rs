@@ -118,7 +118,8 @@ fn of_problem(problem: &Problem) -> Option<&'static str> {
         "TOO_MANY_WRONG_TOKENS" => {
             "Stop the client that is sending invalid tokens from this address."
         }
-        "NOT_FOUND" => {
+        // The node lacks a route, a field or a parameter.
+        code if code == "NOT_FOUND" || problem.detail.contains(" is unknown: expected") => {
             "If the node is older than this client, upgrade it. Otherwise check that the URL is a \
              node's REST port."
         }

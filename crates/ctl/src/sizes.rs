@@ -11,7 +11,7 @@ use crate::output::{Format, or_dash, period, print_stderr};
 
 /// Longer than the 3 seconds for which the controller waits for a slow broker.
 const TIMEOUT: Duration = Duration::from_secs(5);
-pub(crate) const TOO_OLD: &str = "the node is older than 0.3.0; upgrade it";
+pub(crate) const TOO_OLD: &str = "the node is older than this client; upgrade it";
 
 /// The sizes that a node has reported, by broker ID or topic name.
 pub(crate) struct Sizes<K, V> {
@@ -165,6 +165,6 @@ mod tests {
         let reason = fetch::<()>(Format::Table, std::future::ready(Err(error))).await;
         let size = OfBrokers::unknown(reason.unwrap_err()).of(4);
         assert_eq!((size.id, size.bytes), (4, None));
-        assert!(size.error.unwrap().contains("older than 0.3.0"));
+        assert!(size.error.unwrap().contains("older than this client"));
     }
 }

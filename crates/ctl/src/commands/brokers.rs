@@ -14,8 +14,8 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::connect::Connection;
+use crate::hints::has_code;
 use crate::moves;
-use crate::moves::api::{Api, found};
 use crate::output::{Format, counted, line, or_dash, print_stderr, time};
 use crate::sizes::{OfBrokers, age_cell, bytes_cell, note};
 use crate::table::Table;
@@ -104,8 +104,8 @@ impl Command {
             Self::Demote { brokers, flags } => {
                 Box::pin(brokers.run(connection, Goal::Demote, flags.into(), format)).await
             }
-            Self::Cordon { id } => cordon(Api::new(connection), id, true, format).await,
-            Self::Uncordon { id } => cordon(Api::new(connection), id, false, format).await,
+            Self::Cordon { id } => cordon(connection, id, true, format).await,
+            Self::Uncordon { id } => cordon(connection, id, false, format).await,
             Self::Unregister { id, force } => {
                 Box::pin(unregister(connection, id, force, format)).await
             }
@@ -153,13 +153,14 @@ async fn load(connection: &Connection) -> Vec<BrokerLoad> {
 /// Read this after the sizes, which refreshes the log directories. Older nodes report nothing.
 async fn health(connection: &Connection) -> BrokerHealth {
     let health = connection.read::<BrokerHealth>("/broker-health").await;
-    let health = found(health).unwrap_or_else(|error| {
-        print_stderr(&format!(
-            "warning: the log directories were not checked: {error:#}"
-        ));
-        None
-    });
-    health.unwrap_or_default()
+    health.unwrap_or_else(|error| {
+        if !has_code(&error, "NOT_FOUND") {
+            print_stderr(&format!(
+                "warning: the log directories were not checked: {error:#}"
+            ));
+        }
+        BrokerHealth::default()
+    })
 }
 
 async fn list(connection: &Connection, format: Format) -> anyhow::Result<()> {
@@ -218,16 +219,21 @@ fn explain_sizes(rows: &[Row], sizes: &OfBrokers, format: Format) {
     }
 }
 
-async fn cordon(api: Api<'_>, id: u32, is_cordoned: bool, format: Format) -> anyhow::Result<()> {
-    api.load().await?;
-    api.cordon(id, is_cordoned).await?;
-    let state = if is_cordoned {
-        "cordoned"
+async fn cordon(
+    connection: &Connection,
+    id: u32,
+    is_cordoned: bool,
+    format: Format,
+) -> anyhow::Result<()> {
+    let client = &connection.client;
+    let (verb, outcome) = if is_cordoned {
+        ("cordon", Box::pin(client.cordon_broker(id)).await)
     } else {
-        "uncordoned"
+        ("uncordon", Box::pin(client.uncordon_broker(id)).await)
     };
+    outcome.with_context(|| format!("failed to {verb} broker {id}"))?;
     format.one(&json!({"id": id, "cordoned": is_cordoned}), id, || {
-        line(&format!("broker {id} {state}"))
+        line(&format!("broker {id} {verb}ed"))
     })
 }
 
@@ -237,7 +243,7 @@ async fn unregister(
     force: bool,
     format: Format,
 ) -> anyhow::Result<()> {
-    let load = Api::new(connection).load().await?;
+    let load = connection.client.load().await?.body.brokers;
     let broker = (load.iter().find(|it| it.id == id && it.registered))
         .with_context(|| format!("broker {id} is not registered; see `brokers list`"))?;
     ensure!(

@@ -91,41 +91,16 @@ impl Filter {
             (self.reassigning, "reassigning=true"),
         ];
         let selected = states.into_iter().filter(|(is_on, _)| *is_on);
-        let states: Vec<String> = selected.map(|(_, state)| state.to_owned()).collect();
+        let mut query: Vec<String> = selected.map(|(_, state)| state.to_owned()).collect();
         // The lookup resolves an ID, and fails if the topic does not exist.
         let topic = match &self.topic {
             Some(name) => Some(topic_lookup::get(connection, name).await?),
             None => None,
         };
         let name = topic.as_ref().map(|topic| &topic.topic_name);
-        let mut query = states.clone();
         query.extend(name.map(|name| format!("topic={name}")));
         query.extend(self.broker.map(|id| format!("broker={id}")));
-        let mut partitions = match (list(connection, &query.join("&")).await, &topic) {
-            // The first release has no list, and only the minimum ISR is missing from a topic.
-            (Err(error), Some(topic)) if is_from_older_node(&error) && !self.under_min_isr => {
-                let mut rows = rows_of(topic);
-                rows.retain(|row| states.is_empty() || self.selects(&row.partition));
-                with_inferred_states(&rows)?
-            }
-            (Err(error), _) if is_from_older_node(&error) => {
-                list(connection, &states.join("&")).await?
-            }
-            (result, _) => return result,
-        };
-        partitions.retain(|PartitionStatus { row, .. }| {
-            let replicas = &row.partition.replicas;
-            name.is_none_or(|name| *name == row.topic_name)
-                && self.broker.is_none_or(|id| replicas.contains(&id))
-        });
-        Ok(partitions)
-    }
-
-    /// Whether a partition is in one of the selected states that its row reveals.
-    fn selects(&self, partition: &PartitionResponse) -> bool {
-        (self.offline && partition.is_offline())
-            || (self.under_replicated && partition.is_under_replicated())
-            || (self.reassigning && is_moving(partition))
+        list(connection, &query.join("&")).await
     }
 }
 

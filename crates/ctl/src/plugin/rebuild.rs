@@ -199,7 +199,7 @@ async fn request_restore(
     }
     bail!(
         "nothing was changed, because no member took the rebuilt state ({failure}). It needs a \
-         running node of version 0.3.0 or later. If a pod cannot start on its volume, delete its \
+         running node of this plugin's version. If a pod cannot start on its volume, delete its \
          PVCs and the pod"
     )
 }
@@ -240,7 +240,7 @@ async fn wait_for_restore(
         sleep(POLL_INTERVAL).await;
     }
     bail!(
-        "timed out waiting for the operator, which must be of version 0.3.0 or later; check \
+        "timed out waiting for the operator, which may be older than this plugin; check \
          `kubectl dmq status {quorum}` and the pod {}",
         names::recovery_pod(quorum, name.rsplit('-').next().unwrap_or("0").parse()?)
     )

@@ -133,7 +133,7 @@ pub(super) fn unsupported(view: &View<'_>) -> Option<Problem> {
     }
     let message = if leader.features.as_ref()?.supported_max < LEVEL {
         "spec.kafka has no effect, because the running release has no Kafka listener. Upgrade the \
-         quorum to version 0.2.0 or later"
+         quorum"
             .to_owned()
     } else {
         let level = features::behind(leader)?.feature_level;

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{bail, ensure};
 use dmq_api::rest::broker_health::{BrokerPostRestart, BrokerPreRestart};
 use serde_json::json;
 
 use crate::commands::wait::{Outcome, until};
 use crate::connect::Connection;
-use crate::moves::api::found;
 use crate::output::{Format, line, print_stderr, suppress_notice};
 
 #[derive(clap::Args)]
@@ -39,7 +38,8 @@ impl Command {
         let mut shown: Vec<String> = Vec::new();
         let check = async || {
             let (reason, warnings) = if self.caught_up.is_some() {
-                let probe = post_restart(connection, id).await?;
+                let path = format!("/brokers/{id}/probe/post-restart");
+                let probe: BrokerPostRestart = connection.client.read(&path).await?.body;
                 (probe.reason, probe.warnings)
             } else {
                 let probe = pre_restart(connection, id, self.accept_downtime).await?;
@@ -60,24 +60,13 @@ impl Command {
     }
 }
 
-async fn post_restart(connection: &Connection, id: u32) -> anyhow::Result<BrokerPostRestart> {
-    let path = format!("/brokers/{id}/probe/post-restart");
-    let probe = found(connection.client.read(&path).await)?;
-    Ok(probe
-        .context("the nodes are too old to check brokers; upgrade them")?
-        .body)
-}
-
 async fn pre_restart(
     connection: &Connection,
     id: u32,
     accept_downtime: bool,
 ) -> anyhow::Result<BrokerPreRestart> {
     let path = format!("/brokers/{id}/probe/pre-restart?acceptDowntime={accept_downtime}");
-    let Some(probe) = found(connection.client.read::<BrokerPreRestart>(&path).await)? else {
-        post_restart(connection, id).await?;
-        bail!("broker {id} is not registered; see `brokers list`");
-    };
+    let probe = connection.client.read::<BrokerPreRestart>(&path).await?;
     ensure!(
         !probe.body.needs_downtime,
         "broker {id} cannot restart without downtime: {}\nRaise the replication factor above \

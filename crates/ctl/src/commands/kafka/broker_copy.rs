@@ -10,7 +10,6 @@ use http::Method;
 
 use crate::commands::backup::download;
 use crate::connect::Connection;
-use crate::moves::api::found;
 use crate::output::{counted, print_stderr};
 
 /// The most partitions in one request.
@@ -122,9 +121,7 @@ async fn send(
     loop {
         request.partitions = partitions.by_ref().take(BATCH_MAX).collect();
         let sent = connection.client.write(Method::POST, &path, Some(&request));
-        let response = found(Box::pin(sent).await)?;
-        let response = response.context("the node is too old; upgrade the quorum first")?;
-        let body: AdoptReplicasResponse = response.body;
+        let body: AdoptReplicasResponse = Box::pin(sent).await?.body;
         changed += body.changed;
         if request.partitions.len() < BATCH_MAX {
             return Ok(changed);

@@ -13,7 +13,6 @@ use serde::Serialize;
 use super::{list_latest, rows_of};
 use crate::commands::topic_lookup;
 use crate::connect::{Connection, Freshness};
-use crate::moves::api::found;
 use crate::output::{Format, counted, line, or_dash, print_stderr, write};
 use crate::table::Table;
 
@@ -109,12 +108,10 @@ impl Elect {
             (None, _) => "/log-ends".to_owned(),
         };
         // Earlier releases do not have the route.
-        let list = found(
-            connection
-                .read_at::<LogEndList>(&path, Freshness::Latest)
-                .await,
-        )?;
-        let list = list.unwrap_or_default();
+        let list = match connection.read_at(&path, Freshness::Latest).await {
+            Err(error) if crate::hints::has_code(&error, "NOT_FOUND") => LogEndList::default(),
+            list => list?,
+        };
         if let Some(reason) = &list.unknown_reason {
             print_stderr(&format!("warning: the logs are not compared: {reason}."));
         }
