@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 57"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -109,6 +109,8 @@ pub mod envelope {
         CordonDirectories(super::CordonDirectories),
         #[prost(message, tag = "51")]
         SetLogComparison(super::SetLogComparison),
+        #[prost(message, tag = "71")]
+        OverrideConfigs(super::OverrideConfigs),
         #[prost(message, tag = "57")]
         AdoptReplicas(super::AdoptReplicas),
     }
@@ -340,6 +342,15 @@ pub struct AlterConfigs {
     #[prost(message, repeated, tag = "2")]
     pub edits: ::prost::alloc::vec::Vec<ConfigEdit>,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct OverrideConfigs {
+    #[prost(message, optional, tag = "1")]
+    pub undo: ::core::option::Option<Property>,
+    #[prost(message, repeated, tag = "2")]
+    pub edits: ::prost::alloc::vec::Vec<ConfigEdit>,
+    #[prost(bool, tag = "3")]
+    pub is_kept: bool,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfigResource {
     /// If `topic` is unset, `scope` identifies the resource.
@@ -375,7 +386,7 @@ pub struct SetFlags {
 /// One operation in a batch or transaction.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Operation {
-    #[prost(oneof = "operation::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "operation::Kind", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub kind: ::core::option::Option<operation::Kind>,
 }
 /// Nested message and enum types in `Operation`.
@@ -396,6 +407,8 @@ pub mod operation {
         AlterReassignment(super::AlterReassignment),
         #[prost(message, tag = "7")]
         AlterConfigs(super::AlterConfigs),
+        #[prost(message, tag = "8")]
+        OverrideConfigs(super::OverrideConfigs),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -27,6 +27,7 @@ mod kafka_voters;
 mod leadership;
 mod noop;
 mod operation;
+mod override_configs;
 mod register_broker;
 mod register_controller;
 mod set_cordon;
@@ -65,6 +66,7 @@ pub use self::kafka_holds::UpdateKafkaHolds;
 pub use self::kafka_recovery::ConfirmKafkaRecovery;
 pub use self::kafka_voters::SetKafkaVoters;
 pub use self::operation::{OPERATIONS_MAX, Operation};
+pub use self::override_configs::OverrideConfigs;
 pub use self::register_broker::RegisterBroker;
 pub use self::register_controller::RegisterController;
 pub use self::set_cordon::{DemoteBroker, SetCordon};
@@ -158,6 +160,8 @@ table::commands! { context:
     DEMOTE_BROKER since 8: DemoteBroker(demote: DemoteBroker) => demote.decide(context);
     /// Stores whether the controller compares the replicas' logs before an unclean election.
     SET_LOG_COMPARISON since 8: SetLogComparison(set: SetLogComparison) => set.decide(context);
+    /// Edits configs for a replica move, and records what must be restored.
+    OVERRIDE_CONFIGS since 8: OverrideConfigs(write: OverrideConfigs) => write.decide(context);
     /// Gives restored partitions the replicas that a held Kafka broker knows them to have.
     ADOPT_REPLICAS since 8: AdoptReplicas(adopt: AdoptReplicas) => adopt.decide(context);
 }

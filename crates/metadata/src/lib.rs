@@ -12,7 +12,7 @@
 //! - `wire`, `encoding`, `hash` and `snapshot`: serialisation and the state hash.
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
 //! - `longest_log`: how the controller chooses the leader in an unclean election.
-//! - `min_isr`: how the controller keeps a partition writable while it is copied.
+//! - `min_isr`, `throttle` and `undo`: the configs that change during a copy, and are restored.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
 //! - `health`: the definition of each partition state.
 //! - `audit`: the events that a node logs.
@@ -60,7 +60,9 @@ mod size;
 pub mod snapshot;
 #[cfg(test)]
 mod tests;
+pub mod throttle;
 mod topic;
+pub mod undo;
 mod wire;
 
 pub use apply::{

@@ -4,36 +4,25 @@
 //! it is in sync. It would therefore reject writes with `acks=all` for the whole copy. Brokers have
 //! no minimum for one partition, so the topic's is lowered to what already applied to that
 //! partition, and restored when the copy ends.
-//!
-//! This module only builds transactions, and `apply` decides nothing by it.
+
+mod guard;
 
 use std::collections::BTreeMap;
 
-use crate::command::{
-    AlterConfigs, Comparison, ConfigAction, ConfigEdit, ConfigResource, Operation, Relation,
-    Subject, Transaction,
-};
+pub use self::guard::{Guard, WEAKENS, check_others};
+use crate::command::{AlterConfigs, Comparison, Operation, Relation, Subject, Transaction};
 use crate::config::MIN_INSYNC_REPLICAS;
 use crate::ids::{BrokerId, TopicId};
 use crate::image::Image;
-use crate::names::Principal;
 use crate::partition::Partition;
-use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
+use crate::throttle;
 use crate::topic::{Topic, TopicRef};
-
-/// A [`Lowering`] is stored as a config of the user `lowered-min-isr:TOPIC_ID:PREVIOUS`. A
-/// transaction can write that together with the topic, and it needs no new feature level. Unlike a
-/// topic's configs, it reaches no broker, so Kafka's tools can neither copy nor erase it.
-const PREFIX: &str = "lowered-min-isr:";
-/// The only config that a user has. It holds the lowered value.
-const CONFIG: &str = "controller_mutation_rate";
-/// Stands for the previous value of a topic that had none of its own.
-const INHERITED: &str = "default";
+use crate::undo::{Undo, edit, has_records, legacy};
 
 /// Records that a topic's `min.insync.replicas` was lowered for a copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lowering {
     pub topic: TopicId,
     /// The topic's own value before, or `None` if it inherited the cluster's.
@@ -45,29 +34,35 @@ pub struct Lowering {
 type Floors = BTreeMap<TopicId, u32>;
 
 impl Lowering {
-    /// Returns the lowering that a property records, if any.
-    pub fn of(row: &Property) -> Option<Self> {
-        let Scope::User(Some(user)) = &row.scope else {
-            return None;
-        };
-        let (topic, previous) = user.as_str().strip_prefix(PREFIX)?.split_once(':')?;
-        let lowering = Self {
+    pub(crate) fn parse(topic: &str, previous: &str, value: &str) -> Option<Self> {
+        Some(Self {
             topic: TopicId(topic.parse().ok()?),
             previous: previous.parse().ok(),
-            value: row.value.parse().ok()?,
-        };
-        (lowering.scope()? == row.scope).then_some(lowering)
+            value: value.parse().ok()?,
+        })
     }
 
-    fn scope(self) -> Option<Scope> {
-        let previous = self.previous.map(|value| value.to_string());
-        let previous = previous.as_deref().unwrap_or(INHERITED);
-        let user = Principal::parse(&format!("{PREFIX}{}:{previous}", self.topic.0));
-        Some(Scope::User(Some(user.ok()?)))
+    pub(crate) fn previous_text(self) -> String {
+        (self.previous).map_or_else(|| "default".to_owned(), |value| value.to_string())
+    }
+
+    pub(crate) fn recorded(image: &Image, topic: TopicId) -> Option<Self> {
+        let any = Undo::MinIsr(Self {
+            topic,
+            ..Self::default()
+        });
+        Self::from_record(any.stored(image)?)
+    }
+
+    fn from_record(undo: Undo) -> Option<Self> {
+        match undo {
+            Undo::MinIsr(lowering) => Some(lowering),
+            _ => None,
+        }
     }
 
     /// False once a client has changed the topic's value, which is then left as it is.
-    fn is_in_effect(self, topic: &Topic) -> bool {
+    pub(crate) fn is_in_effect(self, topic: &Topic) -> bool {
         own_value(topic) == Some(self.value)
     }
 
@@ -77,24 +72,28 @@ impl Lowering {
         Some(self.value.max(*running.get(&self.topic)?))
     }
 
-    fn store(self, value: Option<u32>) -> Option<Operation> {
-        Some(put(ConfigResource::Scope(self.scope()?), CONFIG, value))
+    fn store(self, image: &Image, is_kept: bool) -> Option<Operation> {
+        if has_records(image) {
+            return Some(Undo::MinIsr(self).write(image, Vec::new(), is_kept));
+        }
+        legacy::store(self, is_kept)
     }
 }
 
 /// Returns the lowerings that have not been undone yet.
 pub fn lowerings(image: &Image) -> BTreeMap<TopicId, Lowering> {
-    let all = image.configs_of_users(PREFIX).filter_map(Lowering::of);
+    let all = legacy::lowerings(image).chain(Undo::all(image).filter_map(Lowering::from_record));
     all.map(|lowering| (lowering.topic, lowering)).collect()
 }
 
 /// Returns the `min.insync.replicas` that a topic has once its lowering, if any, is undone.
 pub fn configured(image: &Image, topic: &Topic, lowering: Option<&Lowering>) -> u32 {
-    let inherited = || {
-        let value = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS)?;
-        value.parse().ok()
-    };
-    previous(topic, lowering).or_else(inherited).unwrap_or(1)
+    previous(topic, lowering).unwrap_or_else(|| inherited(image))
+}
+
+fn inherited(image: &Image) -> u32 {
+    let value = image.setting(&Scope::Broker(None), MIN_INSYNC_REPLICAS);
+    value.and_then(|value| value.parse().ok()).unwrap_or(1)
 }
 
 /// Returns the topics whose minimum is lowered now, each with its configured one.
@@ -112,33 +111,71 @@ pub fn intended(partition: &Partition, configured: u32) -> u32 {
     configured.min(original_count(partition))
 }
 
-/// Rejects a transaction for which [`keep_writable`] would lower the minimum of another partition,
-/// and so erase its eligible replicas.
-///
-/// A move that gains replicas passes, because the partitions with more may be the earlier waves of
-/// the same increase. Only the client knows that.
-pub fn check_others(image: &Image, transaction: &Transaction) -> Result<(), Rejection> {
-    let moves = starting(image, transaction);
-    let moves = moves.filter(|(partition, target)| target.len() <= original(partition).len());
-    let lowerings = lowerings(image);
-    for (id, floor) in floors(moves) {
-        let Some(topic) = image.topic_by_id(id) else {
-            continue;
+/// Returns the topics of a rebuilt image whose minimum a move may have lowered. Brokers see the
+/// value, but not the record of the previous one.
+pub fn possibly_lowered<'a>(image: &'a Image, backup: Option<&Image>) -> Vec<&'a Topic> {
+    let known = lowerings(image);
+    let is_suspect = |topic: &&Topic| {
+        let (id, Some(value)) = (topic.id, own_value(topic)) else {
+            return false;
         };
-        let minimum = configured(image, topic, lowerings.get(&id));
-        if floor < minimum
-            && image
-                .partitions_of(id)
-                .any(|row| original_count(row) > floor)
-        {
-            let rule = "the copy would also lower it for partitions with more replicas, which can \
-                        then lose records; to accept that, set acceptLowerMinIsr=true, or pass \
-                        --accept-lower-min-isr to dmqctl 0.4 or later";
-            let code = RejectionCode::InvalidRequest;
-            return Err(Rejection::new(code, MIN_INSYNC_REPLICAS, &topic.name, rule));
-        }
-    }
-    Ok(())
+        let backup = backup.filter(|it| it.topic_by_id(id).is_some());
+        let fits =
+            |state: &Image| (state.partitions_of(id)).any(|row| original_count(row) == value);
+        let has_moved = || {
+            throttle::has_lists(topic)
+                || (image.partitions_of(id)).any(|row| row.reassignment.is_some())
+                || backup.is_some_and(|it| it.min_insync_replicas(id) > value)
+        };
+        let is_known = known.get(&id).is_some_and(|it| it.is_in_effect(topic));
+        backup.is_some_and(|it| Undo::UnverifiedMinIsr(id).stored(it).is_some())
+            || (!is_known && (fits(image) || backup.is_some_and(fits)) && has_moved())
+    };
+    image.topics().map(|it| &**it).filter(is_suspect).collect()
+}
+
+/// Returns the topics that a rebuild found [`possibly_lowered`], until a client edits their minimum.
+pub fn unverified(image: &Image) -> Vec<&Topic> {
+    let topics = unverified_ids(image).filter_map(|id| image.topic_by_id(id));
+    topics.map(|topic| &**topic).collect()
+}
+
+fn unverified_ids(image: &Image) -> impl Iterator<Item = TopicId> {
+    Undo::all(image).filter_map(|undo| match undo {
+        Undo::UnverifiedMinIsr(id) => Some(id),
+        _ => None,
+    })
+}
+
+/// Rejects a client's edit of a lowered minimum if it cannot be kept.
+pub(crate) fn check_edit(
+    image: &Image,
+    topic: &Topic,
+    lowering: Option<Lowering>,
+    alter: &AlterConfigs,
+) -> Result<(), Rejection> {
+    let given = alter.edit_of(MIN_INSYNC_REPLICAS);
+    let given = given.and_then(|edit| edit.value.trim().parse::<u32>().ok());
+    let value = given.unwrap_or_else(|| inherited(image));
+    let current = image.min_insync_replicas(topic.id);
+    let blocks = |row: &Partition| copies(row, &row.replicas) && original_count(row) < value;
+    let effect = if lowering.is_some_and(|it| given == Some(it.value)) {
+        // A client that writes back what it has read would make the lowering permanent.
+        "has lowered it to this value only until its copy ends"
+    } else if value > current && image.partitions_of(topic.id).any(|row| blocks(row)) {
+        "is copying a partition with fewer replicas, which would then reject writes with acks=all"
+    } else {
+        return Ok(());
+    };
+    let name = &topic.name;
+    let rule = format!("a move of topic {name} {effect}; wait for the move, or cancel it");
+    let code = RejectionCode::InvalidConfig;
+    Err(Rejection::new(code, MIN_INSYNC_REPLICAS, value, &rule))
+}
+
+fn reject(topic: &Topic, rule: &str) -> Rejection {
+    let code = RejectionCode::InvalidRequest;
+    Rejection::new(code, MIN_INSYNC_REPLICAS, &topic.name, rule)
 }
 
 /// Extends a transaction so that the reassignments in its `then` branch block no writes. The added
@@ -164,8 +201,7 @@ pub fn keep_writable(image: &Image, transaction: &mut Transaction) -> Result<(),
             .any(|it| edits_minimum(image, it, id))
         {
             let rule = "cannot be changed in the transaction that lowers it for a copy";
-            let code = RejectionCode::InvalidRequest;
-            return Err(Rejection::new(code, MIN_INSYNC_REPLICAS, &topic.name, rule));
+            return Err(reject(topic, rule));
         }
         let other = lowering.and_then(|lowering| lowering.needed(&running));
         let floor = other.map_or(floor, |other| floor.min(other));
@@ -177,30 +213,41 @@ pub fn keep_writable(image: &Image, transaction: &mut Transaction) -> Result<(),
 }
 
 fn edits_minimum(image: &Image, operation: &Operation, id: TopicId) -> bool {
-    matches!(operation, Operation::AlterConfigs(alter @ AlterConfigs {
-        resource: ConfigResource::Topic(topic),
-        ..
-    }) if image.topic(topic).is_some_and(|topic| topic.id == id) && alter.edits_min_isr())
+    matches!(operation, Operation::AlterConfigs(alter)
+        if alter.topic(image).is_some_and(|topic| topic.id == id) && alter.edits_min_isr())
 }
 
-/// Returns a transaction for each lowering that is no longer what the copies in progress need.
+/// Returns a transaction for each lowering that is no longer what the copies in progress need, or
+/// that is still stored as it was below level 8.
 ///
 /// A copy can start between this call and the commit of a restoration, and no condition can detect
 /// that. The row is therefore kept until a later call has seen the restored value and no such copy.
 pub fn due(image: &Image) -> Vec<Transaction> {
+    let deleted = unverified_ids(image).filter(|id| image.topic_by_id(*id).is_none());
+    let mut due: Vec<Transaction> = deleted
+        .map(|id| {
+            let forget = Undo::UnverifiedMinIsr(id).write(image, Vec::new(), false);
+            if_unchanged(image, id, [forget])
+        })
+        .collect();
+    for old in legacy::lowerings(image).filter(|_| has_records(image)) {
+        let new = Lowering::recorded(image, old.topic).unwrap_or(old);
+        let convert = [legacy::store(old, false), new.store(image, true)];
+        due.push(if_unchanged(
+            image,
+            old.topic,
+            convert.into_iter().flatten(),
+        ));
+    }
     let lowerings = lowerings(image);
-    if lowerings.is_empty() {
-        return Vec::new();
+    if lowerings.is_empty() || !due.is_empty() {
+        return due;
     }
     let running = running(image);
     let revise = |lowering: Lowering| {
         let topic = image.topic_by_id(lowering.topic);
         // A new lowering of the topic may reuse the row, and must not lose it.
-        let forget = Transaction {
-            compare: Vec::from_iter(topic.map(|topic| unchanged(image, topic))),
-            then: Vec::from_iter(lowering.store(None)),
-            otherwise: Vec::new(),
-        };
+        let forget = if_unchanged(image, lowering.topic, lowering.store(image, false));
         let Some(topic) = topic else {
             return Some(forget);
         };
@@ -221,30 +268,36 @@ pub fn due(image: &Image) -> Vec<Transaction> {
 /// Lowers the topic's minimum to `floor`, or restores it if that is `None`.
 fn change(image: &Image, topic: &Topic, old: Option<&Lowering>, floor: Option<u32>) -> Transaction {
     let previous = previous(topic, old);
-    let resource = ConfigResource::Topic(TopicRef::Id(topic.id));
-    let mut then = vec![put(resource, MIN_INSYNC_REPLICAS, floor.or(previous))];
-    let outdated = old.filter(|old| old.previous != previous);
-    then.extend(outdated.and_then(|old| old.store(None)));
-    then.extend(floor.and_then(|value| {
-        let new = Lowering {
-            topic: topic.id,
-            previous,
-            value,
-        };
-        new.store(Some(value))
-    }));
-    Transaction {
-        compare: vec![unchanged(image, topic)],
-        then,
-        otherwise: Vec::new(),
+    let new = Lowering {
+        topic: topic.id,
+        previous,
+        value: floor.unwrap_or_else(|| image.min_insync_replicas(topic.id)),
+    };
+    let edits = vec![edit(MIN_INSYNC_REPLICAS, floor.or(previous))];
+    let mut then = vec![Undo::MinIsr(new).write(image, edits, true)];
+    if !has_records(image) {
+        let outdated = old.filter(|old| old.previous != previous);
+        then.extend(outdated.and_then(|old| legacy::store(*old, false)));
+        then.extend(legacy::store(new, true));
     }
+    if_unchanged(image, topic.id, then)
 }
 
-fn unchanged(image: &Image, topic: &Topic) -> Comparison {
-    Comparison {
-        subject: Subject::Setting(TopicRef::Id(topic.id), MIN_INSYNC_REPLICAS.to_owned()),
+/// Makes the operations conditional on the topic's current minimum, unless the topic is gone.
+fn if_unchanged(
+    image: &Image,
+    id: TopicId,
+    then: impl IntoIterator<Item = Operation>,
+) -> Transaction {
+    let unchanged = image.topic_by_id(id).map(|_| Comparison {
+        subject: Subject::Setting(TopicRef::Id(id), MIN_INSYNC_REPLICAS.to_owned()),
         relation: Relation::Equal,
-        value: image.min_insync_replicas(topic.id).to_string(),
+        value: image.min_insync_replicas(id).to_string(),
+    });
+    Transaction {
+        compare: Vec::from_iter(unchanged),
+        then: Vec::from_iter(then),
+        otherwise: Vec::new(),
     }
 }
 
@@ -273,7 +326,7 @@ fn starting<'a>(
     })
 }
 
-fn original(partition: &Partition) -> &[BrokerId] {
+pub(crate) fn original(partition: &Partition) -> &[BrokerId] {
     let moving = partition.reassignment.as_ref();
     moving.map_or(&partition.replicas, |moving| &moving.original)
 }
@@ -282,30 +335,28 @@ fn original_count(partition: &Partition) -> u32 {
     u32::try_from(original(partition).len()).unwrap_or(u32::MAX)
 }
 
+fn copies(partition: &Partition, target: &[BrokerId]) -> bool {
+    target.iter().any(|id| !original(partition).contains(id))
+}
+
+/// A reverted move counts while it has a new replica, which may be the only one in sync.
 fn running(image: &Image) -> Floors {
-    floors(image.moving_partitions().map(|row| (&**row, row.target())))
+    floors(
+        image
+            .moving_partitions()
+            .map(|row| (&**row, &row.replicas[..])),
+    )
 }
 
 /// Each item is a partition with its target.
 fn floors<'a>(moves: impl Iterator<Item = (&'a Partition, &'a [BrokerId])>) -> Floors {
     let mut floors = Floors::new();
     for (partition, target) in moves {
-        if target.iter().any(|id| !original(partition).contains(id)) {
+        if copies(partition, target) {
             let count = original_count(partition);
             let floor = floors.entry(partition.topic_id).or_insert(count);
             *floor = count.min(*floor);
         }
     }
     floors
-}
-
-/// Sets a config, or deletes it if there is no value.
-fn put(resource: ConfigResource, name: &str, value: Option<u32>) -> Operation {
-    let edit = ConfigEdit {
-        name: name.to_owned(),
-        action: value.map_or(ConfigAction::Delete, |_| ConfigAction::Set),
-        value: value.map(|value| value.to_string()).unwrap_or_default(),
-    };
-    let edits = vec![edit];
-    Operation::AlterConfigs(AlterConfigs { resource, edits })
 }

@@ -31,6 +31,8 @@ pub enum Scope {
     Controller(NodeId),
     /// The Kafka voters, the base of their IDs, the lost offsets and the holds.
     Kafka,
+    /// What must be restored after replica moves.
+    Undo,
     /// The levels of Kafka's features.
     KafkaFeatures,
     /// The demotions, with one row per demoted broker.
@@ -52,7 +54,7 @@ wire_struct! { PropertyKey = PropertyKey { scope, name } }
 impl Scope {
     /// Parses `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `groups/NAME`,
     /// `client-metrics/NAME`, `acls`, `client-quotas`, `scram-credentials`, `controllers/1`,
-    /// `kafka`, `kafka-features`, `demotions`, `cordons` or `flags`.
+    /// `kafka`, `undo`, `kafka-features`, `demotions`, `cordons` or `flags`.
     ///
     /// # Errors
     /// Returns `INVALID_REQUEST` on field `name` or `principal`.
@@ -76,6 +78,7 @@ impl Scope {
             None if text == "acls" => Ok(Self::Acls),
             None if text == "client-quotas" => Ok(Self::ClientQuotas),
             None if text == "scram-credentials" => Ok(Self::ScramCredentials),
+            None if text == "undo" => Ok(Self::Undo),
             None if text == "kafka" => Ok(Self::Kafka),
             None if text == "kafka-features" => Ok(Self::KafkaFeatures),
             None if text == "demotions" => Ok(Self::Demotions),
@@ -110,6 +113,7 @@ impl fmt::Display for Scope {
             Self::ClientQuotas => f.write_str("client-quotas"),
             Self::ScramCredentials => f.write_str("scram-credentials"),
             Self::Controller(id) => write!(f, "controllers/{id}"),
+            Self::Undo => f.write_str("undo"),
             Self::Kafka => f.write_str("kafka"),
             Self::KafkaFeatures => f.write_str("kafka-features"),
             Self::Demotions => f.write_str("demotions"),

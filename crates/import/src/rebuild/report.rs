@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use dmq_metadata::{BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Scope, min_isr};
+use dmq_metadata::{BrokerId, ConfigSpec, Image, MIN_INSYNC_REPLICAS, Scope, min_isr, throttle};
 use jiff::Timestamp;
 
 use super::choice::Candidate;
@@ -164,30 +164,34 @@ pub(super) fn unsent(image: &Image, backup: Option<&Image>) -> Vec<String> {
             image.feature_level()
         ),
     ];
-    lines.extend(moves(image));
+    lines.extend(moves(image, backup));
     lines
 }
 
-fn moves(image: &Image) -> Option<String> {
-    let lowerings = min_isr::lowerings(image);
-    let moving: BTreeSet<_> = image.moving_partitions().map(|row| row.topic_id).collect();
-    let topics = moving.iter().filter(|id| !lowerings.contains_key(id));
-    let topics = topics.filter_map(|id| image.topic_by_id(*id));
-    let lowered = topics.filter(|topic| topic.configs.own(MIN_INSYNC_REPLICAS).is_some());
-    let lowered = list(lowered.take(LISTED_MAX).map(|topic| &topic.name));
-    let advice = (!lowered.is_empty()).then(|| {
-        format!(
-            ". If a move lowered {MIN_INSYNC_REPLICAS}, set it back once the move has ended. That \
-             may apply to topics such as {lowered}"
-        )
-    });
-    (!moving.is_empty()).then(|| {
-        format!(
-            "warning: the reassignments continue, but cancelling one may change its preferred \
-             leader{}",
-            advice.unwrap_or_default()
-        )
-    })
+fn moves(image: &Image, backup: Option<&Image>) -> Vec<String> {
+    let mut lines = Vec::new();
+    if image.moving_partitions().next().is_some() {
+        let line = "warning: the reassignments continue without their jobs, and cancelling one \
+                    may change its preferred leader";
+        lines.push(line.to_owned());
+    }
+    let lowered = min_isr::possibly_lowered(image, backup);
+    if !lowered.is_empty() {
+        lines.push(format!(
+            "warning: a move may have lowered {MIN_INSYNC_REPLICAS} of these topics, so set it \
+             again once the move has ended: {}",
+            list(lowered.iter().map(|topic| &topic.name))
+        ));
+    }
+    let throttled = throttle::foreign(image);
+    if !throttled.is_empty() {
+        lines.push(format!(
+            "warning: these replication throttles stay until you remove them with `dmqctl configs \
+             unset`: {}",
+            list(throttled)
+        ));
+    }
+    lines
 }
 
 pub(super) fn ancestor(ancestor: &Candidate, image: &Image) -> Vec<String> {

@@ -143,6 +143,7 @@ impl Cost {
                 cost.bytes += alter.target.len() * ITEM_BYTES;
                 cost
             }
+            Operation::OverrideConfigs(it) => Self::of(image, &Operation::AlterConfigs(it.alter())),
             Operation::AlterConfigs(alter) => {
                 // A new minimum ISR reads and may rewrite every partition that it applies to.
                 let edits = alter.edits.iter();

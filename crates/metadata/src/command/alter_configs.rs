@@ -26,6 +26,7 @@ use crate::scope::Scope;
 #[cfg(test)]
 use crate::tests::{fixtures, generators};
 use crate::topic::{Topic, TopicRef};
+use crate::undo;
 use crate::wire::{DecodeError, Wire, message, present, wire_choice, wire_list, wire_struct};
 
 /// The maximum number of configs on one broker, or on `brokers/default`.
@@ -170,6 +171,13 @@ impl AlterConfigs {
     }
 
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
+        let mut decision = self.evaluate(context)?;
+        decision.changes.extend(undo::disown(context.image, self)?);
+        Ok(decision)
+    }
+
+    /// Evaluates the edits, whatever a move has recorded about these configs.
+    pub(super) fn evaluate(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         if !context.image.serves_kafka() {
             self.check_without_kafka(context.image)?;
         }
@@ -198,12 +206,6 @@ impl AlterConfigs {
                 Some(MIN_INSYNC_REPLICAS | UNCLEAN_LEADER_ELECTION)
             )
         })
-    }
-
-    /// Whether the command edits `min.insync.replicas`, in any spelling.
-    pub(crate) fn edits_min_isr(&self) -> bool {
-        let mut names = self.edits.iter().map(|edit| self.setting_of(edit));
-        names.any(|name| name == Some(MIN_INSYNC_REPLICAS))
     }
 
     /// Returns the canonical name of the config that an edit changes.

@@ -38,6 +38,7 @@ impl Command {
             | Self::FailDirectories(_) => true,
             // A reassignment may be waiting only for the minimum ISR.
             Self::AlterConfigs(alter) => alter.edits_min_isr(),
+            Self::OverrideConfigs(write) => write.alter().edits_min_isr(),
             Self::SetLogComparison(set) => !set.enabled,
             Self::Batch(batch) => any(&batch.operations),
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
@@ -80,6 +81,7 @@ impl Operation {
         match self {
             Self::UpdatePartition(_) | Self::UpdateLeader(_) | Self::AlterReassignment(_) => true,
             Self::AlterConfigs(alter) => alter.edits_min_isr(),
+            Self::OverrideConfigs(write) => write.alter().edits_min_isr(),
             Self::CreateTopic(_) | Self::DeleteTopic(_) | Self::CreatePartitions(_) => false,
         }
     }

@@ -5,7 +5,7 @@ use super::create_topic::REPLICAS_PER_COMMAND_MAX;
 use super::decision::{Context, Decision};
 use super::{
     AlterConfigs, AlterReassignment, Command, CreatePartitions, CreateTopic, DeleteTopic,
-    PARTITIONS_PER_COMMAND_MAX, UpdateLeader, UpdatePartition,
+    OverrideConfigs, PARTITIONS_PER_COMMAND_MAX, UpdateLeader, UpdatePartition,
 };
 use crate::budget;
 use crate::changes::Change;
@@ -69,7 +69,8 @@ operations!(
     UpdatePartition,
     UpdateLeader,
     AlterReassignment,
-    AlterConfigs
+    AlterConfigs,
+    OverrideConfigs
 );
 
 /// Validates a list of operations. `field` is the name of the list in the request.
@@ -134,8 +135,8 @@ impl<'a> Sequence<'a> {
         self.count(&decision)?;
         // An operation that exceeds the budget was still evaluated, so it counts towards the limits
         // above.
-        let is_exempt =
-            matches!(operation, Operation::AlterConfigs(alter) if alter.only_affects_elections());
+        let is_exempt = matches!(operation, Operation::AlterConfigs(alter) if alter.only_affects_elections())
+            || matches!(operation, Operation::OverrideConfigs(_));
         let state_budget = self.context.state_budget.filter(|_| !is_exempt);
         if let Err(rejection) = budget::check(&self.image, &decision.changes, state_budget) {
             return Ok(Err(rejection));
@@ -204,6 +205,9 @@ fn visited(image: &Image, operation: &Operation, decision: &Decision) -> usize {
             .map_or(0, |topic| topic.partition_count as usize),
         Operation::AlterConfigs(alter) if !decision.changes.is_empty() => {
             alter.affected_partitions(image).len()
+        }
+        Operation::OverrideConfigs(write) if !decision.changes.is_empty() => {
+            write.alter().affected_partitions(image).len()
         }
         _ => 0,
     }

@@ -56,6 +56,7 @@ fn weight(operation: &Operation, image: &Image) -> usize {
         Operation::DeleteTopic(delete) => partitions(&delete.topic, image),
         Operation::CreatePartitions(create) => create.count as usize,
         Operation::AlterConfigs(alter) => altered(alter, image),
+        Operation::OverrideConfigs(write) => altered(&write.alter(), image),
         Operation::UpdatePartition(_)
         | Operation::UpdateLeader(_)
         | Operation::AlterReassignment(_) => 0,

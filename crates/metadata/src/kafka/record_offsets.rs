@@ -133,6 +133,7 @@ fn is_published(scope: &Scope, name: &str) -> bool {
         Scope::Kafka => name == VOTERS,
         Scope::User(_)
         | Scope::Controller(_)
+        | Scope::Undo
         | Scope::Demotions
         | Scope::Cordons
         | Scope::Flags => false,

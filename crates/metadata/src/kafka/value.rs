@@ -13,6 +13,7 @@ use crate::ids::{BrokerId, DirectoryId};
 use crate::property::Property;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::{PropertyKey, Scope};
+use crate::undo::Undo;
 
 /// The content of a property that stores Kafka's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,6 +81,7 @@ impl KafkaValue {
                 UncleanElections::parse(value).map(|it| Self::UncleanElections(Arc::new(it)))
             }
             (Scope::Kafka, _) => None,
+            (Scope::Undo, _) if Undo::parse(name, value).is_none() => None,
             _ => return Ok(None),
         };
         parsed.map(Some).ok_or_else(|| MalformedRow(row.key()))

@@ -212,6 +212,7 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
                     | Command::SetCordon(_)
                     | Command::DemoteBroker(_)
                     | Command::CordonDirectories(_)
+                    | Command::OverrideConfigs(_)
                     | Command::RegisterController(_)
                     | Command::RegisterBroker(_)
             );

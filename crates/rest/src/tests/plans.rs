@@ -2,7 +2,6 @@
 
 use dmq_api::rest::plans::{Load, PlanResponse};
 use dmq_metadata::FeatureLevel;
-use dmq_runtime::controller::min_isr;
 use dmq_runtime::handle::Handle;
 use serde_json::{Value, json};
 
@@ -176,7 +175,10 @@ async fn transaction_lowers_the_minimum_isr_only_on_request_and_the_controller_r
     expect(&server, "PATCH", "/configs/brokers/default", &minimum).await;
     let handle = Handle::new(server.member.clone(), server.status.subscribe());
     let minimum = async |topic: &str| {
-        assert!(min_isr::reconcile(&handle).await);
+        for transaction in dmq_metadata::min_isr::due(&handle.view().image) {
+            let restore = dmq_metadata::Command::Transaction(transaction);
+            server.member.commit(restore);
+        }
         server.get(&format!("/topics/{topic}")).await.json()["minInsyncReplicas"].clone()
     };
     let start = json!({"then": [

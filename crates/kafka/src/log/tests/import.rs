@@ -42,7 +42,7 @@ fn rows(image: &Image) -> Vec<String> {
     let properties = image.properties();
     let properties = properties
         .filter(|row| !matches!(row.scope, Scope::Kafka | Scope::User(_) | Scope::Acls))
-        .filter(|row| row.scope != Scope::Cordons)
+        .filter(|row| !matches!(row.scope, Scope::Cordons | Scope::Undo))
         .map(|row| format!("{} {} {}", row.scope, row.name, row.value));
     let rows = topics.chain(partitions).chain(brokers);
     // The row of an ACL also has the index of the entry that created it.

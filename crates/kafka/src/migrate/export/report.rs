@@ -2,27 +2,19 @@
 
 use dmq_metadata::kafka::config_problems;
 use dmq_metadata::min_isr::{self, Lowering};
-use dmq_metadata::{Image, Scope};
+use dmq_metadata::{Image, Scope, throttle};
 
 /// Names everything that KRaft will not have, or cannot use. Sensitive values are redacted.
 pub fn left_behind(image: &Image) -> Vec<String> {
     let mut lines: Vec<String> = config_problems(image).collect();
     let users = image.properties();
     let users = users.filter(|row| matches!(row.scope, Scope::User(_)));
+    let users = users.filter(|row| Lowering::of(row).is_none());
     lines.extend(users.map(|row| {
-        if let Some(lowering) = Lowering::of(row)
-            && let Some(topic) = image.topic_by_id(lowering.topic)
-        {
-            return format!(
-                "min.insync.replicas of topic {} is lowered for a reassignment, and KRaft will not \
-                 restore it; set it to {} once that has ended",
-                topic.name,
-                min_isr::configured(image, topic, Some(&lowering))
-            );
-        }
         let (scope, name, value) = (&row.scope, &row.name, &row.value);
         format!("{scope}: {name}={value} is a config of the REST API")
     }));
+    lines.extend(moves(image));
     let over_rest = image.brokers().filter(|broker| broker.kafka.is_none());
     lines.extend(over_rest.map(|broker| {
         format!(
@@ -45,4 +37,27 @@ pub fn left_behind(image: &Image) -> Vec<String> {
     }
     lines.extend(image.flags().map(|flag| format!("feature flag {flag}")));
     lines
+}
+
+/// Describes what the controller would have restored.
+fn moves(image: &Image) -> impl Iterator<Item = String> {
+    let lowered = min_isr::lowered(image).into_iter();
+    let lowered = lowered.filter_map(move |(id, configured)| {
+        Some(format!(
+            "min.insync.replicas of topic {} is lowered for a reassignment, and KRaft will not \
+             restore it; set it to {configured} once that has ended",
+            image.topic_by_id(id)?.name
+        ))
+    });
+    let unverified = min_isr::unverified(image).into_iter().map(|topic| {
+        let name = &topic.name;
+        format!("min.insync.replicas of topic {name} may have been lowered by a move; check it")
+    });
+    let throttle = throttle::rate(image).map(|rate| {
+        format!(
+            "moves are throttled to {rate} bytes/s, and KRaft will not remove that; delete \
+             *.replication.throttled.* from the topics and brokers once they have ended"
+        )
+    });
+    lowered.chain(unverified).chain(throttle)
 }

@@ -2,12 +2,17 @@
 
 use std::fmt;
 
-use super::{AlterConfigs, ConfigAction, ConfigEdit};
+use super::{AlterConfigs, ConfigAction, ConfigEdit, ConfigResource};
 use crate::command::decision::repeated;
-use crate::config::{ConfigKind, ConfigSpec, NamedConfig, Rules, invalid_name, may_be_sensitive};
+use crate::config::{
+    ConfigKind, ConfigSpec, MIN_INSYNC_REPLICAS, NamedConfig, Rules, invalid_name, may_be_sensitive,
+};
 use crate::image::Image;
+use crate::min_isr;
 use crate::rejection::{Rejection, RejectionCode};
 use crate::scope::Scope;
+use crate::topic::Topic;
+use crate::undo::legacy;
 
 impl AlterConfigs {
     /// Checks the names and values against the rules of this cluster. Call it before
@@ -25,7 +30,31 @@ impl AlterConfigs {
         if !image.serves_kafka() {
             self.check_without_kafka(image)?;
         }
-        self.check_by(rules)
+        self.check_by(rules)?;
+        // `apply` checks this only for the records of level 8.
+        if let Some(topic) = self.topic(image).filter(|_| self.edits_min_isr())
+            && let Some(lowering) = legacy::lowerings(image).find(|it| it.topic == topic.id)
+        {
+            min_isr::check_edit(image, topic, Some(lowering), self)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the resource if it is a topic that exists.
+    pub(crate) fn topic<'a>(&self, image: &'a Image) -> Option<&'a Topic> {
+        match &self.resource {
+            ConfigResource::Topic(topic) => image.topic(topic).map(|topic| &**topic),
+            ConfigResource::Scope(_) => None,
+        }
+    }
+
+    /// Returns the edit of a config, in any spelling.
+    pub(crate) fn edit_of(&self, name: &str) -> Option<&ConfigEdit> {
+        (self.edits.iter()).find(|edit| self.setting_of(edit) == Some(name))
+    }
+
+    pub(crate) fn edits_min_isr(&self) -> bool {
+        self.edit_of(MIN_INSYNC_REPLICAS).is_some()
     }
 
     /// Checks that all edited configs exist in a cluster that does not serve Kafka.

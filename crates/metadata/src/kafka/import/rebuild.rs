@@ -6,9 +6,10 @@ use std::sync::Arc;
 use super::{Builder, Origin};
 use crate::config::REMOTE_STORAGE;
 use crate::kafka::{Hold, HoldCause, holds, lost_offsets, property_value_at, topic_configs};
+use crate::undo::Undo;
 use crate::{
     Broker, BrokerId, Change, DirectoryId, FeatureLevel, Image, PARTITION_EPOCH_GAP, Partition,
-    Property, Rejection, Scope, Topic,
+    Property, Rejection, Scope, Topic, min_isr,
 };
 
 /// How the brokers' copies relate to the state that is rebuilt, and what the nodes can store of that.
@@ -74,6 +75,7 @@ impl Builder {
         if self.level() >= FeatureLevel::LONGEST_LOG {
             self.image
                 .update(lost_offsets::abandon(end, &ends).as_slice())?;
+            self.record_minimums(backup)?;
             // Only now is it known that the nodes can store demotions.
             for id in backup.into_iter().flat_map(Image::demoted_brokers) {
                 let row = self.image.broker(id).map(|_| Property {
@@ -86,6 +88,23 @@ impl Builder {
             }
         }
         self.hold_missing(lineage)
+    }
+
+    /// Takes the lowerings that are still in effect from the backup, and marks the other minimums
+    /// that a move may have lowered.
+    fn record_minimums(&mut self, backup: Option<&Image>) -> Result<(), Rejection> {
+        let put = |undo: Undo| Change::PutProperty(Arc::new(undo.row()));
+        for (id, lowering) in backup.map(min_isr::lowerings).unwrap_or_default() {
+            let topic = self.image.topic_by_id(id);
+            if topic.is_some_and(|topic| lowering.is_in_effect(topic)) {
+                self.image.update(&[put(Undo::MinIsr(lowering))])?;
+            }
+        }
+        let topics = min_isr::possibly_lowered(&self.image, backup).into_iter();
+        let marks: Vec<Change> = topics
+            .map(|it| put(Undo::UnverifiedMinIsr(it.id)))
+            .collect();
+        Ok(self.image.update(&marks)?)
     }
 
     /// Holds the unfenced brokers whose copies are not included, until they fetch or the recovery is
@@ -126,6 +145,7 @@ fn is_inherited(image: &Image, backup: &Image, row: &Property) -> bool {
         // Flags and demotions come later, the nodes register again, and brokers have the rest.
         Scope::Flags
         | Scope::Demotions
+        | Scope::Undo
         | Scope::Controller(_)
         | Scope::Group(_)
         | Scope::ClientMetrics(_)

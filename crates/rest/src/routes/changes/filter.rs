@@ -115,6 +115,7 @@ fn is_internal(scope: &Scope) -> bool {
         Scope::Acls
             | Scope::ClientQuotas
             | Scope::ScramCredentials
+            | Scope::Undo
             | Scope::Controller(_)
             | Scope::Demotions
             | Scope::Cordons

@@ -1,0 +1,198 @@
+//! Records the configs that the controller has changed for replica moves, and reconciles them with
+//! the copies in progress. Jobs share topics and brokers, so the records belong to the cluster.
+//!
+//! The rules are in [`min_isr`] and [`throttle`]. Records need level 8, and `legacy` has the forms
+//! that are used below it.
+
+pub(crate) mod legacy;
+
+use std::time::Duration;
+
+use crate::changes::Change;
+use crate::command::{
+    AlterConfigs, ConfigAction, ConfigEdit, ConfigResource, Operation, OverrideConfigs, Transaction,
+};
+use crate::ids::{BrokerId, FeatureLevel, TopicId};
+use crate::image::Image;
+use crate::min_isr::{self, Lowering};
+use crate::moves::Jobs;
+use crate::property::Property;
+use crate::rejection::Rejection;
+use crate::scope::Scope;
+use crate::throttle::{self, LISTS, RATES};
+use crate::topic::TopicRef;
+use crate::wire::{DecodeError, Wire, malformed, message, present};
+
+/// How long marked throttles must stay unchanged before the unneeded ones are removed. `dmqctl`
+/// 0.3.0 sets its throttle before it starts a wave, and looks for it when it resumes.
+pub const GRACE_PERIOD: Duration = Duration::from_mins(10);
+
+/// Something that must be restored after a move. It is a property in [`Scope::Undo`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Undo {
+    MinIsr(Lowering),
+    /// A rebuild could not tell whether a move had lowered the topic's `min.insync.replicas`.
+    UnverifiedMinIsr(TopicId),
+    /// The topic's lists of throttled replicas are ours to remove.
+    ThrottledReplicas(TopicId),
+    /// The broker's replication rates are ours to remove.
+    ThrottledRate(BrokerId),
+}
+
+impl Undo {
+    pub(crate) fn all(image: &Image) -> impl Iterator<Item = Self> {
+        let rows = image.configs_in(&Scope::Undo);
+        rows.filter_map(|row| Self::parse(&row.name, &row.value))
+    }
+
+    pub(crate) fn parse(name: &str, value: &str) -> Option<Self> {
+        let (kind, id) = name.split_once(':')?;
+        let topic = id.parse().ok().map(TopicId);
+        let undo = match kind {
+            "min-isr" => {
+                let (previous, value) = value.split_once(" to ")?;
+                Self::MinIsr(Lowering::parse(id, previous, value)?)
+            }
+            "unverified-min-isr" => Self::UnverifiedMinIsr(topic?),
+            "throttled-replicas" => Self::ThrottledReplicas(topic?),
+            "throttled-rate" => Self::ThrottledRate(BrokerId(id.parse().ok()?)),
+            _ => return None,
+        };
+        let row = undo.row();
+        (row.name == name && row.value == value).then_some(undo)
+    }
+
+    pub(crate) fn row(self) -> Property {
+        let name = match self {
+            Self::MinIsr(lowering) => format!("min-isr:{}", lowering.topic),
+            Self::UnverifiedMinIsr(id) => format!("unverified-min-isr:{id}"),
+            Self::ThrottledReplicas(id) => format!("throttled-replicas:{id}"),
+            Self::ThrottledRate(id) => format!("throttled-rate:{id}"),
+        };
+        let value = match self {
+            Self::MinIsr(it) => format!("{} to {}", it.previous_text(), it.value),
+            _ => "true".to_owned(),
+        };
+        let scope = Scope::Undo;
+        Property { scope, name, value }
+    }
+
+    /// Returns the stored record of the same kind for the same resource.
+    pub(crate) fn stored(self, image: &Image) -> Option<Self> {
+        let name = self.row().name;
+        Self::parse(&name, image.property(&Scope::Undo, &name)?)
+    }
+
+    pub(crate) fn resource(self) -> ConfigResource {
+        match self {
+            Self::MinIsr(Lowering { topic, .. })
+            | Self::UnverifiedMinIsr(topic)
+            | Self::ThrottledReplicas(topic) => ConfigResource::Topic(TopicRef::Id(topic)),
+            Self::ThrottledRate(id) => ConfigResource::Scope(Scope::Broker(Some(id))),
+        }
+    }
+
+    /// Returns the operation that makes the edits, and from level 8 keeps or deletes this record.
+    pub(crate) fn write(self, image: &Image, edits: Vec<ConfigEdit>, is_kept: bool) -> Operation {
+        let write = OverrideConfigs {
+            undo: self,
+            edits,
+            is_kept,
+        };
+        if has_records(image) {
+            Operation::OverrideConfigs(write)
+        } else {
+            Operation::AlterConfigs(write.alter())
+        }
+    }
+}
+
+pub(crate) fn has_records(image: &Image) -> bool {
+    image.feature_level() >= FeatureLevel::LONGEST_LOG
+}
+
+/// Sets a config, or deletes it if there is no value.
+pub(crate) fn edit(name: &str, value: Option<impl ToString>) -> ConfigEdit {
+    let (action, value) = match value {
+        Some(value) => (ConfigAction::Set, value.to_string()),
+        None => (ConfigAction::Delete, String::new()),
+    };
+    ConfigEdit {
+        name: name.to_owned(),
+        action,
+        value,
+    }
+}
+
+/// Deletes the records of the configs that a client edits, so that its values are never undone.
+pub(crate) fn disown(image: &Image, alter: &AlterConfigs) -> Result<Vec<Change>, Rejection> {
+    let mut records = Vec::new();
+    // A throttle that is only deleted stays ours, and its job sets it again.
+    let given = |name: &str| alter.edit_of(name).filter(|edit| !edit.value.is_empty());
+    if let Some(topic) = alter.topic(image) {
+        if alter.edits_min_isr() {
+            let lowering = Lowering::recorded(image, topic.id);
+            records.extend(lowering.map(Undo::MinIsr));
+            records.extend(Undo::UnverifiedMinIsr(topic.id).stored(image));
+            if !records.is_empty() {
+                min_isr::check_edit(image, topic, lowering, alter)?;
+            }
+        }
+        // Some clients write back all of a topic's configs to change one.
+        let is_changed = |name: &str| {
+            given(name).is_some_and(|edit| topic.configs.own(name) != Some(edit.value.as_str()))
+        };
+        if LISTS.into_iter().any(is_changed) {
+            records.extend(Undo::ThrottledReplicas(topic.id).stored(image));
+        }
+    } else if let Some(Scope::Broker(Some(id))) = alter.resource.scope()
+        && RATES.into_iter().any(|name| given(name).is_some())
+    {
+        records.extend(Undo::ThrottledRate(*id).stored(image));
+    }
+    let keys = records.into_iter().map(|undo| undo.row().key());
+    Ok(keys.map(Change::DeleteProperty).collect())
+}
+
+/// Restores what no copy needs any more, and converts the forms of earlier levels.
+#[derive(Clone, Debug, Default)]
+pub struct Reconciler {
+    next_sweep: Duration,
+    /// Our throttled replicas at the last sweep.
+    lists: Option<throttle::ListsByTopic>,
+}
+
+impl Reconciler {
+    /// Returns the writes that are due, which are independent of each other. `now` is monotonic.
+    pub fn due(&mut self, image: &Image, jobs: &Jobs, now: Duration) -> Vec<Transaction> {
+        let mut then = throttle::due(image, jobs);
+        if then.is_empty() && now >= self.next_sweep {
+            let lists = Some(throttle::own_lists(image));
+            if lists == self.lists {
+                then = throttle::release(image, jobs, None);
+            }
+            (self.lists, self.next_sweep) = (lists, now + GRACE_PERIOD);
+        }
+        let mut due = min_isr::due(image);
+        if !then.is_empty() {
+            due.push(Transaction {
+                then,
+                ..Transaction::default()
+            });
+        }
+        due
+    }
+}
+
+impl Wire for Undo {
+    type Message = Option<message::Property>;
+
+    fn to_message(&self) -> Self::Message {
+        Some(self.row().to_message())
+    }
+
+    fn from_message(message: Self::Message) -> Result<Self, DecodeError> {
+        let row = present("undo record", message)?;
+        Self::parse(&row.name, &row.value).ok_or_else(|| malformed("undo record", row.name))
+    }
+}
