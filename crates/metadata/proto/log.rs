@@ -27,7 +27,7 @@ pub struct Envelope {
     pub is_admin: bool,
     #[prost(
         oneof = "envelope::Command",
-        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57"
+        tags = "16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 70, 49, 50, 51, 71, 57, 58"
     )]
     pub command: ::core::option::Option<envelope::Command>,
 }
@@ -113,6 +113,8 @@ pub mod envelope {
         OverrideConfigs(super::OverrideConfigs),
         #[prost(message, tag = "57")]
         AdoptReplicas(super::AdoptReplicas),
+        #[prost(message, tag = "58")]
+        EditMoveJob(super::EditMoveJob),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1030,6 +1032,162 @@ pub struct Dedup {
     pub log_time: u64,
     #[prost(message, optional, tag = "5")]
     pub outcome: ::core::option::Option<Outcome>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EditMoveJob {
+    #[prost(message, optional, tag = "1")]
+    pub edit: ::core::option::Option<JobEdit>,
+    #[prost(message, optional, tag = "2")]
+    pub transaction: ::core::option::Option<Transaction>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct JobEdit {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(uint64, optional, tag = "2")]
+    pub revision: ::core::option::Option<u64>,
+    #[prost(message, optional, tag = "3")]
+    pub spec: ::core::option::Option<JobSpec>,
+    #[prost(uint32, optional, tag = "4")]
+    pub state: ::core::option::Option<u32>,
+    #[prost(bool, optional, tag = "5")]
+    pub is_loading: ::core::option::Option<bool>,
+    #[prost(message, optional, tag = "6")]
+    pub progress: ::core::option::Option<JobProgress>,
+    #[prost(message, repeated, tag = "7")]
+    pub take: ::prost::alloc::vec::Vec<MoveSlot>,
+    #[prost(bool, tag = "8")]
+    pub discard: bool,
+    #[prost(message, repeated, tag = "9")]
+    pub append: ::prost::alloc::vec::Vec<Move>,
+    #[prost(message, repeated, tag = "10")]
+    pub settle: ::prost::alloc::vec::Vec<PartitionKey>,
+    #[prost(message, repeated, tag = "11")]
+    pub run: ::prost::alloc::vec::Vec<Move>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MoveJob {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(uint64, tag = "2")]
+    pub revision: u64,
+    #[prost(message, optional, tag = "3")]
+    pub spec: ::core::option::Option<JobSpec>,
+    /// 0 running, 1 paused, 2 cancelling, 3 completed, 4 cancelled, 5 failed.
+    #[prost(uint32, tag = "4")]
+    pub state: u32,
+    #[prost(message, optional, tag = "5")]
+    pub progress: ::core::option::Option<JobProgress>,
+    #[prost(bool, tag = "6")]
+    pub is_loading: bool,
+    #[prost(bool, tag = "7")]
+    pub is_stale: bool,
+    #[prost(int64, tag = "8")]
+    pub created_at: i64,
+    #[prost(int64, tag = "9")]
+    pub updated_at: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JobSpec {
+    #[prost(bytes = "vec", tag = "1")]
+    pub submission: ::prost::alloc::vec::Vec<u8>,
+    #[prost(string, tag = "2")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(message, optional, tag = "3")]
+    pub goal: ::core::option::Option<JobGoal>,
+    #[prost(message, optional, tag = "4")]
+    pub limits: ::core::option::Option<JobLimits>,
+    #[prost(uint64, optional, tag = "5")]
+    pub throttle: ::core::option::Option<u64>,
+    /// See `CheckKind`.
+    #[prost(uint32, repeated, tag = "6")]
+    pub accepted: ::prost::alloc::vec::Vec<u32>,
+    #[prost(bool, tag = "7")]
+    pub accepts_lower_min_isr: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JobGoal {
+    /// 0 drain, 1 rebalance, 2 replication factor, 3 rebalance leaders, 4 demote, 5 plan file.
+    #[prost(uint32, tag = "1")]
+    pub kind: u32,
+    #[prost(uint32, repeated, tag = "2")]
+    pub brokers: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, tag = "3")]
+    pub replication_factor: u32,
+    #[prost(string, repeated, tag = "4")]
+    pub topics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "5")]
+    pub excluded_topics: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(bytes = "vec", tag = "6")]
+    pub digest: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JobLimits {
+    #[prost(uint32, tag = "1")]
+    pub wave_size: u32,
+    #[prost(uint32, tag = "2")]
+    pub per_broker: u32,
+    #[prost(uint32, tag = "3")]
+    pub max_disk_percent: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JobProgress {
+    #[prost(uint64, tag = "1")]
+    pub completed: u64,
+    #[prost(uint64, tag = "2")]
+    pub rejected: u64,
+    #[prost(uint64, tag = "3")]
+    pub skipped: u64,
+    #[prost(uint32, tag = "4")]
+    pub fruitless_plans: u32,
+    #[prost(string, repeated, tag = "5")]
+    pub failures: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "6")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "7")]
+    pub error: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(bytes = "vec", repeated, tag = "8")]
+    pub grown: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    #[prost(uint32, repeated, tag = "9")]
+    pub avoided: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint64, tag = "10")]
+    pub completed_bytes: u64,
+    #[prost(uint64, tag = "11")]
+    pub active_at: u64,
+    #[prost(bool, tag = "12")]
+    pub is_throttled: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Move {
+    #[prost(message, optional, tag = "1")]
+    pub partition: ::core::option::Option<PartitionKey>,
+    #[prost(uint32, repeated, tag = "2")]
+    pub from: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "3")]
+    pub to: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, tag = "4")]
+    pub reverts: u32,
+    #[prost(uint64, tag = "5")]
+    pub not_before: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MovePage {
+    #[prost(message, repeated, tag = "1")]
+    pub moves: ::prost::alloc::vec::Vec<Move>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct MoveSlot {
+    #[prost(uint32, tag = "1")]
+    pub page: u32,
+    #[prost(uint32, tag = "2")]
+    pub position: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PartitionKey {
+    #[prost(bytes = "vec", tag = "1")]
+    pub topic_id: ::prost::alloc::vec::Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    pub partition_id: u32,
 }
 /// The row changes made by one log entry.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -142,6 +142,7 @@ pub fn start_new_history_at(image: &mut Image, index: LogIndex) -> Result<(), Ap
         image.update(holds::uncheck_all(image).as_slice())?;
         image.set_kafka_offset(offset);
     }
+    image.update(&image.jobs().mark_stale())?;
     image.set_index(index);
     let raised = |row: &Arc<Partition>| Partition {
         leader_epoch: LeaderEpoch(row.leader_epoch.0.saturating_add(PARTITION_EPOCH_GAP)),

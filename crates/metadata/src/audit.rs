@@ -11,7 +11,7 @@ use std::ops::Range;
 use crate::broker::Broker;
 use crate::changes::Change;
 use crate::command::{Command, Operation};
-use crate::ids::{BrokerId, LogIndex};
+use crate::ids::{BrokerId, JobId, LogIndex};
 use crate::image::Image;
 use crate::kafka::lost_offsets::LOST_OFFSETS;
 use crate::kafka::voters::{self, ID_BASE, VOTERS};
@@ -70,6 +70,8 @@ pub enum Action {
     CredentialSet,
     QuotaRemoved,
     QuotaSet,
+    /// A move job was submitted, or got another state or spec.
+    MoveJobSet,
 }
 
 /// Whether the command can produce events. The most frequent commands cannot, so the caller does
@@ -131,7 +133,9 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
                 add(Action::UncleanElection, 1, &|| partition_name(before, new));
             }
             _ => {
-                let subject = security_subject(row).or_else(|| cordon_subject(before, after, row));
+                let subject = security_subject(row)
+                    .or_else(|| cordon_subject(before, after, row))
+                    .or_else(|| job_subject(before, after, row));
                 if let Some((action, name)) = subject {
                     add(action, 0, &|| name.clone());
                 } else if let Some((action, names)) = kafka_subjects(before, row) {
@@ -143,6 +147,22 @@ pub fn events(before: &Image, after: &Image, account: &Principal, rows: &[Change
         }
     }
     events.into_values().collect()
+}
+
+/// Returns the action and its subject if the row is a job that has done more than make progress.
+fn job_subject(before: &Image, after: &Image, change: &Change) -> Option<(Action, String)> {
+    let id = match change {
+        Change::PutProperty(row) if row.scope == Scope::MoveJobs => JobId(row.name.parse().ok()?),
+        _ => return None,
+    };
+    let [old, new] = [before, after].map(|it| it.jobs().get(id));
+    let [old, new] = [old, new].map(|job| job.map(|it| (&it.spec, it.state, it.is_stale)));
+    let (spec, state, _) = new.filter(|_| new != old)?;
+    let (kind, owner, state) = (spec.goal.kind, spec.owner.as_str(), state.as_str());
+    let throttle = spec.throttle.map(|rate| format!(", {rate} bytes/s"));
+    let throttle = throttle.unwrap_or_default();
+    let name = format!("{id} ({kind:?} by {owner:?}{throttle}) to {state}");
+    Some((Action::MoveJobSet, name))
 }
 
 /// Returns the action and its subject if the row is an ACL, a credential or a quota.
@@ -295,6 +315,7 @@ impl fmt::Display for Event {
             Action::CredentialSet => ("set", "credential"),
             Action::QuotaRemoved => ("removed", "client quota"),
             Action::QuotaSet => ("set", "client quota"),
+            Action::MoveJobSet => ("set", "move job"),
         };
         let (count, named) = (self.count, self.named.join(", "));
         match count - self.named.len() {

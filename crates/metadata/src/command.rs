@@ -16,6 +16,7 @@ mod create_partitions;
 mod create_topic;
 mod decision;
 mod delete_topic;
+mod edit_move_job;
 mod enable_kafka;
 mod fail_directories;
 mod fence_brokers;
@@ -56,6 +57,7 @@ pub use self::create_partitions::CreatePartitions;
 pub use self::create_topic::{CreateTopic, PARTITIONS_PER_COMMAND_MAX, TopicLayout};
 pub(crate) use self::decision::{Context, Decision};
 pub use self::delete_topic::DeleteTopic;
+pub use self::edit_move_job::EditMoveJob;
 pub use self::enable_kafka::EnableKafka;
 pub use self::fail_directories::FailDirectories;
 pub use self::fence_brokers::BrokerSession;
@@ -164,6 +166,8 @@ table::commands! { context:
     OVERRIDE_CONFIGS since 8: OverrideConfigs(write: OverrideConfigs) => write.decide(context);
     /// Gives restored partitions the replicas that a held Kafka broker knows them to have.
     ADOPT_REPLICAS since 8: AdoptReplicas(adopt: AdoptReplicas) => adopt.decide(context);
+    /// Creates or changes a move job, together with the partitions that it moves.
+    EDIT_MOVE_JOB since 8: EditMoveJob(edit: Box<EditMoveJob>) => edit.decide(context);
 }
 
 impl Command {

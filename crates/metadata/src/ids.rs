@@ -90,6 +90,10 @@ id! {
     RequestId(Uuid)
 }
 id! {
+    /// Identifies a move job. It is a log index, so no two controllers choose the same one.
+    JobId(u64)
+}
+id! {
     /// The total time in milliseconds that the cluster has had an active controller. It is
     /// monotonic and unrelated to the wall clock. Idempotency records expire by log time.
     LogTime(u64)

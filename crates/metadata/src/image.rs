@@ -25,6 +25,7 @@ use crate::group::Group;
 use crate::hash::row_hash;
 use crate::ids::{BrokerId, FeatureLevel, LogIndex, LogTime, PartitionId, TopicId};
 use crate::log_dirs::ReplicaIndex;
+use crate::moves::Jobs;
 use crate::names::{ClusterId, TopicName};
 use crate::partition::{Partition, PartitionKey};
 use crate::property::Property;
@@ -55,6 +56,7 @@ pub struct Image {
     /// Excludes ACLs, quotas and credentials, whose rows are in `kafka`.
     properties: OrdMap<PropertyKey, Arc<Property>>,
     kafka: KafkaState,
+    jobs: Jobs,
     groups: OrdMap<String, Arc<Group>>,
     indexes: Indexes,
     counts: Counts,
@@ -93,6 +95,7 @@ impl Image {
             dedup: OrdMap::new(),
             properties: OrdMap::new(),
             kafka: KafkaState::default(),
+            jobs: Jobs::default(),
             groups: OrdMap::new(),
             unclean_elections: 0,
             isr_changes: IsrChanges::default(),
@@ -136,17 +139,6 @@ impl Image {
     pub fn rehash(&self) -> StateHash {
         let level = self.feature_level();
         self.rows().map(|row| row_hash(row, level)).sum()
-    }
-
-    /// Returns the row counts used for metrics.
-    pub fn counts(&self) -> Counts {
-        self.counts
-    }
-
-    /// Returns the number of unclean elections since this image was loaded. The count is only used
-    /// for metrics, and is not part of snapshots or the state hash.
-    pub fn unclean_elections(&self) -> u64 {
-        self.unclean_elections
     }
 
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<Topic>> {

@@ -13,6 +13,7 @@
 //! - `liveness` and `balance`: broker sessions and periodic elections on the controller.
 //! - `longest_log`: how the controller chooses the leader in an unclean election.
 //! - `min_isr`, `throttle` and `undo`: the configs that change during a copy, and are restored.
+//! - `moves`: the jobs that move replicas.
 //! - `size`, `budget` and `dedup_limits`: memory estimates and limits.
 //! - `health`: the definition of each partition state.
 //! - `audit`: the events that a node logs.
@@ -46,11 +47,12 @@ pub mod liveness;
 pub mod log_dirs;
 pub mod longest_log;
 pub mod min_isr;
+pub mod moves;
 mod names;
 mod partition;
 mod placement;
 mod property;
-mod reassignment;
+pub mod reassignment;
 mod rejection;
 mod reply;
 mod restart;

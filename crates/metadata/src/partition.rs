@@ -163,7 +163,7 @@ impl Reassignment {
     }
 }
 
-fn without(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
+pub(crate) fn without(brokers: &[BrokerId], others: &[BrokerId]) -> Vec<BrokerId> {
     let left = brokers.iter().filter(|broker| !others.contains(broker));
     left.copied().collect()
 }

@@ -1,5 +1,5 @@
 //! Properties, which store the configs of everything but topics, controller registration fields,
-//! feature flags, cordons and Kafka's state.
+//! feature flags, cordons, move jobs and Kafka's state.
 
 use std::fmt;
 

@@ -1,9 +1,11 @@
-//! Partition reassignment and its completion rule (KIP-455).
+//! Partition reassignment (KIP-455): when it completes, and what it waits for until then.
+
+use std::fmt;
 
 use crate::directories;
 use crate::ids::{BrokerId, FeatureLevel};
 use crate::image::Image;
-use crate::partition::{LeaderRecovery, Partition};
+use crate::partition::{LeaderRecovery, Partition, without};
 
 /// Returns the partition with the given replicas, dropping all others from the ISR. If the leader
 /// is dropped, the first remaining ISR member replaces it.
@@ -48,4 +50,91 @@ pub(crate) fn completed(image: &Image, partition: &Partition) -> Option<Partitio
             .all(|broker| is_in_sync(&broker))
         && target.iter().filter(is_in_sync).count() >= needed.min(target.len());
     is_ready.then(|| on_replicas(image, partition, target.clone()))
+}
+
+/// A broker that a reassignment waits for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Wait {
+    pub reason: WaitReason,
+    pub broker_id: BrokerId,
+}
+
+/// The reasons that need attention come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WaitReason {
+    NoLeader,
+    NotRegistered,
+    Fenced,
+    ShuttingDown,
+    Recovering,
+    OutOfSync,
+    CatchingUp,
+}
+
+/// Returns what keeps the partition's reassignment from completing, if it has one.
+pub fn waits(image: &Image, partition: &Partition) -> Vec<Wait> {
+    let Some(reassignment) = &partition.reassignment else {
+        return Vec::new();
+    };
+    let wait = |reason, broker_id| Wait { reason, broker_id };
+    let Some(leader) = partition.leader else {
+        let candidates: [Vec<BrokerId>; 3] = [
+            [partition.isr.as_slice(), partition.eligible_replicas()].concat(),
+            partition.last_known_leader().into_iter().collect(),
+            without(&partition.replicas, &reassignment.adding()),
+        ];
+        let best = candidates.into_iter().find(|list| !list.is_empty());
+        let best = best.into_iter().flatten();
+        return best.map(|id| wait(WaitReason::NoLeader, id)).collect();
+    };
+    if partition.recovery == LeaderRecovery::Recovering {
+        return vec![wait(WaitReason::Recovering, leader)];
+    }
+    let mut behind = without(&reassignment.adding(), &partition.isr);
+    let mut if_online = WaitReason::CatchingUp;
+    if behind.is_empty() {
+        behind = without(&reassignment.target, &partition.isr);
+        if_online = WaitReason::OutOfSync;
+    }
+    let explain = |id: BrokerId| match image.broker(id) {
+        None => wait(WaitReason::NotRegistered, id),
+        Some(broker) if broker.fenced => wait(WaitReason::Fenced, id),
+        Some(broker) if !broker.is_active() => wait(WaitReason::ShuttingDown, id),
+        Some(_) => wait(if_online, id),
+    };
+    behind.into_iter().map(explain).collect()
+}
+
+/// Returns the brokers that are down and that a reassignment may need: its targets, and its
+/// sources while the partition has no leader to copy from. A move with any is stuck.
+pub fn awaited_brokers(image: &Image, partition: &Partition) -> impl Iterator<Item = BrokerId> {
+    partition.replicas.iter().copied().filter(|id| {
+        let is_needed = partition.leader.is_none() || partition.target().contains(id);
+        is_needed && image.broker(*id).is_none_or(|broker| broker.fenced)
+    })
+}
+
+impl WaitReason {
+    pub const fn as_str(self) -> &'static str {
+        self.code_and_text().0
+    }
+
+    const fn code_and_text(self) -> (&'static str, &'static str) {
+        match self {
+            Self::NoLeader => ("NO_LEADER", "no leader until it returns"),
+            Self::NotRegistered => ("NOT_REGISTERED", "not registered"),
+            Self::Fenced => ("FENCED", "fenced"),
+            Self::ShuttingDown => ("SHUTTING_DOWN", "shutting down"),
+            Self::Recovering => ("RECOVERING", "recovering from an unclean election"),
+            Self::OutOfSync => ("OUT_OF_SYNC", "existing replica out of sync"),
+            Self::CatchingUp => ("CATCHING_UP", "catching up"),
+        }
+    }
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (_, text) = self.reason.code_and_text();
+        write!(f, "broker {} ({text})", self.broker_id)
+    }
 }

@@ -39,6 +39,8 @@ pub enum Scope {
     Demotions,
     /// The cordons, with one row per cordoned broker.
     Cordons,
+    /// The move jobs, with their pending and running moves.
+    MoveJobs,
     /// The feature flags, with one row per enabled flag. This scope must sort last.
     Flags,
 }
@@ -54,7 +56,7 @@ wire_struct! { PropertyKey = PropertyKey { scope, name } }
 impl Scope {
     /// Parses `brokers/1`, `brokers/default`, `users/NAME`, `users/default`, `groups/NAME`,
     /// `client-metrics/NAME`, `acls`, `client-quotas`, `scram-credentials`, `controllers/1`,
-    /// `kafka`, `undo`, `kafka-features`, `demotions`, `cordons` or `flags`.
+    /// `kafka`, `undo`, `kafka-features`, `demotions`, `cordons`, `move-jobs` or `flags`.
     ///
     /// # Errors
     /// Returns `INVALID_REQUEST` on field `name` or `principal`.
@@ -83,6 +85,7 @@ impl Scope {
             None if text == "kafka-features" => Ok(Self::KafkaFeatures),
             None if text == "demotions" => Ok(Self::Demotions),
             None if text == "cordons" => Ok(Self::Cordons),
+            None if text == "move-jobs" => Ok(Self::MoveJobs),
             None if text == "flags" => Ok(Self::Flags),
             _ => Err(invalid(
                 text,
@@ -118,6 +121,7 @@ impl fmt::Display for Scope {
             Self::KafkaFeatures => f.write_str("kafka-features"),
             Self::Demotions => f.write_str("demotions"),
             Self::Cordons => f.write_str("cordons"),
+            Self::MoveJobs => f.write_str("move-jobs"),
             Self::Flags => f.write_str("flags"),
         }
     }

@@ -13,6 +13,7 @@ use crate::kafka::Registration;
 use crate::partition::Partition;
 use crate::property::Property;
 use crate::reply::{Outcome, Reply};
+use crate::scope::Scope;
 use crate::topic::Topic;
 
 pub(crate) fn topic(row: &Topic) -> u64 {
@@ -51,9 +52,11 @@ fn kafka_registration(row: &Registration) -> u64 {
     64 + features + 16 * (row.directories.len() + row.cordoned.len()) as u64
 }
 
-/// The key holds a second copy of the name.
+/// The key holds a second copy of the name. Parsed moves are twice as large as their text.
 pub(crate) fn property(row: &Property) -> u64 {
-    288 + 2 * text(&row.name) + text(&row.value)
+    let has_moves = row.scope == Scope::MoveJobs && row.name.contains('/');
+    let copies = if has_moves { 3 } else { 1 };
+    288 + 2 * text(&row.name) + copies * text(&row.value)
 }
 
 /// The key holds a second copy of both names.

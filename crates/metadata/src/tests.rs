@@ -19,6 +19,7 @@ mod image;
 mod liveness;
 mod longest_log;
 mod min_isr;
+pub(crate) mod moves;
 mod names;
 mod partitions;
 mod properties;

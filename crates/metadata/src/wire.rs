@@ -11,6 +11,7 @@ use uuid::Uuid;
 #[allow(
     unreachable_pub,
     unused_qualifications,
+    clippy::large_enum_variant,
     clippy::pedantic,
     reason = "generated code, documented in the .proto file"
 )]
@@ -49,21 +50,30 @@ pub(crate) trait Wire: Sized {
 }
 
 /// Implements `Wire` for a struct, using a message with the same fields. For example:
-/// `wire_struct! { Broker = Broker { id, host } }`.
+/// `wire_struct! { Broker = Broker { id, host } }`. Fields that are messages themselves follow in
+/// `required { .. }`, and those that the message lacks in `omitted { .. }`.
 macro_rules! wire_struct {
-    ($name:ident = $message:ident { $($field:ident),* $(,)? }) => {
+    (
+        $name:ident = $message:ident { $($field:ident),* $(,)? }
+        $(required { $($required:ident),* })? $(omitted { $($omitted:ident),* })?
+    ) => {
         impl $crate::wire::Wire for $name {
             type Message = $crate::wire::message::$message;
 
             fn to_message(&self) -> Self::Message {
                 $crate::wire::message::$message {
                     $($field: $crate::wire::Wire::to_message(&self.$field),)*
+                    $($($required: Some($crate::wire::Wire::to_message(&self.$required)),)*)?
                 }
             }
 
             fn from_message(message: Self::Message) -> Result<Self, $crate::wire::DecodeError> {
                 Ok(Self {
                     $($field: $crate::wire::Wire::from_message(message.$field)?,)*
+                    $($($required: $crate::wire::Wire::from_message(
+                        $crate::wire::present(stringify!($required), message.$required)?,
+                    )?,)*)?
+                    $($($omitted: Default::default(),)*)?
                 })
             }
         }
@@ -145,6 +155,20 @@ pub(crate) fn decode<M: Message + Default>(
     bytes: &[u8],
 ) -> Result<M, DecodeError> {
     M::decode(bytes).map_err(|error| malformed(what, error.to_string()))
+}
+
+pub(crate) fn to_hex(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    digits
+        .filter_map(|digit| char::from_digit(u32::from(digit), 16))
+        .collect()
+}
+
+pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
+    (0..text.len())
+        .step_by(2)
+        .map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok())
+        .collect()
 }
 
 /// Creates the error for corrupt data.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use dmq_metadata::{Change, Changes, FeatureLevel, Image, LogIndex, TopicId, TopicName};
+use dmq_metadata::{Change, Changes, FeatureLevel, Image, LogIndex, Scope, TopicId, TopicName};
 
 /// This many bytes of config values count as one extra row towards the limit.
 const ROW_BYTES: usize = 200;
@@ -20,7 +20,7 @@ pub struct ChangeLog {
 #[derive(Debug)]
 pub struct ChangeRecord {
     pub index: LogIndex,
-    /// The changed rows in order, excluding idempotency records.
+    /// The changed rows in order, excluding idempotency records and move jobs.
     pub rows: Vec<LoggedRow>,
 }
 
@@ -206,6 +206,9 @@ impl Names<'_> {
             Change::DeletePartitions(_) | Change::PutDedup(_) | Change::DeleteDedup(_) => {
                 return None;
             }
+            // No reader sees a plan, which would evict the changes that readers need.
+            Change::PutProperty(row) if row.scope == Scope::MoveJobs => return None,
+            Change::DeleteProperty(key) if key.scope == Scope::MoveJobs => return None,
             _ => return Some(LoggedRow::Other(change.clone())),
         };
         Some(LoggedRow::OfTopic(name, change.clone()))

@@ -42,6 +42,7 @@ impl Command {
             Self::SetLogComparison(set) => !set.enabled,
             Self::Batch(batch) => any(&batch.operations),
             Self::Transaction(it) => any(&it.then) || any(&it.otherwise),
+            Self::EditMoveJob(it) => any(&it.transaction.then) || any(&it.transaction.otherwise),
             // An adoption moves leadership to where the held brokers already have it.
             Self::AdoptReplicas(_)
             | Self::CreateTopic(_)

@@ -35,6 +35,9 @@ impl Command {
             Self::Batch(batch) if batch.operations.iter().all(is_isr_change) => return 0,
             Self::Batch(batch) => all(&batch.operations),
             Self::Transaction(it) => all(&it.then).max(all(&it.otherwise)),
+            Self::EditMoveJob(it) => {
+                it.edit.weight() + all(&it.transaction.then).max(all(&it.transaction.otherwise))
+            }
             Self::CreateTopic(create) => created(create),
             Self::DeleteTopic(delete) => partitions(&delete.topic, image),
             Self::CreatePartitions(create) => create.count as usize,

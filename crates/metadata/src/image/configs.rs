@@ -12,6 +12,7 @@ use crate::config::{
 use crate::controller::{ControllerRegistration, FIELDS};
 use crate::ids::{BrokerId, DirectoryId, FeatureLevel, NodeId, TopicId};
 use crate::kafka::Registration;
+use crate::moves::Jobs;
 use crate::names::Principal;
 use crate::property::Property;
 use crate::scope::Scope;
@@ -88,6 +89,11 @@ impl Image {
         rows.take_while(move |row| {
             matches!(&row.scope, Scope::User(Some(user)) if user.as_str().starts_with(prefix))
         })
+    }
+
+    /// Returns the move jobs. There are none below feature level 8.
+    pub fn jobs(&self) -> &Jobs {
+        &self.jobs
     }
 
     /// Iterates over the enabled feature flags in name order.

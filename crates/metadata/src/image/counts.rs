@@ -1,6 +1,8 @@
 //! Row counts for metrics. They are updated on every change, so a scrape never has to scan the
 //! image.
 
+use super::Image;
+
 /// Row counts. The equivalent Kafka metric is given in parentheses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
@@ -24,4 +26,11 @@ pub struct Counts {
     pub moving_partitions: usize,
     /// Consumer groups.
     pub groups: usize,
+}
+
+impl Image {
+    /// Returns the row counts used for metrics.
+    pub fn counts(&self) -> Counts {
+        self.counts
+    }
 }

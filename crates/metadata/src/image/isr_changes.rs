@@ -1,4 +1,4 @@
-//! Counts of ISR changes, for metrics. They are not part of snapshots or the state hash.
+//! Counts of ISR changes and unclean elections, for metrics. They are neither stored nor hashed.
 
 use super::Image;
 use crate::partition::Partition;
@@ -21,6 +21,11 @@ impl IsrChanges {
 }
 
 impl Image {
+    /// Returns the number of unclean elections since this image was loaded.
+    pub fn unclean_elections(&self) -> u64 {
+        self.unclean_elections
+    }
+
     /// Returns how often a replica has dropped out of its ISR since this image was loaded.
     pub fn isr_shrinks(&self) -> u64 {
         self.isr_changes.shrinks

@@ -51,6 +51,7 @@ impl Image {
                 values.push(KafkaValue::parse(row)?);
             }
         }
+        self.jobs = self.jobs.updated(changes)?;
         let mut values = values.into_iter();
         for change in changes {
             match change {

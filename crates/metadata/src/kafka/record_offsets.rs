@@ -136,6 +136,7 @@ fn is_published(scope: &Scope, name: &str) -> bool {
         | Scope::Undo
         | Scope::Demotions
         | Scope::Cordons
+        | Scope::MoveJobs
         | Scope::Flags => false,
     }
 }

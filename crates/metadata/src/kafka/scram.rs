@@ -9,7 +9,7 @@ use crate::image::Image;
 use crate::property::Property;
 use crate::rejection::Rejection;
 use crate::scope::{PropertyKey, Scope};
-use crate::wire::{DecodeError, Wire, message, wire_list, wire_struct};
+use crate::wire::{DecodeError, Wire, from_hex, message, to_hex, wire_list, wire_struct};
 
 /// The numbers of iterations that Kafka accepts.
 pub const SCRAM_ITERATIONS: RangeInclusive<u32> = 4_096..=16_384;
@@ -131,20 +131,6 @@ impl fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "ScramCredential {{ {}: (hidden) }}", self.user)
     }
-}
-
-fn to_hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-    digits
-        .filter_map(|digit| char::from_digit(u32::from(digit), 16))
-        .collect()
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    (0..text.len())
-        .step_by(2)
-        .map(|at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok())
-        .collect()
 }
 
 impl Image {

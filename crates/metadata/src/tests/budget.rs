@@ -210,6 +210,7 @@ fn random_commands_never_grow_the_state_beyond_the_budget() {
                 command,
                 Command::SetFlags(_)
                     | Command::SetCordon(_)
+                    | Command::EditMoveJob(_)
                     | Command::DemoteBroker(_)
                     | Command::CordonDirectories(_)
                     | Command::OverrideConfigs(_)

@@ -546,7 +546,7 @@ fn run(cluster: &mut Cluster, twin: &mut Image, rows: &mut Rows, turn: &Turn) {
     // one. Batch operations are checked individually below.
     if !matches!(
         envelope.command,
-        Command::Batch(_) | Command::Transaction(_)
+        Command::Batch(_) | Command::Transaction(_) | Command::EditMoveJob(_)
     ) {
         check_epochs(&before, &cluster.image);
     }

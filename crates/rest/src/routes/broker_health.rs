@@ -4,7 +4,8 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::query::ReadQuery;
-use dmq_metadata::{BrokerId, Image, Partition};
+use dmq_metadata::Image;
+use dmq_metadata::reassignment::awaited_brokers;
 use utoipa_axum::routes;
 
 use super::summary::scan;
@@ -37,18 +38,6 @@ async fn get_broker_health(
         health
     };
     scan(view, verdict).await
-}
-
-/// Returns the brokers that are down and that a reassignment waits for: its targets, and its
-/// sources while the partition has no leader to copy from. A move with any is stuck.
-pub(super) fn awaited_brokers(
-    image: &Image,
-    partition: &Partition,
-) -> impl Iterator<Item = BrokerId> {
-    partition.replicas.iter().copied().filter(|id| {
-        let is_needed = partition.leader.is_none() || partition.target().contains(id);
-        is_needed && image.broker(*id).is_none_or(|broker| broker.fenced)
-    })
 }
 
 fn assess(image: &Image) -> BrokerHealth {

@@ -6,11 +6,11 @@ use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::progress::{CordonedBroker, MoveProgress, Progress};
 use dmq_api::rest::query::ReadQuery;
+use dmq_metadata::reassignment::awaited_brokers;
 use dmq_metadata::{BrokerId, Image, Partition};
 use dmq_runtime::sizes::{Copies, Snapshot};
 use utoipa_axum::routes;
 
-use super::broker_health::awaited_brokers;
 use super::load::{broker_throttles, topic_throttles};
 use super::sizes::millis;
 use super::summary::scan;

@@ -143,7 +143,9 @@ fn is_inherited(image: &Image, backup: &Image, row: &Property) -> bool {
         Scope::User(_) => true,
         Scope::Cordons => (row.name.parse()).is_ok_and(|id| image.broker(BrokerId(id)).is_some()),
         // Flags and demotions come later, the nodes register again, and brokers have the rest.
+        // The backup's jobs are out of date.
         Scope::Flags
+        | Scope::MoveJobs
         | Scope::Demotions
         | Scope::Undo
         | Scope::Controller(_)

@@ -121,6 +121,7 @@ fn is_internal(scope: &Scope) -> bool {
             | Scope::Cordons
             | Scope::Kafka
             | Scope::KafkaFeatures
+            | Scope::MoveJobs
     )
 }
 
@@ -205,6 +206,7 @@ mod tests {
             (Scope::ScramCredentials, false),
             (Scope::Demotions, false),
             (Scope::Cordons, false),
+            (Scope::MoveJobs, false),
             (Scope::User(None), true),
         ] {
             let deletion = Change::DeleteProperty(scope.key("name"));
