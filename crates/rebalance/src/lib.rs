@@ -1,5 +1,6 @@
 //! Plans replica moves and changes of preferred leaders. [`plan`] is a pure function: the same
-//! cluster and goal always produce the same plan.
+//! cluster and goal always produce the same plan. [`assessment`] runs it on an image and checks
+//! the result, and [`disks`] predicts how full moves leave the log directories.
 //!
 //! # Priorities
 //!
@@ -59,6 +60,7 @@
 //! The exception is a plan with a [`Plan::full_broker`], because its moves can free the space that
 //! it lacked, and one with [`Plan::repaired`] partitions, whose working replicas had to stay.
 
+pub mod assessment;
 mod assignment;
 mod brokers;
 mod cluster;

@@ -84,6 +84,8 @@ pub enum SkipReason {
     NoRoom,
     /// No in-sync replica can take over from a demoted broker.
     NoSuccessor,
+    /// The copy needs a lower minimum ISR, which would also apply to other partitions.
+    WeakensOthers,
 }
 
 impl fmt::Display for SkipReason {
@@ -111,6 +113,7 @@ impl fmt::Display for SkipReason {
                 "no broker in a suitable rack has enough disk space; add a broker, or free some \
                  space",
             ),
+            Self::WeakensOthers => f.write_str(dmq_metadata::min_isr::WEAKENS),
             Self::NoSuccessor => f.write_str(
                 "no other in-sync replica can take over as the leader; wait for a replica to \
                  catch up, or add one",

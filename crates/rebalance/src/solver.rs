@@ -1,5 +1,7 @@
 //! Builds a plan: first the replicas, then the preferred leaders among them.
 
+use std::collections::BTreeMap;
+
 use crate::assignment::Assignment;
 use crate::brokers::{Brokers, Slot};
 use crate::lists::Lists;
@@ -32,6 +34,35 @@ pub fn plan(cluster: &Cluster, goal: &Goal) -> Result<Plan, PlanError> {
         full_broker,
         ..describe(problem, &after)
     })
+}
+
+/// Computes the totals of a plan whose moves were edited or come from elsewhere. The moves keep
+/// their order, except that repairs go first.
+pub(crate) fn recount(cluster: &Cluster, goal: &Goal, edited: Plan) -> Result<Plan, PlanError> {
+    let mut problem = Problem::new(cluster, goal)?;
+    problem.skipped = edited.skipped;
+    let order: BTreeMap<usize, usize> = edited
+        .moves
+        .iter()
+        .map(|it| it.partition)
+        .zip(0..)
+        .collect();
+    let mut after = Lists::new();
+    for (partition, old) in cluster.replicas.iter().enumerate() {
+        let new = order
+            .get(&partition)
+            .map_or(old, |at| edited.moves[*at].replicas.as_slice());
+        after.push(new.iter().map(|id| problem.brokers.slot(*id)));
+    }
+    let mut plan = describe(problem, &after);
+    plan.moves.sort_by_key(|it| {
+        (
+            plan.repaired.binary_search(&it.partition).is_err(),
+            order.get(&it.partition),
+        )
+    });
+    plan.full_broker = edited.full_broker;
+    Ok(plan)
 }
 
 fn demoted_last(problem: &Problem<'_>) -> Lists<Slot> {

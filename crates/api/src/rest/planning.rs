@@ -23,6 +23,8 @@ pub enum Goal {
     RebalanceLeaders,
     /// Makes `brokers` the last choice for leader of their partitions, and copies nothing.
     Demote,
+    /// Gives partitions the replicas in `assignments`, as a plan file does.
+    Assignments,
 }
 
 /// Request body of `POST /reassignments:plan`.
@@ -47,10 +49,48 @@ pub struct PlanSpec {
     /// goals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication_factor: Option<u32>,
-    /// How full the plan may leave a broker's disks, in percent. Range: 1 to 100, where 100
+    /// How full the plan may leave a log directory, in percent. Range: 1 to 100, where 100
     /// means no limit. Default: 85.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_disk_percent: Option<u8>,
+    /// The entries of a plan file. Required for `ASSIGNMENTS`, and not allowed for other goals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assignments: Option<Vec<Assignment>>,
+    /// Whether a copy may lower `min.insync.replicas` for partitions with more replicas. If not, its
+    /// move is skipped. Default: true for a plan, and false for a job.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accept_lower_min_isr: Option<bool>,
+    /// The replication throttle, in bytes per second. Default: the one that other moves have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub throttle: Option<u64>,
+    /// Whether to copy at full speed, even if other moves are throttled.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_throttle: bool,
+}
+
+/// The replicas that a partition should have, as in a plan of `kafka-reassign-partitions`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = PlanAssignment)]
+#[non_exhaustive]
+pub struct Assignment {
+    /// Topic name.
+    pub topic: String,
+    /// Partition number.
+    pub partition: u32,
+    /// The new replicas, with the preferred leader first.
+    pub replicas: Vec<u32>,
+}
+
+impl Assignment {
+    /// Creates an entry of a plan.
+    pub fn new(topic: String, partition: u32, replicas: Vec<u32>) -> Self {
+        Self {
+            topic,
+            partition,
+            replicas,
+        }
+    }
 }
 
 impl PlanSpec {
@@ -63,15 +103,7 @@ impl PlanSpec {
 
 /// Whether `name` matches `pattern`, in which `*` matches any text. No topic name contains a `*`.
 pub fn matches(pattern: &str, name: &str) -> bool {
-    let Some((prefix, rest)) = pattern.split_once('*') else {
-        return pattern == name;
-    };
-    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
-    let inner = (name.strip_prefix(prefix)).and_then(|name| name.strip_suffix(suffix));
-    let mut parts = middle.split('*');
-    inner
-        .and_then(|inner| parts.try_fold(inner, |left, part| Some(left.split_once(part)?.1)))
-        .is_some()
+    dmq_metadata::moves::matches(pattern, name)
 }
 
 /// Response to `POST /reassignments:plan`.
@@ -94,6 +126,12 @@ pub struct Plan {
     /// is also in `warnings`, for clients that know only those, so show it once.
     #[serde(default)]
     pub checks: Vec<String>,
+    /// The kind of each entry of `checks`, such as `FEWER_RACKS`. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub check_kinds: Vec<String>,
+    /// Remarks that need no action, such as an inherited throttle. Omitted if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// How many bytes the moves copy. Null if sizes are unknown.
     pub bytes: Option<u64>,
     /// Age of the oldest size that the plan used, in milliseconds. Null if sizes are unknown.
@@ -136,6 +174,12 @@ pub struct BrokerChange {
     pub bytes_after: Option<u64>,
     /// How full the broker's disks will be after the moves, in percent. Null if unknown.
     pub disk_percent_after: Option<u64>,
+    /// The path of the log directory that can end up fullest. Omitted if unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fullest_directory: Option<String>,
+    /// How full that directory can be after the moves, in percent. Omitted if unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fullest_directory_percent: Option<u64>,
 }
 
 impl From<PlannedLoad> for BrokerChange {
@@ -145,6 +189,8 @@ impl From<PlannedLoad> for BrokerChange {
             bytes_before: None,
             bytes_after: None,
             disk_percent_after: None,
+            fullest_directory: None,
+            fullest_directory_percent: None,
         }
     }
 }

@@ -58,6 +58,13 @@ impl Body for AlterReassignment {
 }
 
 impl AlterReassignment {
+    /// Checks the target for the partition `old`, without an entry.
+    pub fn validate(&self, image: &Image, old: &Partition) -> Result<(), Rejection> {
+        let original = (old.reassignment.as_ref()).map_or(&old.replicas, |it| &it.original);
+        self.check()?;
+        self.target(image, old, original).map(drop)
+    }
+
     /// If a reassignment is already in progress, replaces its target but keeps its original
     /// replicas.
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
