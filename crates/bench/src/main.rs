@@ -16,6 +16,7 @@ mod failover;
 mod grpc;
 mod http;
 mod import;
+mod jobs;
 mod kafka;
 mod load;
 mod outage;
@@ -71,6 +72,7 @@ fn run(Options { server, command }: Options) -> anyhow::Result<()> {
         Command::Kafka(options) => tasks.block_on(&runtime, kafka::run(options)),
         Command::Import(options) => tasks.block_on(&runtime, import::run(options)),
         Command::Elections(options) => tasks.block_on(&runtime, elections::run(options)),
+        Command::Jobs(options) => tasks.block_on(&runtime, jobs::run(options)),
     }
 }
 

@@ -58,6 +58,8 @@ pub enum Command {
     /// Measure how long leaderless Kafka partitions take to recover, with and without comparing
     /// their logs.
     Elections(ElectionsOptions),
+    /// Measure heartbeat latency and fencing delay with and without a large move job.
+    Jobs(JobsOptions),
 }
 
 /// Options for the comparison with etcd.
@@ -223,6 +225,20 @@ pub struct ElectionsOptions {
     /// Number of partitions.
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     pub partitions: u32,
+    /// Data directory, which should be on the disk under test.
+    #[arg(long)]
+    pub dir: Option<PathBuf>,
+}
+
+/// Options for the move job benchmark.
+#[derive(Debug, Args)]
+pub struct JobsOptions {
+    /// Number of partitions, all of which the job moves.
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1_000..=1_000_000))]
+    pub moves: u32,
+    /// How long to measure without a job, with a blocked one and with a running one, in seconds.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    pub seconds: u64,
     /// Data directory, which should be on the disk under test.
     #[arg(long)]
     pub dir: Option<PathBuf>,
