@@ -166,6 +166,7 @@ async fn rebuild_after_losing_every_node_loses_no_record_and_restarts_no_broker(
             &workstation,
         ))
         .await?;
+        Box::pin(rebuild::during_a_lowering(cluster, &workstation)).await?;
         for deletes_topic in [false, true] {
             Box::pin(rebuild::twice_without_a_broker(
                 cluster,

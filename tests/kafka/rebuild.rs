@@ -244,6 +244,65 @@ pub(crate) async fn rebuild_instead_of_confirming(
     Ok(())
 }
 
+/// Loses the quorum while a throttled move, whose target is paused, has lowered a topic's minimum.
+pub(crate) async fn during_a_lowering(
+    cluster: &mut Cluster,
+    workstation: &Workstation,
+) -> anyhow::Result<()> {
+    cluster.step("moving a topic's only replica to a paused broker");
+    let set = "--alter --topic single --add-config min.insync.replicas=2";
+    cluster.create("single", "3").await?;
+    cluster.tool("ConfigCommand", set).await?;
+    cluster.brokers[2].pause()?;
+    let plan = json!({"partitions": [{"topic": "single", "partition": 0, "replicas": [3, 2]}]});
+    let execute = format!("echo '{plan}' | dmqctl reassignments execute - --throttle 9MB --detach");
+    workstation.run(&execute).await?;
+    let is_stalled = async |cluster: &mut Cluster| {
+        let topic = cluster.rest().await?.get("/topics/single").await?;
+        let load = cluster.partitions(LOAD).await?;
+        Ok(topic.number("minInsyncReplicas")? == 1 && load.iter().all(|it| !it.isr.contains(&2)))
+    };
+    cluster.until("the minimum is lowered", is_stalled).await?;
+    cluster.run(&["produce", "single", "a"]).await?;
+    let (succeeded, printed) = workstation
+        .try_run("dmqctl configs set topic single min.insync.replicas=2")
+        .await?;
+    ensure!(
+        !succeeded && printed.contains("wait for the move"),
+        "{printed}"
+    );
+    let address = cluster.brokers[3].address();
+    for edit in [set, &set.replace("=2", "=1")] {
+        let line = format!("ConfigCommand --bootstrap-server {address} {edit}");
+        let outcome = cluster.try_run(&["tool", &line]).await?;
+        let error = outcome.err().context("the edit was accepted")?;
+        for part in ["InvalidConfigurationException", "wait for the move"] {
+            ensure!(error.contains(part), "{error}");
+        }
+    }
+
+    destroy(cluster)?;
+    let report = rebuild(cluster, workstation, false).await?;
+    for part in ["has ended: single", "topic single, broker 2, broker 3"] {
+        ensure!(report.contains(part), "{report}");
+    }
+    wait_for_brokers(cluster, &[], &[2]).await?;
+    cluster.brokers[2].resume()?;
+    confirm(cluster, workstation).await?;
+    cluster.in_sync("single").await?;
+    let warning = "min.insync.replicas of topic single may have been lowered";
+    let (_, printed) = workstation.try_run("dmqctl check").await?;
+    ensure!(
+        printed.contains(warning) && printed.contains("throttle"),
+        "{printed}"
+    );
+    cluster.tool("ConfigCommand", set).await?;
+    let (_, printed) = workstation.try_run("dmqctl check").await?;
+    ensure!(!printed.contains(warning), "{printed}");
+    cluster.run(&["produce", "single", "b"]).await?;
+    cluster.expect_values("single", "a b").await
+}
+
 /// Broker 2 is down during two rebuilds, between which a topic is created. If one is deleted too, its
 /// copy may be another history, so the user chooses, and is then advised to confirm.
 pub(crate) async fn twice_without_a_broker(

@@ -1,4 +1,5 @@
 //! Compatibility with earlier releases.
 
+mod moves;
 mod rolling;
 mod rust_api;

@@ -25,3 +25,4 @@ mod partitions;
 mod properties;
 mod released;
 pub(crate) mod security;
+mod throttles;

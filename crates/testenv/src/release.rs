@@ -54,6 +54,11 @@ impl Release {
         self.binary("dmq-operator", "--package=dmq-operator")
     }
 
+    /// Returns the path of the release's `dmqctl`, which is cached beside its server.
+    pub fn dmqctl(self) -> anyhow::Result<PathBuf> {
+        self.binary("dmqctl", "--package=dmq-ctl")
+    }
+
     fn binary(self, name: &str, selection: &str) -> anyhow::Result<PathBuf> {
         let directory = cache()?.join("releases").join(self.short_commit());
         fs::create_dir_all(&directory)?;

@@ -112,6 +112,15 @@ pub(crate) async fn check_running(rest: &Rest) -> anyhow::Result<()> {
 /// Completes the moves, and checks that the minimums are restored and the throttle is removed.
 pub(crate) async fn finish(quorum: &mut Quorum) -> anyhow::Result<()> {
     let (rest, shell) = clients(quorum).await?;
+    wait_until(
+        "the rows of the fictitious users are converted",
+        async || {
+            let snapshot = rest.get(super::SNAPSHOT).await?.success()?.json;
+            let rows = snapshot["changes"].as_array().context("changes")?;
+            Ok((!rows.iter().any(is_lowering)).then_some(()))
+        },
+    )
+    .await?;
     // The other recorded moves copy to a fenced broker, and would block `reassignments wait`.
     shell.out("dmqctl reassignments cancel --broker 103")?;
     check_running(&rest).await?;

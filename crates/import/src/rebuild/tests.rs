@@ -2,6 +2,7 @@
 
 mod ancestors;
 mod fixture;
+mod moves;
 
 use std::fs;
 

@@ -239,6 +239,7 @@ fn malformed_rows() -> Vec<Property> {
         (Scope::ScramCredentials, "ann|MD5", "4096|c0ffee|01|02"),
         (Scope::ScramCredentials, "ann|SCRAM-SHA-256", "4096|c0ffee"),
         (Scope::ScramCredentials, "ann|SCRAM-SHA-256", "1|c0ffee|0|"),
+        (Scope::Undo, "throttled-rate:one", "true"),
         (Scope::KafkaFeatures, "group.version", "one"),
         (Scope::KafkaFeatures, "group.version", "0"),
         (Scope::KafkaFeatures, "unknown.version", "1"),

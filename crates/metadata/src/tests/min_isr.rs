@@ -2,13 +2,22 @@
 
 use dmq_ids::Rng;
 
-use super::fixtures::{Cluster, assigned, delete, reassign, reassignment, set};
+use super::fixtures::{Cluster, assigned, brokers, configure, delete, reassign, reassignment, set};
 use crate::kafka::tests::enable;
-use crate::{Command, MIN_INSYNC_REPLICAS, Operation, PartitionState, Transaction, min_isr};
+use crate::min_isr::Guard;
+use crate::undo::legacy;
+use crate::{
+    Command, ConfigAction, FeatureLevel, MIN_INSYNC_REPLICAS, Operation, PartitionState,
+    Transaction, min_isr,
+};
 
 /// Creates the topic `t` in a cluster whose minimum is 2.
 fn cluster(assignments: &[&[u32]]) -> Cluster {
-    let mut cluster = Cluster::with_brokers(4);
+    cluster_at(8, assignments)
+}
+
+fn cluster_at(level: u32, assignments: &[&[u32]]) -> Cluster {
+    let mut cluster = Cluster::at_level_with_brokers(FeatureLevel(level), 4);
     cluster.expect(enable());
     cluster.expect(assigned("t", assignments));
     cluster
@@ -36,7 +45,7 @@ fn catch_up(cluster: &mut Cluster, partition: u32) {
 
 /// Does what the controller does.
 fn settle(cluster: &mut Cluster) {
-    for _ in 0..2 {
+    for _ in 0..3 {
         for transaction in min_isr::due(&cluster.image) {
             cluster.expect(Command::Transaction(transaction));
         }
@@ -77,17 +86,92 @@ fn minimum_is_lowered_only_as_far_and_as_long_as_a_copy_needs() {
 }
 
 #[test]
-fn minimum_that_a_client_sets_during_a_copy_is_kept() {
+fn lowering_that_was_decided_before_an_edit_does_nothing() {
     let mut cluster = cluster(&[&[1]]);
     let outdated = starting(&cluster, 0, &[2]);
     cluster.expect(set("t", MIN_INSYNC_REPLICAS, "4"));
     cluster.expect(outdated);
     assert_eq!(own(&cluster), Some(4));
-    start(&mut cluster, 0, &[2]);
-    cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
+}
+
+#[test]
+fn edit_of_a_lowered_minimum_is_kept_or_rejected() {
+    use ConfigAction::{Delete, Set};
+    let edits = [(Set, "1"), (Set, "2"), (Set, "3"), (Set, "4"), (Delete, "")];
+    for (level, has_ended) in [(7, false), (7, true), (8, false), (8, true)] {
+        for (action, value) in edits {
+            let mut cluster = cluster_at(level, &[&[1, 2]]);
+            cluster.expect(set("brokers/default", MIN_INSYNC_REPLICAS, "3"));
+            start(&mut cluster, 0, &[1, 2, 3]);
+            if has_ended {
+                catch_up(&mut cluster, 0);
+            }
+            // REST and the Kafka listener both take these two steps.
+            let alter = configure("t", action, MIN_INSYNC_REPLICAS, value);
+            let is_kept = alter.check_for(&cluster.image).is_ok()
+                && cluster.run(Command::AlterConfigs(alter)).is_ok();
+            let case = format!("level {level}, {has_ended}, `{value}`");
+            assert_eq!(
+                is_kept,
+                value == "1" || (has_ended && value != "2"),
+                "{case}"
+            );
+            settle(&mut cluster);
+            assert!(is_writable(&cluster, 0), "{case}");
+            catch_up(&mut cluster, 0);
+            settle(&mut cluster);
+            assert_eq!(
+                own(&cluster),
+                value.parse().ok().filter(|_| is_kept),
+                "{case}"
+            );
+            assert!(min_isr::lowerings(&cluster.image).is_empty(), "{case}");
+        }
+    }
+}
+
+#[test]
+fn lowering_lasts_while_a_reverted_move_keeps_a_new_replica() {
+    let mut cluster = cluster(&[&[1]]);
+    start(&mut cluster, 0, &[1, 2, 3]);
+    cluster.set_isr("t", 0, &[1, 2]);
+    cluster.fence(1);
+    cluster.expect(reassign("t", 0, &[]));
     settle(&mut cluster);
-    assert_eq!(own(&cluster), Some(3));
-    assert!(min_isr::lowerings(&cluster.image).is_empty());
+    assert!(cluster.partition("t", 0).reassignment.is_some());
+    assert!(is_writable(&cluster, 0));
+}
+
+#[test]
+fn copy_weakens_exactly_if_it_lowers_the_minimum_of_another_partition() {
+    let ids = |count: u32| (1..=count).collect::<Vec<u32>>();
+    for (own, other) in (1..=3).flat_map(|own| (1..=4).map(move |other| (own, other))) {
+        let mut cluster = cluster(&[&[1], &[1]]);
+        for (partition, count) in [(0, own), (1, other)] {
+            cluster.expect(reassign("t", partition, &ids(count)));
+            catch_up(&mut cluster, partition);
+        }
+        for minimum in 1..=4_u32 {
+            cluster.expect(set("t", MIN_INSYNC_REPLICAS, &minimum.to_string()));
+            let (row, target) = (cluster.partition("t", 0), brokers(&ids(own + 1)));
+            let mut guard = Guard::new(&cluster.image, &[]);
+            assert_eq!(guard.weakens(&row, &target), own < minimum.min(other));
+            assert!(!guard.weakens(&row, &row.replicas));
+            assert!(!Guard::new(&cluster.image, &[row.topic_id]).weakens(&row, &target));
+        }
+    }
+}
+
+#[test]
+fn running_increase_excuses_only_the_same_increase() {
+    let mut cluster = cluster(&[&[1], &[1], &[1]]);
+    start(&mut cluster, 0, &[1, 2]);
+    start(&mut cluster, 1, &[1, 2]);
+    catch_up(&mut cluster, 0);
+    let (row, mut guard) = (cluster.partition("t", 2), Guard::new(&cluster.image, &[]));
+    assert!(!guard.weakens(&row, &brokers(&[1, 3])));
+    assert!(guard.weakens(&row, &brokers(&[3])));
+    assert!(guard.weakens(&row, &brokers(&[1, 2, 3])));
 }
 
 #[test]
@@ -133,12 +217,16 @@ fn transaction_cannot_both_set_the_minimum_and_have_it_lowered() {
 fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
     for seed in 0..50 {
         let mut rng = Rng::new(seed);
-        let mut cluster = cluster(&[&[1], &[2], &[3]]);
+        let mut cluster = cluster_at(7, &[&[1], &[2], &[3]]);
+        let upgrade = rng.between(0, 40);
         let before = rng.once_in(2).then_some(3);
         if before.is_some() {
             cluster.expect(set("t", MIN_INSYNC_REPLICAS, "3"));
         }
-        for _ in 0..30 {
+        for turn in 0..30 {
+            if turn == upgrade {
+                cluster.expect(Command::SetFeatureLevel(FeatureLevel(8)));
+            }
             let partition = super::generators::one_of(&mut rng, &[0, 1, 2]);
             let row = cluster.partition("t", partition);
             if row.reassignment.is_none() {
@@ -153,6 +241,8 @@ fn partitions_stay_writable_and_get_their_minimum_back_in_random_histories() {
             }
             if rng.once_in(2) {
                 settle(&mut cluster);
+                let is_converted = legacy::lowerings(&cluster.image).next().is_none();
+                assert!(turn < upgrade || is_converted, "seed {seed}");
                 let is_idle = cluster.image.moving_partitions().next().is_none();
                 assert!(!is_idle || own(&cluster) == before, "seed {seed}");
             }

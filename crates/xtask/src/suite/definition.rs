@@ -18,6 +18,8 @@ pub(super) enum Need {
     Memory,
     /// The server binary of an earlier release, built from Git history.
     Release(Release),
+    /// The previous version's `dmqctl`, built from Git history.
+    LatestReleaseCtl,
     /// Images of the previous version's server and operator, built from Git history.
     LatestReleaseImages,
     /// The object stores and the proxy for backup tests.
@@ -69,6 +71,7 @@ impl Need {
             Self::Release(_) | Self::LatestReleaseImages => {
                 test.starts_with("upgrade::") || test.contains("release_")
             }
+            Self::LatestReleaseCtl => test.starts_with("moves::"),
             Self::KafkaImage => test.starts_with("kafka::"),
             _ => true,
         }

@@ -277,6 +277,7 @@ pub(super) const SUITES: [Suite; 25] = [
                 Need::Release(Release::FIRST),
                 Need::Release(Release::SECOND),
                 Need::Release(Release::THIRD),
+                Need::LatestReleaseCtl,
             ],
             ..Form::whole(240)
         },
