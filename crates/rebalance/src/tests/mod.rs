@@ -1,8 +1,11 @@
 //! A test cluster that can apply a plan.
 
+mod assessment;
 mod cases;
 mod directories;
+mod disks;
 mod examples;
+mod kafka;
 mod leaders;
 mod properties;
 mod sizes;

@@ -93,6 +93,83 @@ fn checks(plan: &Plan, parts: &[&str]) -> bool {
     plan.checks.iter().any(has_parts) && warns(plan, parts)
 }
 
+fn file(entries: &[(&str, u32, &[u32])]) -> Value {
+    let entry =
+        |it: &(&str, u32, &[u32])| json!({"topic": it.0, "partition": it.1, "replicas": it.2});
+    let entries: Vec<Value> = entries.iter().map(entry).collect();
+    json!({"goal": "ASSIGNMENTS", "assignments": entries})
+}
+
+#[tokio::test]
+async fn file_has_checks_for_lost_replicas_and_racks() {
+    let server = with_topics("abca-", &["t"], &json!([[1, 2, 3]])).await;
+    for (to, expected) in [
+        (&[1][..], "FEWER_REPLICAS"),
+        (&[1, 4], "FEWER_REPLICAS FEWER_RACKS"),
+        (&[1, 2, 5], "FEWER_RACKS"),
+        (&[4, 3, 2], ""),
+        (&[1, 2, 3, 4], ""),
+    ] {
+        let plan = plan(&server, &file(&[("t", 0, to)])).await;
+        assert_eq!(plan.check_kinds.join(" "), expected, "{plan:?}");
+    }
+}
+
+#[tokio::test]
+async fn file_error_lists_every_invalid_entry() {
+    let server = with_topics("--", &["t"], &json!(vec![[1]; 4])).await;
+    expect(&server, "PUT", "/brokers/2/cordon", &json!({})).await;
+    let request = file(&[
+        ("x", 0, &[1]),
+        ("t", 4, &[1]),
+        ("t", 0, &[9]),
+        ("t", 0, &[1]),
+        ("t", 1, &[]),
+        ("t", 2, &[1, 1]),
+        ("t", 3, &[2]),
+    ]);
+    let got = server.json("POST", PLAN, &request.to_string()).await;
+    for cause in [
+        "x:0: the topic does not",
+        "t:4: the topic's last",
+        "t:0: broker 9",
+        "t:0: the partition is listed twice",
+        "is empty",
+        "more than once",
+        "cordoned",
+    ] {
+        assert!(got.status == 422 && got.text.contains(cause), "{got:?}");
+    }
+}
+
+#[tokio::test]
+async fn file_does_not_count_on_departures() {
+    let server = sized(&[Some((500, 1_000)); 2], &[(1, 400), (2, 300)]);
+    let swap = plan(&server, &file(&[("t", 0, &[2]), ("t", 1, &[1])])).await;
+    assert_eq!(swap.check_kinds, ["DISK_LIMIT"]);
+    assert!(checks(&swap, &["broker 2 can get 90% full"]));
+    assert_eq!(swap.brokers[1].fullest_directory_percent, Some(60));
+}
+
+#[tokio::test]
+async fn move_that_weakens_other_partitions_is_skipped_only_on_request() {
+    let server = with_topics("---", &["t"], &json!([[1, 2], [1, 2]])).await;
+    let shrink = json!({"partitions": [{"topicName": "t", "partitionId": 1, "replicas": [1]}]});
+    expect(&server, "PUT", "/reassignments", &shrink).await;
+    let minimum = json!({"set": {"min.insync.replicas": 2}});
+    expect(&server, "PATCH", "/configs/brokers/default", &minimum).await;
+    let drain = json!({"goal": "DRAIN", "brokers": [1]});
+    for mut request in [drain, file(&[("t", 0, &[3, 2]), ("t", 1, &[3])])] {
+        assert_eq!(plan(&server, &request).await.moves.len(), 2);
+        request["acceptLowerMinIsr"] = json!(false);
+        let careful = plan(&server, &request).await;
+        let left = careful.brokers[0].load.after.replicas;
+        assert_eq!((careful.moves.len(), careful.skipped, left), (1, 1, 1));
+        assert!(warns(&careful, &["t:1", "--accept-lower-min-isr"]));
+        assert!(!warns(&careful, &["lowers it"]));
+    }
+}
+
 #[tokio::test]
 async fn limit_of_100_percent_is_no_limit() {
     let server = sized(&[Some((200, 1_000)), Some((0, 100))], &[(1, 200)]);

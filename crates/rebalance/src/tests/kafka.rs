@@ -1,0 +1,194 @@
+//! An image with brokers 1 to 3 and the topic `t`, and a model of those brokers' disks.
+
+use std::time::Duration;
+
+use dmq_ids::Rng;
+use dmq_metadata::{
+    AlterReassignment, BrokerId, BrokerSession, Command, CreateTopic, Envelope, FeatureLevel,
+    Image, IsrMember, LeaderRecovery, LogTime, Partition, PartitionId, PartitionKey, Principal,
+    RegisterBroker, RequestId, TopicConfigs, TopicId, TopicLayout, TopicRef, UpdatePartition,
+    WallTime,
+};
+use uuid::Uuid;
+
+use crate::sizes::{Directory, LogDirs, Report, Snapshot, Space};
+
+const TOPIC: TopicId = TopicId(Uuid::from_u128(100));
+pub(super) const CAPACITY: u64 = 900;
+
+pub(super) struct Kafka {
+    pub(super) image: Image,
+    pub(super) disks: Vec<Disk>,
+}
+
+pub(super) struct Disk {
+    pub(super) broker: u32,
+    pub(super) is_cordoned: bool,
+    /// What is not a log.
+    pub(super) other_bytes: u64,
+    /// Partition numbers and sizes.
+    pub(super) logs: Vec<(u32, u64)>,
+}
+
+impl Disk {
+    pub(super) fn used(&self) -> u64 {
+        self.other_bytes + self.logs.iter().map(|it| it.1).sum::<u64>()
+    }
+}
+
+pub(super) fn key(number: u32) -> PartitionKey {
+    (TOPIC, PartitionId(number))
+}
+
+pub(super) fn ids(brokers: &[u32]) -> Vec<BrokerId> {
+    brokers.iter().copied().map(BrokerId).collect()
+}
+
+impl Kafka {
+    /// Each disk has its broker and the sizes of its partitions, which are numbered in this order.
+    pub(super) fn new(disks: &[(u32, Vec<u64>)]) -> Self {
+        Self::at(FeatureLevel::MAX, disks)
+    }
+
+    pub(super) fn at(level: FeatureLevel, disks: &[(u32, Vec<u64>)]) -> Self {
+        let image = Image::new("dmq".parse().unwrap());
+        let mut kafka = Self {
+            image,
+            disks: Vec::new(),
+        };
+        kafka.commit(Command::SetFeatureLevel(level));
+        for broker_id in ids(&[1, 2, 3]) {
+            kafka.commit(Command::RegisterBroker(RegisterBroker {
+                broker_id,
+                cluster_id: None,
+                incarnation: None,
+                host: "localhost".parse().unwrap(),
+                port: 9092,
+                rack: None,
+                listeners: Vec::new(),
+                features: None,
+                previous_epoch: None,
+                live_from_epoch: None,
+                kafka: None,
+            }));
+            let epoch = kafka.image.broker(broker_id).unwrap().epoch;
+            kafka.commit(Command::UnfenceBroker(BrokerSession { broker_id, epoch }));
+        }
+        let mut layout: Vec<Vec<BrokerId>> = Vec::new();
+        for (broker, sizes) in disks {
+            let numbers = u32::try_from(layout.len()).unwrap()..;
+            kafka.disks.push(Disk {
+                broker: *broker,
+                is_cordoned: false,
+                other_bytes: 0,
+                logs: numbers.zip(sizes.iter().copied()).collect(),
+            });
+            layout.extend(sizes.iter().map(|_| ids(&[*broker])));
+        }
+        kafka.commit(Command::CreateTopic(CreateTopic {
+            topic_id: TOPIC,
+            name: "t".parse().unwrap(),
+            layout: TopicLayout::Assigned(layout),
+            configs: TopicConfigs::default(),
+        }));
+        kafka
+    }
+
+    /// Creates a log as Kafka does, and returns its disk.
+    pub(super) fn create(&mut self, broker: u32, log: (u32, u64), rng: &mut Rng) -> usize {
+        let disks = self.disks.iter_mut().enumerate();
+        let usable = disks.filter(|(_, it)| it.broker == broker && !it.is_cordoned);
+        let (at, disk) = usable
+            .min_by_key(|(_, it)| (it.logs.len(), rng.next_u64()))
+            .unwrap();
+        disk.logs.push(log);
+        at
+    }
+
+    pub(super) fn sizes(&self) -> Snapshot {
+        self.sizes_after(&Snapshot::default())
+    }
+
+    /// Returns the reports of one second later. A broker without disks has none.
+    pub(super) fn sizes_after(&self, previous: &Snapshot) -> Snapshot {
+        let now = previous.now + Duration::from_secs(1);
+        let report = |id: BrokerId| {
+            let mut found = LogDirs::default();
+            for (at, disk) in (0_u16..).zip(self.disks.iter().filter(|it| it.broker == id.0)) {
+                found
+                    .replicas
+                    .extend(disk.logs.iter().map(|it| (key(it.0), it.1, at)));
+                found.directories.push(Directory {
+                    path: format!("/{at}"),
+                    is_offline: false,
+                    is_cordoned: disk.is_cordoned,
+                    space: Some(Space {
+                        capacity_bytes: CAPACITY,
+                        free_bytes: CAPACITY.saturating_sub(disk.used()),
+                    }),
+                    logs: disk.logs.len() as u64,
+                    log_bytes: disk.used() - disk.other_bytes,
+                });
+            }
+            let mut report = Report::of(found, &self.image, id);
+            report.stamp(now, previous.broker(id));
+            (id, report)
+        };
+        let mut sizes: Snapshot = self
+            .disks
+            .iter()
+            .map(|it| report(BrokerId(it.broker)))
+            .collect();
+        sizes.now = now;
+        sizes
+    }
+
+    pub(super) fn partition(&self, number: u32) -> &Partition {
+        self.image.partition(TOPIC, PartitionId(number)).unwrap()
+    }
+
+    pub(super) fn reassign(&mut self, number: u32, target: &[u32]) {
+        self.commit(Command::AlterReassignment(AlterReassignment {
+            topic: TopicRef::Id(TOPIC),
+            partition_id: PartitionId(number),
+            target: ids(target),
+        }));
+    }
+
+    pub(super) fn set_isr(&mut self, number: u32, isr: &[u32]) {
+        let partition = self.partition(number);
+        let leader = self.image.broker(partition.leader.unwrap()).unwrap();
+        let member = |broker_id| IsrMember {
+            broker_id,
+            broker_epoch: None,
+        };
+        let update = UpdatePartition {
+            topic: TopicRef::Id(TOPIC),
+            partition_id: partition.partition_id,
+            broker_id: leader.id,
+            broker_epoch: leader.epoch,
+            leader_epoch: partition.leader_epoch,
+            partition_epoch: partition.partition_epoch,
+            new_isr: ids(isr).into_iter().map(member).collect(),
+            recovery: LeaderRecovery::Recovered,
+        };
+        self.commit(Command::UpdatePartition(update));
+    }
+
+    fn commit(&mut self, command: Command) {
+        let envelope = Envelope {
+            request_id: RequestId::default(),
+            principal: Principal::anonymous(),
+            idempotency: None,
+            log_time: LogTime(0),
+            wall_clock: WallTime(0),
+            seed: 0,
+            is_admin: true,
+            state_budget: None,
+            command,
+        };
+        let index = self.image.index().next();
+        let applied = dmq_metadata::apply(&mut self.image, index, &envelope);
+        applied.unwrap().outcome.unwrap();
+    }
+}
