@@ -33,6 +33,7 @@ public class Driver {
     static String brokers;
     static Admin admin;
     static Load load;
+    static final Map<String, Load> loads = new HashMap<>();
     static Writers writers = new Writers();
 
     public static void main(String[] arguments) throws IOException {
@@ -86,7 +87,8 @@ public class Driver {
             case "migration-state" -> { return Migration.state(); }
             case "migration-login" -> Migration.login(words[1]);
             case "start-reassignment" -> Tools.startReassignment(admin, words[1], words[2]);
-            case "load-start" -> load = new Load(words[1]);
+            case "load-start" -> loads.put(words[1], load = new Load(words[1]));
+            case "load-select" -> load = loads.get(words[1]);
             case "load-fill" -> load.fill(Integer.parseInt(words[1]), Integer.parseInt(words[2]));
             case "load-progress" -> load.awaitProgress();
             case "load-verify" -> { return load.verify(); }

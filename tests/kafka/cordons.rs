@@ -1,4 +1,4 @@
-//! Real brokers that cordon their log directories.
+//! Real brokers that cordon their log directories, or that are demoted.
 
 use anyhow::{Context as _, ensure};
 use dmq_harness::kafka::{Broker, Distribution};
@@ -6,6 +6,7 @@ use dmq_harness::local::{Quorum, QuorumOptions};
 use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, Partition};
+use crate::sized_moves;
 
 const ALTER: &str = "--alter --entity-type brokers --entity-name 1";
 const CORDON_ALL: &str = "--add-config cordoned.log.dirs=*";
@@ -104,4 +105,35 @@ fn expect_error(result: anyhow::Result<()>, expected: &str) -> anyhow::Result<()
     let error = result.err().with_context(|| format!("no `{expected}`"))?;
     ensure!(error.to_string().contains(expected), "{error}");
     Ok(())
+}
+
+/// The first transactional producer makes a broker create a topic with three replicas.
+#[tokio::test]
+#[ignore = "needs Apache Kafka: cargo xtask test kafka"]
+async fn demoted_broker_follows_new_topics_and_transactions() -> anyhow::Result<()> {
+    let steps = async |cluster: &mut Cluster| {
+        cluster.add_mixed_brokers()?;
+        cluster.start_brokers().await?;
+        sized_moves::dmqctl(cluster, 0, "brokers demote 1").await?;
+        let listed = sized_moves::dmqctl(cluster, 0, "brokers describe 1").await?;
+        ensure!(listed.contains("demoted"), "{listed}");
+        let create = "--create --topic payments --partitions 6 --replication-factor 3";
+        cluster.tool("TopicCommand", create).await?;
+        cluster.in_sync("payments").await?;
+        cluster.run(&["transactions", "payments"]).await?;
+        for topic in ["payments", "__transaction_state"] {
+            cluster.in_sync(topic).await?;
+            for row in cluster.partitions(topic).await? {
+                ensure!(row.replicas[2] == 1 && row.leader != Some(1), "{row:?}");
+            }
+        }
+        for command in ["brokers uncordon 1", "rebalance --leaders-only"] {
+            sized_moves::dmqctl(cluster, 0, command).await?;
+        }
+        let rows = cluster.partitions("payments").await?;
+        ensure!(rows.iter().any(|row| row.leader == Some(1)), "{rows:?}");
+        cluster.expect_values("payments", "a b c d e").await
+    };
+    let quorum = Quorum::start(&QuorumOptions::of(1).with_kafka()).await?;
+    Box::pin(Cluster::new(quorum)?.test(steps)).await
 }

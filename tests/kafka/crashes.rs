@@ -19,8 +19,8 @@ use crate::restore::wait_for_records;
 const CRASHED: &str = r#"reason="CRASHED""#;
 /// Several times as long as any early fencing takes.
 const OBSERVATION: Duration = Duration::from_secs(4);
-/// Set in the process that runs in a network namespace of its own.
-const ISOLATED: &str = "DMQ_TEST_ISOLATED";
+/// Set in the process that runs in a namespace of its own.
+pub(crate) const ISOLATED: &str = "DMQ_TEST_ISOLATED";
 
 async fn cluster(options: QuorumOptions) -> anyhow::Result<Cluster> {
     let options = options.with_kafka().with_long_sessions();
@@ -206,7 +206,7 @@ async fn setting_turns_probes_and_early_fencing_off() -> anyhow::Result<()> {
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn live_broker_is_never_fenced_early() -> anyhow::Result<()> {
     if std::env::var_os(ISOLATED).is_none() {
-        return run_isolated("crashes::live_broker_is_never_fenced_early");
+        return run_isolated("--net", "crashes::live_broker_is_never_fenced_early");
     }
     enable_loopback()?;
     let steps = async |cluster: &mut Cluster| {
@@ -281,7 +281,10 @@ async fn survive_firewall_in_both_directions(cluster: &mut Cluster) -> anyhow::R
 #[ignore = "needs Apache Kafka and root: cargo xtask test kafka"]
 async fn vanished_controller_gets_no_broker_fenced() -> anyhow::Result<()> {
     if std::env::var_os(ISOLATED).is_none() {
-        return run_isolated("crashes::vanished_controller_gets_no_broker_fenced");
+        return run_isolated(
+            "--net",
+            "crashes::vanished_controller_gets_no_broker_fenced",
+        );
     }
     enable_loopback()?;
     let steps = async |cluster: &mut Cluster| {
@@ -324,10 +327,10 @@ fn enable_loopback() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs a test of this binary in a new network namespace.
-fn run_isolated(name: &str) -> anyhow::Result<()> {
+/// Runs a test of this binary in a new namespace, which `kind` selects as a flag of `unshare`.
+pub(crate) fn run_isolated(kind: &str, name: &str) -> anyhow::Result<()> {
     let output = Command::new("unshare")
-        .args(["--net", "--"])
+        .args([kind, "--"])
         .arg(std::env::current_exe()?)
         .args(["--include-ignored", "--exact", name])
         .env(ISOLATED, "1")

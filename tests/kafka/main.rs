@@ -15,6 +15,7 @@ mod directories;
 mod driver;
 mod faults;
 mod forwarded;
+mod full_disks;
 mod limits;
 mod longest_log;
 mod migration;
