@@ -326,17 +326,12 @@ fn starting<'a>(
     })
 }
 
-pub(crate) fn original(partition: &Partition) -> &[BrokerId] {
-    let moving = partition.reassignment.as_ref();
-    moving.map_or(&partition.replicas, |moving| &moving.original)
-}
-
 fn original_count(partition: &Partition) -> u32 {
-    u32::try_from(original(partition).len()).unwrap_or(u32::MAX)
+    u32::try_from(partition.original().len()).unwrap_or(u32::MAX)
 }
 
 fn copies(partition: &Partition, target: &[BrokerId]) -> bool {
-    target.iter().any(|id| !original(partition).contains(id))
+    target.iter().any(|id| !partition.original().contains(id))
 }
 
 /// A reverted move counts while it has a new replica, which may be the only one in sync.

@@ -97,6 +97,12 @@ impl Partition {
         reassignment.map_or(&self.replicas, |reassignment| &reassignment.target)
     }
 
+    /// Returns the replicas from before the reassignment, or the current ones if there is none.
+    pub fn original(&self) -> &[BrokerId] {
+        let reassignment = self.reassignment.as_ref();
+        reassignment.map_or(&self.replicas, |reassignment| &reassignment.original)
+    }
+
     /// Returns the preferred leader, which is the first replica.
     pub fn preferred_leader(&self) -> Option<BrokerId> {
         self.replicas.first().copied()

@@ -11,7 +11,6 @@ pub use self::choice::{Choice, Resolved, resolve};
 use crate::command::Operation;
 use crate::ids::{BrokerId, PartitionId, TopicId};
 use crate::image::Image;
-use crate::min_isr::original;
 use crate::moves::{JobState, Jobs, Move, MoveJob};
 use crate::scope::Scope;
 use crate::topic::Topic;
@@ -214,7 +213,7 @@ fn needed_lists<'a>(image: &Image, moves: impl IntoIterator<Item = &'a Move>) ->
     let mut needed = ListsByTopic::new();
     for step in moves {
         let (topic, number) = step.partition;
-        let Some(sources) = image.partition(topic, number).map(|row| original(row)) else {
+        let Some(sources) = image.partition(topic, number).map(|row| row.original()) else {
             continue;
         };
         for added in step.to.iter().filter(|id| !sources.contains(id)) {

@@ -15,6 +15,11 @@ use self::planner::Planner;
 use crate::BrokerChange;
 use crate::sizes::Snapshot;
 
+/// Ends the one warning that is no reason why a partition cannot move.
+pub(crate) const LOWERING: &str = "would reject writes with acks=all while being copied, because \
+    min.insync.replicas exceeds the number of replicas; a move job therefore lowers it for the \
+    whole topic until the copy ends";
+
 /// What to plan, and the options that affect the checks.
 #[derive(Clone, Debug)]
 pub struct PlanRequest {

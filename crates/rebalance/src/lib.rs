@@ -68,6 +68,7 @@ pub mod disks;
 mod even_load;
 mod goal;
 mod graph;
+pub mod jobs;
 mod leaders;
 mod lists;
 mod outcome;

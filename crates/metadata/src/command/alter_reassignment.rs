@@ -10,7 +10,7 @@ use crate::election::successor;
 use crate::ids::{BrokerId, FeatureLevel, PartitionId};
 use crate::image::Image;
 use crate::partition::{Partition, Reassignment};
-use crate::reassignment::on_replicas;
+use crate::reassignment::{completed, on_replicas};
 use crate::rejection::{Rejection, RejectionCode};
 use crate::reply::Reply;
 #[cfg(test)]
@@ -58,11 +58,11 @@ impl Body for AlterReassignment {
 }
 
 impl AlterReassignment {
-    /// Checks the target for the partition `old`, without an entry.
-    pub fn validate(&self, image: &Image, old: &Partition) -> Result<(), Rejection> {
-        let original = (old.reassignment.as_ref()).map_or(&old.replicas, |it| &it.original);
+    /// Returns what the partition `old` would become, without an entry.
+    pub fn preview(&self, image: &Image, old: &Partition) -> Result<Partition, Rejection> {
         self.check()?;
-        self.target(image, old, original).map(drop)
+        let row = self.started(image, old)?;
+        Ok(completed(image, &row).unwrap_or(row))
     }
 
     /// If a reassignment is already in progress, replaces its target but keeps its original
@@ -70,21 +70,22 @@ impl AlterReassignment {
     pub(super) fn decide(&self, context: &Context<'_>) -> Result<Decision, Rejection> {
         let topic = context.topic(&self.topic)?;
         let old = context.partition(topic, self.partition_id)?;
-        let original = old
-            .reassignment
-            .as_ref()
-            .map_or(&old.replicas, |moving| &moving.original);
-        let target = self.target(context.image, old, original)?;
-        let row = moving(context.image, old, original, target);
-        if row.isr.is_empty() && !old.isr.is_empty() {
-            let rule = "the reassignment would remove every in-sync replica";
-            return Err(invalid(format!("{:?}", numbers(&row.replicas)), rule));
-        }
+        let row = self.started(context.image, old)?;
         let resized = resized(topic, &row);
         let revised = successor(context.image, old, row);
         let mut decision = Decision::for_partition(old, revised, Reply::PartitionReassigned);
         decision.changes.extend(resized);
         Ok(decision)
+    }
+
+    fn started(&self, image: &Image, old: &Partition) -> Result<Partition, Rejection> {
+        let target = self.target(image, old, old.original())?;
+        let row = moving(image, old, old.original(), target);
+        if row.isr.is_empty() && !old.isr.is_empty() {
+            let rule = "the reassignment would remove every in-sync replica";
+            return Err(invalid(format!("{:?}", numbers(&row.replicas)), rule));
+        }
+        Ok(row)
     }
 
     fn target<'a>(

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Lowering, configured, copies, lowerings, original, original_count, reject, starting};
+use super::{Lowering, configured, copies, lowerings, original_count, reject, starting};
 use crate::command::Transaction;
 use crate::ids::{BrokerId, TopicId};
 use crate::image::Image;
@@ -52,7 +52,7 @@ impl<'a> Guard<'a> {
         }
         let (most, is_growing) = *self.largest.entry(id).or_insert_with(|| {
             let sizes =
-                || (image.partitions_of(id)).map(|it| (original(it).len(), it.target().len()));
+                || (image.partitions_of(id)).map(|it| (it.original().len(), it.target().len()));
             let most = sizes().map(|(from, _)| from).max().unwrap_or_default();
             (most, sizes().any(|(from, to)| from < most && to == most))
         });
@@ -60,7 +60,7 @@ impl<'a> Guard<'a> {
         let lowering = self.lowerings.get(&id);
         let is_lowered = lowering.is_some_and(|it| it.value <= original_count(partition));
         let resumes = is_lowered && is_growing && target.len() == most;
-        most > original(partition).len() && !resumes
+        most > partition.original().len() && !resumes
     }
 }
 
@@ -69,7 +69,7 @@ impl<'a> Guard<'a> {
 pub fn check_others(image: &Image, transaction: &Transaction) -> Result<(), Rejection> {
     let mut guard = Guard::new(image, &[]);
     for (partition, target) in starting(image, transaction) {
-        if target.len() <= original(partition).len()
+        if target.len() <= partition.original().len()
             && guard.weakens(partition, target)
             && let Some(topic) = image.topic_by_id(partition.topic_id)
         {

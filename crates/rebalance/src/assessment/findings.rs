@@ -98,12 +98,7 @@ impl Planner<'_> {
             self.min_isr
                 .lowers(self.partitions[it.partition], &target(it))
         };
-        warn(
-            &moved(plan, lowers),
-            "would reject writes with acks=all while being copied, because min.insync.replicas \
-             exceeds the number of replicas; a move job therefore lowers it for the whole topic \
-             until the copy ends",
-        );
+        warn(&moved(plan, lowers), super::LOWERING);
         warn(
             unmeasured,
             "will count as empty, because no broker has reported a size",

@@ -147,5 +147,8 @@ pub(super) fn validate(
         partition_id: partition.partition_id,
         target: to.to_vec(),
     };
-    command.validate(image, partition).map_err(|it| it.message)
+    command
+        .preview(image, partition)
+        .map(drop)
+        .map_err(|it| it.message)
 }

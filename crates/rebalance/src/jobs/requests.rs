@@ -1,0 +1,238 @@
+//! Turns a submission, a new plan or an administrator's request into writes.
+//!
+//! Several writes must be committed in order, and none after one that has failed.
+
+use std::collections::BTreeSet;
+
+use dmq_metadata::moves::{
+    GoalKind, JobEdit, JobId, JobSpec, JobState, Jobs, Move, MoveJob, Progress, check_budget,
+};
+use dmq_metadata::{Command, Image, Rejection, RejectionCode, SetCordon, Transaction, throttle};
+use uuid::Uuid;
+
+use super::Observed;
+use super::draft::{Draft, command, counted, listed};
+use crate::assessment::{Assessment, LOWERING, PlanRequest, assess};
+
+/// Returns the job that has this submission already, so that a retry must change nothing.
+pub fn submitted(jobs: &Jobs, submission: Uuid) -> Option<&MoveJob> {
+    let job = jobs.iter().rfind(|it| it.spec.submission == submission);
+    job.filter(|it| !it.is_loading || it.is_stale || it.state != JobState::Running)
+}
+
+/// Resumes the job that has the same goal, or creates one with `new_id`.
+pub fn submit(
+    new_id: JobId,
+    spec: JobSpec,
+    plan: &Assessment,
+    observed: Observed<'_>,
+    budget: Option<u64>,
+) -> Result<(JobId, Vec<Command>), Rejection> {
+    let Observed { image, jobs, .. } = observed;
+    check_accepted(&spec, plan)?;
+    let earlier = jobs.iter().rfind(|it| it.spec.goal == spec.goal);
+    let resumed = earlier.filter(|it| matches!(it.state, JobState::Running | JobState::Paused));
+    let id = resumed.map_or(new_id, |it| it.id);
+    let moves = pending(&spec, resumed, plan, image);
+    check_budget(image, id, &moves, budget)?;
+    let mut progress = Progress::default();
+    if let Some(job) = resumed {
+        progress.completed = job.progress.completed;
+        progress.completed_bytes = job.progress.completed_bytes;
+    }
+    if let Some(job) = earlier.filter(|it| it.state != JobState::Completed) {
+        progress.grown.clone_from(&job.progress.grown);
+    }
+    // A job that copies nothing leaves the rate of the others alone.
+    let copies = moves.iter().any(Move::copies)
+        || plan.reached.iter().any(|row| row.reassignment.is_some())
+        || image
+            .moving_partitions()
+            .any(|row| spec.goal.covers(image, row));
+    let rate = spec.throttle.filter(|_| copies);
+    let cordons = cordons(&spec, image);
+    let first = JobEdit {
+        id,
+        spec: Some(spec),
+        state: Some(JobState::Running),
+        progress: Some(with_plan(progress, plan, observed)),
+        ..JobEdit::default()
+    };
+    let mut writes = load(jobs, first, &moves, cordons);
+    if let Some(Command::EditMoveJob(first)) = writes.first_mut() {
+        first.transaction = replace_rate(image, rate);
+    }
+    Ok((id, writes))
+}
+
+/// Plans the rest of a job's goal, which can take seconds.
+pub fn plan_again(job: &MoveJob, observed: Observed<'_>) -> Vec<Command> {
+    let Observed { image, jobs, .. } = observed;
+    let mut draft = Draft::new(job, observed);
+    let plan = assess(image, jobs, observed.sizes, &PlanRequest::again(job));
+    let plan = match plan.and_then(|plan| check_accepted(&job.spec, &plan).map(|()| plan)) {
+        Ok(plan) => plan,
+        Err(Rejection { message, .. }) => {
+            draft.progress.error = Some(format!("failed to plan the remaining moves: {message}"));
+            return vec![draft.into_command()];
+        }
+    };
+    if !plan.moves.is_empty() {
+        let left = counted(plan.moves.len() as u64, "partition");
+        draft.note(format!("Planned again: {left} left to reassign."));
+        for warning in plan
+            .warnings
+            .iter()
+            .chain(plan.checks.iter().map(|it| &it.1))
+        {
+            draft.note(format!("warning: {warning}"));
+        }
+    }
+    draft.progress.fruitless_plans += 1;
+    draft.edit.progress = Some(with_plan(draft.progress, &plan, observed));
+    // An interrupted submission may not have got as far as its cordons.
+    let cordons = if job.is_loading {
+        cordons(&job.spec, image)
+    } else {
+        Vec::new()
+    };
+    load(
+        jobs,
+        draft.edit,
+        &pending(&job.spec, Some(job), &plan, image),
+        cordons,
+    )
+}
+
+/// Pauses, resumes or cancels a job, whatever step it is taking.
+pub fn set_state(job: &MoveJob, state: JobState) -> Command {
+    let plans_again =
+        job.is_stale && state == JobState::Running && job.spec.goal.kind != GoalKind::File;
+    let edit = JobEdit {
+        revision: None,
+        state: Some(state),
+        is_loading: plans_again.then_some(true),
+        ..job.edit()
+    };
+    command(edit, Transaction::default())
+}
+
+pub fn set_throttle(job: &MoveJob, rate: Option<u64>, observed: Observed<'_>) -> Command {
+    let mut draft = Draft::new(job, observed);
+    draft.edit.spec.insert(job.spec.clone()).throttle = rate;
+    draft.progress.is_throttled &= rate.is_some();
+    draft.transaction = replace_rate(observed.image, rate);
+    draft.into_command()
+}
+
+/// Fails a job whose write exceeded a limit. Any other rejection is due to a concurrent change,
+/// which the next step sees.
+pub fn rejected(job: &MoveJob, rejection: &Rejection) -> Option<Command> {
+    use RejectionCode::{InvalidConfig, InvalidPartitions};
+    let is_lasting = matches!(rejection.code, InvalidConfig | InvalidPartitions)
+        || rejection.field.as_ref()?.ends_with("stateBytes");
+    (is_lasting && job.progress.error.is_none()).then(|| {
+        let mut edit = job.edit();
+        let error = format!("failed to start the moves: {}", rejection.message);
+        edit.progress.insert(job.progress.clone()).error = Some(error);
+        command(edit, Transaction::default())
+    })
+}
+
+fn check_accepted(spec: &JobSpec, plan: &Assessment) -> Result<(), Rejection> {
+    let others = plan
+        .checks
+        .iter()
+        .filter(|(kind, _)| !spec.accepted.contains(kind));
+    let others: Vec<String> = others.map(|(_, text)| text.clone()).collect();
+    if others.is_empty() || plan.moves.is_empty() {
+        return Ok(());
+    }
+    Err(Rejection {
+        code: RejectionCode::InvalidRequest,
+        message: format!(
+            "the new plan has a check that was not confirmed:{}",
+            listed(&others, 0)
+        ),
+        field: Some("acceptedChecks".to_owned()),
+    })
+}
+
+fn with_plan(progress: Progress, plan: &Assessment, observed: Observed<'_>) -> Progress {
+    let is_reason = |text: &&String| plan.skipped > 0 && !text.contains(LOWERING);
+    Progress {
+        active_at: observed.now,
+        rejected: 0,
+        skipped: plan.skipped,
+        failures: plan.warnings.iter().filter(is_reason).cloned().collect(),
+        ..progress
+    }
+}
+
+/// A plan treats the moves in progress as done. They become pending moves that change nothing, so
+/// that the job adopts or awaits them. So do the entries of a file that only lack their election.
+fn pending(spec: &JobSpec, job: Option<&MoveJob>, plan: &Assessment, image: &Image) -> Vec<Move> {
+    let mut known: BTreeSet<_> = plan.moves.iter().map(|it| it.partition.key()).collect();
+    known.extend(
+        job.into_iter()
+            .flat_map(MoveJob::running)
+            .map(|it| it.partition),
+    );
+    let covered = (image.moving_partitions())
+        .filter(|row| !spec.goal.only_reorders() && spec.goal.covers(image, row));
+    let open = (covered.chain(&plan.reached))
+        .filter(|row| row.reassignment.is_some() || !row.has_preferred_leader())
+        .filter(|row| !known.contains(&row.key()))
+        .map(|row| (row, row.target()));
+    open.chain(
+        plan.moves
+            .iter()
+            .map(|it| (&it.partition, it.to.as_slice())),
+    )
+    .map(|(row, to)| Move::new(row.key(), row.target().to_vec(), to.to_vec()))
+    .collect()
+}
+
+/// Unregistered brokers get no new replicas anyway, and cannot be cordoned.
+fn cordons(spec: &JobSpec, image: &Image) -> Vec<Command> {
+    let registered = spec
+        .goal
+        .brokers
+        .iter()
+        .filter(|id| image.broker(**id).is_some());
+    let commands = registered.map(|&broker_id| match spec.goal.kind {
+        GoalKind::Demote => Command::demote(image, broker_id),
+        _ => Command::SetCordon(SetCordon {
+            broker_id,
+            cordoned: true,
+        }),
+    });
+    commands.collect()
+}
+
+/// The cordons are the last part of the load, so a rejected plan sets none and no job lacks them.
+fn load(jobs: &Jobs, first: JobEdit, moves: &[Move], cordons: Vec<Command>) -> Vec<Command> {
+    let mut edits = jobs.load(first, moves);
+    let end = edits
+        .last_mut()
+        .filter(|_| !cordons.is_empty())
+        .map(|last| JobEdit {
+            id: last.id,
+            is_loading: last.is_loading.replace(true),
+            ..JobEdit::default()
+        });
+    let write = |edit| command(edit, Transaction::default());
+    (edits
+        .into_iter()
+        .map(write)
+        .chain(cordons)
+        .chain(end.map(write)))
+    .collect()
+}
+
+fn replace_rate(image: &Image, rate: Option<u64>) -> Transaction {
+    Transaction {
+        then: rate.map_or_else(Vec::new, |rate| throttle::replace_rate(image, rate)),
+        ..Transaction::default()
+    }
+}

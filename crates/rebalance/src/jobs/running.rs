@@ -1,0 +1,199 @@
+//! Looks after the moves in progress, whatever the state of their job.
+
+use std::collections::BTreeMap;
+
+use dmq_metadata::moves::{EDIT_PAGES_MAX, JobState, Move, MoveJob, Slot};
+use dmq_metadata::{
+    BrokerId, Command, Image, LogTime, Operation, Partition, TopicId, Transaction, throttle,
+};
+
+use super::draft::{Draft, counted, listed, name, reassignment, unchanged};
+use super::{BACKOFF_MS, BATCH_MAX, Observed};
+use crate::disks::Overflow;
+
+/// How often a move may be reverted before it is set aside.
+const REVERTS_MAX: u32 = 3;
+
+/// Returns the writes that revert a copy that is about to fill a disk.
+///
+/// Its job first records the backoff, so that it cannot mistake the revert for another client's.
+pub fn revert(overflow: &Overflow, observed: Observed<'_>) -> Vec<Command> {
+    let (key, mut writes) = (overflow.partition, Vec::new());
+    let Some(row) = observed.image.partition(key.0, key.1) else {
+        return writes;
+    };
+    if let Some(job) = observed.jobs.running(key)
+        && let Some(running) = job.running_move(key)
+    {
+        let mut draft = Draft::new(job, observed);
+        draft.edit.run.push(Move {
+            not_before: observed.now.after_ms(BACKOFF_MS),
+            ..running.clone()
+        });
+        if running.reverts + 1 >= REVERTS_MAX && !job.progress.avoided.contains(&overflow.broker) {
+            draft.progress.avoided.push(overflow.broker);
+        }
+        let partition = name(observed.image, key);
+        draft.note(format!(
+            "warning: reverted the move of {partition}: {overflow}"
+        ));
+        writes.push(draft.into_command());
+    }
+    writes.push(Command::Transaction(Transaction {
+        compare: vec![unchanged(row)],
+        then: vec![Operation::AlterReassignment(reassignment(row, &[]))],
+        otherwise: Vec::new(),
+    }));
+    writes
+}
+
+impl Draft<'_> {
+    /// Records what became of the running moves. A new order, as from a demotion, is the same move.
+    pub(super) fn settle(&mut self) {
+        let (job, image, mut changed) = (self.job, self.image, Vec::new());
+        let is_cancelling = job.state == JobState::Cancelling;
+        for running in job.running() {
+            if self.edit.settle.len() + self.edit.run.len() == BATCH_MAX {
+                break;
+            }
+            let key = running.partition;
+            let Some(row) = self.partition(key) else {
+                self.note_deleted(key);
+                self.edit.settle.push(key);
+                continue;
+            };
+            let is_on_course = is_same_set(row.target(), &running.to);
+            let has_backoff = running.not_before > LogTime(0);
+            let is_own_revert =
+                (is_cancelling || has_backoff) && is_same_set(row.target(), &running.from);
+            if row.reassignment.is_some() && (is_on_course || is_own_revert) {
+                if is_on_course && has_backoff && running.not_before <= self.observed.now {
+                    // The revert did not take effect, and is no longer needed.
+                    self.run(running, row);
+                }
+                continue;
+            }
+            self.edit.settle.push(key);
+            if is_on_course {
+                self.require(row);
+                self.complete(running, row);
+            } else if is_own_revert && !is_cancelling {
+                self.retry(running);
+            } else if !is_cancelling && !self.is_taken_over(row) {
+                changed.push(name(image, key));
+            }
+        }
+        // Starting them again would override that client.
+        if !changed.is_empty() {
+            let count = changed.len() as u64;
+            self.progress.error.get_or_insert(format!(
+                "another client cancelled or changed {}, so no more were started:{}",
+                counted(count, "move"),
+                listed(&changed, count)
+            ));
+        }
+        let has_settled = |topic: TopicId| self.edit.settle.iter().any(|key| key.0 == topic);
+        (self.progress.grown).retain(|topic| !(has_settled(*topic) && is_even(image, *topic)));
+    }
+
+    /// Whether a job has redirected the move with a write whose edit was lost.
+    fn is_taken_over(&self, row: &Partition) -> bool {
+        let mut pending = self.observed.jobs.unfinished().flat_map(MoveJob::pending);
+        row.reassignment.is_some()
+            && pending.any(|(_, it)| it.partition == row.key() && it.to == row.target())
+    }
+
+    fn retry(&mut self, reverted: &Move) {
+        let reverts = reverted.reverts + 1;
+        if reverts < REVERTS_MAX {
+            self.edit.append.push(Move {
+                reverts,
+                ..reverted.clone()
+            });
+        } else {
+            let reason = format!("its copy was about to fill a disk {reverts} times");
+            self.set_aside(reverted.partition, &reason);
+        }
+    }
+
+    /// Takes over the pending moves that are in progress without a job. Another client has started
+    /// them, or a write whose edit was lost.
+    pub(super) fn adopt(&mut self) {
+        let (job, Observed { image, jobs, .. }) = (self.job, self.observed);
+        let moving = image.moving_partitions().map(|row| (row.key(), row));
+        let free: BTreeMap<_, _> = moving
+            .filter(|(key, _)| jobs.running(*key).is_none())
+            .collect();
+        if free.is_empty() || job.spec.goal.only_reorders() {
+            return;
+        }
+        for (slot, planned) in job.pending() {
+            if let Some(row) = free.get(&planned.partition)
+                && row.target() == planned.to
+            {
+                if !self.can_take(slot) {
+                    break;
+                }
+                self.edit.take.push(slot);
+                self.run(planned, row);
+                self.progress.is_throttled = false;
+            }
+        }
+    }
+
+    /// Whether the write has room for another pending move.
+    pub(super) fn can_take(&self, slot: Slot) -> bool {
+        let is_near = |first: &Slot| ((slot.page - first.page) as usize) < EDIT_PAGES_MAX;
+        self.edit.take.len() < BATCH_MAX && self.edit.take.first().is_none_or(is_near)
+    }
+
+    /// Reverts the moves of a cancelled job. It waits for those that cannot be reverted.
+    pub(super) fn cancel(&mut self) {
+        let job = self.job;
+        for running in job
+            .running()
+            .take_while(|_| job.state == JobState::Cancelling)
+        {
+            if self.transaction.then.len() < BATCH_MAX
+                && let Some(row) = self.partition(running.partition)
+                && !is_same_set(row.target(), row.original())
+                && reassignment(row, &[]).preview(self.image, row).is_ok()
+            {
+                self.reassign(row, &[]);
+            }
+        }
+    }
+
+    /// Gives the running moves the job's throttle.
+    pub(super) fn throttle(&mut self) {
+        let (job, image) = (self.job, self.image);
+        self.transaction.then = match job.spec.throttle {
+            Some(rate) => throttle::cover(image, rate, job.running()),
+            None => throttle::lift(image, job.running()),
+        };
+        let count = self.transaction.then.len();
+        if count > 0 {
+            if job.progress.is_throttled {
+                self.note(format!(
+                    "warning: another client removed the throttle of these moves, so it was set \
+                     again. To lift it, change the throttle of job {}.",
+                    job.id
+                ));
+            }
+            self.transaction.then.truncate(BATCH_MAX);
+            self.progress.is_throttled = job.spec.throttle.is_some() && count <= BATCH_MAX;
+        }
+    }
+}
+
+fn is_same_set(brokers: &[BrokerId], others: &[BrokerId]) -> bool {
+    brokers.len() == others.len() && brokers.iter().all(|id| others.contains(id))
+}
+
+/// Whether all of a topic's partitions have the same number of replicas, and keep it.
+fn is_even(image: &Image, topic: TopicId) -> bool {
+    let rows = image.partitions_of(topic);
+    let mut counts = rows.flat_map(|row| [row.original().len(), row.target().len()]);
+    let first = counts.next();
+    counts.all(|count| Some(count) == first)
+}
