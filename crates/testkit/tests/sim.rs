@@ -209,6 +209,17 @@ fn kafka_brokers_get_the_same_records_from_every_node() {
     assert!(total.faults.fenced_early > 0, "{total}");
 }
 
+#[test]
+#[ignore = "needs an optimised build: cargo xtask test sim"]
+fn move_jobs_end_cleanly_across_failovers_and_restarts() {
+    let mut total = sim::Report::default();
+    let all = (1..).map(sim::Params::from_seed);
+    for params in all.filter(|it| it.moves).take(4) {
+        total.add(&sim::run_with(params).unwrap_or_else(|failure| panic!("{failure}")));
+    }
+    assert!(total.faults.job_copies > 10 && total.terms > 4, "{total}");
+}
+
 /// Maximum driver delays in microseconds: a negligible one, and two thirds of the election timeout.
 const TURNS: [u64; 2] = [200, 660_000];
 /// Maximum write times in microseconds: a normal disk, and one that is almost slow enough to

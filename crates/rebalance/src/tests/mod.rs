@@ -5,6 +5,7 @@ mod cases;
 mod directories;
 mod disks;
 mod examples;
+mod jobs;
 mod kafka;
 mod leaders;
 mod properties;

@@ -18,7 +18,7 @@ impl World {
             .iter()
             .map(|client| client.done)
             .collect();
-        let end = self.time.now + self.params.recovery;
+        let mut end = self.time.now + self.params.recovery;
         let served = |world: &Self| {
             world
                 .requests
@@ -29,6 +29,10 @@ impl World {
         };
         if !self.run(end, served)? {
             return Err(format!("no progress after the faults: {}", self.describe()));
+        }
+        if self.params.moves {
+            self.finish_jobs()?;
+            end = self.time.now + self.params.recovery;
         }
         // Stop the clients, so that the log stops growing.
         self.requests.quiet = true;

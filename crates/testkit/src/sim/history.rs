@@ -21,6 +21,8 @@ pub(super) struct History {
     applied: BTreeMap<LogIndex, AppliedRecord>,
     /// Client commands, by the index and term at which they were appended.
     appended: BTreeMap<(LogIndex, Term), Command>,
+    /// All commands, including the controller's own, until they are replayed.
+    pub(super) payloads: BTreeMap<(LogIndex, Term), Bytes>,
     /// The log positions at which each attempt was appended.
     places: BTreeMap<RequestId, Vec<(LogIndex, Term)>>,
     /// The outcome that the client received for each attempt.
@@ -67,6 +69,7 @@ impl History {
             .filter(|entry| entry.kind == EntryKind::Command)
         {
             let place = (entry.index, entry.term);
+            self.payloads.insert(place, entry.payload.clone());
             if !self.appended.contains_key(&place)
                 && let Some(command) = decode(&entry.payload)
             {

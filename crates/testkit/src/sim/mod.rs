@@ -20,6 +20,7 @@
 //! | `client`, `requests`, `initialize`, `admin` | Clients, administrators and their requests |
 //! | `members` | Configurations, and which disks the quorum can lose |
 //! | `plan`, `messages`, `network`, `faults`, `disk_faults`, `bit_rot` | Fault injection |
+//! | `moves` | Move jobs and their invariants |
 //! | `starvation` | Runs with slow but healthy members |
 //! | `history`, `checks`, `corruption`, `kafka` | Invariants |
 //! | `report`, `trace`, `shrink` | Results, traces and shrinking |
@@ -38,6 +39,7 @@ mod initialize;
 mod kafka;
 mod members;
 mod messages;
+mod moves;
 mod network;
 mod node;
 mod params;

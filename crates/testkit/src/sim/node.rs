@@ -20,6 +20,7 @@ use dmq_store::{MemoryDatabase, MemoryStore, Owner};
 use super::crashes::CrashChecker;
 use super::hold::HoldChecker;
 use super::kafka;
+use super::moves::Runner;
 use super::params::{MS, Pace, Params};
 
 /// The ID of the simulated cluster.
@@ -103,6 +104,7 @@ pub(super) struct Process {
     pub(super) kafka: Option<FakeListener>,
     pub(super) hold: HoldChecker,
     pub(super) crashes: CrashChecker,
+    pub(super) runner: Runner,
     /// The components that already have a wake-up scheduled.
     pub(super) woken: BTreeSet<Part>,
 }
@@ -236,6 +238,7 @@ impl SimNode {
             kafka: kafka::listener(params, &member.view),
             hold: HoldChecker::default(),
             crashes: CrashChecker::default(),
+            runner: Runner::default(),
             view: member.view,
             woken: BTreeSet::new(),
         });

@@ -11,7 +11,7 @@ pub(super) const MS: u64 = 1_000;
 pub const SECOND: u64 = 1_000 * MS;
 /// How long the quorum has to converge and serve requests after the faults end, in microseconds.
 const RECOVERY: u64 = 10 * SECOND;
-/// `cargo xtask mutants` relies on the seeds up to this one, so none of them enables Kafka.
+/// `cargo xtask mutants` relies on the seeds up to this one, so none of them enables Kafka or jobs.
 const MUTANT_SEEDS: u64 = 60;
 
 /// The intensity of a run.
@@ -78,6 +78,8 @@ pub struct Params {
     pub membership: bool,
     /// Whether Kafka is enabled, and fake Kafka brokers fetch from the nodes.
     pub kafka: bool,
+    /// Whether the controller runs move jobs.
+    pub moves: bool,
     /// Whether this is a run with only slow members and dropped connections, in which the
     /// controller must not change.
     pub starved: bool,
@@ -97,7 +99,12 @@ impl Params {
             Self::quiet(busy, &mut rng)
         } else {
             let kafka = seed > MUTANT_SEEDS && seed % 4 == 1;
-            Self { kafka, ..busy }
+            let moves = seed > MUTANT_SEEDS && seed % 4 == 3;
+            Self {
+                kafka,
+                moves,
+                ..busy
+            }
         }
     }
 
@@ -154,6 +161,7 @@ impl Params {
             rot: rng.chance(700),
             membership,
             kafka: false,
+            moves: false,
             starved: false,
             lying_disks: false,
             cuts: Cuts::default(),

@@ -200,6 +200,7 @@ counters! {
     rebuilds: "Database rebuilds from an image.",
     rejected_for_hold: "Commands rejected because a Kafka broker was held.",
     fenced_early: "Brokers that were fenced because they were reported as crashed.",
+    job_copies: "Copies that move jobs started.",
     kafka_records: "Records fetched by Kafka brokers.",
     kafka_snapshots: "Snapshots installed by Kafka brokers.",
 }

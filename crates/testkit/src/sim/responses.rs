@@ -32,6 +32,8 @@ pub(super) enum RoutedResponse {
     Members(Result<Membership, RequestError>),
     /// For the administrator who transfers leadership.
     Transfer(Result<TransferOutcome, RequestError>),
+    /// For the job runner: whether its write is known to have taken effect.
+    Job(bool),
     /// For the node that requested a pin.
     Pin(usize, Result<(), RequestError>),
 }

@@ -11,6 +11,7 @@ use super::corruption::Findings;
 use super::history::{History, Violation};
 use super::kafka::Kafka;
 use super::messages::Delivery;
+use super::moves::Moves;
 use super::network::Network;
 use super::node::{Part, SimNode};
 use super::params::{MS, Params};
@@ -51,6 +52,8 @@ pub(super) enum Event {
     /// A healthy controller's connections drop. Holds the number of terms that had a leader at the
     /// previous drop.
     Starvation(Option<usize>),
+    /// The controllers take a step of a move job.
+    Moves,
     /// All links are restored.
     Heal,
     /// A database comes back online.
@@ -76,6 +79,7 @@ pub(super) struct World {
     pub(super) transfers: Transfers,
     pub(super) history: History,
     pub(super) kafka: Kafka,
+    pub(super) moves: Moves,
     /// The administrator who changes the membership.
     pub(super) admin: Admin,
     /// Whether the quorum has been initialised.
@@ -105,6 +109,7 @@ impl World {
             transfers: Transfers::default(),
             history: History::default(),
             kafka: Kafka::new(&params),
+            moves: Moves::new(&params),
             admin: Admin::new(params.nodes),
             initialized: false,
             plan: Plan::draw(&params),
@@ -133,6 +138,9 @@ impl World {
         self.after(100 * MS, Event::Check);
         if self.params.membership {
             self.after(MS, Event::Admin);
+        }
+        if self.params.moves {
+            self.after(MS, Event::Moves);
         }
         if self.params.starved {
             self.after(FIRST_ELECTION, Event::Starvation(None));
@@ -208,6 +216,7 @@ impl World {
             Event::Replace(node) => return self.replace(node),
             Event::Admin => self.admin(),
             Event::Starvation(terms) => return self.starve(terms),
+            Event::Moves => return self.run_moves(),
             Event::Heal => self.network.heal(),
             Event::StoreUp(node) => self.nodes[node].database.set_down(false),
             Event::Space(node) => self.nodes[node].disk.set_capacity(u64::MAX),

@@ -17,9 +17,10 @@ const RUN_WITH_LIMITS: &str =
 const TRIES: [(&str, &str); 2] = [("walker", "20000"), ("sim", "60")];
 
 /// Packages and randomised tests, fastest first.
-const QUICK_FIRST: [&str; 9] = [
+const QUICK_FIRST: [&str; 10] = [
     "raft",
     "metadata",
+    "rebalance",
     "replica",
     "log",
     "store",

@@ -1,0 +1,308 @@
+//! Runs jobs on a real image, as the controller does at feature levels 7 and 8.
+
+mod examples;
+mod properties;
+
+use dmq_metadata::moves::{
+    CheckKind, Goal, GoalKind, JobId, JobSpec, JobState, Jobs, Move, MoveJob,
+};
+use dmq_metadata::{
+    AlterConfigs, AlterReassignment, BrokerId, BrokerSession, ClusterId, Command, ConfigAction,
+    ConfigEdit, ConfigResource, CreateTopic, Envelope, FeatureLevel, Host, Image, IsrMember,
+    LeaderRecovery, LogTime, MIN_INSYNC_REPLICAS, Partition, PartitionId, PartitionKey, Principal,
+    RegisterBroker, Reply, RequestId, Scope, TopicConfigs, TopicId, TopicLayout, TopicName,
+    TopicRef, UpdatePartition, WallTime, apply,
+};
+use uuid::Uuid;
+
+use crate::assessment::{PlanRequest, assess};
+use crate::disks::Overflow;
+use crate::jobs::{self, Observed, Reason, Step};
+use crate::sizes::{Report, Snapshot, Space};
+
+const BROKERS: u32 = 5;
+/// The size of every partition.
+const BYTES: u64 = 1 << 30;
+
+#[derive(Clone)]
+struct Controller {
+    image: Image,
+    memory: Jobs,
+    sizes: Snapshot,
+    now: LogTime,
+    submissions: u64,
+    /// Whether the outcome of each transaction is unknown, so that its edit is lost below level 8.
+    loses_edits: bool,
+}
+
+fn ids(numbers: &[u32]) -> Vec<BrokerId> {
+    numbers.iter().copied().map(BrokerId).collect()
+}
+
+fn key(topic: u32, partition: u32) -> PartitionKey {
+    (
+        TopicId(Uuid::from_u128(100 + u128::from(topic))),
+        PartitionId(partition),
+    )
+}
+
+fn request(kind: GoalKind, brokers: &[u32]) -> PlanRequest {
+    PlanRequest::new(Goal {
+        kind,
+        brokers: ids(brokers),
+        ..Goal::default()
+    })
+}
+
+fn file(moves: Vec<Move>) -> PlanRequest {
+    let mut request = PlanRequest::new(Goal::file(&moves));
+    request.moves = Some(moves);
+    request
+}
+
+impl Controller {
+    /// The default `min.insync.replicas` is 2.
+    fn new(level: u32, topics: &[&[&[u32]]]) -> Self {
+        let mut it = Self {
+            image: Image::new(ClusterId::parse("jobs").unwrap()),
+            memory: Jobs::default(),
+            sizes: Snapshot::default(),
+            now: LogTime(1),
+            submissions: 0,
+            loses_edits: false,
+        };
+        assert!(it.apply(Command::SetFeatureLevel(FeatureLevel(level))));
+        for id in 1..=BROKERS {
+            assert!(it.apply(Command::RegisterBroker(RegisterBroker {
+                broker_id: BrokerId(id),
+                cluster_id: None,
+                incarnation: None,
+                host: Host::parse(&format!("broker-{id}")).unwrap(),
+                port: 9_000,
+                rack: None,
+                listeners: Vec::new(),
+                features: None,
+                previous_epoch: None,
+                live_from_epoch: None,
+                kafka: None,
+            })));
+            it.session(id, Command::UnfenceBroker);
+        }
+        assert!(it.apply(Command::AlterConfigs(AlterConfigs {
+            resource: ConfigResource::Scope(Scope::Broker(None)),
+            edits: vec![ConfigEdit {
+                name: MIN_INSYNC_REPLICAS.to_owned(),
+                action: ConfigAction::Set,
+                value: "2".to_owned(),
+            }],
+        })));
+        for (number, rows) in (0..).zip(topics) {
+            assert!(it.apply(Command::CreateTopic(CreateTopic {
+                topic_id: key(number, 0).0,
+                name: TopicName::parse(&format!("t{number}")).unwrap(),
+                layout: TopicLayout::Assigned(rows.iter().copied().map(ids).collect()),
+                configs: TopicConfigs::default(),
+            })));
+        }
+        it
+    }
+
+    fn is_durable(&self) -> bool {
+        self.image.feature_level() >= FeatureLevel::LONGEST_LOG
+    }
+
+    fn observed(&self) -> Observed<'_> {
+        Observed {
+            image: &self.image,
+            jobs: if self.is_durable() {
+                self.image.jobs()
+            } else {
+                &self.memory
+            },
+            sizes: &self.sizes,
+            now: self.now,
+            is_held: false,
+        }
+    }
+
+    fn job(&self, id: JobId) -> &MoveJob {
+        self.observed().jobs.get(id).unwrap()
+    }
+
+    fn row(&self, key: PartitionKey) -> &Partition {
+        self.image.partition(key.0, key.1).unwrap()
+    }
+
+    fn moving(&self) -> Vec<PartitionKey> {
+        self.image.moving_partitions().map(|it| it.key()).collect()
+    }
+
+    /// Returns whether the command took effect.
+    fn apply(&mut self, command: Command) -> bool {
+        let envelope = Envelope {
+            request_id: RequestId::default(),
+            principal: Principal::controller(),
+            idempotency: None,
+            log_time: self.now,
+            wall_clock: WallTime(0),
+            seed: 0,
+            is_admin: true,
+            state_budget: None,
+            command,
+        };
+        let index = self.image.index().next();
+        match apply(&mut self.image, index, &envelope).unwrap().outcome {
+            Ok(Reply::TransactionDone(done)) => done.holds,
+            outcome => outcome.is_ok(),
+        }
+    }
+
+    /// Returns whether all writes are known to have taken effect.
+    fn commit(&mut self, writes: Vec<Command>) -> bool {
+        writes.into_iter().all(|command| match command {
+            Command::EditMoveJob(write) if !self.is_durable() => {
+                let mut edited = self.memory.clone();
+                let is_lost = self.loses_edits && !write.transaction.then.is_empty();
+                let is_done = edited.apply(&write.edit, WallTime(0)).is_ok()
+                    && self.apply(Command::Transaction(write.transaction))
+                    && !is_lost;
+                if is_done {
+                    self.memory = edited;
+                }
+                is_done
+            }
+            other => self.apply(other),
+        })
+    }
+
+    fn session(&mut self, id: u32, command: fn(BrokerSession) -> Command) {
+        let broker_id = BrokerId(id);
+        let epoch = self.image.broker(broker_id).unwrap().epoch;
+        self.apply(command(BrokerSession { broker_id, epoch }));
+    }
+
+    fn reassign(&mut self, key: PartitionKey, target: &[u32]) -> bool {
+        self.apply(Command::AlterReassignment(AlterReassignment {
+            topic: TopicRef::Id(key.0),
+            partition_id: key.1,
+            target: ids(target),
+        }))
+    }
+
+    /// Adds the replicas on all active brokers to the ISR.
+    fn catch_up(&mut self, key: PartitionKey) {
+        let row = self.row(key);
+        let Some(leader) = row.leader.filter(|_| row.isr != row.replicas) else {
+            return;
+        };
+        let is_up = |id: &&BrokerId| match row.recovery {
+            LeaderRecovery::Recovered => self.image.is_active(**id),
+            LeaderRecovery::Recovering => **id == leader,
+        };
+        let isr = row.replicas.iter().filter(is_up);
+        let update = UpdatePartition {
+            topic: TopicRef::Id(key.0),
+            partition_id: key.1,
+            broker_id: leader,
+            broker_epoch: self.image.broker(leader).unwrap().epoch,
+            leader_epoch: row.leader_epoch,
+            partition_epoch: row.partition_epoch,
+            new_isr: isr
+                .map(|&broker_id| IsrMember {
+                    broker_id,
+                    broker_epoch: None,
+                })
+                .collect(),
+            recovery: LeaderRecovery::Recovered,
+        };
+        self.apply(Command::UpdatePartition(update));
+    }
+
+    /// Reports disks that each have room for `replicas`. A copy takes no space until it is in sync.
+    fn measure(&mut self, replicas: u64) {
+        let report = |id: BrokerId| {
+            let mut rows = self.image.partitions_on_any(&[id]);
+            rows.retain(|row| row.original().contains(&id) || row.has_committed_records(id));
+            let space = Space {
+                capacity_bytes: replicas * BYTES,
+                free_bytes: replicas.saturating_sub(rows.len() as u64) * BYTES,
+            };
+            let sizes = rows.iter().map(|row| (row.key(), BYTES)).collect();
+            (id, Report::new(sizes, Some(space)))
+        };
+        self.sizes = (1..=BROKERS).map(BrokerId).map(report).collect();
+    }
+
+    fn revert(&mut self, partition: PartitionKey) {
+        let broker = self.row(partition).target()[0];
+        let overflow = Overflow {
+            partition,
+            broker,
+            path: "/data".to_owned(),
+        };
+        assert!(self.commit(jobs::revert(&overflow, self.observed())));
+    }
+
+    fn submission(
+        &mut self,
+        request: &PlanRequest,
+        wave_size: u32,
+    ) -> Option<(JobId, Vec<Command>)> {
+        self.submissions += 1;
+        let observed = self.observed();
+        let plan = assess(observed.image, observed.jobs, observed.sizes, request).ok()?;
+        let mut spec = JobSpec::new(Principal::anonymous(), request.goal.clone());
+        spec.submission = Uuid::from_u128(self.submissions.into());
+        spec.limits.wave_size = wave_size;
+        spec.limits.per_broker = 2;
+        spec.throttle = plan.throttle;
+        spec.accepted = CheckKind::ALL.to_vec();
+        Some(jobs::submit(JobId(self.submissions), spec, &plan, observed, None).unwrap())
+    }
+
+    fn submit(&mut self, request: &PlanRequest, wave_size: u32) -> JobId {
+        let (id, writes) = self.submission(request, wave_size).unwrap();
+        assert!(self.commit(writes));
+        id
+    }
+
+    fn set_state(&mut self, id: JobId, state: JobState) {
+        let command = jobs::set_state(self.job(id), state);
+        self.commit(vec![command]);
+    }
+
+    fn decide(&self, id: JobId) -> Result<Vec<Command>, Reason> {
+        match jobs::next_step(self.job(id), self.observed()) {
+            Step::Write(command) => Ok(vec![*command]),
+            Step::Plan => Ok(jobs::plan_again(self.job(id), self.observed())),
+            Step::Wait(reason) => Err(reason),
+        }
+    }
+
+    /// Takes steps until the job waits, or returns `None` once it has finished.
+    fn run(&mut self, id: JobId) -> Option<Reason> {
+        for _ in 0..100 {
+            if self.job(id).state.is_finished() {
+                return None;
+            }
+            match self.decide(id) {
+                Ok(writes) => assert!(self.commit(writes.clone()), "{writes:?}"),
+                Err(reason) => return Some(reason),
+            }
+        }
+        panic!("the job never stops writing: {:?}", self.decide(id));
+    }
+
+    /// Lets every copy complete, and returns the job's error.
+    fn finish(&mut self, id: JobId) -> Option<String> {
+        for _ in 0..100 {
+            if self.run(id).is_none() {
+                return self.job(id).progress.error.clone();
+            }
+            for key in self.moving() {
+                self.catch_up(key);
+            }
+        }
+        panic!("the job does not finish: {:?}", self.decide(id));
+    }
+}
