@@ -77,7 +77,7 @@ struct Call {
     path: String,
     body: Option<Bytes>,
     key: Option<HeaderValue>,
-    /// Marks a read that takes long, whatever its method, and sets the timeout of each attempt.
+    /// Marks a slow call that is safe to retry, and sets the timeout of each attempt.
     slow_read: Option<Duration>,
 }
 

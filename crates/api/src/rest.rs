@@ -9,6 +9,7 @@ pub mod configs;
 pub mod controller;
 pub mod features;
 pub mod health;
+pub mod jobs;
 pub mod kafka;
 pub mod log_ends;
 pub mod membership;

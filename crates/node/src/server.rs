@@ -22,7 +22,7 @@ use dmq_replica::{DriverInput, ExitReason};
 use dmq_rest::{Forwarding, Java, Rest};
 use dmq_runtime::accounts::{Accounts, PlainUsers};
 use dmq_runtime::config::{Config, Sources};
-use dmq_runtime::controller::{broker_configs, longest_log, min_isr};
+use dmq_runtime::controller::{broker_configs, longest_log};
 use dmq_runtime::exit::{Exit, Failure};
 use dmq_runtime::queue::Sender;
 use dmq_runtime::sizes::Sizes;
@@ -114,6 +114,7 @@ pub async fn serve(
     // On the client runtime, so that large responses cannot delay peers or broker heartbeats.
     background.push(clients.spawn(longest_log::run(components.handle.clone(), sizes.clone())));
     background.push(clients.spawn(sizes.run(components.handle.clone())));
+    background.push(clients.spawn(servers.rest.job_runner().run()));
     background.push(components.watch_stalls(brokers, clients));
     tracing::info!(
         node = config.node_id.0,
@@ -228,7 +229,6 @@ impl Components {
         tasks.push(tokio::spawn(dmq_runtime::controller::balancer::run(
             self.handle.clone(),
         )));
-        tasks.push(tokio::spawn(min_isr::run(self.handle.clone())));
         tasks.extend(config.kafka.clone().map(|kafka| {
             let (handle, driver) = (self.handle.clone(), self.driver.clone());
             tokio::spawn(broker_configs::run(handle, kafka, driver))

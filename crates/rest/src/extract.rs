@@ -19,6 +19,8 @@ use serde::de::DeserializeOwned;
 
 use crate::auth::{Caller, admission};
 use crate::error::ApiError;
+use crate::routes::summary::on_scan_thread;
+use crate::state::App;
 
 /// Maximum `timeoutMs` that a client can request.
 const TIMEOUT_MAX_MS: u64 = 60_000;
@@ -31,6 +33,9 @@ pub(crate) struct Params<T>(pub(crate) T);
 
 /// Extracts a required JSON body.
 pub(crate) struct Json<T>(pub(crate) T);
+
+/// Extracts a JSON body that may list every partition.
+pub(crate) struct Upload<T>(pub(crate) T);
 
 /// Extracts the query, body, headers and caller of a write request.
 pub(crate) struct Write<Q, B> {
@@ -188,6 +193,23 @@ where
         let bytes = body::read(&parts.headers, content).await?;
         body::require_json(&parts.headers)?;
         json::read(&bytes).map(Self)
+    }
+}
+
+impl<T: DeserializeOwned + Send + 'static> FromRequest<App> for Upload<T> {
+    type Rejection = ApiError;
+
+    async fn from_request(request: Request, app: &App) -> Result<Self, ApiError> {
+        let (parts, content) = request.into_parts();
+        let bytes = body::read_for_route(app, &parts, content).await?;
+        body::require_json(&parts.headers)?;
+        if bytes.len() <= body::BODY_BYTES_MAX {
+            return json::read(&bytes).map(Self);
+        }
+        // The usual parser gives better errors, but needs many times the body's memory.
+        let parsed = on_scan_thread(move || serde_json::from_slice::<T>(&bytes)).await?;
+        let invalid = |error| ApiError::new(Code::MalformedJson, format!("invalid body: {error}"));
+        parsed.map(Self).map_err(invalid)
     }
 }
 

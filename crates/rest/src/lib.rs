@@ -29,6 +29,7 @@ use std::time::Duration;
 use dmq_kafka::auth::Policy;
 use dmq_runtime::accounts::{Accounts, RateLimit};
 use dmq_runtime::config::Reloads;
+use dmq_runtime::controller::jobs::JobRunner;
 use dmq_runtime::controller::quota::Quotas;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::health::Health;
@@ -135,8 +136,10 @@ impl Rest {
         let gate = Gate::new(admins, settings.accounts, settings.rate_limit);
         Self {
             app: App(Arc::new(AppParts {
+                jobs: Arc::new(JobRunner::new(handle.clone(), settings.sizes.clone())),
                 handle,
                 health,
+                pending_bytes: routes::jobs::PendingBytes::default(),
                 quotas: Quotas::default(),
                 kafka: settings.kafka,
                 sizes: settings.sizes,
@@ -157,6 +160,11 @@ impl Rest {
             idle_timeout: settings.idle_timeout,
             connections: Arc::default(),
         }
+    }
+
+    /// Returns the runner of the jobs that this server accepts. The caller must run it.
+    pub fn job_runner(&self) -> Arc<JobRunner> {
+        Arc::clone(&self.app.jobs)
     }
 
     /// Returns the number of open connections across all listeners.

@@ -24,7 +24,7 @@ use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors};
 use crate::routes::{
     batch, broker_health, broker_probes, brokers, changes, cluster, configs, controller, events,
-    features, health, kafka, load, log_ends, membership, partitions, plans, probes, progress,
+    features, health, jobs, kafka, load, log_ends, membership, partitions, plans, probes, progress,
     quorum, quorum_health, sizes, snapshots, summary, topics, transaction, ui,
 };
 use crate::state::{App, Routes};
@@ -143,6 +143,7 @@ fn metadata_routes() -> Vec<Routes> {
         broker_probes::routes(),
         load::routes(),
         plans::routes(),
+        jobs::routes(),
         progress::routes(),
         sizes::routes(),
         log_ends::routes(),

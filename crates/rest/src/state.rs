@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use axum::extract::FromRef;
 use dmq_api::rest::quorum::DiskResponse;
+use dmq_runtime::controller::jobs::JobRunner;
 use dmq_runtime::controller::quota::Quotas;
 use dmq_runtime::handle::Handle;
 use dmq_runtime::health::Health;
@@ -19,6 +20,7 @@ use crate::http::forward::Forwarder;
 use crate::java::Java;
 use crate::routes::changes::streams::Streams;
 use crate::routes::event_log::EventLog;
+use crate::routes::jobs::PendingBytes;
 use crate::routes::pagination::RetainedViews;
 
 /// The router's state. It is cloned several times per request, so it is a single `Arc`.
@@ -37,6 +39,8 @@ pub(crate) struct AppParts {
     pub(crate) kafka: Option<KafkaListener>,
     /// The sizes that this node has collected as the controller.
     pub(crate) sizes: Sizes,
+    pub(crate) jobs: Arc<JobRunner>,
+    pub(crate) pending_bytes: PendingBytes,
     /// Authenticates and authorises requests.
     pub(crate) gate: Gate,
     /// Recent quorum events.

@@ -1,11 +1,11 @@
 //! Controller-only tasks: leader balancing, member registration, Kafka's voters and broker configs,
-//! unclean elections, lowered ISR minimums, no-op entries and quotas.
+//! unclean elections, move jobs, no-op entries and quotas.
 
 pub mod balancer;
 pub mod broker_configs;
+pub mod jobs;
 pub mod kafka;
 pub mod longest_log;
-pub mod min_isr;
 pub mod noop_writer;
 pub mod quota;
 pub mod registration;

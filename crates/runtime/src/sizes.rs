@@ -105,6 +105,12 @@ impl Sizes {
         self.not_older_than(max_age, LISTING_WAIT).await
     }
 
+    /// Keeps the reports well within the age at which a move may still start.
+    pub(crate) async fn refresh_for_starts(&self, image: &Image) {
+        let max_age = PERIOD_MIN * 3 + period(image.counts().partitions) * 2;
+        self.not_older_than(max_age, LISTING_WAIT).await;
+    }
+
     /// Returns the sizes from the last round, without waiting for any broker.
     pub fn latest(&self) -> Snapshot {
         self.snapshot(Scope::All)
@@ -113,15 +119,25 @@ impl Sizes {
     /// Returns the progress of the moves. While any is running, that needs no round of its own,
     /// unless it is this controller's first.
     pub async fn copies(&self, image: &Image) -> Copies {
-        let sizes = match &self.origin {
+        match &self.origin {
             Origin::Brokers(_, interval) if image.moving_partitions().next().is_some() => {
                 self.not_older_than(*interval, LISTING_WAIT).await
             }
             _ => self.recent(image).await,
         };
+        self.latest_copies()
+    }
+
+    /// Returns the latest reports about the moving partitions, which are sampled every second.
+    pub(crate) fn samples(&self) -> Snapshot {
+        self.snapshot(Scope::Moving)
+    }
+
+    /// Like [`Self::copies`], without waiting for any broker.
+    pub fn latest_copies(&self) -> Copies {
         Copies {
-            sizes,
-            moving: self.snapshot(Scope::Moving),
+            sizes: self.latest(),
+            moving: self.samples(),
             moves: self.moves.load_full(),
             now: Instant::now(),
         }

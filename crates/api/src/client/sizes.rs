@@ -29,4 +29,10 @@ impl Client {
     pub async fn progress(&self) -> Result<Answer<Progress>, ClientError> {
         self.read("/reassignments/progress").await
     }
+
+    /// Like [`Self::progress`], with every move and a linearizable read.
+    pub async fn all_progress(&self) -> Result<Answer<Progress>, ClientError> {
+        self.read("/reassignments/progress?all=true&consistency=linearizable")
+            .await
+    }
 }

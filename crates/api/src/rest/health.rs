@@ -400,6 +400,10 @@ pub struct ExplainedEvents {
     /// The latest log directories that went offline, oldest first. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub offline_directories: Vec<DirectoryEvent>,
+    /// The latest failed jobs and reverted copies while this node was the controller, oldest first.
+    /// Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moves: Vec<super::jobs::MoveEvent>,
 }
 
 /// A Kafka broker reported a log directory as failed, or started without it.

@@ -1,8 +1,13 @@
 //! How far the reassignments have come, and what an interrupted run has left behind.
 
+use std::fmt;
+
+use dmq_metadata::BrokerId;
+use dmq_metadata::reassignment::{self, WaitReason as Cause};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::jobs::JobWait;
 use super::plans::BrokerThrottle;
 
 /// Response to `GET /reassignments/progress`.
@@ -17,7 +22,7 @@ pub struct Progress {
     /// The sum of their copies.
     #[serde(flatten)]
     pub copy: CopyProgress,
-    /// The first 1000 of them. Stuck moves come first, and then the oldest.
+    /// The first 1000 of them, unless `all` is set. Stuck moves come first, and then the oldest.
     pub moves: Vec<MoveProgress>,
     /// The cordoned brokers that still have replicas, ordered by ID. A drain cordons its brokers,
     /// so this is what it has left to do.
@@ -26,6 +31,9 @@ pub struct Progress {
     pub throttles: Vec<BrokerThrottle>,
     /// Number of topics that set a list of throttled replicas.
     pub throttled_topics: u64,
+    /// What the moves wait for. Whatever needs attention comes first.
+    #[serde(default)]
+    pub waiting_for: Vec<JobWait>,
 }
 
 /// How far new replicas have caught up.
@@ -64,6 +72,97 @@ pub struct MoveProgress {
     /// How far the new replicas have caught up.
     #[serde(flatten)]
     pub copy: CopyProgress,
+    /// The replicas once the move has completed.
+    #[serde(default)]
+    pub target_replicas: Vec<u32>,
+    /// The brokers that the move waits for.
+    #[serde(default)]
+    pub waiting_for: Vec<Wait>,
+    /// The same in words.
+    #[serde(default)]
+    pub waiting: String,
+    /// The job that runs the move, if any.
+    pub job_id: Option<u64>,
+}
+
+/// A broker that a reassignment waits for.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Wait {
+    /// The kind of wait.
+    pub reason: WaitReason,
+    /// Broker ID.
+    pub broker_id: u32,
+}
+
+/// Why a reassignment or a job waits. Those after `CATCHING_UP` apply only to jobs.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[non_exhaustive]
+pub enum WaitReason {
+    /// The partition is offline until the broker returns.
+    NoLeader,
+    /// The broker is not registered.
+    NotRegistered,
+    /// The broker is fenced.
+    Fenced,
+    /// The broker is shutting down.
+    ShuttingDown,
+    /// The leader is recovering from an unclean election.
+    Recovering,
+    /// A replica that the partition keeps is out of sync.
+    OutOfSync,
+    /// A new replica is being copied.
+    CatchingUp,
+    /// A disk has too little free space.
+    Disk,
+    /// A size or a disk's free space is unknown.
+    Sizes,
+    /// Another job is moving the partition.
+    OtherJob,
+    /// Brokers are held after a restore or recovery.
+    Held,
+    /// The job predates a restore or recovery.
+    Stale,
+    /// Any other reason.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+const REASONS: [(WaitReason, Cause); 7] = [
+    (WaitReason::NoLeader, Cause::NoLeader),
+    (WaitReason::NotRegistered, Cause::NotRegistered),
+    (WaitReason::Fenced, Cause::Fenced),
+    (WaitReason::ShuttingDown, Cause::ShuttingDown),
+    (WaitReason::Recovering, Cause::Recovering),
+    (WaitReason::OutOfSync, Cause::OutOfSync),
+    (WaitReason::CatchingUp, Cause::CatchingUp),
+];
+
+impl From<reassignment::Wait> for Wait {
+    fn from(wait: reassignment::Wait) -> Self {
+        let known = REASONS.iter().find(|(_, cause)| *cause == wait.reason);
+        Self {
+            reason: known.map_or(WaitReason::Other, |(reason, _)| *reason),
+            broker_id: wait.broker_id.0,
+        }
+    }
+}
+
+impl fmt::Display for Wait {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let broker_id = BrokerId(self.broker_id);
+        match REASONS.iter().find(|(reason, _)| *reason == self.reason) {
+            Some(&(_, reason)) => write!(f, "{}", reassignment::Wait { reason, broker_id }),
+            None => write!(f, "broker {broker_id}"),
+        }
+    }
 }
 
 /// A cordoned broker that still has replicas.

@@ -4,14 +4,20 @@ use std::time::Duration;
 
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
+use dmq_api::rest::PREFIX;
 use dmq_api::status::Code;
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, EXPECT};
+use http::request::Parts;
 use http::{HeaderMap, HeaderValue};
 use http_body_util::BodyExt;
+use tokio::sync::Semaphore;
 
 use crate::error::ApiError;
+use crate::state::App;
 
 pub(super) const BODY_BYTES_MAX: usize = 1024 * 1024;
+/// A plan lists each partition at most once. This fits a move with the longest topic name.
+const PLAN_BYTES_PER_PARTITION: usize = 400;
 /// Maximum number of bytes drained from a rejected body. If the connection were closed immediately,
 /// a client that is still sending would not see the response.
 const DRAIN_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -20,6 +26,9 @@ const DEADLINES: Deadlines = Deadlines {
     whole: Duration::from_mins(2),
 };
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Only one body at a time may grow beyond [`BODY_BYTES_MAX`].
+static UPLOAD_PERMIT: Semaphore = Semaphore::const_new(1);
 
 /// Two timeouts, so that a slow link can take minutes to send a large body while a dead one is
 /// detected quickly.
@@ -33,7 +42,24 @@ struct Deadlines {
 
 /// Reads the entire body. Content encodings such as gzip are rejected.
 pub(crate) async fn read(headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
-    let whole = take(headers, body).await?;
+    read_up_to(BODY_BYTES_MAX, headers, body).await
+}
+
+/// Like [`read`], with a higher limit if the route accepts a plan.
+pub(crate) async fn read_for_route(
+    app: &App,
+    parts: &Parts,
+    body: Body,
+) -> Result<Bytes, ApiError> {
+    let mut limit = BODY_BYTES_MAX;
+    if let Some("/reassignments:plan" | "/move-jobs") = parts.uri.path().strip_prefix(PREFIX) {
+        limit += app.handle.view().image.counts().partitions * PLAN_BYTES_PER_PARTITION;
+    }
+    read_up_to(limit, &parts.headers, body).await
+}
+
+async fn read_up_to(limit: usize, headers: &HeaderMap, body: Body) -> Result<Bytes, ApiError> {
+    let whole = take(limit, headers, body).await?;
     match headers.get(CONTENT_ENCODING) {
         Some(encoding) if !whole.is_empty() && !is_identity(encoding) => {
             Err(unsupported_encoding(encoding))
@@ -53,18 +79,22 @@ fn unsupported_encoding(encoding: &HeaderValue) -> ApiError {
         .with_header("accept-encoding", HeaderValue::from_static("identity"))
 }
 
-async fn take(headers: &HeaderMap, mut body: Body) -> Result<Bytes, ApiError> {
-    if content_length(headers).is_some_and(|length| length > BODY_BYTES_MAX as u64) {
+async fn take(limit: usize, headers: &HeaderMap, mut body: Body) -> Result<Bytes, ApiError> {
+    if content_length(headers).is_some_and(|length| length > limit as u64) {
         if !headers.contains_key(EXPECT) {
             drain(&mut body).await;
         }
-        return Err(too_large());
+        return Err(too_large(limit));
     }
-    collect_within(DEADLINES, &mut body).await
+    collect_within(limit, DEADLINES, &mut body).await
 }
 
-async fn collect_within(deadlines: Deadlines, body: &mut Body) -> Result<Bytes, ApiError> {
-    tokio::time::timeout(deadlines.whole, collect(deadlines.part, body))
+async fn collect_within(
+    limit: usize,
+    deadlines: Deadlines,
+    body: &mut Body,
+) -> Result<Bytes, ApiError> {
+    tokio::time::timeout(deadlines.whole, collect(limit, deadlines.part, body))
         .await
         .unwrap_or_else(|_| {
             let seconds = deadlines.whole.as_secs();
@@ -101,30 +131,38 @@ fn content_length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// Buffers the body. Most bodies consist of a single frame, which is returned without copying.
-async fn collect(chunk_timeout: Duration, body: &mut Body) -> Result<Bytes, ApiError> {
+async fn collect(
+    limit: usize,
+    chunk_timeout: Duration,
+    body: &mut Body,
+) -> Result<Bytes, ApiError> {
     let Some(first) = next(chunk_timeout, body).await? else {
         return Ok(Bytes::new());
     };
     let Some(second) = next(chunk_timeout, body).await? else {
-        return within_limit(first, body).await;
+        return within_limit(limit, first, body).await;
     };
     let mut whole = BytesMut::from(first);
     whole.extend_from_slice(&second);
-    while whole.len() <= BODY_BYTES_MAX {
+    let mut permit = None;
+    while whole.len() <= limit {
+        if whole.len() > BODY_BYTES_MAX && permit.is_none() {
+            permit = UPLOAD_PERMIT.acquire().await.ok();
+        }
         match next(chunk_timeout, body).await? {
             Some(data) => whole.extend_from_slice(&data),
-            None => return within_limit(whole.freeze(), body).await,
+            None => break,
         }
     }
-    within_limit(whole.freeze(), body).await
+    within_limit(limit, whole.freeze(), body).await
 }
 
-async fn within_limit(whole: Bytes, body: &mut Body) -> Result<Bytes, ApiError> {
-    if whole.len() <= BODY_BYTES_MAX {
+async fn within_limit(limit: usize, whole: Bytes, body: &mut Body) -> Result<Bytes, ApiError> {
+    if whole.len() <= limit {
         return Ok(whole);
     }
     drain(body).await;
-    Err(too_large())
+    Err(too_large(limit))
 }
 
 async fn next(chunk_timeout: Duration, body: &mut Body) -> Result<Option<Bytes>, ApiError> {
@@ -165,8 +203,8 @@ async fn drain(body: &mut Body) {
     let _ = tokio::time::timeout(DRAIN_TIMEOUT, dropping).await;
 }
 
-fn too_large() -> ApiError {
-    let detail = format!("the request body exceeds the limit of {BODY_BYTES_MAX} bytes");
+fn too_large(limit: usize) -> ApiError {
+    let detail = format!("the request body exceeds the limit of {limit} bytes");
     ApiError::new(Code::BodyTooLarge, detail)
 }
 
@@ -188,7 +226,9 @@ mod tests {
             Ok::<_, std::io::Error>(Bytes::from_static(b"part"))
         });
         let mut slow = Body::from_stream(parts.boxed());
-        let whole = collect_within(deadlines, &mut slow).await.unwrap();
+        let whole = collect_within(BODY_BYTES_MAX, deadlines, &mut slow)
+            .await
+            .unwrap();
         assert_eq!(
             whole.len(),
             160,
@@ -197,7 +237,9 @@ mod tests {
 
         let silence = stream::pending::<Result<Bytes, std::io::Error>>();
         let mut dead = Body::from_stream(silence);
-        let error = collect_within(deadlines, &mut dead).await.unwrap_err();
+        let error = collect_within(BODY_BYTES_MAX, deadlines, &mut dead)
+            .await
+            .unwrap_err();
         assert_eq!(error.code(), "REQUEST_TIMEOUT");
     }
 
@@ -212,7 +254,9 @@ mod tests {
             Ok::<_, std::io::Error>(Bytes::from_static(b"."))
         });
         let mut body = Body::from_stream(drops.boxed());
-        let error = collect_within(deadlines, &mut body).await.unwrap_err();
+        let error = collect_within(BODY_BYTES_MAX, deadlines, &mut body)
+            .await
+            .unwrap_err();
         assert_eq!(error.code(), "REQUEST_TIMEOUT");
     }
 }

@@ -61,8 +61,8 @@ pub(crate) async fn by_controller(
     next: &Next,
 ) -> Result<Response, ApiError> {
     let (mut parts, content) = request.into_parts();
-    let body = body::read(&parts.headers, content).await?;
-    let _held = app.forwarder.hold(&body)?;
+    let body = body::read_for_route(app, &parts, content).await?;
+    let _held = app.forwarder.hold(&mut parts, &body)?;
     let own = app.handle.status().node();
     let may_forward = parts.headers.insert(FORWARDED_BY, own.0.into()).is_none();
     let deadline = Instant::now() + controller_wait(app, &parts);

@@ -74,6 +74,10 @@ impl BufferedRequest {
     }
 }
 
+/// Marks a request whose body an outer layer has already reserved space for.
+#[derive(Clone)]
+struct Held;
+
 /// The outcome of forwarding a request.
 pub(crate) enum ForwardOutcome {
     /// The other node responded. The body may still be streaming.
@@ -124,8 +128,15 @@ impl Forwarder {
     }
 
     /// Reserves buffer space for `body`, or fails if the node is overloaded.
-    pub(super) fn hold(&self, body: &Bytes) -> Result<SemaphorePermit<'_>, ApiError> {
-        let bytes = u32::try_from(body.len()).unwrap_or(u32::MAX);
+    pub(super) fn hold(
+        &self,
+        parts: &mut Parts,
+        body: &Bytes,
+    ) -> Result<SemaphorePermit<'_>, ApiError> {
+        // One plan of any size fits, and leaves room for ordinary requests.
+        let bytes = body.len().min(BUFFERED_BYTES_MAX / 4 * 3);
+        let is_held = parts.extensions.insert(Held).is_some();
+        let bytes = u32::try_from(if is_held { 0 } else { bytes }).unwrap_or(u32::MAX);
         let full = |_| ApiError::from(RequestError::Overloaded);
         self.held.try_acquire_many(bytes).map_err(full)
     }
@@ -247,6 +258,23 @@ mod tests {
             (FORWARDED_BY, b"2"),
         ];
         assert_eq!(headers, expected);
+    }
+
+    #[test]
+    fn one_huge_body_fits_however_many_layers_hold_it() {
+        let forwarding = Forwarding {
+            addresses: Arc::new(|_| Vec::new()),
+            controller_port: None,
+            election: Duration::ZERO,
+        };
+        let forwarder = Forwarder::new(forwarding, dmq_runtime::tls::NodeTls::default().server);
+        let (mut parts, body) = (
+            buffered(&[]).parts,
+            Bytes::from(vec![0; BUFFERED_BYTES_MAX + 1]),
+        );
+        let _outer = forwarder.hold(&mut parts, &body).unwrap();
+        assert!(forwarder.hold(&mut parts, &body).is_ok());
+        assert!(forwarder.hold(&mut buffered(&[]).parts, &body).is_err());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Serves the routes that need sizes from any node, although only the controller has sizes.
+//! Serves the routes that need sizes or jobs from any node, although only the controller has them.
 
 use std::time::Duration;
 
@@ -6,9 +6,10 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
-use bytes::Bytes;
 use dmq_api::rest::PREFIX;
 use dmq_api::rest::header::FORWARDED_BY;
+use dmq_metadata::{ControllerRegistration, FeatureLevel};
+use dmq_replica::RequestError;
 use http::StatusCode;
 
 use super::controller_port;
@@ -29,18 +30,35 @@ const NOT_ADMITTED: [StatusCode; 2] = [StatusCode::UNAUTHORIZED, StatusCode::FOR
 #[derive(Clone)]
 struct WithoutSizes;
 
-/// Adds forwarding to the handlers of `path` if they need sizes. The caller is authorised before.
+/// When a route needs what only the controller knows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Need {
+    /// No other node can serve it.
+    Required,
+    Preferred,
+    /// While the jobs are in the controller's memory.
+    BelowLevel8,
+}
+
+/// Adds forwarding to the handlers of `path` if they need it. The caller is authorised before.
 pub(crate) fn route(app: &App, path: &str, methods: MethodRouter<App>) -> MethodRouter<App> {
-    match path.strip_prefix(PREFIX).filter(|_| app.sizes.is_enabled()) {
-        Some("/reassignments:plan") => {
+    let need = match (path.trim_start_matches(PREFIX), app.sizes.is_enabled()) {
+        ("/reassignments:plan", true) => {
             let methods = methods.route_layer(from_fn_with_state(app.clone(), require_controller));
-            methods.route_layer(from_fn_with_state(app.clone(), by_controller))
+            return methods.route_layer(from_fn_with_state(app.clone(), by_controller));
         }
-        Some(
+        ("/move-jobs" | "/move-jobs/{id}", _) => Need::Required,
+        ("/health", _)
+        | (
             "/sizes" | "/sizes/topics" | "/log-ends" | "/reassignments/progress" | "/broker-health",
-        ) => methods.route_layer(from_fn_with_state(app.clone(), prefer_controller)),
-        _ => methods,
-    }
+            true,
+        ) => Need::Preferred,
+        ("/reassignments:plan" | "/reassignments/progress" | "/broker-health", _) => {
+            Need::BelowLevel8
+        }
+        _ => return methods,
+    };
+    methods.route_layer(from_fn_with_state((app.clone(), need), prefer_controller))
 }
 
 /// A plan without sizes can make a cluster worse, so it waits for a controller or fails. Only a
@@ -51,7 +69,7 @@ async fn by_controller(
     next: Next,
 ) -> Result<Response, ApiError> {
     let (parts, content) = request.into_parts();
-    let body = body::read(&parts.headers, content).await?;
+    let body = body::read_for_route(&app, &parts, content).await?;
     let mut request = BufferedRequest { parts, body };
     let response = controller_port::by_controller(&app, request.request(), &next).await?;
     if !NOT_ADMITTED.contains(&response.status()) {
@@ -70,31 +88,53 @@ async fn require_controller(State(app): State<App>, request: Request, next: Next
     }
 }
 
-/// A read is still useful without sizes, so this node serves it if the controller does not.
-async fn prefer_controller(State(app): State<App>, request: Request, next: Next) -> Response {
-    let status = app.handle.status();
-    let may_forward = !request.headers().contains_key(FORWARDED_BY);
+/// A controller of an earlier release has no jobs, and would report less than this node can.
+fn has_jobs_in_memory(app: &App) -> bool {
+    let (view, controller) = (app.handle.view(), app.handle.status().leader_node());
+    let registration = controller.and_then(|node| ControllerRegistration::of(&view.image, node));
+    view.image.feature_level() < FeatureLevel::LONGEST_LOG
+        && registration.is_some_and(|it| it.level_max >= FeatureLevel::LONGEST_LOG)
+}
+
+/// This node responds if the controller does not: with what it knows, or with the controller's URL.
+async fn prefer_controller(
+    State((app, need)): State<(App, Need)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let (mut parts, content) = request.into_parts();
+    let body = body::read_for_route(&app, &parts, content).await?;
+    let _held = app.forwarder.hold(&mut parts, &body)?;
+    let (request, status) = (BufferedRequest { parts, body }, app.handle.status());
+    let may_forward = !request.parts.headers.contains_key(FORWARDED_BY)
+        && (need != Need::BelowLevel8 || has_jobs_in_memory(&app));
     let controller = status.leader_node();
     let Some(controller) = controller.filter(|node| may_forward && *node != status.node()) else {
-        return next.run(request).await;
+        return Ok(next.run(request.request()).await);
     };
-    let (parts, body) = (request.into_parts().0, Bytes::new());
-    let mut request = BufferedRequest { parts, body };
-    request.parts.headers.remove(http::header::CONTENT_LENGTH);
     let mut statuses = app.handle.watch_status();
     let deposed = async {
         let changed = statuses.wait_for(|it| it.leader_node() != Some(controller));
         drop(tokio::time::timeout(READ_TIMEOUT, changed).await);
     };
+    let (is_safe, is_required) = (request.parts.method.is_safe(), need == Need::Required);
     let sent = tokio::select! {
-        sent = app.forwarder.send(status.node(), controller, &request) => Some(sent),
-        () = deposed => None,
+        sent = controller_port::send(&app, controller, &request) => Some(sent),
+        () = deposed, if is_safe => None,
     };
-    // A controller of an earlier release does not have the route.
-    let unserved = [StatusCode::SERVICE_UNAVAILABLE, StatusCode::NOT_FOUND];
-    let is_served = |status| !unserved.contains(&status) && !NOT_ADMITTED.contains(&status);
+    // A controller of an earlier release does not have the route, or one of its parameters.
+    let unserved = [
+        StatusCode::SERVICE_UNAVAILABLE,
+        StatusCode::NOT_FOUND,
+        StatusCode::BAD_REQUEST,
+    ];
+    let is_served =
+        |status| (is_required || !unserved.contains(&status)) && !NOT_ADMITTED.contains(&status);
     match sent {
-        Some(ForwardOutcome::Answered(response)) if is_served(response.status()) => response,
-        _ => next.run(request.request()).await,
+        Some(ForwardOutcome::Answered(response)) if is_served(response.status()) => Ok(response),
+        Some(ForwardOutcome::Unanswered(reason)) if is_required && !is_safe => {
+            Err(RequestError::Undecided(reason).into())
+        }
+        _ => Ok(next.run(request.request()).await),
     }
 }

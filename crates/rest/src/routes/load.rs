@@ -13,6 +13,7 @@ use dmq_runtime::handle::Handle;
 use utoipa_axum::routes;
 
 use super::brokers::BrokerPath;
+use super::jobs;
 use super::submit::submit;
 use super::summary::scan;
 use crate::error::ApiError;
@@ -25,7 +26,7 @@ pub(crate) fn routes() -> Vec<Routes> {
     vec![
         routes!(cordon_broker, uncordon_broker),
         routes!(get_load),
-        routes!(list_throttles),
+        routes!(list_throttles, jobs::release_throttles),
     ]
 }
 

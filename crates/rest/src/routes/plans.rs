@@ -26,7 +26,7 @@ use super::load::rack_of;
 use super::sizes::millis;
 use super::topics::topic_ref;
 use crate::error::{ApiError, required};
-use crate::extract::{Json, Params, timeout};
+use crate::extract::{Params, Upload, timeout};
 use crate::http::respond;
 use crate::http::streaming::{self, ChunkWriter, Disconnected, around};
 use crate::state::{App, Routes};
@@ -90,7 +90,7 @@ async fn plan_reassignments(
     State(app): State<App>,
     headers: HeaderMap,
     Params(query): Params<PlanQuery>,
-    Json(request): Json<PlanSpec>,
+    Upload(request): Upload<PlanSpec>,
 ) -> Result<Response, ApiError> {
     validate(&request)?;
     let read = ReadRequest {
@@ -109,7 +109,7 @@ async fn plan_reassignments(
     let task = tokio::task::spawn_blocking(move || {
         let image = &view.image;
         let planned = to_request(image, &request).and_then(|request| {
-            let assessment = assess(image, image.jobs(), &sizes, &request)?;
+            let assessment = assess(image, &app.jobs.current(image), &sizes, &request)?;
             Ok((summary(image, &sizes, &assessment), assessment.moves))
         });
         (planned, permit)
@@ -185,8 +185,12 @@ fn validate(spec: &PlanSpec) -> Result<(), ApiError> {
         let rule = "the percentage must be between 1 and 100";
         return Err(ApiError::invalid("maxDiskPercent", percent, rule));
     }
-    if let Some(rate) = spec.throttle.filter(|it| *it == 0 || spec.no_throttle) {
-        let rule = "the rate must be positive, and cannot be combined with noThrottle";
+    check_throttle(spec.throttle, spec.no_throttle)
+}
+
+pub(super) fn check_throttle(rate: Option<u64>, no_throttle: bool) -> Result<(), ApiError> {
+    if let Some(rate) = rate.filter(|it| no_throttle || !(1..=1 << 62).contains(it)) {
+        let rule = "the rate must be from 1 to 2^62, and cannot be combined with noThrottle";
         return Err(ApiError::invalid("throttle", rate, rule));
     }
     Ok(())

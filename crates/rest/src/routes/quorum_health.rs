@@ -31,5 +31,7 @@ async fn get_quorum_health(State(app): State<App>) -> Result<Response, ApiError>
     responses((status = 200, description = "The last 1,024 events", body = ExplainedEvents))
 )]
 async fn list_health_events(State(app): State<App>) -> Result<Response, ApiError> {
-    respond::json(&app.health.events())
+    let mut events = app.health.events();
+    events.moves = app.jobs.events();
+    respond::json(&events)
 }

@@ -127,7 +127,7 @@ pub(super) async fn scan<T: Serialize>(
     on_scan_thread(move || respond::viewed(&view, &body(&view.image))).await?
 }
 
-pub(super) async fn on_scan_thread<T: Send + 'static>(
+pub(crate) async fn on_scan_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, ApiError> {
     let permit = SCAN_PERMIT.acquire().await;

@@ -19,9 +19,12 @@ const ROLES: [&str; 4] = ["reader", "broker", "writer", "admin"];
 
 /// Routes that need more than the reader role, and the role each requires. Routes in `OPEN` need no
 /// account at all.
-const CHANGES: [(&str, &str); 34] = [
+const CHANGES: [(&str, &str); 37] = [
     ("DELETE /reassignments", "writer"),
     ("PUT /reassignments", "writer"),
+    ("DELETE /reassignments/throttles", "writer"),
+    ("POST /move-jobs", "writer"),
+    ("PATCH /move-jobs/{id}", "writer"),
     ("PATCH /configs/{type}/{name}", "writer"),
     ("PATCH /configs/users/{name}", "admin"),
     ("PATCH /kafka/acls", "admin"),

@@ -45,7 +45,7 @@ async fn mounted_methods_match_documented_methods() {
         for method in METHODS {
             let request = Request::builder().method(method).uri(filled(&template));
             let got = server.send(request.body(Body::empty()).unwrap()).await;
-            let is_mounted = got.status != 405 && !got.text.contains("\"NOT_FOUND\"");
+            let is_mounted = got.status != 405 && !got.text.contains("no such path");
             assert_eq!(
                 is_mounted,
                 described.contains(method),

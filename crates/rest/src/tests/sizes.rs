@@ -149,7 +149,9 @@ async fn progress_shows_bytes_and_what_a_drain_has_left() {
     let expected = json!({
         "topicName": "orders", "partitionId": 0, "addingReplicas": [4], "removingReplicas": [2],
         "downBrokers": [], "bytes": 100, "copiedBytes": 30, "bytesPerSecond": null,
-        "remainingMs": null,
+        "remainingMs": null, "targetReplicas": [1, 4], "jobId": null,
+        "waitingFor": [{"reason": "CATCHING_UP", "brokerId": 4}],
+        "waiting": "broker 4 (catching up)",
     });
     assert_eq!(body["moves"], json!([expected]));
     assert_eq!(

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use dmq_api::rest::jobs::JobState;
 use dmq_metadata::Image;
 use dmq_replica::{Counters, FenceReason};
 use prometheus_client::encoding::EncodeLabelSet;
@@ -27,6 +28,7 @@ pub struct ControllerMetrics {
     isr_expands: Counter,
     timed_out_sessions: Counter,
     fencings: Family<ReasonLabel, Counter>,
+    move_jobs: Family<Vec<(&'static str, String)>, Number>,
     change_readers: Number,
     applied_at: Number,
     snapshot_at: Number,
@@ -38,8 +40,13 @@ impl ControllerMetrics {
         let fencings = Family::default();
         let help = "Brokers that this node fenced as the controller, by reason";
         registry.register("broker_fencings", help, fencings.clone());
+        let move_jobs = Family::default();
+        let help = "Number of move jobs by state, including the latest finished ones. Only the \
+                    controller counts them";
+        registry.register("move_jobs", help, move_jobs.clone());
         Self {
             fencings,
+            move_jobs,
             unclean_elections: counter(
                 registry,
                 "unclean_leader_elections",
@@ -99,6 +106,17 @@ impl ControllerMetrics {
             counter.inner().store(count, Ordering::Relaxed);
         }
         self.change_readers.set(change_readers as u64);
+    }
+
+    pub fn observe_jobs(&self, states: &[JobState]) {
+        use JobState::{Cancelled, Cancelling, Completed, Failed, Loading, Paused, Running};
+        for state in [
+            Loading, Running, Paused, Cancelling, Completed, Cancelled, Failed,
+        ] {
+            let count = states.iter().filter(|it| **it == state).count();
+            let labels = vec![("state", state.to_string())];
+            self.move_jobs.get_or_create(&labels).set(count as u64);
+        }
     }
 
     /// Records that entries were just applied.

@@ -43,6 +43,7 @@ fn manual_lists_every_metric() {
     };
     metrics.kafka.observe(&image, 0, &[broker]);
     metrics.controller.observe(&image, &status.counters, 0);
+    metrics.controller.observe_jobs(&[]);
     let mut directory = LogDirectory::default();
     (directory.is_offline, directory.percent_used) = (true, Some(1));
     metrics.kafka.observe_directories(&[directory]);

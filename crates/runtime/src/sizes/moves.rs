@@ -87,25 +87,45 @@ impl Copies {
         meter.progress(bytes, copied)
     }
 
-    /// Sums all moves. A copy on a broker that has not reported counts as empty, and leaves the time
-    /// unknown. There is a rate only while some copy is being measured.
+    /// Sums all moves.
     pub fn total(&self, image: &Image) -> CopyProgress {
+        let all: Vec<&Partition> = image.moving_partitions().map(|it| &**it).collect();
+        self.sum(image, &all, 0, Some(0))
+    }
+
+    /// Sums some moves with the bytes of the `completed` and `pending` ones of their plan. A copy on
+    /// a broker that has not reported counts as empty, and leaves the time unknown. There is a rate
+    /// only while some copy is being measured.
+    pub fn sum(
+        &self,
+        image: &Image,
+        moving: &[&Partition],
+        completed: u64,
+        pending: Option<u64>,
+    ) -> CopyProgress {
         if self.sizes.unknown_reason().is_some() {
             return CopyProgress::default();
         }
-        let (mut bytes, mut copied, mut is_complete) = (Some(0_u64), 0_u64, true);
-        let mut meter = Meter::default();
-        for partition in image.moving_partitions() {
-            let (size, done) = self.measure(partition);
-            bytes = bytes.zip(size).map(|(sum, it)| sum.saturating_add(it));
-            copied = copied.saturating_add(done.unwrap_or(0));
-            is_complete &= done.is_some();
-            if done.is_some() {
+        let (mut bytes, mut copied) = (pending.map(|it| it.saturating_add(completed)), completed);
+        let (mut meter, mut longest, mut is_complete) = (Meter::default(), 0, true);
+        for partition in moving {
+            let row = self.of(partition);
+            bytes = bytes.zip(row.bytes).map(|(sum, it)| sum.saturating_add(it));
+            copied = copied.saturating_add(row.copied_bytes.unwrap_or(0));
+            longest = row.remaining_ms.unwrap_or(0).max(longest);
+            is_complete &= row.copied_bytes.is_some();
+            if row.copied_bytes.is_some() && moving.len() == image.counts().moving_partitions {
+                // Unlike the rates of the rows, this includes the moves that have just completed.
                 meter = self.moves.total;
+            } else if let Some(it) = row.bytes_per_second.and(self.moves.find(partition)) {
+                meter.copied += it.meter.copied * SMOOTHING_MS / it.meter.ms;
+                meter.gained += it.meter.gained * SMOOTHING_MS / it.meter.ms;
+                meter.ms = SMOOTHING_MS;
             }
         }
         let mut progress = meter.progress(bytes, bytes.and(Some(copied)));
-        progress.remaining_ms = progress.remaining_ms.filter(|_| is_complete);
+        let remaining = progress.remaining_ms.filter(|_| is_complete);
+        progress.remaining_ms = remaining.map(|it| it.max(longest));
         progress
     }
 

@@ -32,7 +32,11 @@ impl Test {
     /// Observes a partition's size on both brokers, and returns the total progress.
     fn observe(&mut self, partition: u32, leader: u64, copied: u64) -> CopyProgress {
         let report = |bytes| Report::new(vec![(key(partition), bytes)], None);
-        let reports = [(BrokerId(1), report(leader)), (BrokerId(2), report(copied))];
+        self.observe_reports(report(leader), report(copied))
+    }
+
+    fn observe_reports(&mut self, leader: Report, target: Report) -> CopyProgress {
+        let reports = [(BrokerId(1), leader), (BrokerId(2), target)];
         let sizes: Snapshot = reports.into_iter().collect();
         self.now += Duration::from_secs(1);
         let moves = (self.copies.moves).observe(&self.cluster.image, Some(&sizes), self.now);
@@ -166,4 +170,30 @@ fn copy_is_unknown_once_its_sample_has_expired() {
     let own = test.copies.of(test.cluster.partition(0));
     assert_eq!((own.bytes, own.copied_bytes), (Some(10 * MB), None));
     assert_eq!(test.copies.total(&test.cluster.image).remaining_ms, None);
+}
+
+#[test]
+fn sum_has_the_rate_of_its_own_moves_and_never_ends_before_one() {
+    let mut test = Test::new();
+    test.cluster.reassign(0, &[2]);
+    test.cluster.reassign(1, &[2]);
+    for second in 1..=10 {
+        let report = |slow, fast| Report::new(vec![(key(0), slow), (key(1), fast)], None);
+        test.observe_reports(
+            report(100 * MB, 100 * MB),
+            report(second * MB, second * 9 * MB),
+        );
+    }
+    let (image, slow) = (&test.cluster.image, test.cluster.partition(0));
+    let (row, total) = (test.copies.of(slow), test.copies.total(image));
+    assert_near(row.remaining_ms, 90_000, 1);
+    assert_near(total.bytes_per_second, 10 * MB, 1);
+    assert_eq!(total.remaining_ms, row.remaining_ms);
+
+    let job = test.copies.sum(image, &[slow], 5 * MB, Some(60 * MB));
+    assert_eq!(
+        (job.bytes, job.copied_bytes),
+        (Some(165 * MB), Some(15 * MB))
+    );
+    assert_near(job.remaining_ms, 150_000, 1);
 }
