@@ -291,7 +291,7 @@ async fn dmqctl_reports_and_tolerates_node_failures() -> anyhow::Result<()> {
     wait_for_output(&shell, "dmqctl quorum members", &members).await?;
 
     quorum.node(2)?.kill()?;
-    wait_for_check(&shell, &["no majority"]).await?;
+    wait_for_check(&shell, &["no majority", "node 3 has no controller"]).await?;
     wait_for_output(&shell, "dmqctl topics list --timeout 2s", &["--local"]).await?;
     let waits = "dmqctl topics list --timeout 3 || true";
     has(&shell.on_terminal(100, waits)?, &["Waiting for the quorum"]);

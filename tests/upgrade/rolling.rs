@@ -244,7 +244,7 @@ const ON_RELEASE_4: [Case; 6] = [
 ];
 
 const FROM_LEVEL_5: [Case; 5] = [
-    (1, "check", "offline partitions: 1"),
+    (1, "check", "upgrade"),
     (0, "partitions list --offline", "Offline"),
     (0, "configs set topics orders retention.ms=1", "1 config"),
     (0, "topics alter orders -p 4", "from 3 to 4"),

@@ -5,6 +5,7 @@ pub mod batch;
 pub mod broker_health;
 pub mod brokers;
 pub mod changes;
+pub mod cluster_health;
 pub mod configs;
 pub mod controller;
 pub mod features;

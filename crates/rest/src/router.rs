@@ -23,9 +23,10 @@ use crate::error::ApiError;
 use crate::http::{controller_port, sized};
 use crate::openapi::{Description, describe_errors};
 use crate::routes::{
-    batch, broker_health, broker_probes, brokers, changes, cluster, configs, controller, events,
-    features, health, jobs, kafka, load, log_ends, membership, partitions, plans, probes, progress,
-    quorum, quorum_health, sizes, snapshots, summary, topics, transaction, ui,
+    batch, broker_health, broker_probes, brokers, changes, cluster, cluster_health, configs,
+    controller, events, features, health, jobs, kafka, load, log_ends, membership, partitions,
+    plans, probes, progress, quorum, quorum_health, sizes, snapshots, summary, topics, transaction,
+    ui,
 };
 use crate::state::{App, Routes};
 use crate::{Surface, java};
@@ -150,6 +151,7 @@ fn metadata_routes() -> Vec<Routes> {
         configs::routes(),
         changes::routes(),
         cluster::routes(),
+        cluster_health::routes(),
         quorum::routes(),
         quorum_health::routes(),
         snapshots::routes(),

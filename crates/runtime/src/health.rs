@@ -17,7 +17,7 @@ use dmq_api::rest::health::{ExplainedEvents, QuorumHealth, QuorumStatus};
 use dmq_api::rest::quorum::DiskResponse;
 use dmq_metadata::{Brokers, LogIndex, MemberId, StateCounts};
 use dmq_replica::View;
-use dmq_settings::quorum::disk_percent_used;
+use dmq_settings::quorum::{MemberState, disk_percent_used};
 use tokio::sync::watch;
 
 use self::events::Recorder;
@@ -25,7 +25,7 @@ pub use self::report::{BrokerAddress, ControllerReport};
 use crate::handle::Handle;
 use crate::ids::now;
 use crate::peer::{Connection, Links, LocalPeer};
-use crate::status::PublishedStatus;
+use crate::status::{PublishedStatus, member_state};
 use crate::tls::NodeTls;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -93,6 +93,28 @@ impl Health {
             fencings: report::fencings(status),
             broker_addresses: self.broker_addresses.borrow().clone(),
         })
+    }
+
+    /// On the controller, waits until every voter has polled again or counts as down. A verdict is
+    /// otherwise still healthy just after a voter has died.
+    pub async fn confirm_voters(&self, handle: &Handle) {
+        let since = Instant::now();
+        while since.elapsed() < AGE_MAX && self.awaits_voter(&handle.status(), since) {
+            tokio::time::sleep(POLL_INTERVAL / 10).await;
+        }
+    }
+
+    fn awaits_voter(&self, status: &PublishedStatus, since: Instant) -> bool {
+        let observations = self.observations();
+        let is_awaited = |voter: &MemberId| {
+            *voter != status.identity.member
+                && member_state(status, *voter, true) != MemberState::Down
+                && observations
+                    .details
+                    .get(voter)
+                    .is_none_or(|it| it.1 < since)
+        };
+        status.is_leader() && status.configuration.1.voters.iter().any(is_awaited)
     }
 
     pub fn events(&self) -> ExplainedEvents {
@@ -165,7 +187,7 @@ impl Observations {
             },
             Some(None) => unknown(format!(
                 "the controller, node {}, runs a release that does not report the health of the \
-                 quorum; upgrade it, or run `dmqctl check`",
+                 quorum; upgrade it",
                 controller.node
             )),
             None => unknown(format!(
@@ -355,6 +377,17 @@ mod tests {
             assert_eq!(got.status == QuorumStatus::Healthy, expected.is_none());
             assert_eq!(got.failures_tolerated, Some(1));
         }
+    }
+
+    #[test]
+    fn voter_is_awaited_until_it_polls_again_or_is_down() {
+        let (health, mut status, tls) = (Health::default(), controller(3), NodeTls::default());
+        let since = Instant::now();
+        health.serve_poll(&status, &tls, member(2), MemberDetails::default());
+        assert!(health.awaits_voter(&status, since));
+        status.status.peers[1].silent_ticks = 1_000;
+        assert!(!health.awaits_voter(&status, since));
+        assert!(health.awaits_voter(&status, Instant::now() + AGE_MAX));
     }
 
     #[test]

@@ -74,14 +74,61 @@ impl LogDirectory {
     }
 }
 
-/// Something that is wrong with the brokers or their partitions.
+/// What a finding is about.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+#[non_exhaustive]
+pub enum FindingKind {
+    /// The quorum or one of its members.
+    Quorum,
+    /// Brokers that get no metadata after a restore or recovery.
+    BrokersHeld,
+    /// Brokers that are fenced or not registered.
+    BrokersDown,
+    /// An offline log directory.
+    DirectoryOffline,
+    /// A log directory that is nearly full, or whose usage is unknown.
+    DiskUsage,
+    /// Partitions that lack a leader or in-sync replicas.
+    Partitions,
+    /// Unclean elections.
+    Elections,
+    /// A `min.insync.replicas` that is, or may have been, lowered.
+    MinIsr,
+    /// Jobs, reassignments, cordons and throttles.
+    Moves,
+    /// Anything else, including kinds that this client does not know.
+    #[default]
+    #[serde(other)]
+    Other,
+}
+
+impl FindingKind {
+    /// Creates a finding of this kind that does not affect clients.
+    pub fn finding(self, message: impl Into<String>, command: impl Into<String>) -> BrokerProblem {
+        BrokerProblem {
+            kind: self,
+            subject: None,
+            message: message.into(),
+            command: command.into(),
+            is_critical: false,
+        }
+    }
+}
+
+/// A finding of a health verdict.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct BrokerProblem {
+    /// What it is about.
+    #[serde(default)]
+    pub kind: FindingKind,
+    /// The one resource that it concerns, such as `job/3`, `topic/orders` or `broker/1`.
+    pub subject: Option<String>,
     /// What is wrong.
     pub message: String,
-    /// The arguments of the `dmqctl` command that shows the details.
+    /// The arguments of the `dmqctl` command that shows the details. Empty if there is none.
     pub command: String,
     /// Whether clients are affected.
     pub is_critical: bool,
@@ -90,11 +137,21 @@ pub struct BrokerProblem {
 impl BrokerProblem {
     /// Creates a problem or warning that does not affect clients.
     pub fn new(message: impl Into<String>, command: impl Into<String>) -> Self {
-        Self {
-            message: message.into(),
-            command: command.into(),
-            is_critical: false,
-        }
+        FindingKind::Other.finding(message, command)
+    }
+
+    /// Sets the subject.
+    #[must_use]
+    pub fn about(mut self, resource: &str, name: impl std::fmt::Display) -> Self {
+        self.subject = Some(format!("{resource}/{name}"));
+        self
+    }
+
+    /// Sets whether clients are affected.
+    #[must_use]
+    pub const fn critical(mut self, is_critical: bool) -> Self {
+        self.is_critical = is_critical;
+        self
     }
 }
 
@@ -110,10 +167,8 @@ impl BrokerHealth {
             ),
         ];
         let causes = causes.into_iter().filter(|(ids, _)| !ids.is_empty());
-        let causes = causes.map(|(ids, state)| BrokerProblem {
-            message: format!("{} {state}", subject(ids)),
-            command: "brokers list".to_owned(),
-            is_critical: false,
+        let causes = causes.map(|(ids, state)| {
+            FindingKind::BrokersDown.finding(format!("{} {state}", subject(ids)), "brokers list")
         });
         let partitions = [
             (self.offline_partitions, "offline", true),
@@ -121,19 +176,15 @@ impl BrokerHealth {
             (self.under_replicated_partitions, "under-replicated", false),
         ];
         let partitions = partitions.into_iter().filter(|(count, ..)| *count > 0);
-        let partitions = partitions.map(|(count, state, is_critical)| BrokerProblem {
-            message: format!("{state} partitions: {count}"),
-            command: format!("partitions list --{state}"),
-            is_critical,
+        let partitions = partitions.map(|(count, state, is_critical)| {
+            let message = format!("{state} partitions: {count}");
+            let finding =
+                FindingKind::Partitions.finding(message, format!("partitions list --{state}"));
+            finding.critical(is_critical)
         });
-        let stuck = (self.stuck_reassignments > 0).then(|| BrokerProblem {
-            message: format!(
-                "reassignments that wait for a broker that is down: {}",
-                self.stuck_reassignments
-            ),
-            command: "reassignments list".to_owned(),
-            is_critical: false,
-        });
+        let stuck = self.stuck_reassignments;
+        let message = format!("reassignments that wait for a broker that is down: {stuck}");
+        let stuck = (stuck > 0).then(|| FindingKind::Moves.finding(message, "reassignments list"));
         self.problems = causes.chain(partitions).chain(stuck).collect();
         self
     }

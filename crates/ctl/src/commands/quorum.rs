@@ -156,13 +156,10 @@ pub(crate) fn state(view: &QuorumResponse, member: &MemberResponse) -> Option<St
     (view.state == NodeState::Leader).then_some(state)
 }
 
-pub(crate) fn percent_used(disk: DiskResponse) -> u64 {
-    rules::disk_percent_used(disk.size_bytes, disk.available_bytes)
-}
-
 /// Formats the `DISK-USED` column.
 pub(crate) fn disk_cell(disk: Option<DiskResponse>) -> String {
-    or_dash(disk.map(|disk| format!("{}%", percent_used(disk))))
+    let used = disk.map(|it| rules::disk_percent_used(it.size_bytes, it.available_bytes));
+    or_dash(used.map(|used| format!("{used}%")))
 }
 
 async fn best_view(connection: &Connection) -> QuorumResponse {

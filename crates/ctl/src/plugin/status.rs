@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use dmq_api::rest::broker_health::FindingKind;
+use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::quorum::QuorumResponse;
 use dmq_crd::DmqMetadataClusterStatus as Status;
@@ -12,7 +14,7 @@ use serde_json::{Value, json};
 
 use super::forward::Forwarder;
 use super::problems::{is_hibernated, problems, unstated};
-use crate::commands::check::{BrokerFindings, broker_findings};
+use crate::commands::check::{cluster_health, describe, unconfirmed};
 use crate::commands::quorum::disk_cell;
 use crate::output::{key_values, line, or_dash, print_stderr};
 use crate::table::Table;
@@ -25,16 +27,21 @@ type Views = BTreeMap<String, QuorumResponse>;
 pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
     let (cluster, format) = (forwarder.cluster, forwarder.options.output);
     let status = cluster.status.clone().unwrap_or_default();
-    let (views, events, brokers) = tokio::join!(
+    let (views, events, health) = tokio::join!(
         views(forwarder),
         events(forwarder),
-        Box::pin(brokers(forwarder, &status))
+        Box::pin(health(forwarder, &status))
     );
+    let verdict = health.clone().unwrap_or_default();
+    let (of_quorum, of_brokers): (Vec<_>, Vec<_>) =
+        (verdict.problems.into_iter()).partition(|it| it.kind == FindingKind::Quorum);
+    let [of_quorum, of_brokers, warnings] =
+        [of_quorum, of_brokers, verdict.warnings].map(|it| describe(&it, "kubectl dmq"));
     let now = Timestamp::now();
     format.one(
         &json!({
             "status": status, "nodes": views, "events": events,
-            "brokerProblems": brokers.problems, "brokerWarnings": brokers.warnings,
+            "brokerProblems": of_brokers, "brokerWarnings": warnings, "health": health,
         }),
         cluster.instance(),
         || {
@@ -42,14 +49,15 @@ pub(super) async fn run(forwarder: &Forwarder<'_>) -> anyhow::Result<()> {
             let newest = views.values().max_by_key(|view| view.term);
             let incarnation = or_dash(newest.map(|view| &view.incarnation));
             let identity = vec![("Quorum", name), ("Incarnation", incarnation)];
-            key_values(&[identity, overview(&status, now)].concat())?;
+            let headline = vec![("Health", or_dash(health.as_ref().map(|it| &it.headline)))];
+            key_values(&[identity, overview(&status, now), headline].concat())?;
             line("")?;
             format.table(&members(&status, &views))?;
             line("")?;
             let mut problems = problems(&status);
-            problems.extend(brokers.problems.iter().cloned());
+            problems.extend(of_quorum.iter().chain(&of_brokers).cloned());
             problems.extend(outdated(&status, cluster.metadata.generation, &views));
-            findings(&problems, &brokers.warnings).try_for_each(|it| line(&it))?;
+            findings(&problems, &warnings).try_for_each(|it| line(&it))?;
             line("")?;
             format.table(&event_table(&events, now))
         },
@@ -87,18 +95,11 @@ async fn views(forwarder: &Forwarder<'_>) -> Views {
 
 /// Asks the controller, because the conditions about brokers are terse and up to 30 s old. Without
 /// a controller, other conditions already need attention.
-async fn brokers(forwarder: &Forwarder<'_>, status: &Status) -> BrokerFindings {
-    if status.leader.is_none() {
-        return BrokerFindings::default();
-    }
-    let ask = async {
-        let (connection, _forward) = forwarder.to_controller(false).await?;
-        broker_findings(&connection, "kubectl dmq").await
-    };
-    let unknown = "The brokers' health is unknown, because no controller responded.";
-    ask.await.unwrap_or_else(|_| BrokerFindings {
-        problems: vec![unknown.to_owned()],
-        warnings: Vec::new(),
+async fn health(forwarder: &Forwarder<'_>, status: &Status) -> Option<ClusterHealth> {
+    status.leader.as_ref()?;
+    Some(match forwarder.to_controller(false).await {
+        Ok((connection, _forward)) => cluster_health(&connection).await,
+        Err(error) => unconfirmed(ClusterHealth::default(), &error),
     })
 }
 

@@ -1,9 +1,7 @@
 //! The conditions about brokers. The messages of `BrokersOnline` and `PartitionsAvailable` are
 //! terse, because they are columns of `kubectl get`. `BrokersHealthy` has the details.
 
-use std::collections::BTreeSet;
-
-use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::broker_health::{BrokerHealth, FindingKind};
 use dmq_crd::condition::{BROKERS_HEALTHY, BROKERS_ONLINE, PARTITIONS_AVAILABLE};
 use dmq_crd::{DmqMetadataClusterStatus as Status, Reason};
 
@@ -69,27 +67,18 @@ fn details(health: &BrokerHealth) -> Verdict {
 }
 
 /// Returns a warning when the controller starts to report an offline log directory.
-pub(super) fn directory_event(last: &Status, next: &Status) -> Option<EventNote> {
-    let [before, now] = [last, next].map(|status| {
-        let condition = status.condition(BROKERS_HEALTHY);
-        condition.filter(|it| it.reason == DIRECTORY_OFFLINE)
+pub fn directory_event(last: Option<&Status>, health: &BrokerHealth) -> Option<EventNote> {
+    let now = details(health);
+    let before = last.and_then(|last| last.condition(BROKERS_HEALTHY));
+    let before = before.filter(|it| it.reason == DIRECTORY_OFFLINE);
+    let is_new = before.is_none_or(|before| {
+        // A finding that does not fit in the condition would otherwise be new every time.
+        let is_added = |text: &str| now.message.contains(text) && !before.message.contains(text);
+        let mut findings = health.problems.iter().chain(&health.warnings);
+        findings.any(|it| it.kind == FindingKind::DirectoryOffline && is_added(&it.message))
     });
-    let known = before.map(|it| offline_directories(&it.message));
-    let new = now.filter(|it| {
-        known.is_none_or(|known| !offline_directories(&it.message).is_subset(&known))
-    })?;
-    Some(EventNote::warning(
-        Reason::from(DIRECTORY_OFFLINE),
-        &new.message,
-    ))
-}
-
-/// Only the condition's message records which directories have been reported.
-fn offline_directories(message: &str) -> BTreeSet<&str> {
-    let findings = message.split("; ");
-    findings
-        .filter_map(|it| Some(it.split_once(" is offline")?.0))
-        .collect()
+    (is_new && now.reason.as_str() == DIRECTORY_OFFLINE)
+        .then(|| EventNote::warning(now.reason, &now.message))
 }
 
 #[cfg(test)]
@@ -110,22 +99,29 @@ mod tests {
         let (mut health, mut directory) = (BrokerHealth::default(), LogDirectory::default());
         directory.offline_replicas = 1;
         health.log_directories.push(directory);
-        health.problems = vec![BrokerProblem::new("/b is offline", "")];
+        health.problems = vec![FindingKind::DirectoryOffline.finding("/b is offline", "")];
         let it = details(&health);
         let condition = json!({
             "type": it.type_, "status": it.status, "reason": it.reason.as_str(),
             "message": it.message, "lastTransitionTime": "2026-01-01T00:00:00Z",
         });
         let status: Status = serde_json::from_value(json!({"conditions": [condition]})).unwrap();
-        let event = directory_event(&Status::default(), &status).unwrap();
+        let event = directory_event(None, &health).unwrap();
         assert_eq!(event.note, "/b is offline");
-        assert_eq!(directory_event(&status, &status), None);
-        for (finding, is_new) in [("broker 1 is fenced", false), ("/c is offline", true)] {
-            let mut next = status.clone();
-            next.conditions[0].message = format!("/b is offline; {finding}");
-            assert_eq!(directory_event(&status, &next).is_some(), is_new);
-            assert_eq!(directory_event(&next, &status), None);
+        assert_eq!(directory_event(Some(&status), &health), None);
+        for (kind, message, is_new) in [
+            (FindingKind::Moves, "the target of job 1 is offline", false),
+            (FindingKind::DirectoryOffline, "/c has failed", true),
+        ] {
+            let mut next = health.clone();
+            next.problems.push(kind.finding(message, ""));
+            assert_eq!(directory_event(Some(&status), &next).is_some(), is_new);
         }
+        // Older nodes report no kind.
+        let old = json!([{"message": "/b is offline", "command": "", "isCritical": false}]);
+        health.problems = serde_json::from_value(old).unwrap();
+        assert!(directory_event(None, &health).is_some());
+        assert_eq!(directory_event(Some(&status), &health), None);
     }
 
     #[test]

@@ -8,7 +8,7 @@ use dmq_crd::condition::{
 use dmq_crd::status::{Operation, OperationType, Phase};
 use dmq_crd::{Reason, names};
 
-use super::{brokers, text};
+use super::text;
 use crate::plan::{Action, MemberChange, Plan, REBUILD_REASON, SecretChange, Stage, voter_count};
 
 /// Maximum length of an event note in bytes, slightly below the API server's limit.
@@ -86,7 +86,6 @@ pub fn events(
     }
     notes.extend(of_certificates(last, next));
     notes.extend(of_hold(last, next));
-    notes.extend(brokers::directory_event(last, next));
     notes
 }
 

@@ -169,7 +169,10 @@ async fn execute(
     let cluster_id = observation.cluster_id();
     let mut actor = Actor::new(context, key, observation, &cluster_id, version);
     let (done, outcome) = actor.act(&plan.actions).await;
-    let notes = report::events(&key.name, last_status, &next, plan, &done);
+    let mut notes = report::events(&key.name, last_status, &next, plan, &done);
+    let leader = observation.state.leader.as_ref();
+    let health = leader.and_then(|leader| leader.brokers.as_ref());
+    notes.extend(health.and_then(|health| report::directory_event(last_status, health)));
     events::publish(context, cluster, &notes).await;
     if let Err(error) = &outcome {
         events::failed(context, cluster, error).await;

@@ -1,15 +1,16 @@
-//! The verdict on the brokers, which `dmqctl`, the web UI and the operator all show.
+//! The part of the verdict that covers brokers, partitions and jobs.
 
 use axum::extract::State;
 use axum::response::Response;
 use dmq_api::rest::broker_health::BrokerHealth;
 use dmq_api::rest::query::ReadQuery;
-use dmq_metadata::Image;
 use dmq_metadata::reassignment::awaited_brokers;
+use dmq_metadata::{Image, StateCounts};
+use dmq_runtime::ids::now;
 use utoipa_axum::routes;
 
 use super::summary::scan;
-use super::{log_directories, log_ends};
+use super::{jobs, log_directories, log_ends, unfinished};
 use crate::error::ApiError;
 use crate::extract::{Params, freshness};
 use crate::openapi::{ReadErrors, ValidationFailed};
@@ -30,17 +31,11 @@ async fn get_broker_health(
     Params(query): Params<ReadQuery>,
 ) -> Result<Response, ApiError> {
     let view = app.handle.read(freshness(&query)?).await?;
-    let sizes = app.sizes.is_enabled().then(|| app.sizes.latest());
-    let verdict = move |image: &Image| {
-        let mut health = assess(image);
-        log_directories::assess(&mut health, image, sizes.as_ref());
-        log_ends::assess(&mut health, image, &app);
-        health
-    };
-    scan(view, verdict).await
+    scan(view, move |image| assess(&app, image, None)).await
 }
 
-fn assess(image: &Image) -> BrokerHealth {
+/// `counts` saves a scan of all partitions.
+pub(super) fn assess(app: &App, image: &Image, counts: Option<StateCounts>) -> BrokerHealth {
     let mut health = BrokerHealth::default();
     health.brokers = image.brokers().count() as u64;
     health.demoted_brokers = image.demoted_brokers().iter().map(|id| id.0).collect();
@@ -56,11 +51,16 @@ fn assess(image: &Image) -> BrokerHealth {
         .moving_partitions()
         .filter(|it| awaited_brokers(image, it).next().is_some());
     health.stuck_reassignments = stuck.count() as u64;
-    let counts = image.count_states(image.partitions());
+    let counts = counts.unwrap_or_else(|| image.count_states(image.partitions()));
     health.offline_partitions = counts.offline.into();
     health.under_min_isr_partitions = counts.under_min_isr.into();
     health.under_replicated_partitions = counts.under_replicated.into();
     let mut health = health.with_problems();
     super::lowerings::report(image, &mut health);
+    let sizes = app.sizes.is_enabled().then(|| app.sizes.latest());
+    log_directories::assess(&mut health, image, sizes.as_ref());
+    log_ends::assess(&mut health, image, app);
+    let (jobs, now_ms) = (jobs::rows(app, image), now().0.unsigned_abs());
+    health.warnings.extend(unfinished::warnings(&jobs, now_ms));
     health
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, LogDirectory};
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem, FindingKind, LogDirectory};
 use dmq_kafka::client::log_dirs::format_directory_id;
 use dmq_metadata::{BrokerId, DirectoryId, Image};
 use dmq_runtime::sizes::{Directory, Snapshot};
@@ -84,9 +84,15 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, sizes: Option<&Sn
     let (mut problems, mut warnings) = (Vec::new(), Vec::new());
     for directory in &health.log_directories {
         let (name, broker) = (directory.name(), directory.broker_id);
+        let kind = if directory.is_offline {
+            FindingKind::DirectoryOffline
+        } else {
+            FindingKind::DiskUsage
+        };
         let finding = |state: &str| {
             let message = format!("log directory {name} of broker {broker} is {state}");
-            BrokerProblem::new(message, format!("brokers get {broker}"))
+            kind.finding(message, format!("brokers get {broker}"))
+                .about("broker", broker)
         };
         if directory.leaderless_replicas > 0 {
             problems.push(finding(
@@ -126,7 +132,7 @@ fn unmeasured(image: &Image, sizes: &Snapshot) -> Option<BrokerProblem> {
         .filter(|it| !it.fenced && it.kafka.is_some());
     let count = online.filter(|it| sizes.broker(it.id).is_none()).count();
     let message = format!("brokers whose disk usage is unknown: {count}");
-    (count > 0).then(|| BrokerProblem::new(message, "brokers list"))
+    (count > 0).then(|| FindingKind::DiskUsage.finding(message, "brokers list"))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::State;
 use axum::response::Response;
+use dmq_api::rest::broker_health::FindingKind::Elections;
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
 use dmq_api::rest::log_ends::{LogEndList, ReplicaLogEnd};
 use dmq_api::rest::query::Consistency;
@@ -154,7 +155,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
             "unclean elections do not compare the replicas' logs, so a power cut can lose records \
              that a replica still has: {reason}"
         );
-        health.warnings.push(BrokerProblem::new(message, HELP));
+        health.warnings.push(Elections.finding(message, HELP));
     }
     let failing = image
         .brokers()
@@ -165,7 +166,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
             "failed to get log ends from {}, which unclean elections need: {error}",
             named(&ids)
         );
-        health.warnings.push(BrokerProblem::new(message, HELP));
+        health.warnings.push(Elections.finding(message, HELP));
     }
     let now = status.log_time.max(image.log_time());
     if let Some(recent) = image.recent_unclean_elections(now) {
@@ -176,7 +177,7 @@ pub(super) fn assess(health: &mut BrokerHealth, image: &Image, app: &App) {
             Some(_) => format!("partitions list --topic {topic}"),
             None => "partitions list".to_owned(),
         };
-        health.warnings.push(BrokerProblem::new(message, command));
+        health.warnings.push(Elections.finding(message, command));
     }
 }
 
@@ -208,10 +209,10 @@ fn waiting(image: &Image, starting: &[BrokerId]) -> Option<BrokerProblem> {
          {alternative}",
         named(&brokers)
     );
-    (count > 0).then(|| BrokerProblem::new(message, PREVIEW))
+    (count > 0).then(|| Elections.finding(message, PREVIEW))
 }
 
-fn named(brokers: &BTreeSet<BrokerId>) -> String {
+pub(super) fn named(brokers: &BTreeSet<BrokerId>) -> String {
     let ids = brokers.iter().take(NAMED_BROKERS_MAX);
     let ids = ids.map(ToString::to_string).collect::<Vec<_>>().join(", ");
     match brokers.len() {

@@ -1,6 +1,7 @@
 //! Reports the topics whose `min.insync.replicas` a move has lowered.
 
-use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
+use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::broker_health::FindingKind::MinIsr;
 use dmq_metadata::{Image, PartitionState, min_isr};
 
 pub(super) fn warnings(image: &Image) -> Vec<String> {
@@ -19,8 +20,17 @@ pub(super) fn warnings(image: &Image) -> Vec<String> {
 /// Adds the lowerings, and the partitions that accept writes only because of one.
 pub(super) fn report(image: &Image, health: &mut BrokerHealth) {
     for message in warnings(image) {
-        let warning = BrokerProblem::new(message, "reassignments list");
+        let warning = MinIsr.finding(message, "reassignments list");
         health.warnings.push(warning);
+    }
+    for topic in min_isr::unverified(image) {
+        let (name, minimum) = (&topic.name, image.min_insync_replicas(topic.id));
+        let message = format!(
+            "min.insync.replicas of topic {name} may have been lowered to {minimum} by a move \
+             before the rebuild, so set or unset it once no partition of the topic is moving"
+        );
+        let warning = MinIsr.finding(message, format!("configs get topics {name}"));
+        health.warnings.push(warning.about("topic", name));
     }
     let mut exposed = 0;
     for (id, configured) in min_isr::lowered(image) {
@@ -34,8 +44,7 @@ pub(super) fn report(image: &Image, health: &mut BrokerHealth) {
     if exposed > 0 {
         let message =
             format!("partitions that accept writes below their configured minimum ISR: {exposed}");
-        let mut problem = BrokerProblem::new(message, "partitions list --under-replicated");
-        problem.is_critical = true;
-        health.problems.push(problem);
+        let problem = MinIsr.finding(message, "partitions list --under-replicated");
+        health.problems.push(problem.critical(true));
     }
 }

@@ -1,5 +1,8 @@
 //! Tests the verdict on the brokers, and the probes for restarting one.
 
+use dmq_metadata::LogIndex;
+use dmq_raft::Role;
+use dmq_replica::RequestError;
 use serde_json::{Value, json};
 
 use super::fake::TestServer;
@@ -49,6 +52,61 @@ async fn verdict_names_causes_before_effects() {
         "under-replicated partitions: 2",
     ];
     assert_eq!(messages(&server).await, expected);
+}
+
+#[tokio::test]
+async fn headline_names_the_worst_problem() {
+    let server = cluster().await;
+    let expect = async |headline: &str, healthy: bool| {
+        let health = server.get("/health").await.json();
+        assert_eq!(health["headline"], headline, "{health}");
+        assert_eq!(health["healthy"], healthy, "{health}");
+    };
+    expect("Node 3 is not responding to the controller.", false).await;
+    server.publish(|it| {
+        let peer = &mut it.status.peers[1];
+        (peer.matched, peer.silent_ticks) = (LogIndex(42), 0);
+    });
+    expect("The cluster is healthy.", true).await;
+    for (id, headline) in [
+        (1, "Broker 1 is fenced."),
+        (2, "Under-min-isr partitions: 2."),
+        (3, "Offline partitions: 2."),
+    ] {
+        server.member.fence(id);
+        expect(headline, false).await;
+    }
+    server.publish(|it| {
+        let (id, offset) = (dmq_metadata::BrokerId(4), 9);
+        it.status.held_brokers = vec![dmq_replica::HeldBroker {
+            id,
+            offset,
+            has_replicas: true,
+            is_duplicate: false,
+        }];
+    });
+    expect("The controller withholds metadata from broker 4.", false).await;
+    server.publish(|it| it.status.peers.clear());
+    expect("The controller has no majority.", false).await;
+}
+
+#[tokio::test]
+async fn verdict_without_a_controller_is_unhealthy_and_has_what_the_node_knows() {
+    let server = cluster().await;
+    server.publish(|it| (it.status.role, it.status.leader) = (Role::Follower, None));
+    let expect = async |second: Value| {
+        let health = server.get("/health").await.json();
+        assert_eq!(health["headline"], "Node 1 has no controller.");
+        assert_eq!(health["healthy"], false);
+        assert_eq!(health["problems"][1]["kind"], second);
+    };
+    expect(Value::Null).await;
+    server.member.fence(1);
+    expect(json!("BROKERS_DOWN")).await;
+    server.member.fail_with(|| RequestError::NoQuorum);
+    expect(json!("PARTITIONS")).await;
+    let confirmed = server.get("/health?consistency=linearizable").await;
+    assert_eq!(confirmed.status, 503);
 }
 
 #[tokio::test]

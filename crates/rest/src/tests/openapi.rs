@@ -104,6 +104,7 @@ fn original_routes_are_still_documented() {
         "GET /api/v1/metadata/quorum/snapshots",
         "POST /api/v1/metadata/quorum/snapshots",
         "GET /api/v1/metadata/quorum/snapshots/latest",
+        "GET /api/v1/metadata/health",
         "GET /api/v1/metadata/broker-health",
         "GET /api/v1/metadata/brokers/{id}/probe/pre-restart",
         "GET /api/v1/metadata/brokers/{id}/probe/post-restart",

@@ -91,7 +91,7 @@ fn describe(
     }
 }
 
-/// Lists a member's problems. As in `dmqctl check`, only the alarms of an observer count.
+/// Lists a member's problems. Only the alarms of an observer count.
 fn problems(
     status: &Status,
     details: &Details,
