@@ -131,11 +131,11 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     let rest = quorum.rest(others[0])?;
     browser.open(quorum.node(others[0])?.rest_port).await?;
     assert_matches_rest(&browser, &rest).await?;
-    wait_for_text(&browser, "#verdict.good strong", "tolerates 1 failure.").await?;
+    wait_for_text(&browser, "#verdict.good strong", "The cluster is healthy.").await?;
     assert_shows_version_and_expiry(&browser, &rest).await?;
 
     quorum.node(controller)?.kill()?;
-    wait_for_text(&browser, "#verdict.warn strong", "no more failures.").await?;
+    wait_for_text(&browser, "#verdict.warn p", "no more failures.").await?;
     quorum.fence_broker().await?;
     wait_for_text(&browser, "#events", "Broker 103 was fenced").await?;
     wait_for_text(&browser, "#totals .bad", "Offline\n1").await?;
@@ -152,7 +152,7 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
         ("#events", format!("{dead} stopped responding")),
         ("#members", format!("{controller}\tfollower\tdown")),
         ("#verdict li", format!("{dead} is not responding")),
-        ("#verdict.bad strong", "no more failures.".to_owned()),
+        ("#verdict.bad strong", "Offline partitions: 1.".to_owned()),
     ] {
         wait_for_text(&browser, selector, &part).await?;
     }
@@ -164,7 +164,7 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     save_picture("page-phone.png", &browser.screenshot().await?)?;
 
     quorum.node(leader)?.kill()?;
-    wait_for_text(&browser, "#verdict.bad", "This node has no controller.").await?;
+    wait_for_text(&browser, "#verdict.bad strong", "has no controller.").await?;
     quorum.node(follower)?.kill()?;
     wait_for_text(&browser, "#verdict.bad", "This node is not responding.").await?;
     wait_for_text(&browser, "main.stale", "103\tfenced").await?;
@@ -177,8 +177,8 @@ async fn web_ui_of_a_follower_shows_the_verdict_through_a_failover() -> anyhow::
     // The quorum is healthy again, but no view may look all-clear.
     navigate(&browser, "view=settings").await?;
     wait_for_text(&browser, "#settings", "num.io.threads").await?;
-    wait_for_text(&browser, "#verdict.bad strong", "tolerates 1 failure.").await?;
-    wait_for_text(&browser, "#verdict li", "Offline partitions: 1").await?;
+    wait_for_text(&browser, "#verdict.bad p", "tolerates 1 failure.").await?;
+    wait_for_text(&browser, "#verdict strong", "Offline partitions: 1").await?;
     wait_for_text(&browser, "#verdict li", "is fenced").await
 }
 
@@ -206,7 +206,7 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
 
     follow(&browser, "#tabs a", "Reassignments").await?;
     let awaited = "#reassignments td:nth-child(2)";
-    wait_for_text(&browser, awaited, "broker 103, broker 104").await?;
+    wait_for_text(&browser, awaited, "broker 104 (catching up)").await?;
     let path = "/topics/audit/partitions/0";
     let partition = rest.get(path).await?.json;
     let update = json!({
@@ -219,10 +219,10 @@ async fn web_ui_shows_a_moving_partition_as_reassigning_with_its_progress() -> a
     rest.patch(path, &update).await?.success()?;
     quorum.fence_broker().await?;
     browser
-        .wait(awaited, |shown| shown == ["broker 103 fenced"])
+        .wait(awaited, |shown| shown == ["broker 103 (fenced)"])
         .await?;
     navigate(&browser, "topic=audit").await?;
-    let marked = "103 new, down, 104 new, 101 leaving, 102 leaving";
+    let marked = "broker 103 (new, down), broker 104 (new), broker 101 (leaving)";
     wait_for_text(&browser, "#partitions td:nth-child(4)", marked).await?;
 
     for (hash, card) in [
@@ -442,7 +442,10 @@ async fn assert_keeps_the_users_place(browser: &Browser, quorum: &Quorum) -> any
     create("mission").await?;
     assert_eq!(browser.value("String(getSelection())").await?, "sessions");
     browser.press(&ENTER.to_string()).await?;
-    let partitions = ["0\tin sync\t101\t101\t101", "1\toffline\t–\t103 down\t103"];
+    let partitions = [
+        "0\tin sync\t101\t101\t101",
+        "1\toffline\t–\tbroker 103 (down)\t103",
+    ];
     wait_for_rows(browser, "#partitions", &partitions).await?;
     browser.press(&ESCAPE.to_string()).await?;
     browser.wait("#topic", <[String]>::is_empty).await?;

@@ -1,5 +1,6 @@
-//! The progress of moves, what an interrupted drain leaves behind, and the preview of a rebalance.
+//! Jobs, the progress of moves, unfinished work, and the preview of a rebalance.
 
+use dmq_api::rest::jobs::JobList;
 use dmq_api::rest::planning::Plan;
 use dmq_api::rest::plans::PlanResponse;
 use dmq_api::rest::progress::Progress;
@@ -27,6 +28,40 @@ async fn web_ui_previews_a_rebalance_and_follows_a_drain() -> anyhow::Result<()>
     assert_follows_a_drain(&browser, &mut quorum).await
 }
 
+#[tokio::test]
+#[ignore = "needs a server and Chromium: cargo xtask test ui"]
+async fn web_ui_lists_a_job_with_what_it_waits_for() -> anyhow::Result<()> {
+    let mut quorum = Quorum::with_sample_data(QuorumOptions::of(1)).await?;
+    let (rest, browser) = (quorum.rest(1)?, Browser::start().await?);
+    browser.emulate_screen(375, 700, "light").await?;
+    browser.open(quorum.node(1)?.rest_port).await?;
+    navigate(&browser, "view=reassignments").await?;
+    wait_for_text(&browser, "#jobs", "No jobs.").await?;
+    let plan =
+        json!({"goal": "DRAIN", "brokers": [101], "topics": ["audit"], "throttle": 1_000_000});
+    let request = json!({"plan": plan});
+    let mut job = quorum.post("/move-jobs", &request).await?;
+    let running = format!("running\t{}\t0 of 1", job["owner"].as_str().unwrap());
+    for part in [running.as_str(), "1.00 MB/s", "broker 103 (catching up)"] {
+        wait_for_text(&browser, "#jobs tbody", part).await?;
+    }
+    let path = format!("/move-jobs/{}", job["id"]);
+    rest.patch(&path, &json!({"state": "PAUSED"}))
+        .await?
+        .success()?;
+    navigate(&browser, "view=overview").await?;
+    wait_for_text(&browser, "#unfinished", "is paused with 1 move left").await?;
+
+    (job["state"], job["error"]) = (json!("FAILED"), json!(MARKUP));
+    (job["bytes"], job["copiedBytes"]) = (json!(4_000), json!(1_000));
+    respond::<JobList>(&browser, "/move-jobs", json!({"jobs": [job]})).await?;
+    follow(&browser, "#unfinished a", "All reassignments").await?;
+    for part in ["failed", "1.00 kB of 4.00 kB", MARKUP] {
+        wait_for_text(&browser, "#jobs tbody", part).await?;
+    }
+    assert_is_text_and_fits(&browser).await
+}
+
 async fn assert_follows_a_drain(browser: &Browser, quorum: &mut Quorum) -> anyhow::Result<()> {
     let rest = quorum.rest(1)?;
     cordon(quorum, 101).await?;
@@ -37,26 +72,23 @@ async fn assert_follows_a_drain(browser: &Browser, quorum: &mut Quorum) -> anyho
         .await?
         .success()?;
     navigate(browser, "view=overview").await?;
-    let throttle = "50.0 MB/s per broker, on 1 broker and 1 topic";
     for part in [
-        "Cordoned broker 101 still has 4 replicas, and nothing is moving.",
-        "If its drain was interrupted, repeat",
-        "dmqctl brokers drain 101",
-        "dmqctl brokers uncordon 101",
-        &format!("A throttle is set although nothing is moving: {throttle}."),
-        "dmqctl reassignments wait",
-        "dmqctl configs unset",
+        "Broker 101 is cordoned and still has 4 replicas.",
+        "brokers uncordon 101",
+        "a throttle that no job has set",
     ] {
-        wait_for_text(browser, "#unfinished.warn", part).await?;
+        wait_for_text(browser, "#unfinished", part).await?;
     }
     follow(browser, "#unfinished a", "All reassignments").await?;
-    wait_for_rows(browser, "#cordoned", &["101\t4\t0\t4"]).await?;
 
     reassign(&rest, "audit", &[104, 102]).await?;
     reassign(&rest, "sessions", &[103]).await?;
     quorum.fence_broker().await?;
-    let (moving, throttle) = ("Moving: 2 partitions", format!("Throttle: {throttle}"));
-    let facts = [moving, "Not started: 2 replicas", "Stuck: 1", &throttle];
+    let facts = [
+        "Moving: 2 partitions",
+        "Stuck: 1",
+        "Throttle: 50.0 MB/s per broker",
+    ];
     wait_for_facts(browser, "#reassignments", &facts).await?;
     let names = "#reassignments td:first-child";
     browser
@@ -67,16 +99,15 @@ async fn assert_follows_a_drain(browser: &Browser, quorum: &mut Quorum) -> anyho
     wait_for_text(browser, "#reassignments code", "cancel --broker 103").await?;
     assert!(browser.texts(".bar").await?.is_empty());
 
-    assert_shows_bytes(browser, &throttle).await?;
+    assert_shows_bytes(browser).await?;
 
     intercept(browser, PROGRESS, "Promise.reject(new Error('no route'))").await?;
     let rows = [
-        "audit:0\tbroker 104\t–\t101\t104",
-        "sessions:0\tbroker 103 fenced\t–\t101\t103",
+        "audit:0\t–\t–\tbroker 101\tbroker 104",
+        "sessions:0\t–\t–\tbroker 101\tbroker 103",
     ];
     wait_for_rows(browser, "#reassignments", &rows).await?;
     wait_for_text(browser, "#reassignments .note", "no route").await?;
-    wait_for_text(browser, "#unfinished.info", "still has 4 replicas.").await?;
 
     reassign(&rest, "orders", &[101, 102, 104]).await?;
     navigate(browser, "view=topics&sort=name").await?;
@@ -88,10 +119,10 @@ async fn assert_follows_a_drain(browser: &Browser, quorum: &mut Quorum) -> anyho
     wait_for_text(browser, "#topic", "Replication factor\n2–3").await
 }
 
-async fn assert_shows_bytes(browser: &Browser, throttle: &str) -> anyhow::Result<()> {
+async fn assert_shows_bytes(browser: &Browser) -> anyhow::Result<()> {
     let copying = |topic: &str, remaining_ms: Option<u32>| {
         json!({
-            "topicName": topic, "partitionId": 0, "ageMs": 200_000,
+            "topicName": topic, "partitionId": 0, "ageMs": 200_000, "waiting": "a reason",
             "addingReplicas": [104], "removingReplicas": [101], "downBrokers": [],
             "bytes": 4_000, "copiedBytes": 1_000, "bytesPerSecond": 50, "remainingMs": remaining_ms,
         })
@@ -100,26 +131,22 @@ async fn assert_shows_bytes(browser: &Browser, throttle: &str) -> anyhow::Result
         "movingPartitions": 1_001, "throttles": [], "throttledTopics": 0,
         "bytes": 8_000, "copiedBytes": 2_000, "bytesPerSecond": 100, "remainingMs": 3_720_000,
         "moves": [copying("audit", Some(60_000)), copying("unlisted", None)],
-        "cordonedBrokers": [
-            {"id": 101, "replicas": 1_326, "leavingReplicas": 1_000, "bytes": 9_000},
-        ],
+        "cordonedBrokers": [],
     });
     respond::<Progress>(browser, PROGRESS, progress).await?;
     let facts = [
         "Moving: 1,001 partitions",
-        "Not started: 326 replicas",
         "Copied: 2.00 kB of 8.00 kB",
         "Rate: 100 B/s",
-        "Time left for these: 1 h 2 min",
-        throttle,
+        "Time left: 1 h 2 min",
+        "Throttle: none",
     ];
     wait_for_facts(browser, "#reassignments", &facts).await?;
     let rows = [
-        "audit:0\t1.00 kB of 4.00 kB\t1 min 0 s\tbroker 104\t3 min 20 s\t101\t104",
-        "unlisted:0\t1.00 kB of 4.00 kB\tnot gaining\t–\t3 min 20 s\t101\t104",
+        "audit:0\t1.00 kB of 4.00 kB\t1 min 0 s\ta reason\t3 min 20 s\tbroker 101\tbroker 104",
+        "unlisted:0\t1.00 kB of 4.00 kB\tnot gaining\ta reason\t3 min 20 s\tbroker 101\tbroker 104",
     ];
     wait_for_rows(browser, "#reassignments", &rows).await?;
-    wait_for_rows(browser, "#cordoned", &["101\t1,326\t1,000\t326\t9.00 kB"]).await?;
     wait_for_text(browser, "#reassignments .note", "the first 1,000 moves").await?;
     let filled = browser.value("document.querySelector('.bar span').style.width");
     assert_eq!(filled.await?, "25%");
@@ -130,7 +157,6 @@ async fn assert_previews_a_rebalance(browser: &Browser, rest: &Rest) -> anyhow::
     let path = "/reassignments:plan";
     navigate(browser, "view=reassignments").await?;
     wait_for_text(browser, "#preview", "A preview moves nothing.").await?;
-    assert!(browser.texts("#unfinished").await?.is_empty());
 
     follow(browser, "button", "Plan a rebalance").await?;
     let mut plan = rest.post(path, &json!({"goal": "REBALANCE"})).await?.json;
@@ -157,13 +183,14 @@ async fn assert_previews_a_rebalance(browser: &Browser, rest: &Rest) -> anyhow::
     for (field, value) in [
         ("bytesBefore", 0),
         ("bytesAfter", 77_000_000),
-        ("diskPercentAfter", 31),
+        ("fullestDirectoryPercent", 31),
     ] {
         plan["brokers"][3][field] = json!(value);
     }
+    plan["brokers"][3]["fullestDirectory"] = json!("/b");
     respond::<Plan>(browser, path, plan).await?;
     follow(browser, "button", "Plan again").await?;
-    for part in ["To copy\n77.0 MB", "0 B → 77.0 MB\t31 %", MARKUP] {
+    for part in ["To copy\n77.0 MB", "0 B → 77.0 MB\t31 % /b", MARKUP] {
         wait_for_text(browser, "#preview", part).await?;
     }
     assert_eq!(browser.texts("#preview .problems li").await?.len(), 1);

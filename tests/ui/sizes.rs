@@ -1,6 +1,7 @@
 //! The sizes of brokers, topics and partitions, and the views without them.
 
-use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::broker_health::{BrokerHealth, BrokerProblem};
+use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::health::ExplainedEvents;
 use dmq_api::rest::sizes::{BrokerSizes, ByteSize, TopicSizes};
 use dmq_harness::browser::Browser;
@@ -38,7 +39,9 @@ async fn web_ui_shows_sizes_and_works_while_they_are_off_failing_or_hanging() ->
     quorum.fence_broker().await?;
     wait_for_text(&browser, "#verdict.bad", "Offline partitions: 1").await?;
     wait_for_text(&browser, "#topics", "1 offline").await?;
-    assert_names_log_directories(&browser, &mut quorum).await
+    assert_names_log_directories(&browser, &mut quorum).await?;
+    intercept(&browser, "/health", failing).await?;
+    wait_for_text(&browser, "#verdict.bad strong", "health: out of order").await
 }
 
 async fn assert_names_log_directories(
@@ -46,7 +49,7 @@ async fn assert_names_log_directories(
     quorum: &mut Quorum,
 ) -> anyhow::Result<()> {
     let mut health = quorum.rest(1)?.get("/broker-health").await?.json;
-    health["warnings"] = json!([{"message": "/b is 93% full", "command": "", "isCritical": false}]);
+    health["demotedBrokers"] = json!([102]);
     health["logDirectories"] = json!([
         {"brokerId": 102, "id": "abc", "path": "/a", "isOffline": true, "offlineReplicas": 2,
          "leaderlessReplicas": 0},
@@ -54,18 +57,23 @@ async fn assert_names_log_directories(
          "leaderlessReplicas": 0, "percentUsed": 93},
     ]);
     respond::<BrokerHealth>(browser, "/broker-health", health).await?;
+    let mut verdict = quorum.rest(1)?.get("/health").await?.json;
+    verdict["warnings"] = json!([BrokerProblem::new("/b is 93% full", "")]);
+    respond::<ClusterHealth>(browser, "/health", verdict).await?;
     let event = json!({"timestamp": 1, "brokerId": 102, "directoryId": "abc"});
-    let events = json!({"events": [], "offlineDirectories": [event]});
+    let revert = json!({"timestamp": 2, "message": "reverted a:0"});
+    let events = json!({"events": [], "offlineDirectories": [event], "moves": [revert]});
     respond::<ExplainedEvents>(browser, "/quorum/health/events", events).await?;
-    // Any write makes the page load the verdict again.
+    // Any write makes the page load the directories again.
     let topic = json!({"topicName": "more", "assignments": [[102]]});
     quorum.post("/topics", &topic).await?;
     wait_for_text(browser, "#verdict", "Warning: /b is 93% full").await?;
     navigate(browser, "broker=102").await?;
-    wait_for_text(browser, "#broker", "directory /a offline").await?;
+    wait_for_text(browser, "#broker", "directory /a offline demoted").await?;
     let rows = ["/a\tabc\toffline\t–\t2", "/b\t–\tonline\t93%\t0"];
     wait_for_rows(browser, "#directories", &rows).await?;
     navigate(browser, "").await?;
+    wait_for_text(browser, "#events", "Reverted a:0").await?;
     wait_for_text(
         browser,
         "#events",

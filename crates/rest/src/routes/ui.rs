@@ -47,6 +47,7 @@ const FILES: [(&str, &str, &str); 28] = [
     script!("views/access.js"),
     script!("views/brokers.js"),
     script!("views/events.js"),
+    script!("views/jobs.js"),
     script!("views/members.js"),
     script!("views/overview.js"),
     script!("views/partitions.js"),
@@ -54,7 +55,6 @@ const FILES: [(&str, &str, &str); 28] = [
     script!("views/reassignments.js"),
     script!("views/settings.js"),
     script!("views/topics.js"),
-    script!("views/unfinished.js"),
     script!("widgets.js"),
 ];
 

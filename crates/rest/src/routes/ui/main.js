@@ -1,5 +1,5 @@
-// Keeps the verdict and the current view up to date. They are polled separately, so that a slow
-// scan of the partitions never delays the verdict.
+// Keeps the quorum's status, the verdict and the current view up to date. They are polled
+// separately, so that a slow scan of the partitions never hides a problem of the quorum.
 
 import { ApiError, get, messageOf, metadataReader } from "./api.js";
 import { byId, fill } from "./dom.js";
@@ -7,7 +7,7 @@ import { admit, askForToken, handleLogin, isSigningIn } from "./login.js";
 import { arrive, handleNavigation } from "./navigation.js";
 import { poll } from "./poll.js";
 import { currentRoute, hashOf, viewOf } from "./route.js";
-import { showVerdict, verdictOf } from "./verdict.js";
+import { forgetVerdict, loadVerdict, showVerdict, verdictOf } from "./verdict.js";
 import { aclsView, quotasView } from "./views/access.js";
 import { brokerView, brokersView } from "./views/brokers.js";
 import { overview, readSummary } from "./views/overview.js";
@@ -20,7 +20,7 @@ import { topicView, topicsView } from "./views/topics.js";
 /** @import { Read } from "./api.js" */
 /** @import { Child } from "./dom.js" */
 /** @import { Route } from "./route.js" */
-/** @import { BrokerHealth, Status, Summary } from "./types.js" */
+/** @import { Status, Summary } from "./types.js" */
 /**
  * @typedef {(route: Route, read: Read, status: Status, summary: Summary | null) =>
  *   Promise<Child[]>} View
@@ -47,11 +47,6 @@ const VIEWS = new Map(
 
 /** @type {Status | undefined} */
 let status;
-/**
- * Undefined until it is loaded, and null if the node has no metadata to serve.
- * @type {BrokerHealth | null | undefined}
- */
-let brokers;
 /** Why `status` is out of date, or empty if it is current. */
 let statusFailure = "";
 /** Why the view is out of date, or empty if it is current. */
@@ -67,7 +62,7 @@ function showBanner() {
     const context = "Showing the last known state. The overview links to the other nodes.";
     showVerdict({ tone: "bad", headline: statusFailure, context: status ? context : "" });
   } else if (status) {
-    showVerdict(verdictOf(status, brokers, viewFailure ? [viewFailure] : []));
+    showVerdict(verdictOf(status, viewFailure ? [viewFailure] : []));
   }
 }
 
@@ -88,7 +83,8 @@ async function refreshStatus() {
     fill("node", `Cluster ${quorum.clusterId}, served by node ${quorum.nodeId}`);
     if (!isSigningIn()) admit();
     if (isNews) {
-      brokers = undefined;
+      forgetVerdict();
+      wakeVerdict();
       wakeView();
     }
   } catch (error) {
@@ -103,6 +99,12 @@ function expireStatus() {
   showBanner();
 }
 
+async function refreshVerdict() {
+  if (!status || statusFailure || isSigningIn()) return;
+  await loadVerdict();
+  showBanner();
+}
+
 async function refreshView() {
   if (!status || statusFailure || isSigningIn()) return;
   const route = currentRoute();
@@ -111,7 +113,6 @@ async function refreshView() {
     const view = VIEWS.get(viewOf(route)) ?? overview;
     const read = metadataReader(status.quorum);
     const counts = await readSummary(read);
-    brokers = counts && (await read("broker-health"));
     const content = await view(route, read, status, counts);
     if (hash !== hashOf(currentRoute())) return;
     fill("view", ...content);
@@ -126,6 +127,7 @@ async function refreshView() {
   showBanner();
 }
 
+const wakeVerdict = poll(refreshVerdict, 4);
 const wakeView = poll(refreshView, 4);
 const wakeStatus = poll(refreshStatus, 0);
 handleLogin(wakeStatus);

@@ -61,7 +61,7 @@ export function replicaStates({ replicas, addingReplicas, removingReplicas }, on
     const text = marks.filter(Boolean).join(", ");
     if (!text) return String(id);
     const tone = !online.has(id) ? "bad" : isNew ? "info" : "warn";
-    return badge(tone, `${id} ${text}`);
+    return badge(tone, `broker ${id} (${text})`);
   });
   return joined(marked, ", ");
 }
@@ -79,7 +79,8 @@ export function topicState(topic) {
  * @param {Broker} broker
  * @returns {[Tone, string][]}
  */
-export function brokerConditions({ registered, fenced, shuttingDown, cordoned, directories = [] }) {
+export function brokerConditions(broker) {
+  const { registered, fenced, shuttingDown, cordoned, demoted, directories = [] } = broker;
   /** @type {[Tone, string][]} */
   const found = [];
   if (!registered) found.push(["bad", "not registered"]);
@@ -89,6 +90,7 @@ export function brokerConditions({ registered, fenced, shuttingDown, cordoned, d
     if (isOffline) found.push(["bad", `directory ${path ?? id} offline`]);
   }
   if (cordoned) found.push(["info", "cordoned"]);
+  if (demoted) found.push(["info", "demoted"]);
   return found;
 }
 

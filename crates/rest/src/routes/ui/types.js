@@ -41,9 +41,14 @@
 /** @typedef {{quorum: Quorum, health: Health}} Status */
 
 /**
+ * @typedef {{message: string, command: string, isCritical: boolean}} Finding
+ * @typedef {Record<"problems" | "warnings" | "notes", Finding[]>} Findings
+ * @typedef {Findings & {healthy: boolean, headline: string}} ClusterHealth From `GET /health`.
+ */
+
+/**
  * @typedef {object} BrokerHealth
- * @property {{message: string, isCritical: boolean}[]} problems
- * @property {{message: string}[]} [warnings]
+ * @property {number[]} [demotedBrokers]
  * @property {LogDirectory[]} [logDirectories]
  */
 
@@ -120,7 +125,7 @@
 
 /**
  * @typedef {{size?: BrokerSize, directories?: LogDirectory[]}} Disks
- * @typedef {Load & Partial<Registration> & Disks} Broker
+ * @typedef {Load & Partial<Registration> & Disks & {demoted?: boolean}} Broker
  */
 
 /**
@@ -157,13 +162,23 @@
  * @property {number[]} addingReplicas
  * @property {number[]} removingReplicas
  * @property {number[]} downBrokers
+ * @property {string} waiting
  * @property {number} ageMs
  * @typedef {MoveState & Copy} Move
  */
 
 /**
- * @typedef {{id: number, replicas: number, leavingReplicas: number, bytes: number | null}}
- *   CordonedBroker
+ * @typedef {object} JobFields
+ * @property {number} id
+ * @property {string} owner
+ * @property {string} description
+ * @property {string} state
+ * @property {number | null} throttle
+ * @property {number | null} finishedAtMs
+ * @property {{message: string}[]} waitingFor
+ * @property {string | null} error
+ * @typedef {Record<`${"completed" | "running" | "pending" | "failed"}Moves`, number>} MoveCounts
+ * @typedef {JobFields & MoveCounts & Copy} Job From `GET /move-jobs`.
  */
 
 /**
@@ -171,14 +186,9 @@
  * @property {string | null} unknownReason
  * @property {number} movingPartitions
  * @property {Move[]} moves
- * @property {CordonedBroker[]} cordonedBrokers
+ * @property {{remedy: string | null}[]} [waitingFor]
+ * @property {{leaderRate: number | null, followerRate: number | null}[]} throttles
  * @typedef {ProgressLists & Copy} Progress From `GET /reassignments/progress`.
- */
-
-/**
- * @typedef {object} Throttles From `GET /reassignments/throttles`.
- * @property {{id: number, leaderRate: number | null, followerRate: number | null}[]} brokers
- * @property {unknown[]} topics
  */
 
 /**
@@ -200,7 +210,8 @@
  * @property {{replicas: number, leaders: number}} after
  * @property {number | null} bytesBefore
  * @property {number | null} bytesAfter
- * @property {number | null} diskPercentAfter
+ * @property {string | null} [fullestDirectory]
+ * @property {number | null} [fullestDirectoryPercent]
  */
 
 /**

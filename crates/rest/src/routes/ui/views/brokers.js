@@ -87,10 +87,11 @@ async function readBrokers(read) {
   const byId = new Map(registrations.map((broker) => [broker.id, broker]));
   const { known, unknown } = await sizes;
   /** @type {BrokerHealth} */
-  const { logDirectories = [] } = await read("broker-health");
+  const { logDirectories = [], demotedBrokers = [] } = await read("broker-health");
   const brokers = load.brokers.map((it) => ({
     ...byId.get(it.id),
     ...it,
+    demoted: demotedBrokers.includes(it.id),
     size: known.get(it.id),
     directories: logDirectories.filter(({ brokerId }) => brokerId === it.id),
   }));

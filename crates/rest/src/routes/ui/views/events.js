@@ -2,12 +2,15 @@
 
 import { get } from "../api.js";
 import { element } from "../dom.js";
-import { dateTime } from "../format.js";
+import { capitalised, dateTime } from "../format.js";
 import { card } from "../widgets.js";
 
 /** @import { DirectoryEvent, HealthEvent, RoleEvent } from "../types.js" */
 /** @import { Tone } from "../widgets.js" */
-/** @typedef {{events: HealthEvent[], offlineDirectories?: DirectoryEvent[]}} HealthEvents */
+/**
+ * @typedef {{events: HealthEvent[], offlineDirectories?: DirectoryEvent[],
+ *   moves?: {timestamp: number, message: string}[]}} HealthEvents
+ */
 /** @typedef {{key: string, timestamp: number, tone: Tone, text: string}} Line */
 
 /** @type {Record<string, [tone: Tone, subject: string, predicate: string]>} */
@@ -36,6 +39,9 @@ export async function eventsCard() {
   for (const { timestamp, brokerId, directoryId } of health.offlineDirectories ?? []) {
     const text = `Log directory ${directoryId} of broker ${brokerId} went offline`;
     lines.push({ key: `${timestamp} ${directoryId}`, timestamp, tone: "bad", text });
+  }
+  for (const { timestamp, message: text } of health.moves ?? []) {
+    lines.push({ key: `${timestamp} ${text}`, timestamp, tone: "warn", text: capitalised(text) });
   }
   lines.sort((a, b) => a.timestamp - b.timestamp).reverse();
   const items = lines.map(({ key, timestamp, tone, text }) => {

@@ -6,11 +6,11 @@ import { element } from "../dom.js";
 import { bytes, capitalised, number } from "../format.js";
 import { hashOf } from "../route.js";
 import { PARTITION_STATES } from "../states.js";
+import { unfinishedNotice } from "../verdict.js";
 import { badge, card, facts, link, note } from "../widgets.js";
 import { eventsCard } from "./events.js";
 import { membersCard } from "./members.js";
 import { topicTable } from "./topics.js";
-import { unfinishedNotice } from "./unfinished.js";
 
 /** @import { Read } from "../api.js" */
 /** @import { View } from "../main.js" */
@@ -29,7 +29,7 @@ export async function overview(_route, read, { quorum, health }, summary) {
   const { brokers } = load;
   const more = (/** @type {string} */ view) => [link({ view }, `All ${view}`)];
   return [
-    await unfinishedNotice(read, summary.reassigningPartitions, more("reassignments")[0]),
+    unfinishedNotice(),
     tiles(summary, brokers),
     members,
     events,

@@ -105,8 +105,8 @@ const SIZE_COLUMNS = [
     cell: ({ bytesBefore, bytesAfter }) => change(bytes(bytesBefore), bytes(bytesAfter)),
   },
   {
-    title: "Disk used after",
-    style: "number",
-    cell: ({ diskPercentAfter: percent }) => (percent === null ? null : `${percent} %`),
+    title: "Fullest directory after",
+    cell: ({ fullestDirectory: path, fullestDirectoryPercent: percent = null }) =>
+      percent === null ? null : `${percent} % ${path ?? ""}`,
   },
 ];
