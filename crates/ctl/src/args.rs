@@ -3,7 +3,7 @@
 use clap::{CommandFactory as _, Parser, Subcommand};
 
 use crate::commands::{
-    acls, backup, brokers, check, configs, features, kafka, partitions, quorum, quotas,
+    acls, backup, brokers, check, configs, features, jobs, kafka, partitions, quorum, quotas,
     reassignments, rebalance, topics, users, watch,
 };
 use crate::connect::Connection;
@@ -69,6 +69,9 @@ pub(crate) enum Metadata {
     /// List, wait for and cancel the moves of partitions, or execute a plan file.
     #[command(subcommand, alias = "reassignment")]
     Reassignments(reassignments::Command),
+    /// List, pause, resume, cancel and throttle the jobs that move replicas.
+    #[command(subcommand, alias = "job")]
+    Jobs(jobs::Command),
     /// Show and change the configs of topics, brokers, users and groups.
     #[command(subcommand, alias = "config")]
     Configs(configs::Command),
@@ -142,6 +145,7 @@ impl Metadata {
             Self::Acls(command) => command.run(&connection, format).await,
             Self::Users(command) => command.run(&connection, format).await,
             Self::Brokers(command) => command.run(&connection, format).await,
+            Self::Jobs(command) => Box::pin(command.run(&connection, format)).await,
             Self::Rebalance(command) => command.run(&connection, format).await,
             Self::Reassignments(command) => command.run(&connection, format).await,
         }

@@ -54,10 +54,6 @@ impl Flags {
         self.strict || self.asks()
     }
 
-    pub(crate) fn is_strict(self) -> bool {
-        self.strict
-    }
-
     fn asks(self) -> bool {
         !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal()
     }

@@ -7,6 +7,7 @@ mod certificates;
 pub(crate) mod check;
 pub(crate) mod configs;
 pub(crate) mod features;
+pub(crate) mod jobs;
 pub(crate) mod kafka;
 mod members;
 pub(crate) mod partitions;

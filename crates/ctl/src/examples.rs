@@ -49,6 +49,8 @@ brokers wait --caught-up 4 --max-wait 600
 brokers drain 4 --dry-run
 # Drain two brokers, copying at most 50 MB per second per broker
 brokers drain 4 5 --throttle 50MB
+# Start a drain without waiting for it
+brokers drain 4 --throttle 50MB --detach
 # Move all leaders off broker 4, which keeps its replicas
 brokers demote 4
 # Keep new replicas off broker 4
@@ -81,6 +83,20 @@ reassignments cancel --topic orders --partition 0
 reassignments execute plan.json --throttle 50MB
 # Only validate the plan, and list its moves
 reassignments execute plan.json --dry-run -o wide
+# Show the progress of all jobs
+jobs list
+# See what job 42 waits for
+jobs get 42
+# Follow a job for up to two hours
+jobs wait 42 --max-wait 2h
+# Start no more moves for now
+jobs pause 42
+# Continue a paused job
+jobs resume 42
+# End a job, and revert its moves in progress
+jobs cancel 42
+# Copy at most 20 MB per second per broker
+jobs throttle 42 20MB
 # Show a topic's effective configs and their sources
 configs get topics orders
 # Show the configs that are set for all brokers

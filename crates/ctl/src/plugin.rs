@@ -10,13 +10,12 @@ mod status;
 
 use std::path::PathBuf;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::{Parser, Subcommand};
 use dmq_api::rest::quorum::TransferRequest;
 use dmq_crd::DmqMetadataCluster;
 use dmq_crd::names::{self, annotation};
 use jiff::Timestamp;
-use tokio::signal::unix::{SignalKind, signal};
 
 use self::forward::Forwarder;
 use self::kubectl::{KIND, Kubectl};
@@ -24,6 +23,7 @@ use crate::args::Metadata;
 use crate::commands::kafka;
 use crate::options::Options;
 use crate::output::{line, with_notice};
+use crate::signals::until_signal;
 
 /// Inspect and manage a DMQ metadata quorum on Kubernetes.
 #[derive(Parser)]
@@ -110,17 +110,7 @@ struct Logs {
 impl Args {
     /// Runs the command. Handles SIGTERM and SIGINT so that the port-forwards are killed on exit.
     pub(crate) async fn run(self) -> anyhow::Result<()> {
-        let (mut ended, mut interrupted) = (
-            signal(SignalKind::terminate())?,
-            signal(SignalKind::interrupt())?,
-        );
-        tokio::select! {
-            // A command that handles the signal itself must see it first.
-            biased;
-            result = Box::pin(self.dispatch()) => result,
-            _ = ended.recv() => bail!("terminated"),
-            _ = interrupted.recv() => bail!("interrupted"),
-        }
+        until_signal(Box::pin(self.dispatch())).await
     }
 
     async fn dispatch(self) -> anyhow::Result<()> {
@@ -138,8 +128,11 @@ impl Args {
             Command::Metadata(command) => {
                 let run = async {
                     let as_admin = command.needs_admin();
-                    let (connection, _forward) = forwarder.to_controller(as_admin).await?;
-                    command.run(connection, options.output).await
+                    let (connection, forward) = forwarder.to_controller(as_admin).await?;
+                    tokio::select! {
+                        outcome = Box::pin(command.run(connection, options.output)) => outcome,
+                        never = Box::pin(forwarder.keep_open(forward)) => match never {},
+                    }
                 };
                 with_notice(options.timeout, Box::pin(run)).await
             }

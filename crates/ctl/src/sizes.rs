@@ -11,7 +11,7 @@ use crate::output::{Format, or_dash, period, print_stderr};
 
 /// Longer than the 3 seconds for which the controller waits for a slow broker.
 const TIMEOUT: Duration = Duration::from_secs(5);
-pub(crate) const TOO_OLD: &str = "the node is older than this client; upgrade it";
+const TOO_OLD: &str = "the node is older than this client; upgrade it";
 
 /// The sizes that a node has reported, by broker ID or topic name.
 pub(crate) struct Sizes<K, V> {
@@ -128,7 +128,7 @@ async fn fetch<T: Default>(
 }
 
 /// Returns the response, or the reason why there is none.
-pub(crate) async fn observe<T>(
+async fn observe<T>(
     request: impl Future<Output = Result<Answer<T>, ClientError>>,
 ) -> Result<T, String> {
     let response = tokio::time::timeout(TIMEOUT, request).await;
@@ -137,7 +137,7 @@ pub(crate) async fn observe<T>(
 }
 
 /// Explains why a request for sizes failed.
-pub(crate) fn reason(error: ClientError) -> String {
+fn reason(error: ClientError) -> String {
     match error.problem() {
         Some(problem) if problem.code == "NOT_FOUND" => TOO_OLD.to_owned(),
         _ => format!("{:#}", anyhow::Error::new(error)),

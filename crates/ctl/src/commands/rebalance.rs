@@ -3,8 +3,7 @@
 use dmq_api::rest::planning::Goal;
 
 use crate::connect::Connection;
-use crate::moves::api::Api;
-use crate::moves::{Flags, Job, Topics};
+use crate::moves::{Flags, Submission, Topics};
 use crate::output::Format;
 
 #[derive(clap::Args)]
@@ -25,8 +24,7 @@ impl Rebalance {
         } else {
             Goal::Rebalance
         };
-        let api = Api::new(connection);
-        let spec = self.topics.spec(api, goal).await?;
-        Job::new(api, &self.flags).run(spec, format).await
+        let spec = self.topics.spec(connection, goal).await?;
+        Box::pin(Submission::new(connection, &self.flags, spec).run(format)).await
     }
 }

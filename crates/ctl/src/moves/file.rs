@@ -1,17 +1,17 @@
 //! Reads and writes plans in the JSON format of `kafka-reassign-partitions`.
 
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use dmq_api::files::text;
+use dmq_api::rest::planning::{Assignment, Plan};
+use dmq_api::rest::plans::PlannedMove;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use super::replicas::Key;
 use crate::output::listed;
 
 /// Enough for a million partitions with long topic names.
@@ -23,15 +23,9 @@ const HEADINGS: [&str; 2] = [
     "Proposed partition reassignment",
 ];
 
-/// The replicas that a partition should have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Assignment {
-    pub(super) key: Key,
-    pub(super) replicas: Vec<u32>,
-}
-
+/// Like Kafka, this ignores unknown keys, which people use for comments.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, expecting = "an object with \"partitions\"")]
+#[serde(expecting = "an object with \"partitions\"")]
 struct Document {
     version: Option<Number>,
     partitions: Option<Vec<Entry>>,
@@ -40,10 +34,7 @@ struct Document {
 }
 
 #[derive(Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "an object with \"topic\", \"partition\" and \"replicas\""
-)]
+#[serde(expecting = "an object with \"topic\", \"partition\" and \"replicas\"")]
 struct Entry {
     topic: String,
     partition: Number,
@@ -102,8 +93,9 @@ fn parse(bytes: &[u8], ignores_log_dirs: bool) -> anyhow::Result<Vec<Assignment>
         !text.trim_start().starts_with('['),
         "it is a list; wrap it in an object, as in {{\"partitions\":[...]}}"
     );
+    let is_heading = |line: &str| HEADINGS.iter().any(|it| line.trim_start().starts_with(it));
     ensure!(
-        !HEADINGS.iter().any(|heading| text.contains(heading)),
+        !text.lines().any(is_heading),
         "it contains the whole output of kafka-reassign-partitions; keep only one plan, usually \
          the JSON below \"Proposed partition reassignment configuration\""
     );
@@ -119,23 +111,20 @@ fn parse(bytes: &[u8], ignores_log_dirs: bool) -> anyhow::Result<Vec<Assignment>
         );
     }
     ensure!(
-        document.topics.is_none(),
+        document.topics.is_none() || document.partitions.is_some(),
         "it lists \"topics\" to move, not \"partitions\"; use `rebalance --topic` to plan those"
     );
     let entries = document.partitions.context("it has no \"partitions\"")?;
-    let (mut assignments, mut seen, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    let (mut assignments, mut problems) = (Vec::new(), Vec::new());
     for entry in entries {
-        let assignment = Assignment {
-            key: Key::new(entry.topic.trim(), entry.partition.0),
-            replicas: entry.replicas.iter().map(|number| number.0).collect(),
-        };
-        let log_dirs = entry.log_dirs.as_deref().filter(|_| !ignores_log_dirs);
-        if !seen.insert(assignment.key()) {
-            problems.push(format!("{}: the partition is listed twice", assignment.key));
-        } else if let Err(problem) = check(&assignment.replicas, log_dirs) {
-            problems.push(format!("{}: {problem}", assignment.key));
+        let (topic, partition) = (entry.topic.trim().to_owned(), entry.partition.0);
+        let replicas: Vec<u32> = entry.replicas.iter().map(|number| number.0).collect();
+        if let Some(log_dirs) = entry.log_dirs.filter(|_| !ignores_log_dirs)
+            && let Err(problem) = check_log_dirs(&log_dirs, &replicas)
+        {
+            problems.push(format!("{topic}:{partition}: {problem}"));
         }
-        assignments.push(assignment);
+        assignments.push(Assignment::new(topic, partition, replicas));
     }
     ensure!(
         problems.is_empty(),
@@ -145,15 +134,7 @@ fn parse(bytes: &[u8], ignores_log_dirs: bool) -> anyhow::Result<Vec<Assignment>
     Ok(assignments)
 }
 
-fn check(replicas: &[u32], log_dirs: Option<&[String]>) -> anyhow::Result<()> {
-    ensure!(!replicas.is_empty(), "\"replicas\" is empty");
-    let mut seen = BTreeSet::new();
-    if let Some(id) = replicas.iter().find(|id| !seen.insert(**id)) {
-        bail!("broker {id} is listed twice");
-    }
-    let Some(log_dirs) = log_dirs else {
-        return Ok(());
-    };
+fn check_log_dirs(log_dirs: &[String], replicas: &[u32]) -> anyhow::Result<()> {
     let is_real = |dir: &&String| !dir.trim().eq_ignore_ascii_case(ANY_LOG_DIR);
     if let Some(dir) = log_dirs.iter().find(is_real) {
         bail!(
@@ -169,24 +150,26 @@ fn check(replicas: &[u32], log_dirs: Option<&[String]>) -> anyhow::Result<()> {
 }
 
 /// Formats a plan with one partition per line.
-pub(super) fn render(assignments: impl Iterator<Item = Assignment>) -> String {
-    let line = |Assignment { key, replicas }| {
-        let log_dirs = Value::from(vec![ANY_LOG_DIR; replicas.len()]);
+pub(super) fn render(assignments: Vec<Assignment>) -> String {
+    let line = |it: Assignment| {
+        let log_dirs = Value::from(vec![ANY_LOG_DIR; it.replicas.len()]);
         format!(
             "\n  {{\"topic\":{},\"partition\":{},\"replicas\":{},\"log_dirs\":{log_dirs}}}",
-            Value::from(key.topic),
-            key.partition,
-            Value::from(replicas)
+            Value::from(it.topic),
+            it.partition,
+            Value::from(it.replicas)
         )
     };
-    let lines: Vec<String> = assignments.map(line).collect();
+    let lines: Vec<String> = assignments.into_iter().map(line).collect();
     format!("{{\"version\":1,\"partitions\":[{}\n]}}\n", lines.join(","))
 }
 
-impl Assignment {
-    pub(super) fn key(&self) -> Key {
-        self.key.clone()
-    }
+/// Returns the partitions of a plan, each with its old or its new replicas.
+pub(super) fn assignments(plan: &Plan, replicas: fn(&PlannedMove) -> &Vec<u32>) -> Vec<Assignment> {
+    let assign = |it: &PlannedMove| {
+        Assignment::new(it.topic_name.clone(), it.partition_id, replicas(it).clone())
+    };
+    plan.moves.iter().map(|it| assign(&it.step)).collect()
 }
 
 #[cfg(test)]
@@ -212,10 +195,15 @@ mod tests {
     #[test]
     fn plan_may_have_quoted_numbers_stray_spaces_and_no_version() {
         let text = r#"{"partitions":[{"topic":" a ","partition":"3","replicas":[" 2",1],"log_dirs":["ANY","any"]}]}"#;
-        let expected = Assignment {
-            key: Key::new("a", 3),
-            replicas: vec![2, 1],
-        };
+        let expected = Assignment::new("a".to_owned(), 3, vec![2, 1]);
+        assert_eq!(parse(text.as_bytes(), false).unwrap(), [expected]);
+    }
+
+    #[test]
+    fn plan_may_have_unknown_keys() {
+        let text = r#"{"note":"Proposed partition reassignment","topics":[],"partitions":[
+            {"topic":"a","partition":0,"replicas":[1],"observers":[2],"_why":{"ticket":7}}]}"#;
+        let expected = Assignment::new("a".to_owned(), 0, vec![1]);
         assert_eq!(parse(text.as_bytes(), false).unwrap(), [expected]);
     }
 
@@ -239,15 +227,9 @@ mod tests {
             ("```json\n{}\n```".to_owned(), "Markdown fence"),
             ("{}".to_owned(), "no \"partitions\""),
             (
-                with_entries(&format!("{good},{good}")),
-                "a:0: the partition is listed twice",
-            ),
-            (
                 with_entries(&format!("{good},")),
                 "trailing comma at line 1",
             ),
-            (entry(r#""replicas":[]"#), "is empty"),
-            (entry(r#""replicas":[1,1]"#), "broker 1 is listed twice"),
             (entry(r#""replicas":[-1]"#), "found `-1`"),
             (entry(r#""replicas":[1],"replicas":[2]"#), "duplicate field"),
             (
@@ -255,7 +237,7 @@ mod tests {
                 "'/data/1'",
             ),
             (entry(r#""replicas":[1],"log_dirs":[]"#), "differ in length"),
-            (entry(r#""replicas":[1],"logDirs":[]"#), "`logDirs`"),
+            (entry(r#""replica":[1]"#), "missing field `replicas`"),
         ] {
             let error = format!("{:#}", parse(text.as_bytes(), false).unwrap_err());
             assert!(error.contains(cause), "{text}: {error}");
@@ -282,12 +264,9 @@ mod tests {
             bom in "\u{feff}?",
             newline in "\r?\n",
         ) {
-            let assignment = |((topic, partition), replicas)| Assignment {
-                key: Key { topic, partition },
-                replicas,
-            };
+            let assignment = |((topic, number), replicas)| Assignment::new(topic, number, replicas);
             let plan: Vec<Assignment> = drawn.into_iter().map(assignment).collect();
-            let text = format!("{bom}{}", render(plan.iter().cloned()).replace('\n', &newline));
+            let text = format!("{bom}{}", render(plan.clone()).replace('\n', &newline));
             for bytes in [
                 text.as_bytes().to_vec(),
                 text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
@@ -303,7 +282,7 @@ mod tests {
             let mut bytes = with_entries(entry).into_bytes();
             bytes[at] = byte;
             if let Ok(plan) = parse(&bytes, false) {
-                prop_assert_eq!(&parse(render(plan.iter().cloned()).as_bytes(), false).unwrap(), &plan);
+                prop_assert_eq!(&parse(render(plan.clone()).as_bytes(), false).unwrap(), &plan);
             }
         }
     }

@@ -4,14 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::value_parser;
+use dmq_api::rest::jobs::{PER_BROKER, WAVE_SIZE};
 use dmq_api::rest::planning::{Goal, PlanSpec};
 
-use super::api::Api;
 use crate::commands::topic_lookup;
+use crate::connect::Connection;
 use crate::{checks, units};
-
-const WAVE_SIZE: u16 = 50;
-const PER_BROKER: u16 = 10;
 
 /// The options of every command that executes a plan.
 #[derive(clap::Args)]
@@ -25,7 +23,10 @@ pub(crate) struct PlanFlags {
     /// Write a plan that undoes the moves to this file, unless the file exists already.
     #[arg(long, value_name = "FILE")]
     pub(super) save_rollback: Option<PathBuf>,
-    /// Fail if the moves take longer than this, such as 30m. Those that have started continue.
+    /// Submit the job and exit, instead of waiting for it. `jobs list` shows its progress.
+    #[arg(long, conflicts_with = "max_wait")]
+    pub(super) detach: bool,
+    /// Pause the job and fail if it takes longer than this, such as 30m. Started moves continue.
     #[arg(long, value_name = "DURATION", value_parser = units::duration)]
     pub(super) max_wait: Option<Duration>,
     #[command(flatten)]
@@ -38,10 +39,10 @@ pub(crate) struct Flags {
     #[command(flatten)]
     pub(crate) plan: PlanFlags,
     /// Limit the copying to this many bytes per second per broker, for example 50MB or 1.5GiB/s.
-    /// Defaults to the throttle that another or an interrupted dmqctl has set, if any.
+    /// Defaults to the throttle of an unfinished job, if any.
     #[arg(long, value_name = "RATE", value_parser = units::rate)]
     pub(super) throttle: Option<u64>,
-    /// Copy at full speed, even if an interrupted dmqctl has left a throttle.
+    /// Copy at full speed, even if an unfinished job has a throttle.
     #[arg(long, conflicts_with = "throttle")]
     pub(super) no_throttle: bool,
     /// Copy at most this many partitions at a time.
@@ -89,11 +90,15 @@ impl From<PlanFlags> for Flags {
 
 impl Topics {
     /// Returns a goal for these topics. Moves in progress are listed by name, so IDs are resolved.
-    pub(crate) async fn spec(self, api: Api<'_>, goal: Goal) -> anyhow::Result<PlanSpec> {
+    pub(crate) async fn spec(
+        self,
+        connection: &Connection,
+        goal: Goal,
+    ) -> anyhow::Result<PlanSpec> {
         let (mut included, mut excluded) = (self.included, self.excluded);
         let names = included.iter_mut().chain(&mut excluded);
         for name in names.filter(|it| !is_pattern(it)) {
-            *name = api.topic(name).await?.topic_name;
+            *name = topic_lookup::latest(connection, name).await?.topic_name;
         }
         let mut spec = PlanSpec::default();
         spec.goal = goal;
@@ -101,6 +106,14 @@ impl Topics {
         spec.excluded_topics = Some(excluded).filter(|names| !names.is_empty());
         Ok(spec)
     }
+}
+
+/// Returns the flag that sets exactly this rate.
+pub(crate) fn throttle_flag(rate: u64) -> String {
+    let mut units = [(1_000_000, "MB"), (1_000, "KB")].into_iter();
+    let unit = units.find(|(factor, _)| rate.is_multiple_of(*factor));
+    let (factor, unit) = unit.unwrap_or((1, ""));
+    format!("--throttle {}{unit}", rate / factor)
 }
 
 pub(crate) fn is_pattern(name: &str) -> bool {

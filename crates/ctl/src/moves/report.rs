@@ -3,15 +3,13 @@
 use std::fs;
 
 use anyhow::Context as _;
+use dmq_api::rest::jobs::Job;
 use dmq_api::rest::planning::{BrokerChange, Goal, Plan};
-use dmq_api::rest::plans::PlannedMove;
 use dmq_api::rest::sizes::ByteSize;
 use serde::Serialize;
 
-use super::PlanFlags;
-use super::file::{self, Assignment};
-use super::replicas::{added, key};
-use super::source::Source;
+use super::replicas::without;
+use super::{PlanFlags, file};
 use crate::output::{Format, counted, joined, line, or_dash, period, print_stderr, write};
 use crate::sizes::{bytes_cell, sizes_unknown};
 use crate::table::Table;
@@ -26,19 +24,15 @@ struct Report<'a> {
     #[serde(flatten)]
     plan: &'a Plan,
     replicas_to_copy: usize,
-    /// Includes the moves of an earlier run that this one waited for. Omitted in a dry run.
+    /// Includes the moves of an earlier run that this one waited for. Omitted unless it waited.
     #[serde(skip_serializing_if = "Option::is_none")]
-    completed_moves: Option<usize>,
+    completed_moves: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    job_id: Option<u64>,
 }
 
 /// Writes the files that the flags ask for.
 pub(super) fn save(plan: &Plan, flags: &PlanFlags) -> anyhow::Result<()> {
-    let render = |replicas: fn(&PlannedMove) -> Vec<u32>| {
-        file::render(plan.moves.iter().map(|it| Assignment {
-            key: key(&it.step),
-            replicas: replicas(&it.step),
-        }))
-    };
     if let Some(path) = &flags.save_rollback {
         // A resumed run plans only the remaining moves, so its rollback would be incomplete.
         if path.exists() {
@@ -47,34 +41,35 @@ pub(super) fn save(plan: &Plan, flags: &PlanFlags) -> anyhow::Result<()> {
                 path.display()
             ));
         } else {
-            fs::write(path, render(|step| step.from.clone()))
+            fs::write(path, file::render(file::assignments(plan, |it| &it.from)))
                 .with_context(|| format!("failed to write {}", path.display()))?;
         }
     }
     if let Some(path) = &flags.save_plan {
-        fs::write(path, render(|step| step.to.clone()))
+        fs::write(path, file::render(file::assignments(plan, |it| &it.to)))
             .with_context(|| format!("failed to write {}", path.display()))?;
     }
     Ok(())
 }
 
-/// Prints the warnings other than the checks, and says if the plan could not see sizes.
-pub(super) fn warn(plan: &Plan, source: &Source) {
+/// Prints the notes and the warnings other than checks, and says if the plan could not see sizes.
+pub(super) fn warn(plan: &Plan, goal: Goal) {
     for warning in plan.warnings.iter().filter(|it| !plan.checks.contains(it)) {
         print_stderr(&format!("warning: {warning}"));
     }
     if let Some(reason) = plan
         .unknown_reason
         .as_ref()
-        .filter(|_| !source.only_reorders())
+        .filter(|_| !matches!(goal, Goal::Demote | Goal::RebalanceLeaders))
         .filter(|reason| !plan.checks.iter().any(|it| it.contains(reason.as_str())))
     {
         print_stderr(&sizes_unknown(reason));
     }
+    print_stderr(&plan.notes.join("\n"));
 }
 
 pub(super) fn dry_run(plan: &Plan, format: Format) -> anyhow::Result<()> {
-    print(plan, None, format, || {
+    print(plan, None, None, format, || {
         if format == Format::Wide && !plan.moves.is_empty() {
             format.table(&moves(plan))?;
             line("")?;
@@ -92,33 +87,54 @@ pub(super) fn announce(plan: &Plan) {
     }
 }
 
+pub(super) fn detached(plan: &Plan, job: &Job, format: Format) -> anyhow::Result<()> {
+    let id = job.id;
+    if plan.skipped > 0 {
+        print_stderr(&format!(
+            "warning: {} cannot move. Unless that changes, job {id} will fail after its other moves.",
+            counted(plan.skipped, "partition")
+        ));
+    }
+    if format == Format::Name {
+        return line(&id.to_string());
+    }
+    print(plan, Some(id), None, format, || {
+        line(&format!(
+            "job {id} submitted; follow it with `jobs wait {id}`"
+        ))
+    })
+}
+
 pub(super) fn finished(
     plan: &Plan,
-    completed: usize,
-    source: &Source,
+    job: &Job,
+    completed: u64,
     format: Format,
 ) -> anyhow::Result<()> {
-    let outcome = match (source.is(Goal::Demote), source.is_partial()) {
+    let spec = &job.plan;
+    let is_partial = spec.topics.is_some() || spec.excluded_topics.is_some();
+    let outcome = match (spec.goal == Goal::Demote, is_partial) {
         (true, false) => "demoted",
         (true, true) => "leads no partition of the selected topics",
         (false, false) => "drained",
         (false, true) => "has no replica of the selected topics, and stays cordoned",
     };
-    if source.is(Goal::Demote) {
+    if spec.goal == Goal::Demote {
         print_stderr(
             "To undo this, run `brokers uncordon` for each broker, and then `rebalance \
              --leaders-only`.",
         );
     }
-    print(plan, Some(completed), format, || {
+    print(plan, Some(job.id), Some(completed), format, || {
         line(&format!("{} reassigned", counted(completed, "partition")))?;
-        (source.brokers().iter()).try_for_each(|id| line(&format!("broker {id} {outcome}")))
+        (spec.brokers.iter().flatten()).try_for_each(|id| line(&format!("broker {id} {outcome}")))
     })
 }
 
 fn print(
     plan: &Plan,
-    completed_moves: Option<usize>,
+    job_id: Option<u64>,
+    completed_moves: Option<u64>,
     format: Format,
     human: impl FnOnce() -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
@@ -129,12 +145,14 @@ fn print(
         plan,
         replicas_to_copy: replicas_to_copy(plan),
         completed_moves,
+        job_id,
     };
     format.one(&report, "", human)
 }
 
 fn replicas_to_copy(plan: &Plan) -> usize {
-    plan.moves.iter().flat_map(|it| added(&it.step)).count()
+    let steps = plan.moves.iter().map(|it| &it.step);
+    steps.map(|it| without(&it.to, &it.from).len()).sum()
 }
 
 fn summary(plan: &Plan) -> String {
@@ -166,12 +184,17 @@ fn loads(plan: &Plan, is_wide: bool) -> Table {
         ];
         if has_sizes {
             let [before, after] = [broker.bytes_before, broker.bytes_after].map(bytes_cell);
-            let disk = broker.disk_percent_after.map(|it| format!("{it}%"));
+            let disk = broker.fullest_directory_percent.map(|it| format!("{it}%"));
             cells.extend([format!("{before} -> {after}"), or_dash(disk)]);
+            cells.push(or_dash(broker.fullest_directory.as_ref()));
         }
         cells
     });
-    let sizes = if has_sizes { "SIZE DISK-AFTER" } else { "" };
+    let sizes = if has_sizes {
+        "SIZE DISK-AFTER DIRECTORY"
+    } else {
+        ""
+    };
     Table::new(&format!("BROKER RACK REPLICAS LEADERS {sizes}"), "", rows)
 }
 
@@ -240,13 +263,14 @@ mod tests {
         );
         let (bytes, broker) = (Some(115_000_000), &mut plan.brokers[0]);
         (broker.bytes_before, broker.bytes_after) = (Some(0), bytes);
-        broker.disk_percent_after = Some(12);
+        (broker.disk_percent_after, broker.fullest_directory_percent) = (Some(6), Some(12));
+        broker.fullest_directory = Some("/d2".to_owned());
         (plan.moves[0].bytes, plan.bytes, plan.sizes_age_ms) = (bytes, bytes, Some(4000));
         assert_eq!(
             text(&plan),
             "TOPIC PARTITION FROM TO TO-COPY t1 0 1 7 115MB BROKER RACK REPLICAS LEADERS SIZE \
-             DISK-AFTER 7 - 0 -> 1 0 -> 0 0B -> 115MB 12% 1 partition to reassign, 1 replica to \
-             copy (115 MB, measured 4s ago)."
+             DISK-AFTER DIRECTORY 7 - 0 -> 1 0 -> 0 0B -> 115MB 12% /d2 1 partition to reassign, 1 \
+             replica to copy (115 MB, measured 4s ago)."
         );
     }
 }

@@ -4,16 +4,19 @@
 //! is Kafka's and has no room to name the run that wrote it, so the cluster's state must tell.
 
 use std::collections::BTreeMap;
+use std::path::{self, Path};
 
-use dmq_api::rest::planning::Plan;
+use dmq_api::rest::controller::CompactClusterResponse;
+use dmq_api::rest::planning::{Assignment, Goal, Plan, PlanSpec};
 use dmq_api::rest::topics::{PartitionResponse, TopicResponse};
 
-use super::file::Assignment;
-use super::replicas::{Key, is_moving, is_same_set, key, sources, target};
-use super::source::Source;
+use super::file;
+use super::replicas::{is_same_set, target, without};
+use crate::connect::{Connection, Freshness};
+use crate::output::counted;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+enum Verdict {
     Undoes,
     /// An interrupted run of this goal wrote it, and the new plan moves this many other partitions.
     Lacks(usize),
@@ -21,29 +24,57 @@ pub(super) enum Verdict {
     Unrelated(usize),
 }
 
-pub(super) fn judge(
-    saved: &[Assignment],
-    plan: &Plan,
-    source: &Source,
-    topics: &[TopicResponse],
-) -> Verdict {
+/// Adds a warning or a check to the plan, unless the file at `path` undoes it.
+pub(super) async fn review(
+    connection: &Connection,
+    path: &Path,
+    spec: &PlanSpec,
+    plan: &mut Plan,
+) -> anyhow::Result<()> {
+    // Reading a device, or the name `-`, could wait for input.
+    let saved = if path.is_file() {
+        file::read(&path::absolute(path)?, true).unwrap_or_default()
+    } else {
+        Vec::new()
+    };
+    let cluster = connection.read_at("/cluster?compact=true", Freshness::Latest);
+    let (CompactClusterResponse { topics, .. }, path) = (cluster.await?, path.display());
+    match judge(&saved, plan, spec, &topics) {
+        Verdict::Undoes => {}
+        Verdict::Lacks(count) => plan.warnings.push(format!(
+            "{path} does not undo the moves of {} that the first plan left alone",
+            counted(count, "partition")
+        )),
+        Verdict::Unrelated(count) => {
+            let check = format!(
+                "{path} exists already and does not undo {}, which would have no rollback plan; \
+                 give --save-rollback a new file",
+                counted(count, "move")
+            );
+            plan.warnings.push(check.clone());
+            plan.checks.push(check);
+        }
+    }
+    Ok(())
+}
+
+fn judge(saved: &[Assignment], plan: &Plan, spec: &PlanSpec, topics: &[TopicResponse]) -> Verdict {
     let topics: BTreeMap<&str, &TopicResponse> =
         (topics.iter().map(|it| (it.topic_name.as_str(), it))).collect();
-    let partition = |key: &Key| {
-        let topic = topics.get(key.topic.as_str())?;
-        topic.partitions.get(key.partition as usize)
+    let partition = |topic: &str, number: u32| topics.get(topic)?.partitions.get(number as usize);
+    let originals: BTreeMap<(&str, u32), &[u32]> = (saved.iter())
+        .map(|it| ((it.topic.as_str(), it.partition), it.replicas.as_slice()))
+        .collect();
+    let started_from = |replicas: &[u32], it: &PartitionResponse| {
+        let is_moving = !it.adding_replicas.is_empty() || !it.removing_replicas.is_empty();
+        is_moving && is_same_set(replicas, &without(&it.replicas, &it.adding_replicas))
     };
-    let originals: BTreeMap<&Key, &[u32]> =
-        (saved.iter().map(|it| (&it.key, it.replicas.as_slice()))).collect();
     let (mut missing, mut different) = (0, 0);
     for step in plan.moves.iter().map(|it| &it.step) {
-        let key = key(step);
-        let started_from = |replicas: &[u32], it: &PartitionResponse| {
-            is_moving(it) && is_same_set(replicas, &sources(it))
-        };
-        match originals.get(&key) {
+        let current = partition(&step.topic_name, step.partition_id);
+        match originals.get(&(step.topic_name.as_str(), step.partition_id)) {
             Some(replicas) if *replicas == step.from => {}
-            Some(replicas) if partition(&key).is_some_and(|it| started_from(replicas, it)) => {}
+            Some(replicas) if current.is_some_and(|it| started_from(replicas, it)) => {}
             Some(_) => different += 1,
             None => missing += 1,
         }
@@ -54,10 +85,15 @@ pub(super) fn judge(
     // A goal is planned again, and may then choose other partitions. An interrupted run leaves some
     // of its partitions moved and others not, unlike a run that completed or never started. A
     // file that undoes none of the moves is no use to this plan, whichever run wrote it.
-    let has_moved = |it: &Assignment| Some(target(partition(&it.key)?) != it.replicas);
-    let is_resumed = source.spec().is_some()
+    let has_moved =
+        |it: &Assignment| Some(target(partition(&it.topic, it.partition)?) != it.replicas);
+    let is_covered = |it: &Assignment| {
+        let has_any = |ids: &Vec<u32>| ids.iter().any(|id| it.replicas.contains(id));
+        spec.selects(&it.topic) && spec.brokers.as_ref().is_none_or(has_any)
+    };
+    let is_resumed = spec.goal != Goal::Assignments
         && missing + different < plan.moves.len()
-        && saved.iter().all(|it| source.covers(&it.key, &it.replicas))
+        && saved.iter().all(is_covered)
         && [true, false]
             .iter()
             .all(|state| saved.iter().any(|it| has_moved(it) == Some(*state)));
@@ -70,7 +106,7 @@ pub(super) fn judge(
 
 #[cfg(test)]
 mod tests {
-    use dmq_api::rest::planning::{Move, PlanSpec};
+    use dmq_api::rest::planning::Move;
     use proptest::prelude::*;
     use serde_json::{Value, json};
 
@@ -79,19 +115,18 @@ mod tests {
 
     /// Judges a file that has the partitions `saved` on broker 1. The plan moves `planned` from
     /// their current replicas.
-    fn judged(source: &Source, saved: &[u32], state: &[Value], planned: &[u32]) -> Verdict {
+    fn judged(spec: &PlanSpec, saved: &[u32], state: &[Value], planned: &[u32]) -> Verdict {
         let topic = topic(state);
-        let saved = saved.iter().map(|number| Assignment {
-            key: Key::new("t1", *number),
-            replicas: vec![1],
-        });
+        let saved = saved
+            .iter()
+            .map(|it| Assignment::new("t1".to_owned(), *it, vec![1]));
         let mut plan = Plan::default();
         for &number in planned {
             let from = target(&topic.partitions[number as usize]);
             plan.moves
                 .push(Move::new(step(1, number, &from, &[9]), None));
         }
-        judge(&saved.collect::<Vec<_>>(), &plan, source, &[topic])
+        judge(&saved.collect::<Vec<_>>(), &plan, spec, &[topic])
     }
 
     fn on(broker: u32) -> Value {
@@ -104,12 +139,10 @@ mod tests {
 
     #[test]
     fn rollback_of_another_move_is_unrelated() {
-        let (all, file) = (Source::Goal(PlanSpec::default()), Source::File([].into()));
-        let mut drain = PlanSpec::default();
-        drain.brokers = Some(vec![3]);
-        let drain = Source::Goal(drain);
+        let [all, mut file, mut drain] = <[PlanSpec; 3]>::default();
+        (file.goal, drain.brokers) = (Goal::Assignments, Some(vec![3]));
         let state = [on(2), moving(), on(1), on(1), on(3)];
-        for (source, saved, planned, expected) in [
+        for (spec, saved, planned, expected) in [
             (&all, &[][..], &[2][..], Verdict::Unrelated(1)),
             // A completed move of other partitions, and then of the same one.
             (&all, &[0], &[2, 3], Verdict::Unrelated(2)),
@@ -124,7 +157,7 @@ mod tests {
             (&all, &[0, 2], &[2, 3], Verdict::Lacks(1)),
             (&file, &[1, 2], &[1, 2], Verdict::Undoes),
         ] {
-            let verdict = judged(source, saved, &state, planned);
+            let verdict = judged(spec, saved, &state, planned);
             assert_eq!(verdict, expected, "{saved:?} {planned:?}");
         }
     }
@@ -146,8 +179,8 @@ mod tests {
                 0 => Verdict::Undoes,
                 count => Verdict::Lacks(count),
             };
-            let source = Source::Goal(PlanSpec::default());
-            prop_assert_eq!(judged(&source, &saved, &state, &planned), expected);
+            let spec = PlanSpec::default();
+            prop_assert_eq!(judged(&spec, &saved, &state, &planned), expected);
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Connections to the nodes through `kubectl port-forward`.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -14,12 +15,14 @@ use futures::future::join_all;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader, copy, sink};
 use tokio::process::Child;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::kubectl::{Kubectl, name_of};
 use crate::connect::{Access, Connection};
 use crate::contexts::variable;
 use crate::options::Options;
+
+const REOPEN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Opens port-forwards to the pods of one quorum.
 pub(super) struct Forwarder<'a> {
@@ -28,8 +31,14 @@ pub(super) struct Forwarder<'a> {
     pub(super) options: Options,
 }
 
-/// A connection and its port-forward process, which is killed on drop.
-type ForwardedConnection = (Connection, Child);
+/// A port-forward, whose process is killed on drop.
+pub(super) struct Forward {
+    child: Child,
+    local_port: u16,
+    pod_port: u16,
+}
+
+type ForwardedConnection = (Connection, Forward);
 
 impl Forwarder<'_> {
     /// Connects to a node's controller port, which forwards every request to the controller. With
@@ -38,16 +47,8 @@ impl Forwarder<'_> {
         &self,
         as_admin: bool,
     ) -> anyhow::Result<ForwardedConnection> {
-        let mut pods = self.kubectl.pods(self.cluster).await?;
-        pods.retain(|pod| pod["status"]["phase"] == "Running");
-        pods.sort_by_key(|pod| {
-            (
-                !pod["metadata"]["deletionTimestamp"].is_null(),
-                pod["metadata"]["labels"][label::CONTROLLER].is_null(),
-            )
-        });
         let mut last = anyhow!("no pod is running");
-        for pod in &pods {
+        for pod in &self.candidates().await? {
             match self.through(pod, as_admin).await {
                 Ok(forwarded) => return Ok(forwarded),
                 Err(error) => last = error,
@@ -58,6 +59,35 @@ impl Forwarder<'_> {
             in_one_line(&last),
             self.cluster.instance()
         )
+    }
+
+    /// Replaces a port-forward whenever it ends, as it does with its pod and on Ctrl-C. The local
+    /// port stays the same, so the client's retries find the new one.
+    pub(super) async fn keep_open(&self, mut forward: Forward) -> Infallible {
+        loop {
+            let _ = forward.child.wait().await;
+            for pod in self.candidates().await.unwrap_or_default() {
+                let opened = self.forward(name_of(&pod), forward.local_port, forward.pod_port);
+                if let Ok(opened) = opened.await {
+                    forward = opened;
+                    break;
+                }
+            }
+            sleep(REOPEN_INTERVAL).await;
+        }
+    }
+
+    /// Returns the running pods, with the controller first and the terminating ones last.
+    async fn candidates(&self) -> anyhow::Result<Vec<Value>> {
+        let mut pods = self.kubectl.pods(self.cluster).await?;
+        pods.retain(|pod| pod["status"]["phase"] == "Running");
+        pods.sort_by_key(|pod| {
+            (
+                !pod["metadata"]["deletionTimestamp"].is_null(),
+                pod["metadata"]["labels"][label::CONTROLLER].is_null(),
+            )
+        });
+        Ok(pods)
     }
 
     /// Returns each node's view of the quorum, or the error from querying it, keyed by pod name.
@@ -102,10 +132,10 @@ impl Forwarder<'_> {
             .as_str()
             .is_some_and(|mode| mode != "disabled");
         let needs_token = as_admin || protection["accounts"] == true;
-        let (token, ca_pem, (local, child)) = tokio::try_join!(
+        let (token, ca_pem, forward) = tokio::try_join!(
             self.token(needs_token),
             self.ca_pem(has_tls),
-            self.forward(name_of(pod), port)
+            self.forward(name_of(pod), 0, port)
         )?;
         // The certificate is issued for the Service's DNS name.
         let host = format!(
@@ -113,6 +143,7 @@ impl Forwarder<'_> {
             self.cluster.instance(),
             self.cluster.in_namespace()
         );
+        let local = forward.local_port;
         let url = if has_tls {
             format!("https://{host}:{local}")
         } else {
@@ -125,7 +156,7 @@ impl Forwarder<'_> {
             tls: tls.context("cannot load the quorum's client CA")?,
             forwarded_host: Some(host),
         };
-        Ok((Connection::open(&access, self.options).await?, child))
+        Ok((Connection::open(&access, self.options).await?, forward))
     }
 
     async fn token(&self, is_needed: bool) -> anyhow::Result<Option<String>> {
@@ -155,13 +186,13 @@ impl Forwarder<'_> {
             .map(Some)
     }
 
-    /// Starts a port-forward and returns the local port that `kubectl` chose.
-    async fn forward(&self, pod: &str, port: u16) -> anyhow::Result<(u16, Child)> {
+    /// Starts a port-forward. If `local_port` is 0, `kubectl` chooses it.
+    async fn forward(&self, pod: &str, local_port: u16, pod_port: u16) -> anyhow::Result<Forward> {
         let mut command = self.kubectl.command(&[
             "port-forward",
             "--address=127.0.0.1",
             pod,
-            &format!(":{port}"),
+            &format!("{local_port}:{pod_port}"),
         ]);
         let mut child = command
             .stdout(Stdio::piped())
@@ -186,10 +217,12 @@ impl Forwarder<'_> {
         tokio::spawn(async move { copy(&mut output, &mut sink()).await });
         // The first line looks like `Forwarding from 127.0.0.1:40123 -> 8080`.
         let local = first.split([':', ' ']).find_map(|word| word.parse().ok());
-        Ok((
-            local.with_context(|| format!("no local port in kubectl's output: {first}"))?,
+        Ok(Forward {
+            local_port: local
+                .with_context(|| format!("no local port in kubectl's output: {first}"))?,
+            pod_port,
             child,
-        ))
+        })
     }
 }
 

@@ -3,8 +3,7 @@
 use dmq_api::rest::planning::Goal;
 
 use crate::connect::Connection;
-use crate::moves::api::Api;
-use crate::moves::{Flags, Job, Topics};
+use crate::moves::{Flags, Submission, Topics};
 use crate::output::Format;
 
 #[derive(clap::Args)]
@@ -26,9 +25,8 @@ impl Selection {
     ) -> anyhow::Result<()> {
         self.ids.sort_unstable();
         self.ids.dedup();
-        let api = Api::new(connection);
-        let mut spec = self.topics.spec(api, goal).await?;
+        let mut spec = self.topics.spec(connection, goal).await?;
         spec.brokers = Some(self.ids);
-        Job::new(api, &flags).run(spec, format).await
+        Box::pin(Submission::new(connection, &flags, spec).run(format)).await
     }
 }

@@ -4,20 +4,24 @@ use std::collections::BTreeSet;
 
 use anyhow::{bail, ensure};
 use clap::ArgGroup;
+use dmq_api::rest::batch::{BatchResponse, CancelReassignmentsRequest, PartitionItem};
+use dmq_api::rest::jobs::{Job, JobState};
 use dmq_api::rest::planning::{Goal, PlanSpec};
-use dmq_api::rest::topics::PartitionResponse;
+use dmq_api::rest::progress::MoveProgress;
+use http::Method;
 
-use super::print;
+use super::{key, print, release_throttles};
+use crate::commands::{jobs, topic_lookup};
+use crate::connect::Connection;
+use crate::hints::has_code;
 use crate::moves::Topics;
-use crate::moves::api::Api;
-use crate::moves::blockers::{self, Brokers};
 use crate::moves::flags::is_pattern;
-use crate::moves::limit::removal_note;
 use crate::moves::replicas::Key;
 use crate::output::{Format, counted, listed, print_stderr};
 
 /// How often `cancel` looks for moves that started while it was cancelling the others.
 const PASSES_MAX: usize = 10;
+const BATCH_MAX: usize = 500;
 
 #[derive(clap::Args)]
 #[command(
@@ -32,7 +36,7 @@ pub(crate) struct Cancel {
     /// Cancel the moves that copy to this broker or wait for it. Moves away from it continue.
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     broker: Vec<u32>,
-    /// Cancel all reassignments.
+    /// Cancel all reassignments and all unfinished jobs.
     #[arg(long, conflicts_with_all = ["included", "broker"])]
     all: bool,
 }
@@ -43,52 +47,49 @@ struct Filter {
     brokers: Vec<u32>,
 }
 
+/// The partitions that the command has dealt with.
+#[derive(Default)]
+struct Attempts {
+    tried: BTreeSet<Key>,
+    cancelled: BTreeSet<Key>,
+    failures: Vec<String>,
+}
+
 impl Cancel {
-    pub(super) async fn run(self, api: Api<'_>, format: Format) -> anyhow::Result<()> {
-        let filter = self.filter(api).await?;
-        let (mut tried, mut cancelled, mut failures) =
-            (BTreeSet::new(), BTreeSet::new(), Vec::new());
-        let (mut reverting, mut leaving) = (0, 0);
+    pub(super) async fn run(self, connection: &Connection, format: Format) -> anyhow::Result<()> {
+        let mut jobs = jobs::list(connection).await?;
+        jobs.retain(|job| self.all && self.topics.excluded.is_empty() && !job.state.is_finished());
+        let (filter, mut attempts) = (self.filter(connection).await?, Attempts::default());
+        for job in &jobs {
+            attempts.cancel_job(connection, job).await?;
+        }
+        let (mut is_reverting, mut leaving) = (false, 0);
         for _ in 0..PASSES_MAX {
-            let (mut moving, brokers) = (api.moving().await?, api.brokers().await?);
-            reverting = moving.keys().filter(|key| cancelled.contains(*key)).count();
-            moving.retain(|key, _| filter.selects(key) && !tried.contains(key));
-            let (selected, others): (Vec<_>, Vec<_>) =
-                (moving.into_iter()).partition(|(_, it)| filter.selects_move(it, &brokers));
-            let is_leaving = |it: &PartitionResponse| filter.has_any(&it.removing_replicas);
-            leaving = others.iter().filter(|(_, it)| is_leaving(it)).count();
-            let keys: Vec<Key> = selected.into_iter().map(|(key, _)| key).collect();
-            if keys.is_empty() {
+            let mut moves = connection.client.all_progress().await?.body.moves;
+            is_reverting = moves.iter().any(|it| attempts.cancelled.contains(&key(it)));
+            moves.retain(|it| filter.selects(it) && !attempts.tried.contains(&key(it)));
+            let others = moves.extract_if(.., |it| !filter.selects_broker(it));
+            leaving = others
+                .filter(|it| filter.has_any(&it.removing_replicas))
+                .count();
+            if moves.is_empty() {
                 break;
             }
-            tried.extend(keys.iter().cloned());
-            let errors = api.cancel(&keys).await?;
-            for (key, error) in keys.into_iter().zip(errors) {
-                match error {
-                    None => {
-                        cancelled.insert(key);
-                    }
-                    // The move has just completed, or its topic was deleted.
-                    Some(it) if it.code == "NO_REASSIGNMENT_IN_PROGRESS" || it.status == 404 => {}
-                    Some(error) => failures.push(format!("{key}: {}", error.detail)),
-                }
+            for batch in moves.chunks(BATCH_MAX) {
+                attempts.cancel_moves(connection, batch).await?;
             }
         }
-        if let Some(rate) = api.release_throttles().await? {
-            print_stderr(&removal_note(rate));
-        }
+        release_throttles(connection, jobs.iter().find_map(|job| job.throttle)).await?;
+        let (cancelled, failures) = (attempts.cancelled, attempts.failures);
         if leaving > 0 {
             print_stderr(&format!(
                 "Left {} away from the broker in progress. Use --topic or --all to cancel those.",
                 counted(leaving, "move")
             ));
-        } else if cancelled.is_empty() && failures.is_empty() {
-            print_stderr(
-                "No such move is in progress. A dmqctl that is between two moves keeps running, so \
-                 stop it with Ctrl-C.",
-            );
+        } else if cancelled.is_empty() && failures.is_empty() && jobs.is_empty() {
+            print_stderr("No such move is in progress. To stop a job, see `jobs list`.");
         }
-        if reverting > 0 {
+        if is_reverting {
             print_stderr(
                 "Some partitions keep a new replica until their original ones are in sync. Run \
                  `reassignments wait` to wait for that.",
@@ -103,14 +104,14 @@ impl Cancel {
         print(&cancelled, "cancelled", format)
     }
 
-    async fn filter(self, api: Api<'_>) -> anyhow::Result<Filter> {
-        let topics = self.topics.spec(api, Goal::default()).await?;
+    async fn filter(self, connection: &Connection) -> anyhow::Result<Filter> {
+        let topics = self.topics.spec(connection, Goal::default()).await?;
         if let Some(number) = self.partition {
             let name = match topics.topics.as_deref() {
                 Some([name]) if !is_pattern(name) => name,
                 _ => bail!("--partition needs exactly one --topic, which cannot be a pattern"),
             };
-            let count = api.topic(name).await?.num_partitions;
+            let count = topic_lookup::latest(connection, name).await?.num_partitions;
             ensure!(
                 number < count,
                 "topic {name} has only {}, numbered from 0",
@@ -118,7 +119,7 @@ impl Cancel {
             );
         }
         if !self.broker.is_empty() {
-            let load = api.load().await?;
+            let load = connection.client.load().await?.body.brokers;
             for id in &self.broker {
                 ensure!(
                     load.iter().any(|broker| broker.id == *id),
@@ -134,17 +135,66 @@ impl Cancel {
     }
 }
 
+impl Attempts {
+    async fn cancel_job(&mut self, connection: &Connection, job: &Job) -> anyhow::Result<()> {
+        let left = match jobs::set_state(connection, job.id, JobState::Cancelled).await {
+            // It has just finished.
+            Err(error) if has_code(&error, "CONFLICT") => return Ok(()),
+            cancelled => cancelled?.moves,
+        };
+        print_stderr(&format!("Cancelled job {} ({}).", job.id, job.description));
+        for moving in &job.moves {
+            // A move that the job has not reverted is tried again, which reports the reason.
+            let is_same = |it: &MoveProgress| {
+                it.target_replicas == moving.target_replicas && key(it) == key(moving)
+            };
+            if !left.iter().any(is_same) {
+                self.tried.insert(key(moving));
+                self.cancelled.insert(key(moving));
+            }
+        }
+        Ok(())
+    }
+
+    async fn cancel_moves(
+        &mut self,
+        connection: &Connection,
+        moves: &[MoveProgress],
+    ) -> anyhow::Result<()> {
+        let items = moves.iter().map(|it| PartitionItem {
+            topic_name: it.topic_name.clone(),
+            partition_id: it.partition_id,
+        });
+        let (path, partitions) = ("/reassignments?ack=applied", items.collect());
+        let request = CancelReassignmentsRequest { partitions };
+        let sent = connection
+            .client
+            .write(Method::DELETE, path, Some(&request));
+        let response: BatchResponse = Box::pin(sent).await?.body;
+        for (key, result) in moves.iter().map(key).zip(response.results) {
+            match result.error {
+                None => self.cancelled.extend([key.clone()]),
+                // The move has just completed, or its topic was deleted.
+                Some(it) if it.code == "NO_REASSIGNMENT_IN_PROGRESS" || it.status == 404 => {}
+                Some(error) => self.failures.push(format!("{key}: {}", error.detail)),
+            }
+            self.tried.insert(key);
+        }
+        Ok(())
+    }
+}
+
 impl Filter {
-    fn selects(&self, key: &Key) -> bool {
-        self.topics.selects(&key.topic) && self.partition.is_none_or(|it| it == key.partition)
+    fn selects(&self, moving: &MoveProgress) -> bool {
+        self.topics.selects(&moving.topic_name)
+            && self.partition.is_none_or(|it| it == moving.partition_id)
     }
 
     /// A move away from a broker that has died restores the partition's replicas, so it must go on.
-    fn selects_move(&self, partition: &PartitionResponse, brokers: &Brokers) -> bool {
-        let mut waits = blockers::of(partition, brokers).into_iter();
+    fn selects_broker(&self, moving: &MoveProgress) -> bool {
         self.brokers.is_empty()
-            || self.has_any(&partition.adding_replicas)
-            || waits.any(|wait| self.brokers.contains(&wait.broker_id))
+            || self.has_any(&moving.adding_replicas)
+            || (moving.waiting_for.iter()).any(|wait| self.brokers.contains(&wait.broker_id))
     }
 
     fn has_any(&self, replicas: &[u32]) -> bool {

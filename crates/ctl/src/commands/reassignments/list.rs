@@ -1,17 +1,14 @@
-//! `reassignments list`: shows the moves in progress, and what an interrupted command has left.
+//! `reassignments list`: shows the moves in progress, and the unfinished jobs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use dmq_api::rest::brokers::BrokerResponse;
 use dmq_api::rest::health::PartitionStatus;
-use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress};
+use dmq_api::rest::progress::{CopyProgress, MoveProgress, Progress, Wait};
 use serde::Serialize;
 
-use crate::commands::partitions;
+use crate::commands::{jobs, partitions};
 use crate::connect::Connection;
-use crate::moves::blockers::{self, Brokers, JAVA_HINT, Wait};
-use crate::moves::leftovers;
-use crate::moves::meter;
+use crate::moves::progress::describe;
 use crate::moves::replicas::{target, without};
 use crate::output::{Format, counted, joined, or_dash, print_stderr};
 use crate::sizes::{age_cell, bytes_cell, sizes_unknown};
@@ -31,31 +28,30 @@ struct Row {
 
 pub(super) async fn run(connection: &Connection, format: Format) -> anyhow::Result<()> {
     let moving = partitions::list(connection, "reassigning=true").await?;
-    let brokers: Vec<BrokerResponse> = connection.read("/brokers").await?;
-    let brokers: Brokers = brokers.into_iter().map(|it| (it.id, it)).collect();
-    let progress = leftovers::progress(connection).await?;
-    let notes = leftovers::notes(connection, &progress).await?;
-    let rows = rows(moving, &brokers, &progress);
+    // The list must also work during an upgrade.
+    let reported = connection
+        .read::<Progress>("/reassignments/progress?all=true")
+        .await;
+    let progress = reported.unwrap_or_else(|error| {
+        print_stderr(&format!("warning: the progress is unknown: {error}"));
+        Progress::default()
+    });
+    let rows = rows(moving, &progress);
     format.list(&rows, &table(&rows, format), "reassignments")?;
     if !rows.is_empty() {
         if let Some(reason) = &progress.unknown_reason {
             print_stderr(&sizes_unknown(reason));
-        } else if let Some(text) = meter::describe(&progress.copy) {
+        } else if let Some(text) = describe(&progress.copy) {
             let count = counted(progress.moving_partitions, "move");
             print_stderr(&format!("{count} in progress; copied {text}"));
         }
     }
-    let waits: BTreeSet<&Wait> = rows.iter().flat_map(|row| &row.waiting_for).collect();
-    if waits.iter().any(|wait| wait.may_need_rejoin(&brokers)) {
-        print_stderr(JAVA_HINT);
-    }
-    for text in waits.iter().filter_map(|wait| wait.remedy()).chain(notes) {
-        print_stderr(&text);
-    }
+    jobs::print_remedies(&progress.waiting_for);
+    super::print_unfinished(connection).await;
     Ok(())
 }
 
-fn rows(moving: Vec<PartitionStatus>, brokers: &Brokers, progress: &Progress) -> Vec<Row> {
+fn rows(moving: Vec<PartitionStatus>, progress: &Progress) -> Vec<Row> {
     let by_key: BTreeMap<(&str, u32), &MoveProgress> = (progress.moves.iter())
         .map(|it| ((it.topic_name.as_str(), it.partition_id), it))
         .collect();
@@ -63,7 +59,7 @@ fn rows(moving: Vec<PartitionStatus>, brokers: &Brokers, progress: &Progress) ->
         let (topic, partition) = (status.row.topic_name.as_str(), &status.row.partition);
         let own = by_key.get(&(topic, partition.partition_id));
         Row {
-            waiting_for: blockers::of(partition, brokers),
+            waiting_for: own.map(|it| it.waiting_for.clone()).unwrap_or_default(),
             copy: own.map(|it| it.copy).unwrap_or_default(),
             age_ms: own.map(|it| it.age_ms),
             status,

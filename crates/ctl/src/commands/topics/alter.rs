@@ -9,9 +9,8 @@ use http::Method;
 use super::failed_write;
 use crate::commands::topic_lookup;
 use crate::connect::Connection;
-use crate::moves::api::Api;
 use crate::moves::flags::{is_pattern, pattern};
-use crate::moves::{Flags, Job, Topics};
+use crate::moves::{Flags, Submission, Topics};
 use crate::output::{Format, counted, line, print_stderr};
 
 /// Kafka finds the state of a group or transaction by hashing its ID over these topics' partitions.
@@ -28,6 +27,7 @@ const COORDINATOR_TOPICS: [&str; 3] = [
     mut_arg("no_throttle", |arg| arg.requires("replication_factor")),
     mut_arg("max_disk_percent", |arg| arg.requires("replication_factor")),
     mut_arg("accept_lower_min_isr", |arg| arg.requires("replication_factor")),
+    mut_arg("detach", |arg| arg.requires("replication_factor")),
     mut_arg("save_plan", |arg| arg.requires("replication_factor")),
     mut_arg("save_rollback", |arg| arg.requires("replication_factor"))
 )]
@@ -68,13 +68,12 @@ impl Alter {
             included: vec![self.name.clone()],
             excluded: self.exclude_topic.clone(),
         };
-        let api = Api::new(connection);
-        let mut spec = topics.spec(api, Goal::ReplicationFactor).await?;
+        let mut spec = topics.spec(connection, Goal::ReplicationFactor).await?;
         spec.replication_factor = Some(factor);
-        let mut job = Job::new(api, &self.flags);
+        let mut submission = Submission::new(connection, &self.flags, spec);
         if let Some(count) = self.partitions {
             // Partitions cannot be removed again, so an impossible factor or a check comes first.
-            job.confirm_ahead(spec.clone()).await?;
+            submission.confirm_ahead().await?;
             let topic = topic_lookup::latest(connection, &self.name).await?;
             let (_, done) = self.grow(connection, &topic, count).await?;
             print_stderr(&done);
@@ -82,7 +81,7 @@ impl Alter {
                 print_stderr("The plan covers only the partitions that already exist.");
             }
         }
-        job.run(spec, format).await
+        Box::pin(submission.run(format)).await
     }
 
     /// Adds partitions up to `count`, and describes the result. Having that many already is not an
