@@ -2,6 +2,7 @@
 //! reports its new replicas as in sync.
 
 mod checks;
+mod jobs;
 mod selection;
 mod throttles;
 
@@ -246,7 +247,6 @@ async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> any
     let mut stopped = start(&shell, "stopped", &raise("mixed")).await?;
     stopped.signal(Signal::TERM)?;
     stopped.wait().await?;
-    has(&stopped.output(), &["that needs --accept-lower-min-isr"]);
     complete(&rest, "mixed").await?;
     write_plan(&shell, "plan.json", &[("mixed", 3, &[103])])?;
     let skipped = ["cannot move", "--accept-lower-min-isr"];
@@ -255,9 +255,6 @@ async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> any
     assert!(!printed.contains("lowers it"), "{printed}");
     has(&printed, &skipped);
     assert!(moving(&rest).await?.is_empty());
-    let increase = format!("dmqctl {} --max-wait 5", raise("mixed"));
-    has(&shell.exits(1, &increase)?, &skipped);
-    assert!(moving(&rest).await?.is_empty());
     let accepted = "dmqctl reassignments execute plan.json --accept-lower-min-isr --dry-run";
     has(&shell.out(accepted)?, &["1 partition to reassign"]);
     let plan = shell.out("dmqctl reassignments execute plan.json --dry-run -o json")?;
@@ -265,9 +262,7 @@ async fn move_that_weakens_another_partition_is_skipped_unless_accepted() -> any
     let brokers = plan["brokers"].as_array().context("no brokers")?;
     assert!(brokers.iter().all(|it| it["before"] == it["after"]));
 
-    // A lowering that is in effect lets the increase resume, but excuses no other command.
-    let accepted = format!("{} --accept-lower-min-isr", raise("mixed"));
-    start(&shell, "accepted", &accepted).await?.kill()?;
+    // The job remembers which partitions it has grown, but that excuses no other command.
     let mut resumed = start(&shell, "resumed", &raise("mixed")).await?;
     for command in [
         "brokers drain 101 --topic",
@@ -311,17 +306,12 @@ async fn plan_file_is_validated_throttled_and_rolled_back() -> anyhow::Result<()
         &first.output(),
         &["audit:0 to 103,101", "same command again"],
     );
-    assert!(
-        throttles(&rest).await?.topics[0]
-            .follower
-            .starts_with("0:103,")
-    );
+    assert_eq!(throttles(&rest).await?.topics[0].follower, "0:103");
 
     let mut wait = start(&shell, "wait", "reassignments wait").await?;
     finish(&rest, &mut wait, 1).await?;
     assert_eq!(throttles(&rest).await?, ThrottlesResponse::default());
 
-    // The plan is complete, but `audit:0` finished unwatched and still needs its election.
     has(
         &shell.exits(0, &format!("dmqctl {execute}"))?,
         &["0 partitions reassigned", "exists already"],
@@ -397,6 +387,8 @@ async fn command_fails_after_its_other_moves_if_a_partition_cannot_move() -> any
     let (mut quorum, shell) = sample_quorum(1).await?;
     let rest = quorum.rest(1)?;
     quorum.fence_broker().await?;
+    let detached = shell.exits(0, "dmqctl brokers drain 103 --detach")?;
+    has(&detached, &["1 partition cannot move", "will fail"]);
     for (log, arguments) in [
         ("drain", "brokers drain 103"),
         ("alter", "topics alter sessions -r 2"),
@@ -488,8 +480,8 @@ async fn plan_file_skips_deleted_topics_and_fails_last_on_a_rejected_move() -> a
     has(
         &execute.output(),
         &[
-            "Skipping topic gone",
-            "2 moves done, 0 in progress and 1 not started",
+            "which was deleted",
+            "(failed) has 2 moves done",
             "rejected 1 move:",
             "sessions:0",
         ],
@@ -529,7 +521,7 @@ async fn topic_id_selects_the_moves_to_wait_for_and_to_cancel() -> anyhow::Resul
     assert!(moving(&rest).await?.is_empty());
     assert_eq!(second.wait().await?.code(), Some(1));
     let again = shell.exits(0, "dmqctl reassignments cancel --all")?;
-    has(&again, &["0 reassignments cancelled", "Ctrl-C"]);
+    has(&again, &["0 reassignments cancelled", "jobs list"]);
     Ok(())
 }
 

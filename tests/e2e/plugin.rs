@@ -1,7 +1,11 @@
 //! Tests `kubectl dmq` and `spec.monitoring` on a real cluster. Only the Prometheus Operator's CRDs
 //! are installed, not the operator itself.
 
+use std::os::unix::process::CommandExt as _;
+
+use anyhow::Context as _;
 use dmq_harness::kube::{Load, Namespace, Operator, Quorum, apply, get, until};
+use dmq_harness::local::Process;
 use dmq_harness::terminal::{Shell, save_picture, svg};
 use serde_json::Value;
 
@@ -27,7 +31,7 @@ fn plugin_inspects_and_manages_quorum() -> anyhow::Result<()> {
     user.rejected("status", "no DmqMetadataCluster")?;
     let quorum = Quorum::apply(user.ns, "meta", SPEC)?;
     quorum.wait_settled()?;
-    user.changes_topics()?;
+    user.changes_topics(&quorum)?;
 
     let closed = format!(
         "{SPEC}\n  replicas: 1\n  tls: {{clients: {{}}}}\n  auth: {{}}\n  pod: {{env: [{{name: MINE, value: {SECRET}}}]}}"
@@ -45,7 +49,7 @@ fn plugin_inspects_and_manages_quorum() -> anyhow::Result<()> {
 }
 
 impl User<'_> {
-    fn changes_topics(&self) -> anyhow::Result<()> {
+    fn changes_topics(&self, quorum: &Quorum) -> anyhow::Result<()> {
         // The load generator provides the fake brokers.
         let load = Load::start(self.ns, "load", "meta-controller")?;
         load.wait_more(1)?;
@@ -53,13 +57,46 @@ impl User<'_> {
             self.dmq("topics create orders -r 1")?,
             "topic orders created\n"
         );
+        // Fake brokers copy nothing, so this move lasts until its topic is deleted.
+        let alter = "exec kubectl-dmq topics alter orders -r 2 --throttle 1MB --timeout 60";
+        let mut command = self.shell.command(&format!("{alter} -n {}", self.ns));
+        let watcher = Process::start(command.process_group(0), self.shell.dir().join("move"))?;
+        prints(&watcher, "1 in progress")?;
+        let forwarded = until("a pod is the controller", || Ok(quorum.labelled()?.pop()))?;
         load.stop()?;
+        self.keeps_watching_and_pauses(quorum, &forwarded, watcher)?;
         let within = format!(
             "kubectl exec -n {} meta-1 -- dmqctl topics delete orders",
             self.ns
         );
         assert_eq!(self.shell.out(&within)?, "topic orders deleted\n");
         self.rejected("topics get orders", "UNKNOWN_TOPIC")
+    }
+
+    fn keeps_watching_and_pauses(
+        &self,
+        quorum: &Quorum,
+        pod: &str,
+        mut watcher: Process,
+    ) -> anyhow::Result<()> {
+        let id: u64 = self.dmq("jobs list -o name")?.trim().parse()?;
+        self.shell
+            .out(&format!("kubectl delete pod {pod} -n {}", self.ns))?;
+        until("the pod is back", || {
+            Ok(quorum.read_pod(pod, "/quorum").ok())
+        })?;
+        quorum.wait_settled()?;
+        let throttle = format!("jobs throttle {id} 2MB");
+        until("the throttle is changed", || Ok(self.dmq(&throttle).ok()))?;
+        prints(&watcher, "from 1.00 MB/s to 2.00 MB/s")?;
+
+        // Like Ctrl-C, this also ends `kubectl port-forward`.
+        self.shell.out(&format!("kill -INT -- -{}", watcher.id()))?;
+        let status = until("the command exits", || watcher.exit_status())?;
+        let job: Value = serde_json::from_str(&self.dmq(&format!("jobs get {id} -o json"))?)?;
+        let is_paused = status.code() == Some(1) && job["state"] == "PAUSED";
+        assert!(is_paused, "{status}: {job}\n{}", watcher.output());
+        Ok(())
     }
 
     fn restarts_and_promotes(&self, quorum: &Quorum) -> anyhow::Result<()> {
@@ -237,6 +274,11 @@ impl User<'_> {
         anyhow::ensure!(output.contains(why), "{output}");
         Ok(())
     }
+}
+
+fn prints(process: &Process, part: &str) -> anyhow::Result<()> {
+    let probe = || Ok(process.output().contains(part).then_some(()));
+    until(&format!("the command prints {part:?}"), probe).with_context(|| process.output())
 }
 
 fn definition(kind: &str) -> String {

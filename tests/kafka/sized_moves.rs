@@ -5,6 +5,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
+use dmq_api::rest::jobs::JobState;
 use dmq_api::rest::plans::ThrottlesResponse;
 use dmq_api::rest::progress::CopyProgress;
 use dmq_harness::kafka::{Broker, Distribution};
@@ -40,6 +41,7 @@ async fn sized_moves_even_out_disks_keep_their_throttle_and_lose_no_record() -> 
         killed_drain_is_visible_and_resumes_throttled(cluster).await?;
         move_to_a_killed_broker_ends(cluster).await?;
         throttle_holds_its_rate(cluster).await?;
+        Box::pin(detached_drain_survives_a_failover(cluster)).await?;
         demotion_moves_all_leaders(cluster).await?;
         faults::finish_load(cluster).await
     };
@@ -109,7 +111,7 @@ async fn killed_drain_is_visible_and_resumes_throttled(
     process.kill()?;
     for command in ["reassignments list", "check"] {
         let printed = dmqctl(cluster, 0, command).await?;
-        expect(&printed, &["Broker 3 is cordoned", &drain, "10.0 kB/s"])?;
+        expect(&printed, &["is running with", "10.0 kB/s"])?;
     }
 
     cluster.step("resuming the drain without --throttle");
@@ -223,6 +225,60 @@ async fn throttle_holds_its_rate(cluster: &mut Cluster) -> anyhow::Result<()> {
     ensure!(times.iter().any(|it| *it > 0), "no time left was reported");
     expect(&printed, &[" MB of ", "B/s, ", " left"])?;
     even_disks(cluster).await?;
+    verify(cluster).await
+}
+
+/// No `dmqctl` runs while the controller changes. At 10 kB/s, the drain cannot end before that.
+async fn detached_drain_survives_a_failover(cluster: &mut Cluster) -> anyhow::Result<()> {
+    cluster.step("killing the controller of a detached drain");
+    let drain = format!("brokers drain {SPARE} {ANY_DISK} --throttle 10KB --wave-size 1 --detach");
+    dmqctl(cluster, 0, &drain).await?;
+    let id = controller(cluster).await?.0.jobs().await?.body.jobs[0].id;
+    let old = cluster.quorum.controller().await?;
+    cluster.quorum.node(old)?.kill()?;
+    let others = cluster.quorum.others(old);
+    cluster.quorum.controller_among(&others).await?;
+    cluster.quorum.node(old)?.start()?;
+    cluster.quorum.node(old)?.wait_until_ready().await?;
+    faults::progress(cluster).await?;
+
+    cluster.step("running kafka-reassign-partitions beside the drain");
+    cluster.create("beside", "0:1").await?;
+    cluster.run(&["produce", "beside", "a b c"]).await?;
+    let file = cluster.quorum.dir().join("beside.json");
+    let plan = r#"{"version":1,"partitions":[{"topic":"beside","partition":0,"replicas":[1,2]}]}"#;
+    std::fs::write(&file, plan)?;
+    let tool = "reassign.ReassignPartitionsCommand";
+    let with_file = |flags: &str| format!("{flags} --reassignment-json-file {}", file.display());
+    cluster
+        .tool(tool, &with_file("--execute --additional"))
+        .await?;
+    let has_moved = |all: &[Partition]| all[0].replicas == [1, 2];
+    cluster.agree("beside", "has moved", has_moved).await?;
+    expect(
+        &cluster.tool(tool, &with_file("--verify")).await?,
+        &["is completed"],
+    )?;
+    cluster.expect_values("beside", "a b c").await?;
+
+    let job = controller(cluster).await?.0.job(id).await?.body;
+    ensure!(
+        job.state == JobState::Running && job.pending_moves > 0,
+        "{job:?}"
+    );
+    let is_throttled = async |it: &mut Cluster| {
+        let brokers = throttles(it).await?.brokers;
+        Ok(brokers
+            .iter()
+            .any(|it| it.id == SPARE && it.leader_rate == Some(10_000)))
+    };
+    cluster
+        .until("the drain is throttled", is_throttled)
+        .await?;
+    dmqctl(cluster, 0, &format!("jobs throttle {id} 1GB")).await?;
+    dmqctl(cluster, 0, &format!("jobs wait {id}")).await?;
+    let is_drained = |all: &[Partition]| load_of(all, SPARE) == (0, 0);
+    cluster.agree(LOAD, "is drained", is_drained).await?;
     verify(cluster).await
 }
 

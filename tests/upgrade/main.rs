@@ -3,3 +3,4 @@
 mod moves;
 mod rolling;
 mod rust_api;
+mod watcher;

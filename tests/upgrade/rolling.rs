@@ -189,7 +189,9 @@ async fn report_health(old: &Release) -> anyhow::Result<()> {
 /// An exit code, the arguments of `dmqctl`, and a part of its output.
 type Case = (i32, &'static str, &'static str);
 
-const ON_EVERY_RELEASE: [Case; 10] = [
+const ON_EVERY_RELEASE: [Case; 12] = [
+    (1, "rebalance --dry-run", "does not support move jobs"),
+    (1, "jobs list", "does not support move jobs"),
     (0, "topics create new -r 1", "created"),
     (0, "topics list", "new"),
     (0, "topics delete new", "deleted"),
@@ -202,40 +204,23 @@ const ON_EVERY_RELEASE: [Case; 10] = [
     (0, "features get", "Level"),
 ];
 
-const BELOW_LEVEL_6: [Case; 4] = [
+const BELOW_LEVEL_6: [Case; 3] = [
     (0, "quorum members", "0.1.0"),
     (1, "brokers cordon 101", "upgrade"),
-    (1, "rebalance --dry-run", "upgrade"),
     (1, "acls list", "upgrade"),
 ];
 
-const FROM_LEVEL_6: [Case; 5] = [
+const FROM_LEVEL_6: [Case; 4] = [
     (0, "brokers cordon 101 --token-file admin.txt", "101"),
     (0, "brokers uncordon 101 --token-file admin.txt", "101"),
-    (0, "rebalance --dry-run", "partition"),
     (0, "reassignments list", "No reassignments"),
     (0, "acls list", "No ACLs found"),
 ];
 
-const ON_RELEASE_3: [Case; 7] = [
-    (0, "quorum members", "0.2.0"),
-    (0, "rebalance --dry-run --topic orders", "Sizes are unknown"),
-    (1, "rebalance --dry-run --topic 'ord*'", "upgrade"),
-    (1, "rebalance --dry-run --leaders-only", "upgrade"),
-    (1, "rebalance --dry-run --max-disk-percent 90", "upgrade"),
-    (1, "rebalance --dry-run --strict", "upgrade"),
-    (1, "brokers demote 101 --dry-run", "upgrade"),
-];
+const ON_RELEASE_3: [Case; 1] = [(0, "quorum members", "0.2.0")];
 
-/// How the output of a successful dry run ends.
-const PLANNED: &str = "Nothing was changed";
-
-const ON_RELEASE_4: [Case; 6] = [
+const ON_RELEASE_4: [Case; 2] = [
     (0, "quorum members", "0.3.0"),
-    (0, "rebalance --dry-run --topic 'ord*'", PLANNED),
-    (0, "rebalance --dry-run --leaders-only", PLANNED),
-    (0, "rebalance --dry-run --max-disk-percent 90", PLANNED),
-    (0, "brokers demote 101 --dry-run", PLANNED),
     (
         0,
         "configs set brokers default delete.topic.enable=true --token-file admin.txt",

@@ -106,7 +106,7 @@ async fn demoted_broker_leads_nothing_until_it_is_uncordoned() -> anyhow::Result
     shell.out("dmqctl rebalance --leaders-only")?;
     assert_eq!(leaders(&rest).await?, [2, 2, 0]);
     let undone = shell.exits(0, "dmqctl reassignments execute undo.json")?;
-    has(&undone, &["Broker 103 is cordoned, so it is not elected"]);
+    has(&undone, &["Broker 103 is demoted, so it is not elected"]);
     shell.out("dmqctl rebalance --leaders-only")?;
     assert_eq!(leaders(&rest).await?[2], 0);
 
@@ -180,16 +180,5 @@ async fn patterns_and_exclusions_select_the_topics_that_move() -> anyhow::Result
         ],
     );
     assert_eq!(load(&rest).await?[2].replicas, 6);
-    Ok(())
-}
-
-#[tokio::test]
-#[ignore = "needs a server: cargo xtask test ctl"]
-async fn maximum_wait_stops_a_command_that_copies_nothing() -> anyhow::Result<()> {
-    let (mut quorum, shell) = sample_quorum(1).await?;
-    let topic = json!({"topicName": "many", "assignments": vec![[102, 101]; 260]});
-    quorum.rest(1)?.post("/topics", &topic).await?.success()?;
-    let overdue = shell.exits(1, "dmqctl brokers demote 102 --max-wait 0")?;
-    has(&overdue, &["250 moves done", "--max-wait"]);
     Ok(())
 }

@@ -8,11 +8,11 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::{complete, finish, moving, start, throttles, write_plan};
-use crate::{has, prints, sample_quorum};
+use crate::{has, prints, sample_quorum, wait_for_output};
 
 const MB: u64 = 1_000_000;
 
-async fn rates(rest: &Rest) -> anyhow::Result<Vec<u64>> {
+pub(super) async fn rates(rest: &Rest) -> anyhow::Result<Vec<u64>> {
     let brokers = throttles(rest).await?.brokers;
     let rates: BTreeSet<u64> = brokers.iter().filter_map(|it| it.leader_rate).collect();
     Ok(rates.into_iter().collect())
@@ -41,7 +41,7 @@ async fn second_throttle_is_checked_reported_and_taken_back() -> anyhow::Result<
     complete(&rest, "sessions").await?;
     assert!(second.wait().await?.success(), "{}", second.output());
     assert_eq!(rates(&rest).await?, [MB]);
-    prints(&first, "The throttle is 1.00 MB/s again").await?;
+    prints(&first, "changed the throttle from 50.0 MB/s to 1.00 MB/s").await?;
 
     let names = "leader.replication.throttled.rate follower.replication.throttled.rate";
     shell.out(&format!("dmqctl configs unset brokers 103 {names}"))?;
@@ -66,20 +66,21 @@ async fn command_that_removes_a_throttle_names_its_rate() -> anyhow::Result<()> 
     resumed.wait().await?;
     has(
         &resumed.output(),
-        &["again to resume, with --throttle 1500KB."],
+        &["Keeping the throttle of 1.50 MB/s", "again to resume"],
     );
     has(
         &shell.exits(0, "dmqctl reassignments cancel --all")?,
         &removed,
     );
+    // A paused job keeps its rate, even if it has no throttle in effect.
     write_plan(&shell, "empty.json", &[])?;
+    shell.exits(1, &throttled)?;
     for command in ["wait", "execute empty.json"] {
-        shell.exits(1, &throttled)?;
         complete(&rest, "orders").await?;
-        has(
-            &shell.exits(0, &format!("dmqctl reassignments {command}"))?,
-            &removed,
-        );
+        shell.out(&format!("dmqctl reassignments {command}"))?;
+        assert_eq!(throttles(&rest).await?, ThrottlesResponse::default());
+        shell.exits(1, &format!("dmqctl {drain} --max-wait 0"))?;
+        assert_eq!(rates(&rest).await?, [1_500_000]);
     }
     Ok(())
 }
@@ -91,13 +92,10 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     let rest = quorum.rest(1)?;
     let drain = "brokers drain 103 --wave-size 1";
     let mut first = start(&shell, "first", &format!("{drain} --throttle 1MB")).await?;
-    // Like the SIGHUP of a closed terminal, but it cannot be ignored by running under `nohup`.
-    first.kill()?;
+    first.signal(Signal::INT)?;
+    assert_eq!(first.wait().await?.code(), Some(1));
     let list = shell.exits(0, "dmqctl reassignments list")?;
-    has(
-        &list,
-        &["SIZE  COPIED  AGE", "has set a throttle of 1.00 MB/s"],
-    );
+    has(&list, &["SIZE  COPIED  AGE", "throttled to 1.00 MB/s"]);
     let rows: Value = serde_json::from_str(&shell.out("dmqctl reassignments list -o json")?)?;
     assert!(
         rows[0]["ageMs"].is_u64() && rows[0]["bytes"].is_null(),
@@ -108,10 +106,10 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     let left = [
         "Broker 103 is cordoned and still has 2 replicas",
         "`brokers drain 103`",
-        "has left a throttle of 1.00 MB/s",
-        "`reassignments wait`",
+        "is paused with 2 moves left, throttled to 1.00 MB/s",
+        "`jobs resume ",
     ];
-    has(&shell.exits(0, "dmqctl reassignments list")?, &left);
+    wait_for_output(&shell, "dmqctl reassignments list", &left).await?;
     assert_eq!(shell.out("dmqctl reassignments list")?, "");
     // A nearly full disk on the test host makes `check` fail.
     has(&shell.exits(0, "dmqctl check || true")?, &left);
@@ -130,10 +128,10 @@ async fn interrupted_drain_is_shown_and_resumes_with_its_throttle() -> anyhow::R
     resumed.kill()?;
     let (row, set) = (moving(&rest).await?.remove(0), throttles(&rest).await?);
     let pair = format!(
-        "{}:{},",
+        "{}:{}",
         row.partition.partition_id, row.partition.adding_replicas[0]
     );
-    assert!(set.topics[0].follower.starts_with(&pair), "{set:?}");
+    assert_eq!(set.topics[0].follower, pair);
     assert_eq!(rates(&rest).await?, [MB]);
 
     let mut faster = start(&shell, "faster", &format!("{drain} --throttle 2MB")).await?;

@@ -288,12 +288,9 @@ expect_original_replicas() {
   expect "the replicas" "$original_replicas" "$(partition orders .replicas)"
 }
 
-# Leaves a move in progress, because no leader reports its new replica.
-interrupt_a_move() {
-  stop_leaders
-  start_service move "$(type -P dmqctl)" topics alter orders --replication-factor 5 --throttle 50MB
+expect_running_job() {
   wait_for 1 reassignments '.partitions | length == 6'
-  stop_service move
+  expect "the job" '"RUNNING"' "$(dmqctl jobs get "$JOB" -o json | jq .state)"
 }
 
 expect_stuck_move() {
