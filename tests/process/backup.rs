@@ -19,12 +19,12 @@ fn options(nodes: u32) -> QuorumOptions {
 }
 
 /// Writes `quorum.backup` in the quorum's directory, and returns the exit code and output.
-fn backup(quorum: &Quorum, url: &str) -> anyhow::Result<(i32, String)> {
+pub(crate) fn backup(quorum: &Quorum, url: &str) -> anyhow::Result<(i32, String)> {
     run_server(quorum, &["backup", "--url", url, "quorum.backup"])
 }
 
 /// Restores `quorum.backup` on a node, and returns the exit code and output.
-fn restore(quorum: &Quorum, id: u32, flags: &[&str]) -> anyhow::Result<(i32, String)> {
+pub(crate) fn restore(quorum: &Quorum, id: u32, flags: &[&str]) -> anyhow::Result<(i32, String)> {
     let config = format!("--config={}", quorum.configuration_file(1).display());
     let node = format!("--node-id={id}");
     let mut arguments = vec!["restore", config.as_str(), node.as_str(), "quorum.backup"];
@@ -84,7 +84,7 @@ async fn incarnation(rest: &Rest) -> anyhow::Result<String> {
 }
 
 /// Kills all nodes and wipes their data directories.
-fn wipe_all(quorum: &mut Quorum) -> anyhow::Result<()> {
+pub(crate) fn wipe_all(quorum: &mut Quorum) -> anyhow::Result<()> {
     let ids: Vec<u32> = quorum.nodes().iter().map(|node| node.id).collect();
     for id in ids {
         quorum.node(id)?.kill()?;

@@ -8,6 +8,7 @@ mod failover;
 mod holds;
 mod import;
 mod java;
+mod jobs;
 mod kafka_logins;
 mod listeners;
 mod load;

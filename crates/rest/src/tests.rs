@@ -15,6 +15,7 @@ mod events;
 mod eviction;
 mod fake;
 mod golden;
+mod jobs;
 mod kafka_controller;
 mod kafka_state;
 mod key_limits;

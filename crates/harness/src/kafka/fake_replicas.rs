@@ -3,6 +3,7 @@
 use anyhow::{Context as _, ensure};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::api_versions_response::ApiVersion;
+use kafka_protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use kafka_protocol::messages::fetch_response::{
     EpochEndOffset, FetchableTopicResponse, PartitionData,
 };
@@ -11,8 +12,8 @@ use kafka_protocol::messages::list_offsets_response::{
 };
 use kafka_protocol::messages::{
     ApiVersionsRequest, ApiVersionsResponse, BrokerHeartbeatRequest, BrokerId,
-    DescribeLogDirsRequest, FetchRequest, FetchResponse, ListOffsetsRequest, ListOffsetsResponse,
-    RequestHeader, ResponseHeader,
+    DescribeLogDirsRequest, DescribeLogDirsResponse, FetchRequest, FetchResponse,
+    ListOffsetsRequest, ListOffsetsResponse, RequestHeader, ResponseHeader,
 };
 use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion, Request};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -35,11 +36,20 @@ pub struct FakeReplicas {
 impl FakeReplicas {
     /// Opens the listener `PLAINTEXT`, without registering.
     pub async fn listen(id: i32, log_end: i64) -> anyhow::Result<Self> {
+        Self::open(id, log_end, false).await
+    }
+
+    /// Like [`Self::listen`], for a broker that reports a full disk, and is slow to do so.
+    pub async fn listen_with_full_disk(id: i32) -> anyhow::Result<Self> {
+        Self::open(id, 0, true).await
+    }
+
+    async fn open(id: i32, log_end: i64, is_full: bool) -> anyhow::Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let (port, mut server) = (listener.local_addr()?.port(), JoinSet::new());
         server.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serve(stream, log_end));
+                tokio::spawn(serve(stream, log_end, is_full));
             }
         });
         Ok(Self {
@@ -90,8 +100,8 @@ impl FakeReplicas {
     }
 }
 
-/// Closes the connection on a request for sizes.
-async fn serve(mut stream: TcpStream, log_end: i64) -> anyhow::Result<()> {
+/// Closes the connection on a request for sizes, unless the disk is full.
+async fn serve(mut stream: TcpStream, log_end: i64, is_full: bool) -> anyhow::Result<()> {
     stream.set_nodelay(true)?;
     loop {
         let mut frame = vec![0; usize::try_from(stream.read_u32().await?)?];
@@ -103,6 +113,15 @@ async fn serve(mut stream: TcpStream, log_end: i64) -> anyhow::Result<()> {
                 respond(&frame, |it: ListOffsetsRequest| offsets(it, log_end))?
             }
             FetchRequest::KEY => respond(&frame, |it: FetchRequest| divergences(it, log_end))?,
+            DescribeLogDirsRequest::KEY if is_full => {
+                tokio::time::sleep(std::time::Duration::from_millis(300)).await;
+                let disk = DescribeLogDirsResult::default()
+                    .with_total_bytes(1 << 30)
+                    .with_usable_bytes(0);
+                respond(&frame, |_: DescribeLogDirsRequest| {
+                    DescribeLogDirsResponse::default().with_results(vec![disk])
+                })?
+            }
             _ => return Ok(()),
         };
         stream.write_all(&response).await?;

@@ -17,7 +17,7 @@ use crate::auth::hash;
 const READS: [&str; 3] = ["/sizes", "/sizes/topics", "/reassignments/progress"];
 const PLAN: &str = r#"{"goal":"REBALANCE"}"#;
 
-fn id(topic: u128) -> TopicId {
+pub(super) fn id(topic: u128) -> TopicId {
     TopicId(Uuid::from_u128(100 + topic))
 }
 
@@ -39,7 +39,7 @@ fn sizes() -> Sizes {
     Sizes::fixed(reports.into_iter().collect())
 }
 
-fn create(server: &TestServer, topic: u128, name: &str, replicas: &[&[u32]]) {
+pub(super) fn create(server: &TestServer, topic: u128, name: &str, replicas: &[&[u32]]) {
     let brokers = |ids: &&[u32]| ids.iter().copied().map(BrokerId).collect();
     let layout = dmq_metadata::TopicLayout::Assigned(replicas.iter().map(brokers).collect());
     let create = dmq_metadata::CreateTopic {
@@ -78,7 +78,7 @@ async fn write(server: &TestServer, method: &str, path: &str, body: &str) {
     assert!(response.status.is_success(), "{response:?}");
 }
 
-async fn reassign(server: &TestServer, topic: &str, partition: u32, replicas: &[u32]) {
+pub(super) async fn reassign(server: &TestServer, topic: &str, partition: u32, replicas: &[u32]) {
     let partition = json!({"topicName": topic, "partitionId": partition, "replicas": replicas});
     let body = json!({"partitions": [partition]}).to_string();
     write(server, "PUT", "/reassignments", &body).await;
