@@ -228,7 +228,14 @@ const ON_RELEASE_4: [Case; 2] = [
     ),
 ];
 
-const FROM_LEVEL_5: [Case; 5] = [
+const FROM_LEVEL_5: [Case; 7] = [
+    // The upgrade guide waits for these between restarts.
+    (
+        0,
+        "quorum wait --safe-to-restart 1 --max-wait 1m",
+        "node 1 is",
+    ),
+    (0, "quorum wait --caught-up 1 --max-wait 1m", "is caught up"),
     (1, "check", "upgrade"),
     (0, "partitions list --offline", "Offline"),
     (0, "configs set topics orders retention.ms=1", "1 config"),

@@ -8,6 +8,9 @@ pub const READY: &str = "Ready";
 pub const AVAILABLE: &str = "Available";
 /// Every voter is up and has caught up.
 pub const QUORUM_HEALTHY: &str = "QuorumHealthy";
+/// The controller's verdict has no problem, and [`QUORUM_HEALTHY`] is true. Present once a
+/// controller has given a verdict. Does not affect `Ready`.
+pub const HEALTHY: &str = "Healthy";
 /// The quorum can survive the loss of any one Kubernetes node. Does not affect `Ready`.
 pub const SPREAD: &str = "Spread";
 /// Every pod runs the latest pod template.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use dmq_api::client::{Client, ClientError, EventStream, SILENCE_MAX};
 use dmq_api::rest::broker_health::{BrokerHealth, BrokerPostRestart};
+use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::ControllerResponse;
 use dmq_api::rest::features::{FeaturesResponse, SetFeaturesRequest};
 use dmq_api::rest::membership::{ObserverRequest, VotersRequest};
@@ -119,6 +120,11 @@ impl MemberClient {
     /// Returns the active feature level and the levels that the node supports.
     pub async fn features(&self, url: &str) -> Result<FeaturesResponse, RequestError> {
         self.ask(url, "/features").await
+    }
+
+    /// Returns the verdict on the whole cluster.
+    pub async fn health(&self, url: &str) -> Result<ClusterHealth, RequestError> {
+        self.ask(url, "/health").await
     }
 
     /// Returns the node's verdict on the brokers.

@@ -106,6 +106,8 @@ fn evictions(cluster: &mut Cluster) -> anyhow::Result<()> {
             Ok((has_columns && printed.contains(plugin)).then_some(printed))
         })?;
         println!("{printed}");
+        let healthy = format!("--for=condition=Healthy={}", replicas == "--replicas=3");
+        kubectl(&["wait", "dmqmc/meta", "-n", ns, &healthy, "--timeout=3m"])?;
     }
     Ok(())
 }

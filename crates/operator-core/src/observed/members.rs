@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use dmq_api::rest::broker_health::BrokerHealth;
+use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_api::rest::controller::NodeState;
 use dmq_api::rest::features::FeaturesResponse;
 use dmq_api::rest::quorum::{
@@ -42,6 +43,8 @@ pub struct Leader {
     pub features: Option<FeaturesResponse>,
     /// The leader's response to `GET /broker-health`, if it responded.
     pub brokers: Option<BrokerHealth>,
+    /// The leader's response to `GET /health`, if it responded.
+    pub health: Option<ClusterHealth>,
     /// The leader's response to `GET /quorum/probe/pre-restart` for each voter, by node ID.
     pub pre_restart: BTreeMap<u32, PreRestartResponse>,
 }

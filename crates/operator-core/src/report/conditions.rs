@@ -31,6 +31,7 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
         Some(condition_rules::paused(inputs)),
         condition_rules::needs_human(inputs),
         reconciling,
+        healthy(inputs),
     ];
     let leader = inputs.observed.leader.as_ref();
     let health = leader.and_then(|leader| leader.brokers.as_ref());
@@ -43,6 +44,29 @@ pub(super) fn conditions(inputs: &Inputs<'_>) -> Vec<Condition> {
         .map(|verdict| with_times(inputs, verdict, &now))
         .chain(backups(inputs))
         .collect()
+}
+
+/// Shows the controller's verdict. The state of the pods can only make it worse.
+fn healthy(inputs: &Inputs<'_>) -> Option<Verdict> {
+    let (type_, quorum) = (condition::HEALTHY, condition_rules::quorum_healthy(inputs));
+    let leader = inputs.observed.leader.as_ref();
+    Some(match leader.and_then(|leader| leader.health.as_ref()) {
+        None if last(inputs, type_).is_none() => return None,
+        Some(it) if !it.healthy => Verdict::new(
+            type_,
+            "False",
+            Reason::from("ClusterProblems"),
+            &it.headline,
+        ),
+        _ if !quorum.is_true() => Verdict { type_, ..quorum },
+        Some(it) => Verdict::healthy(type_, &it.headline),
+        None => Verdict::new(
+            type_,
+            "Unknown",
+            Reason::Unknown,
+            "The controller gave no verdict.",
+        ),
+    })
 }
 
 /// Returns the stored `BackupHealthy` condition unchanged, because the backup reconciler owns it.

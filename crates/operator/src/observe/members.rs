@@ -190,6 +190,7 @@ fn leader(quorum: QuorumResponse) -> Leader {
         quorum,
         features: None,
         brokers: None,
+        health: None,
         pre_restart: BTreeMap::new(),
     }
 }
@@ -234,8 +235,10 @@ async fn second_round(
     let responses = members.contains_key(&leader.ordinal());
     let features = OptionFuture::from(responses.then(|| client.features(leader_url)));
     let brokers = OptionFuture::from(responses.then(|| client.broker_health(leader_url)));
-    let (caught_up, stoppable, features, brokers) =
-        tokio::join!(caught_up, stoppable, features, brokers);
+    let health = OptionFuture::from(responses.then(|| Box::pin(client.health(leader_url))));
+    let (caught_up, stoppable, features, brokers, health) =
+        tokio::join!(caught_up, stoppable, features, brokers, health);
+    leader.health = health.and_then(Result::ok);
     leader.brokers = brokers.and_then(Result::ok);
     leader.features = features.and_then(Result::ok);
     for (ordinal, response) in caught_up {

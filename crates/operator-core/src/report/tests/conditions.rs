@@ -1,8 +1,9 @@
 //! Tests for the conditions and their messages.
 
+use dmq_api::rest::cluster_health::ClusterHealth;
 use dmq_crd::condition::{
-    AVAILABLE, PAUSED, PROJECTION_HEALTHY, QUORUM_HEALTHY, READY, RECONCILING, SPREAD, STALLED,
-    UP_TO_DATE,
+    AVAILABLE, HEALTHY, PAUSED, PROJECTION_HEALTHY, QUORUM_HEALTHY, READY, RECONCILING, SPREAD,
+    STALLED, UP_TO_DATE,
 };
 use dmq_crd::status::Phase;
 
@@ -528,4 +529,24 @@ fn bootstrap_leads_with_a_shared_cause_and_gives_it_once() {
         "Pod meta-0: OOMKilled: killed. Raise the memory limit in spec.pod.resources. The same \
          applies to meta-1, meta-2."
     );
+}
+
+#[test]
+fn healthy_is_true_only_if_the_controller_and_the_pods_agree() {
+    assert!(running().settled().condition(HEALTHY).is_none());
+    let mut last = None;
+    for (mut reconcile, verdict, expected) in [
+        (running(), Some(false), "False ClusterProblems"),
+        (running().gone(2), Some(true), "False MembersUnhealthy"),
+        (running(), Some(true), "True AsExpected"),
+        (running(), None, "Unknown Unknown"),
+        (running().leaderless(), None, "False NoLeader"),
+    ] {
+        if let Some((leader, healthy)) = reconcile.observed.leader.as_mut().zip(verdict) {
+            leader.health.insert(ClusterHealth::default()).healthy = healthy;
+        }
+        let status = reconcile.status(last.as_ref());
+        assert_eq!(summary(&status, HEALTHY), expected);
+        last = Some(status);
+    }
 }

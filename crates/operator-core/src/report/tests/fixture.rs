@@ -329,6 +329,7 @@ fn leader(id: u32, term: u64) -> Leader {
         },
         features: None,
         brokers: None,
+        health: None,
         pre_restart: std::collections::BTreeMap::new(),
     }
 }

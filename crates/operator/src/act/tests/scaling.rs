@@ -28,6 +28,7 @@ fn with_unreachable_leader() -> Observation {
         quorum: serde_json::from_value(quorum).unwrap(),
         features: None,
         brokers: None,
+        health: None,
         pre_restart: BTreeMap::new(),
     });
     observation.urls.insert(0, "http://127.0.0.1:1".to_owned());

@@ -298,6 +298,7 @@ impl World {
             quorum: self.quorum(leader),
             features: Some(self.features(leader)),
             brokers: None,
+            health: None,
             pre_restart: voting
                 .iter()
                 .map(|ordinal| (id(*ordinal), self.verdict(*ordinal, leader)))
